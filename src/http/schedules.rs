@@ -40,6 +40,8 @@ pub(super) struct NewRule {
     zone: Option<String>,
     /// The grace period between an account's expiry and the sweep of its funds, in milliseconds [default: a day].
     grace_ms: Option<u64>,
+    /// If true, each top-up extends its account's expiry date to `after` from that day [default: false].
+    renew: Option<bool>,
 }
 
 /// Rules of expiry.
@@ -82,11 +84,12 @@ pub(super) async fn set_rule(
     timeout: web::Query<TimeoutParams>,
     new: Body<NewRule>,
 ) -> Result<web::Json<RuleList>, Problem> {
-    let NewRule { accounts, rest_to, after, zone, grace_ms } = new.0;
+    let NewRule { accounts, rest_to, after, zone, grace_ms, renew } = new.0;
     let mut rule = ExpiryRule::for_pattern(&accounts, rest_to).map_err(wrong("accounts"))?;
     rule.after = after.map(|after| after.parse()).transpose().map_err(wrong("after"))?;
     rule.zone = zone_name(zone)?.unwrap_or_default();
     rule.grace_ms = grace_ms.unwrap_or(rule.grace_ms);
+    rule.renew = renew.unwrap_or_default();
     caller.client().await?.set_expiry_rule(rule.clone(), timeout.within_ms.0).await.map_err(not_possible)?;
     Ok(web::Json(RuleList { rules: vec![RuleJson::from(&rule)], incomplete: None }))
 }

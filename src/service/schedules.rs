@@ -20,6 +20,9 @@ impl Service {
         if !rule.zone.is_known() {
             return Err(bad_call(format!("Unknown time zone: {}. Use a name such as Europe/Berlin.", rule.zone)));
         }
+        if rule.renew && rule.after.is_none() {
+            return Err(bad_call("A rule that renews accounts needs a term. Add `after`, such as 5y.".to_owned()));
+        }
 
         let until = Instant::now() + within;
         // The account for the rest may have been opened a moment ago.
@@ -29,7 +32,8 @@ impl Service {
                 return Err(self.unknown_account(rule.rest_to).await);
             }
         }
-        self.ensure_level(LEVEL_WITH_SCHEDULES, "accounts that expire").await?;
+        let what = if rule.renew { "cards that a top-up renews" } else { "accounts that expire" };
+        self.ensure_level(rule.level(), what).await?;
 
         // Another client may have requested another change, and only one is made at a time.
         loop {

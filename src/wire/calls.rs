@@ -10,7 +10,7 @@ use super::client::{
     CLIENT_PROTOCOL_VERSION, CallBody, CallLeg, KNOWS_ALL_SITES, ORDERS, READS_EXTENDED, RECALLS, Sellers, Transfer,
 };
 use super::version::{
-    FINDS_UNREFUNDED, JOURNALS, KEEPS_METADATA, LISTS_UNSETTLED, RECEIPTS, SCHEDULES, SUMS_UP, TRACES_HOLDS,
+    FINDS_UNREFUNDED, JOURNALS, KEEPS_METADATA, LISTS_UNSETTLED, RECEIPTS, RENEWS, SCHEDULES, SUMS_UP, TRACES_HOLDS,
 };
 use crate::ledger::{Details, LEVEL_WITH_KEYS, ReferenceKind};
 use crate::types::{AccountId, FurtherUnit, TransferId};
@@ -124,7 +124,9 @@ impl CallBody {
                     Right::Schedule { account: *account, opens, source: schedule.refill().map(|one| one.source) };
                 (if opens { "open" } else { "schedule" }, SCHEDULES, right, About(account), Order(id))
             }
-            Self::Expiry { rule, .. } => ("expiry", SCHEDULES, Right::Members, About(&rule.prefix), Question),
+            Self::Expiry { rule, .. } => {
+                ("expiry", if rule.renew { RENEWS } else { SCHEDULES }, Right::Members, About(&rule.prefix), Question)
+            }
             Self::Used { account, key } if key.reference_kind == ReferenceKind::Opening && key.order_key.is_none() => {
                 ("used", ORDERS, Right::Read(*account), Never, Lookup)
             }

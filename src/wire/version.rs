@@ -29,7 +29,8 @@ pub const CLIENT_PROTOCOL_VERSION: u32 = 2;
 /// - 10: the accounts of a receipt, the state of a hold, and the other optional fields of release 0.8.0.
 /// - 11: the call `journal`.
 /// - 12: chains of format level 8, with metadata; `sale` in a leg; the deadline "at once"; the call `unrefunded`.
-pub const CLIENT_PROTOCOL_NEWEST: u32 = 12;
+/// - 13: chains of format level 9; `renew` in an expiry rule.
+pub const CLIENT_PROTOCOL_NEWEST: u32 = 13;
 
 /// Lowest version with which a node refuses payments after their deadline.
 pub const KEEPS_DEADLINES: u32 = 3;
@@ -103,6 +104,9 @@ pub(crate) const CARD_SALES: u32 = 12;
 
 /// Lowest version with which a node stores metadata, and filters a list by it.
 pub(crate) const KEEPS_METADATA: u32 = 12;
+
+/// Lowest version with which an expiry rule can renew accounts. An older node would ignore that part of the rule.
+pub(crate) const RENEWS: u32 = 13;
 
 /// Returns the lowest version with which a client can read the logs and blocks of a chain at this format level.
 pub const fn client_protocol_for(level: u8) -> u32 {

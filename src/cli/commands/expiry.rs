@@ -21,6 +21,7 @@ use crate::types::AccountId;
 const EXAMPLES: &str = "Examples:
   paxbank expiry                                            shows the rules
   paxbank expiry --for 'gift-*' --rest-to breakage@A --after 3y --zone Europe/Berlin
+  paxbank expiry --for 'card-*' --rest-to breakage@A --after 5y --renew
   paxbank expiry --for 'promo-*' --rest-to A                no default term: set each date with paxbank expire
   paxbank expiry --repair                                   fixes the accounts that paxbank doctor reports";
 
@@ -28,6 +29,9 @@ const NOTES: &str = "\
 When an account has expired, a sweep moves its remaining funds to the account in --rest-to. A rule covers only
 accounts in the unit of that account. If several rules cover an account, the one with the longest prefix applies. A
 new rule with the same --for replaces the old one completely, but existing accounts keep their expiry dates.
+
+With --renew, a site extends a card with each top-up, even while it is offline. The sweep of such a card therefore
+waits until every site has been online since the card expired.
 
 --repair undoes the damage of a wrong clock: it refunds early sweeps, corrects expiry dates and refills, and repays
 the advances of swept accounts from their sweeps. Correct the clocks first. The command shows its plan, asks for
@@ -49,6 +53,9 @@ pub(in crate::cli) struct SetRule {
     /// day.
     #[arg(long, value_name = "TERM", requires = "accounts")]
     after: Option<Term>,
+    /// Count the term again from each top-up. No date becomes earlier, and an account without a date gets none.
+    #[arg(long, requires = "after")]
+    renew: bool,
     /// The grace period between an account's expiry and the sweep of its funds, such as 0s, 12h or 30d [default: 1d].
     #[arg(long, value_name = "TIME", requires = "accounts", value_parser = humantime::parse_duration)]
     grace: Option<Duration>,
@@ -83,6 +90,7 @@ impl SetRule {
         };
         let mut rule = ExpiryRule::for_pattern(&accounts, rest_to).map_err(CommandFailure::usage)?;
         rule.after = self.after;
+        rule.renew = self.renew;
         rule.zone = self.zone.or(&ZoneName::default()).bank_name()?;
         rule.grace_ms = self.grace.map_or(rule.grace_ms, millis);
         let consequence = "The rule may still be set. Check with paxbank expiry.";

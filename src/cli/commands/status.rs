@@ -86,10 +86,15 @@ fn report(report: &StatusReport) -> Report {
         let trouble = status.access.as_ref().and_then(|access| access.trouble.as_deref());
         open.into_iter().chain(trouble).map(|text| (status.node, format!(": {text}")))
     });
+    let delays = statuses().filter_map(|status| {
+        let sites = &status.levels.as_ref()?.due.sweeps_wait_for;
+        let text = format!(": sweeps wait for {}, where a top-up may have renewed an expired card", nodes_text(sites));
+        (!sites.is_empty()).then_some((status.node, text))
+    });
 
     // A bank with named voters can have many nodes, so nodes with the same remark share a line there.
     let mut remarks: Vec<(Vec<NodeId>, String)> = Vec::new();
-    for (node, text) in reasons.chain(accesses) {
+    for (node, text) in reasons.chain(accesses).chain(delays) {
         match remarks.iter_mut().find(|(_, other)| *other == text && report.voters().is_some()) {
             Some((nodes, _)) => nodes.push(node),
             None => remarks.push((vec![node], text)),

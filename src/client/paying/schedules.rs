@@ -172,7 +172,7 @@ impl Client {
     }
 
     /// Returns the sweeps among the last payments of an account, as a site knows them.
-    async fn sweeps_at(&self, site: NodeId, account: AccountId) -> Vec<Sweep> {
+    pub(crate) async fn sweeps_at(&self, site: NodeId, account: AccountId) -> Vec<Sweep> {
         let query = PaymentsQuery { payer: Some(account), unsettled: true, ..PaymentsQuery::default() };
         let answer = self.try_once(site, Instant::now() + READ_WITHIN, CallBody::Payments(query.into())).await;
         let Ok(ReplyBody::Payments(page)) = answer else { return Vec::new() };

@@ -175,6 +175,7 @@ fn entry_of(found: &Found) -> Option<Referred> {
         Action::Set { .. } => ReferenceKind::State,
         Action::Hold { amount: Amount::ZERO, .. } => ReferenceKind::Release,
         Action::Hold { .. } => ReferenceKind::Hold,
+        Action::Transfer { .. } if details.has_renewal() => ReferenceKind::Payment,
         Action::Transfer { .. } if details.schedule.is_some() && details.due.is_none() => ReferenceKind::Schedule,
         Action::Transfer { .. } => ReferenceKind::Payment,
     };

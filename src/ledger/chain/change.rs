@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use super::members::{Addition, Election, Removal, Replacement, Restoration};
 use crate::ledger::entries::level::{
     LEVEL_FIRST, LEVEL_NEWEST, LEVEL_WITH_EXTENDED_NAMES, LEVEL_WITH_EXTENDED_UNITS, LEVEL_WITH_EXTRAS,
-    LEVEL_WITH_FURTHER_UNITS, LEVEL_WITH_SCHEDULES, LEVEL_WITH_UNIT, LEVEL_WITH_VOTERS,
+    LEVEL_WITH_FURTHER_UNITS, LEVEL_WITH_UNIT, LEVEL_WITH_VOTERS,
 };
 use crate::ledger::entries::schedule::ExpiryRule;
 use crate::types::{AccountId, Amount, FurtherUnit, Hasher, NodeId, TransferId, Unit};
@@ -141,7 +141,7 @@ impl Change {
             }
             Self::Unit(_) | Self::Supply(_) => LEVEL_WITH_UNIT,
             Self::FurtherUnit(_) => LEVEL_WITH_FURTHER_UNITS,
-            Self::Expiry(_) => LEVEL_WITH_SCHEDULES,
+            Self::Expiry(rule) => rule.level(),
         }
     }
 

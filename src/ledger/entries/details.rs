@@ -12,7 +12,8 @@ use unicode_normalization::UnicodeNormalization as _;
 
 use super::debts::DebtMark;
 use super::level::{
-    LEVEL_WITH_ADVANCES, LEVEL_WITH_EXTRAS, LEVEL_WITH_KEYS, LEVEL_WITH_METADATA, LEVEL_WITH_SCHEDULES, LEVEL_WITH_UNIT,
+    LEVEL_WITH_ADVANCES, LEVEL_WITH_EXTRAS, LEVEL_WITH_KEYS, LEVEL_WITH_METADATA, LEVEL_WITH_RENEWALS,
+    LEVEL_WITH_SCHEDULES, LEVEL_WITH_UNIT,
 };
 use super::metadata::Metadata;
 use super::schedule::{DueMark, Schedule};
@@ -192,6 +193,9 @@ impl Details {
 
     /// Removes all details that need a higher format level than this one, for a program that does not know them.
     pub(crate) fn leave_out_above(&mut self, level: u8) {
+        if level < LEVEL_WITH_RENEWALS && self.has_renewal() {
+            self.schedule = None;
+        }
         if level < LEVEL_WITH_METADATA {
             self.metadata = Metadata::default();
         }
@@ -218,6 +222,7 @@ impl Details {
     /// Returns the lowest level of a chain that may contain the details.
     pub(crate) fn level(&self) -> u8 {
         match NodeMark::of(self) {
+            _ if self.has_renewal() => LEVEL_WITH_RENEWALS,
             _ if !self.metadata.is_empty() => LEVEL_WITH_METADATA,
             _ if self.is_scheduled() => LEVEL_WITH_SCHEDULES,
             _ if StoredKeys::of(self).is_some() => LEVEL_WITH_KEYS,
@@ -225,6 +230,11 @@ impl Details {
             None if self.has_terms() => LEVEL_WITH_UNIT,
             None => LEVEL_WITH_EXTRAS,
         }
+    }
+
+    /// Returns true for a payment that renews its payee (G2).
+    pub(crate) fn has_renewal(&self) -> bool {
+        matches!(self.schedule.as_deref(), Some(Schedule::Renewal(_)))
     }
 
     /// Returns true if the details are about an end or a refill.

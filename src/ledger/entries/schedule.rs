@@ -1,10 +1,12 @@
 //! Ends of accounts and refills, as requests and entries have them (E1, E2, F1). They need format level 7.
 //!
 //! An account *expires* at its end. Its home then *sweeps* it: it pays the money to the account that a rule names.
+//! With format level 9, a rule can also *renew* an account, which moves its end with each top-up (G2).
 
 use serde::{Deserialize, Serialize};
 
 use super::calendar::{DAY_MS, Period, TIME_MAX_MS, Term, ZoneName};
+use super::level::{LEVEL_WITH_RENEWALS, LEVEL_WITH_SCHEDULES};
 use crate::types::{AccountId, Amount, Hasher, UnitTable};
 
 /// The bank's rule for accounts that can expire, chosen by the beginning of their names.
@@ -23,12 +25,16 @@ pub struct ExpiryRule {
     pub zone: ZoneName,
     /// The time between the end of an account and its sweep, in milliseconds.
     pub grace_ms: u64,
+    /// True if each top-up extends the expiry date of its account to `after` from that day. An account without an
+    /// expiry date gets none, and no date becomes earlier.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub renew: bool,
 }
 
 impl ExpiryRule {
     /// Creates a rule that gives no account an end by itself, with a grace of one day.
     pub fn new(prefix: &str, rest_to: AccountId) -> Self {
-        Self { prefix: prefix.into(), rest_to, after: None, zone: ZoneName::default(), grace_ms: DAY_MS }
+        Self { prefix: prefix.into(), rest_to, after: None, zone: ZoneName::default(), grace_ms: DAY_MS, renew: false }
     }
 
     /// Returns the rule that covers an account. `rules` are ordered by their beginnings.
@@ -44,10 +50,23 @@ impl ExpiryRule {
         self.zone.day_end_after(self.after?, now_ms).map(End::At)
     }
 
+    /// Returns the end that a load at `time_ms` gives to its account, if the rule renews.
+    pub(crate) fn renewed_end_ms(&self, time_ms: u64) -> Option<u64> {
+        if self.renew { self.end_of_new(time_ms)?.ms() } else { None }
+    }
+
+    /// Returns the lowest level of a chain that may contain the rule.
+    pub(crate) fn level(&self) -> u8 {
+        if self.renew { LEVEL_WITH_RENEWALS } else { LEVEL_WITH_SCHEDULES }
+    }
+
     pub(in crate::ledger) fn hash_into(&self, hasher: &mut Hasher) {
         self.rest_to.hash_into(hasher.text("expiry").text(&self.prefix));
         hasher.text(self.after.map_or("", |term| term.period.name()));
         hasher.number(self.after.map_or(0, |term| term.count.into())).text(self.zone.as_str()).number(self.grace_ms);
+        if self.renew {
+            hasher.text("renew");
+        }
     }
 }
 
@@ -194,7 +213,8 @@ impl Refill {
     }
 }
 
-/// A change of an account's end or refill. An opening or a transfer of 0 carries it, and a refill the time of the next.
+/// A change of an account's end or refill. An opening or a transfer of 0 carries it, a refill the time of the next,
+/// and a top-up its renewal.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -207,6 +227,8 @@ pub enum Schedule {
     StopRefill,
     /// Records that the refills of the credited account are paid until this time. A node rejects a request for it.
     NextRefill(u64),
+    /// Extends the end of the credited account to this time, if it has an earlier one. A node rejects a request for it.
+    Renewal(u64),
 }
 
 impl Schedule {
@@ -221,7 +243,7 @@ impl Schedule {
             Self::End(end) => end.ms() < Some(TIME_MAX_MS),
             Self::Refill(refill) => refill.start_ms < Some(TIME_MAX_MS) && refill.zone.is_known(),
             Self::StopRefill => true,
-            Self::NextRefill(_) => false,
+            Self::NextRefill(_) | Self::Renewal(_) => false,
         }
     }
 
@@ -253,6 +275,7 @@ impl Schedule {
             }
             Self::StopRefill => hasher.text("stop_refill"),
             Self::NextRefill(ms) => hasher.text("next_refill").number(*ms),
+            Self::Renewal(ms) => hasher.text("renewal").number(*ms),
         };
     }
 }

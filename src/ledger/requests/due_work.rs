@@ -29,6 +29,9 @@ pub struct DueWork {
     /// `sweeps` and `refills` count all of them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub mistimed: Vec<(AccountId, OverdueReason)>,
+    /// The sites that delay sweeps, because they may have renewed an expired account while they were offline (G3).
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub sweeps_wait_for: BTreeSet<NodeId>,
 }
 
 impl DueWork {
@@ -99,6 +102,9 @@ pub enum OverdueReason {
     /// The grace of the account is over, and it owes more than it has.
     #[error("it has expired, and owes an advance")]
     OwesAdvance,
+    /// A site may have a top-up that renews the account. [`DueWork::sweeps_wait_for`] lists these sites.
+    #[error("an unreachable site may have a top-up that renews it")]
+    SiteNotHeard,
 }
 
 /// Reads an unknown name as [`OverdueReason::Other`]. Serde does that only for the last variant, and a released variant
@@ -111,7 +117,7 @@ impl<'de> Deserialize<'de> for OverdueReason {
 }
 
 impl OverdueReason {
-    const KNOWN: [Self; 9] = [
+    const KNOWN: [Self; 10] = [
         Self::RestClosed,
         Self::MoneyElsewhere,
         Self::SourceEmpty,
@@ -121,6 +127,7 @@ impl OverdueReason {
         Self::NextTooLate,
         Self::WrongTerm,
         Self::OwesAdvance,
+        Self::SiteNotHeard,
     ];
 
     /// Returns the stable, machine-readable name of the reason.
@@ -136,6 +143,7 @@ impl OverdueReason {
             Self::NextTooLate => "next_too_late",
             Self::WrongTerm => "wrong_term",
             Self::OwesAdvance => "owes_advance",
+            Self::SiteNotHeard => "site_not_heard",
         }
     }
 

@@ -64,6 +64,10 @@ pub(crate) struct StatusJson {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[cfg_attr(feature = "http", schema(required = false))]
     floats: Vec<NodeFloatJson>,
+    /// The sites that delay this node's sweeps, because they may have renewed an expired card while they were offline.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(feature = "http", schema(required = false))]
+    sweeps_wait_for: Vec<NodeId>,
     /// The reason why the node cannot do everything that its state promises.
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<String>,
@@ -132,6 +136,7 @@ impl StatusJson {
         let known = status.cloned();
         let further_units = status.iter().flat_map(|status| &status.levels).flat_map(|levels| &levels.further_units);
         let floats = status.iter().flat_map(|status| &status.levels).flat_map(|levels| &levels.floats);
+        let awaited = status.iter().flat_map(|status| &status.levels).flat_map(|levels| &levels.due.sweeps_wait_for);
         Self {
             off: report.last_heard(node).map(|last| SiteOffJson::new(Some(last))),
             allowance: report.allowance_of(node).map(|allowance| AllowanceJson {
@@ -141,6 +146,7 @@ impl StatusJson {
             }),
             report: report.report_of(node).cloned(),
             floats: floats.map(|float| NodeFloatJson { float: *float }).collect(),
+            sweeps_wait_for: awaited.copied().collect(),
             state: status.map_or("unreachable", |status| status.state.name()),
             height: status.map(|status| status.height),
             tip: status.map(|status| status.tip),

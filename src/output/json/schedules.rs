@@ -116,6 +116,10 @@ pub(crate) struct RuleJson {
     zone: String,
     /// The grace period between an account's expiry and the sweep of its funds, in milliseconds.
     grace_ms: u64,
+    /// Present if each top-up extends its account's expiry date to `after` from that day.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[cfg_attr(feature = "http", schema(required = false))]
+    renew: bool,
 }
 
 impl From<&ExpiryRule> for RuleJson {
@@ -126,6 +130,7 @@ impl From<&ExpiryRule> for RuleJson {
             after: rule.after.map(|term| term.to_string()),
             zone: rule.zone.to_string(),
             grace_ms: rule.grace_ms,
+            renew: rule.renew,
         }
     }
 }

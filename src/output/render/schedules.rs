@@ -10,7 +10,11 @@ use crate::types::Unit;
 /// Returns a rule as text: `gift-* expire after 3 years; their money goes to breakage@A, 1 day after their end`.
 pub(crate) fn rule_text(rule: &ExpiryRule) -> String {
     let ExpiryRule { prefix, rest_to, .. } = rule;
-    let when = rule.after.map_or("can expire".to_owned(), |term| format!("expire after {term}"));
+    let when = match rule.after {
+        Some(term) if rule.renew => format!("expire {term} after their last top-up"),
+        Some(term) => format!("expire after {term}"),
+        None => "can expire".to_owned(),
+    };
     let grace = humantime::format_duration(Duration::from_millis(rule.grace_ms)).to_string().replace("day", " day");
     format!("{prefix}* {when}{}; their money goes to {rest_to}, {grace} {AFTER_EXPIRY}", zone_text(&rule.zone))
 }
@@ -31,6 +35,7 @@ pub(super) fn schedule_text(schedule: &Schedule) -> String {
         Schedule::Refill(refill) => format!("refilled {}", refill_text(refill)),
         Schedule::StopRefill => "refills stop".to_owned(),
         Schedule::NextRefill(next_ms) => format!("next refill {}", time(*next_ms)),
+        Schedule::Renewal(end_ms) => format!("valid at least until {}", time(*end_ms)),
     }
 }
 

@@ -40,6 +40,11 @@ pub(super) fn check(subject: &str, status: &Status, findings: &mut CheckResults)
         }
     }
 
+    if !due.sweeps_wait_for.is_empty() {
+        let message = format!("sweeps wait for {}", nodes_text(&due.sweeps_wait_for));
+        findings.warning(subject, message, "Bring each of these sites online, or remove it if it is gone for good.");
+    }
+
     if due.spent_sources.count > 0 {
         let example = due.spent_sources.example.map(|(account, _)| format!(", such as {account}"));
         let count = due.spent_sources.count;

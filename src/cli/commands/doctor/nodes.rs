@@ -300,6 +300,10 @@ fn check_level(statuses: &[&Status], findings: &mut CheckResults) {
     let message = format!("its chain has the format level {level}");
     if level < LEVEL_NEWEST && levels().all(|levels| levels.rises_to < LEVEL_NEWEST) {
         let advice = match level {
+            _ if levels().any(|levels| levels.may_hold(LEVEL_WITH_METADATA)) => {
+                "Run paxbank upgrade once all nodes run this version and you will not roll back. Until then, paxbank \
+                 expiry --renew is rejected."
+            }
             _ if levels().any(|levels| levels.may_hold(LEVEL_WITH_SCHEDULES)) => {
                 "Run paxbank upgrade once all nodes run this version and you will not roll back. Until then, payments \
                  with metadata are rejected."

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::super::schedule::rule_of;
+use super::plan::cards;
 use crate::cli::moment::OtherZone;
 use crate::cli::remark;
 use crate::input::genesis_table::{GenesisTable, ScheduleCells, TableError};
@@ -109,8 +110,25 @@ impl ScheduleReader<'_> {
         {
             schedules.entry(account).or_default().unloaded = balance;
         }
+        self.warn_of_renewals(table, &schedules);
         self.add_rule_ends(table, &mut schedules);
         Ok(schedules)
+    }
+
+    /// Warns if loading the balance of a row will extend the date in that row (G2).
+    fn warn_of_renewals(&self, table: &GenesisTable, schedules: &Schedules) {
+        let is_renewed = |account: AccountId| {
+            let Some(End::At(end_ms)) = schedules.get(&account).and_then(|schedule| schedule.end) else { return false };
+            rule_of(self.rules, account).and_then(|rule| rule.renewed_end_ms(self.now_ms)) > Some(end_ms)
+        };
+
+        if let Some(card) = cards(table).find(|card| card.balance > Amount::ZERO && is_renewed(card.account)) {
+            remark(format_args!(
+                "accounts such as {} get a later expiry date than their rows have, because loading a balance renews \
+                 them. To keep the dates of the file, run it a second time with --update.",
+                card.account
+            ));
+        }
     }
 
     fn add_rule_ends(&self, table: &GenesisTable, schedules: &mut Schedules) {

@@ -8,6 +8,7 @@ mod earlier;
 mod missed;
 mod report;
 mod resumed;
+mod revived;
 mod sending;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,6 +18,7 @@ use std::time::Duration;
 use self::earlier::SinceLoss;
 use self::missed::RepeatedSales;
 use self::report::{ReplayReport, RowEnd};
+use self::revived::RevivedCards;
 use super::RunFile;
 use crate::cli::commands::confirm_hidden_cells;
 use crate::cli::{CommandFailure, Finished, Output, remark};
@@ -115,7 +117,7 @@ pub(in crate::cli) async fn repeat_approvals(
     Ok(missing)
 }
 
-/// Makes all rows. Returns warnings about the refills that have missed some of them.
+/// Makes all rows. Returns warnings about the refills and the sweeps that have missed some of them.
 async fn make_all(
     client: &Client,
     approvals: &[LostApproval],
@@ -129,19 +131,25 @@ async fn make_all(
         TableReplay { client, within, rows: approvals, earlier, paid_again: BTreeMap::new(), ending_holds };
     let mut is_stuck = false;
     let mut sales = RepeatedSales::default();
+    let mut revived = RevivedCards::new(client.expiry_rules(within).await?);
+
     for step in approvals.chunk_by(|one, next| one.group.is_some() && one.group == next.group) {
         // Later rows may need the money or the state of an undecided one.
         let ends = if is_stuck { step.iter().map(|_| RowEnd::HeldBack).collect() } else { replay.make(step).await };
-        for (approval, end) in step.iter().zip(ends) {
+        for (approval, mut end) in step.iter().zip(ends) {
             is_stuck |= end.is_undecided();
             if let Some(other) = end.approved_id().filter(|id| *id != approval.id) {
                 replay.paid_again.insert((approval.id, approval.to()), other);
             }
             sales.record(approval, &end, &replay.earlier);
+            revived.add_sweeps(client, approval, &mut end).await;
             record(approval, &end);
         }
     }
-    Ok(sales.warnings(client, &replay.earlier, within).await)
+
+    let mut warnings = sales.warnings(client, &replay.earlier, within).await;
+    warnings.extend(revived.into_warnings());
+    Ok(warnings)
 }
 
 /// Gives a usable id to a row that releases a hold at its end time. Homes make all such releases under one id, which no

@@ -1,4 +1,4 @@
-//! The expiry rules, the ends and the refills in the settled state (E1, E2, F2).
+//! The expiry rules, the ends and the refills in the settled state (E1, E2, F2, G2).
 
 use std::collections::VecDeque;
 
@@ -74,7 +74,7 @@ impl ScheduleEvent {
     pub(crate) fn of(operation: &Operation, time_ms: Option<u64>, details: Option<&Details>) -> Option<Self> {
         let schedule = details?.schedule.as_deref()?.clone();
         let part = match (&schedule, operation.action) {
-            (Schedule::NextRefill(_), Action::Transfer { to, .. }) => to,
+            (Schedule::NextRefill(_) | Schedule::Renewal(_), Action::Transfer { to, .. }) => to,
             _ => operation.account(),
         };
         Some(Self { part, schedule, time_ms: time_ms.unwrap_or_default() })
@@ -109,12 +109,26 @@ impl Schedules {
         let refill = || self.refills.get(&account).or_else(|| settled?.refills.get(&account)).cloned();
         let changed = match event.schedule {
             Schedule::End(end) => return put(&mut self.ends, account, EndRecord(end, event.time_ms)),
+            Schedule::Renewal(end_ms) => return self.renew(account, end_ms, event.time_ms, settled),
             Schedule::Refill(new) => Some(new),
             Schedule::StopRefill => refill().map(|old| Refill { is_stopped: true, ..old }),
             Schedule::NextRefill(next_ms) => refill().map(|old| Refill { next_ms, ..old }),
         };
         if let Some(changed) = changed {
             put(&mut self.refills, account, changed);
+        }
+    }
+
+    /// Keeps the later of an account's end and `end_ms`, so that the order of renewals does not matter (G2).
+    fn renew(&mut self, account: AccountId, end_ms: u64, time_ms: u64, settled: Option<&Self>) {
+        let present = self.ends.get(&account).or_else(|| settled?.ends.get(&account)).copied();
+        let present = present.unwrap_or(EndRecord(End::Never, time_ms));
+
+        if present.0.ms().is_some_and(|present_ms| present_ms < end_ms) {
+            put(&mut self.ends, account, EndRecord(End::At(end_ms), time_ms));
+        } else if settled.is_some() {
+            // A block may still set an earlier end. The row makes the home apply its log again after each block.
+            put(&mut self.ends, account, present);
         }
     }
 
@@ -144,6 +158,11 @@ impl Bank {
     /// Returns the replaced expiry rules, and then the present ones. Adding them in this order gives the same rules.
     pub(crate) fn expiry_history(&self) -> impl Iterator<Item = &ExpiryRule> {
         self.rules.expiry.replaced.iter().chain(self.expiry_rules())
+    }
+
+    /// Returns true if [`Self::expiry_history`] has all rules that the bank has ever had.
+    pub(crate) fn has_whole_expiry_history(&self) -> bool {
+        self.rules.expiry.replaced.len() < RULES_MAX
     }
 
     /// Returns the rule that covers an account. An end counts only while a rule covers its account.

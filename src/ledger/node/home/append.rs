@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use super::own_entry::OwnEntry;
-use super::{Home, Step, TransferAccounts};
+use super::{Home, Step, TransferAccounts, schedules};
 use crate::ledger::chain::bank::schedules::ScheduleEvent;
 use crate::ledger::entries::encumbrances::AccountEvent;
 use crate::ledger::requests::answers::Facts;
@@ -37,6 +37,11 @@ impl Home {
     ) -> Seq {
         let refill = step.repeated_ms.and_then(|time_ms| self.as_repeated_refill(request, details, time_ms));
         let details = refill.as_ref().or(details);
+
+        let time_ms = step.repeated_ms.unwrap_or(self.clock.wall_ms());
+        let renewing = schedules::with_renewal(&self.local, &action, details, time_ms);
+        let details = renewing.as_ref().or(details);
+
         self.append_entry(step, &Operation { id: request.id, action }, details, accounts)
     }
 

@@ -119,13 +119,18 @@ impl Home {
         let (Chore::Sweep(at) | Chore::Refill(at)) = chore;
         let account = self.local.bank.balances().name_at(at);
         let next = match chore {
-            Chore::Sweep(_) => judge.sweep(account, self.agenda.sweep_due_ms(&self.local, at, voters_ms)),
+            Chore::Sweep(_) => judge.sweep(account, self.agenda.sweep_times(&self.local, at, voters_ms)),
             Chore::Refill(_) => judge.refill(account),
         };
 
         // Without a clearance, no money may move, and requested money cannot have arrived. The chore stays first on the
         // agenda until a collection ends (F4).
-        if clearance.is_none() && (has_fetched || matches!(next, NextStep::Sweep(_) | NextStep::Refill(_))) {
+        let needs_collection = match next {
+            NextStep::Sweep(_) | NextStep::Refill(_) => clearance.is_none(),
+            NextStep::HearSites { since_ms, .. } => self.can_hear_more_sites(since_ms, due_ms),
+            _ => clearance.is_none() && has_fetched,
+        };
+        if needs_collection {
             self.agenda.await_collection(self.pending.allocate_number(), voters_ms);
             step.settle = true;
             step.settle_all = true;
@@ -145,6 +150,8 @@ impl Home {
             NextStep::Nothing => {}
             NextStep::Later(due_ms) => self.agenda.add(due_ms, chore),
             NextStep::Hindered(why) => self.agenda.postpone_failed(&self.local, chore, why, has_fetched, voters_ms),
+            NextStep::HearSites { again_ms: Some(again_ms), .. } => self.agenda.add(again_ms, chore),
+            NextStep::HearSites { since_ms, again_ms: None } => self.agenda.postpone_for_sites(at, since_ms, voters_ms),
             NextStep::Fetch { payer, amount } => {
                 self.search_funds(step, FundsSearch::for_amount(&self.local, payer, amount, self.clock.id_of_now()));
                 self.agenda.await_funds(chore, voters_ms);
@@ -155,6 +162,14 @@ impl Home {
             NextStep::MoveRefill(entries) => (*entries).into_iter().for_each(|entry| _ = self.append_own(step, entry)),
         }
         true
+    }
+
+    /// Returns true if a site that is not heard since `since_ms` is connected, and no collection has tried to hear it
+    /// since the chore became due.
+    fn can_hear_more_sites(&self, since_ms: u64, due_ms: u64) -> bool {
+        let has_tried = self.agenda.clearance_for(since_ms.max(due_ms), self.clock.now()).is_some();
+        let mut missing = self.agenda.heard_sites().missing(&self.local, since_ms);
+        !has_tried && missing.any(|site| !self.links.unheard().contains(&site))
     }
 
     /// Appends the sweep of an expired account, and pays the account's debts with the money that the sweep has left.

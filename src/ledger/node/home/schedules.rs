@@ -4,6 +4,8 @@
 //! - This file decides the requests for ends and refills, and refuses the payments of expired accounts.
 //! - `agenda.rs` knows which accounts are due, and sets the pace.
 //! - `chores.rs` decides on the sweep or the refill of one account.
+//! - `renewals.rs` moves the end of an account with each top-up (G1, G2, G4).
+//! - `heard_sites.rs` knows the sites that may have such a top-up in their logs (G3).
 //! - `early_sales.rs` counts the sales that come before a refill that is due.
 //! - `mistimed.rs` finds the accounts that wrong clocks have affected.
 //! - `hindered.rs` reports the accounts whose sweep or refill fails.
@@ -11,8 +13,10 @@
 mod agenda;
 mod chores;
 mod early_sales;
+mod heard_sites;
 mod hindered;
 mod mistimed;
+mod renewals;
 
 use super::{LocalBank, TransferAccounts};
 use crate::ledger::refusal::Refusal;
@@ -22,6 +26,7 @@ pub(super) use agenda::{Agenda, Chore};
 pub(super) use chores::{ChoreJudge, NextStep};
 pub(super) use early_sales::EarlySales;
 pub(super) use mistimed::Timing;
+pub(super) use renewals::{is_possible_renewal, with_renewal};
 
 /// Returns the grounds against a payment or a hold at `time_ms`, if one of its accounts has expired (E3).
 pub(super) fn grounds_if_expired(

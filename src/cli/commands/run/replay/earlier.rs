@@ -56,7 +56,7 @@ impl Scheduled {
         match details.schedule.as_deref()? {
             Schedule::End(_) => Some(Self::End(part.whole())),
             Schedule::Refill(_) | Schedule::StopRefill => Some(Self::Refill(part)),
-            Schedule::NextRefill(_) => None,
+            Schedule::NextRefill(_) | Schedule::Renewal(_) => None,
         }
     }
 }

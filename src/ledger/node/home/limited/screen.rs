@@ -8,6 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::budget::Budget;
 use crate::ledger::entries::calendar::TIME_MAX_MS;
 use crate::ledger::entries::encumbrances::AccountEvent;
+use crate::ledger::node::home::schedules::is_possible_renewal;
 use crate::ledger::{
     AccountState, Action, Bank, Debt, DebtMark, Details, DueMark, HoldId, LogOffer, Operation, Schedule,
 };
@@ -67,6 +68,8 @@ pub(super) fn screen(bank: &Bank, site: NodeId, budget: Budget, log: &LogOffer) 
         // `together` is the size of the group that begins with this entry. No group may begin inside another.
         require(together == 0 || index == group_end, WaitReason::Invalid)?;
         require(time_ms.max(details.and_then(|details| details.until_ms)) < Some(TIME_MAX_MS), WaitReason::Invalid)?;
+        let is_allowed = |details| may_schedule(bank, &operation.action, details, time_ms.unwrap_or_default());
+        require(details.is_none_or(is_allowed), WaitReason::Invalid)?;
         state.check(operation, details)?;
 
         group_end = group_end.max(index + together.max(1));
@@ -81,14 +84,15 @@ pub(super) fn screen(bank: &Bank, site: NodeId, budget: Budget, log: &LogOffer) 
     (LogOffer { operations, extras, ..nothing }, checked.err())
 }
 
-/// Returns false if an entry sets or pays a refill, or changes the expiry date of an existing account. A limited site
-/// may do neither (E2, F1).
-fn may_schedule(action: &Action, details: &Details) -> bool {
+/// Returns false if an entry sets or pays a refill, or changes the expiry date of an existing account other than by a
+/// renewal. A limited site may do neither (E2, F1, G4).
+fn may_schedule(bank: &Bank, action: &Action, details: &Details, time_ms: u64) -> bool {
     match (action, details.schedule.as_deref()) {
         _ if details.due == Some(DueMark::Refill) => false,
         (Action::Open { account }, Some(end @ Schedule::End(_))) => end.is_request() && !account.is_remote_part(),
         // The site may have had refills before it was limited.
         (Action::Transfer { from, .. }, Some(Schedule::StopRefill)) => !from.is_remote_part(),
+        (_, Some(&Schedule::Renewal(end_ms))) => is_possible_renewal(bank, action, details, time_ms, end_ms),
         (_, schedule) => schedule.is_none(),
     }
 }
@@ -110,7 +114,6 @@ struct Screening<'a> {
 impl Screening<'_> {
     /// Checks that an entry is valid, and charges it to the site's allowances.
     fn check(&mut self, operation: &Operation, details: Option<&Details>) -> Result<(), WaitReason> {
-        require(details.is_none_or(|details| may_schedule(&operation.action, details)), WaitReason::Invalid)?;
         self.apply(operation, details).ok_or(WaitReason::Invalid)?;
         require(self.budget.allows_entry(self.bank, self.site, &operation.action, details), WaitReason::Parts)?;
         require(self.budget.entries.take(1), WaitReason::Entries)?;

@@ -12,6 +12,7 @@ use std::collections::BTreeSet;
 use super::conclude::CompleteCollection;
 use super::pending::PendingOrder;
 use crate::ledger::node::effect::Effect;
+use crate::ledger::node::home::schedules::Timing;
 use crate::ledger::node::home::{ArrivalNumber, Home, HomeAction, Step};
 use crate::ledger::refusal::Refusal;
 use crate::ledger::{Answer, Deadline, Request, Split, Ticket};
@@ -45,7 +46,8 @@ impl Home {
         let mut step = Step::default();
         self.decide_pending(&mut step, for_orders.map(|not_heard| CompleteCollection { began, not_heard }));
         if let Some(not_heard) = for_orders {
-            self.agenda.note_collection(began, not_heard, self.clock.now());
+            let timing = Timing { local: &self.local, clock: &self.clock, voters_ms: self.bank_ms() };
+            self.agenda.note_collection(timing, began, not_heard);
         }
         if let Some(not_heard) = not_heard {
             self.answer_collection_waiters(&mut step, began, not_heard);

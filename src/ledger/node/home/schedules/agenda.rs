@@ -2,20 +2,22 @@
 //! or a periodic refill.
 //!
 //! The agenda only says when to look at an account, and `chores.rs` then decides by the account's state. An outdated
-//! item is therefore harmless, and is never removed early. The agenda is not stored, because a start computes it from
+//! item is therefore harmless, and need not be removed. The agenda is not stored, because a start computes it from
 //! the chain.
 //!
 //! Times in milliseconds are those of the voters. A [`Deadline`] is a time of the steady clock.
 
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::early_sales::LEAD_MAX_MS;
+use super::heard_sites::{CLOCK_ERROR_MAX_MS, HeardSites};
 use super::hindered::Hindered;
 use super::{EarlySales, Timing};
 use crate::ledger::chain::accounts::Place;
 use crate::ledger::chain::bank::schedules::{EndRecord, ScheduleEvent};
 use crate::ledger::node::home::{ArrivalNumber, LocalBank, successors};
-use crate::ledger::{Action, Block, Change, Deadline, DueWork, End, OverdueReason, Schedule};
+use crate::ledger::{Action, Block, Change, Deadline, DueWork, End, LEVEL_WITH_RENEWALS, OverdueReason, Schedule};
 use crate::types::{AccountId, Amount, NodeId};
 
 /// Pause after a turn that has left work, in milliseconds. Payments are decided meanwhile.
@@ -46,6 +48,22 @@ pub(in crate::ledger::node::home) enum Chore {
     Sweep(Place),
 }
 
+/// The times for which the sweep of an account waits.
+#[derive(Clone, Copy)]
+pub(in crate::ledger::node::home) struct SweepTimes {
+    /// The end of the grace period.
+    pub(super) due_ms: u64,
+    /// If loads renew the account, the time after which no site accepts one. All sites must be heard since (G3).
+    pub(super) loads_end_ms: Option<u64>,
+}
+
+impl SweepTimes {
+    /// Returns when the home first looks at the account.
+    pub(super) fn first_ms(self) -> u64 {
+        self.loads_end_ms.unwrap_or(self.due_ms)
+    }
+}
+
 /// A finished collection of all logs, which allows sweeps and refills for a short time.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct Clearance {
@@ -71,6 +89,7 @@ pub(in crate::ledger::node::home) struct Agenda {
     /// The arrival times of expiry dates that were already in the past. Their grace periods start on arrival (E4).
     late_ends: BTreeMap<Place, u64>,
     hindered: Hindered,
+    heard_sites: HeardSites,
     /// The time of the last failed attempt of each refill that is still due.
     failed_refills: BTreeMap<Place, u64>,
     early_sales: EarlySales,
@@ -113,6 +132,7 @@ impl Agenda {
         // If the clocks were set back, postponed chores are now scheduled far in the future, so add them again.
         if last.is_some_and(|last| last.lead_ms > present.lead_ms) {
             self.note_all(local);
+            self.heard_sites = HeardSites::default();
         }
         timing.all_suspects().for_each(|chore| self.add(0, chore));
         local.bank.marks().debts().iter().for_each(|debt| self.note_money(local, debt.account));
@@ -123,6 +143,10 @@ impl Agenda {
         let Timing { local, voters_ms: now_ms, .. } = timing;
         if let Some(Change::Expiry(_)) = block.change() {
             self.note_all(local);
+        }
+
+        if local.bank.expiry_rules().iter().any(|rule| rule.renew) {
+            self.heard_sites.note_block(block, now_ms);
         }
 
         for (entry, _, details) in block.entries() {
@@ -148,7 +172,7 @@ impl Agenda {
         // Record a late expiry date before the sweep is scheduled, because it moves the grace period.
         for event in ScheduleEvent::all_in(block) {
             let Some(at) = local.own_place(local.bank.whole_of(event.part)) else { continue };
-            if let Schedule::End(End::At(end_ms)) = event.schedule
+            if let Schedule::End(End::At(end_ms)) | Schedule::Renewal(end_ms) = event.schedule
                 && end_ms < now_ms
             {
                 self.late_ends.insert(at, now_ms);
@@ -165,12 +189,32 @@ impl Agenda {
         }
     }
 
+    /// Removes the sweeps of the accounts that the next block renews, which [`Self::note_block`] then adds again.
+    /// Otherwise each top-up would leave an outdated item for years.
+    pub(in crate::ledger::node::home) fn remove_renewed(&mut self, local: &LocalBank, block: &Block) {
+        if block.level() < LEVEL_WITH_RENEWALS {
+            return;
+        }
+
+        for event in ScheduleEvent::all_in(block).filter(|event| matches!(event.schedule, Schedule::Renewal(_))) {
+            if let Some(at) = local.own_place(local.bank.whole_of(event.part))
+                && let Some(times) = self.sweep_times(local, at, 0)
+                && let Entry::Occupied(mut chores) = self.by_time.entry(rounded(times.first_ms()))
+            {
+                chores.get_mut().remove(&Chore::Sweep(at));
+                if chores.get().is_empty() {
+                    chores.remove();
+                }
+            }
+        }
+    }
+
     /// Clears the failures of an account whose expiry date or refill has changed. If the new value looks wrong, queues
     /// the account at once, so that the status reports it.
     fn note_timing(&mut self, timing: Timing<'_>, at: Place, schedule: &Schedule) {
         let account = timing.local.bank.balances().name_at(at);
         let (chore, is_mistimed) = match schedule {
-            Schedule::End(_) => (Chore::Sweep(at), timing.has_wrong_term(account)),
+            Schedule::End(_) | Schedule::Renewal(_) => (Chore::Sweep(at), timing.has_wrong_term(account)),
             _ => (Chore::Refill(at), timing.has_late_refill(account)),
         };
 
@@ -190,6 +234,10 @@ impl Agenda {
         &self.early_sales
     }
 
+    pub(in crate::ledger::node::home) fn heard_sites(&self) -> &HeardSites {
+        &self.heard_sites
+    }
+
     /// Adds an account whose state, end or refill has changed.
     fn note_change(&mut self, local: &LocalBank, part: AccountId) {
         self.note_money(local, part);
@@ -200,9 +248,9 @@ impl Agenda {
     pub(in crate::ledger::node::home) fn note_money(&mut self, local: &LocalBank, part: AccountId) {
         if !local.bank.schedules().ends.is_empty()
             && let Some(at) = local.own_place(local.bank.whole_of(part))
-            && let Some(due_ms) = self.sweep_due_ms(local, at, 0)
+            && let Some(times) = self.sweep_times(local, at, 0)
         {
-            self.add(due_ms, Chore::Sweep(at));
+            self.add(times.first_ms(), Chore::Sweep(at));
         }
     }
 
@@ -213,30 +261,36 @@ impl Agenda {
         }
     }
 
-    /// Returns the end of an account's grace period, after which it is swept, as far as it is known at `voters_ms`.
-    pub(in crate::ledger::node::home) fn sweep_due_ms(
+    /// Returns the times of an account's sweep, as far as they are known at `voters_ms`.
+    pub(in crate::ledger::node::home) fn sweep_times(
         &self,
         local: &LocalBank,
         at: Place,
         voters_ms: u64,
-    ) -> Option<u64> {
+    ) -> Option<SweepTimes> {
         let account = local.bank.balances().name_at(at);
         let &EndRecord(end, entry_ms) = local.bank.schedules().ends.get(&account)?;
-        let grace_ms = local.bank.expiry_rule_for(account)?.grace_ms;
+        let rule = local.bank.expiry_rule_for(account)?;
+        let grace_ms = rule.grace_ms;
 
         // One wrong clock may have dated the entry or its arrival years ahead.
         let is_credible = |ms: &u64| *ms <= voters_ms.saturating_add(grace_ms);
         let set_ms = self.late_ends.get(&at).copied().into_iter().chain([entry_ms]).filter(is_credible);
-        Some(set_ms.fold(end.ms()?, u64::max).saturating_add(grace_ms))
+        let ended_ms = set_ms.fold(end.ms()?, u64::max);
+
+        // A site whose clock is behind accepts loads for a little longer.
+        let loads_end_ms = ended_ms.saturating_add(CLOCK_ERROR_MAX_MS.min(grace_ms / 10));
+        Some(SweepTimes { due_ms: ended_ms.saturating_add(grace_ms), loads_end_ms: rule.renew.then_some(loads_end_ms) })
     }
 
     /// Adds a chore.
     pub(in crate::ledger::node::home) fn add(&mut self, due_ms: u64, chore: Chore) {
-        self.by_time
-            .entry(due_ms.checked_next_multiple_of(ROUNDED_TO_MS).unwrap_or(u64::MAX))
-            .or_default()
-            .insert(chore);
+        self.by_time.entry(rounded(due_ms)).or_default().insert(chore);
     }
+}
+
+fn rounded(due_ms: u64) -> u64 {
+    due_ms.checked_next_multiple_of(ROUNDED_TO_MS).unwrap_or(u64::MAX)
 }
 
 /// Taking turns.
@@ -286,6 +340,12 @@ impl Agenda {
         self.add(voters_ms.saturating_add(pause_ms + self.hindered.len() as u64), chore);
     }
 
+    /// Postpones a sweep that is due, because some sites are not heard since `since_ms` (G3).
+    pub(in crate::ledger::node::home) fn postpone_for_sites(&mut self, at: Place, since_ms: u64, voters_ms: u64) {
+        self.hindered.insert_awaiting_sites(at, since_ms);
+        self.add(voters_ms.saturating_add(RETRY_MS + self.hindered.len() as u64), Chore::Sweep(at));
+    }
+
     /// Returns true if an attempt to refill an account has failed at `since_ms` or later.
     pub(super) fn has_refill_failed(&self, at: Place, since_ms: u64) -> bool {
         self.failed_refills.get(&at).is_some_and(|failed_ms| *failed_ms >= since_ms)
@@ -327,13 +387,15 @@ impl Agenda {
     /// Records a complete collection, which began after the arrival of `began`.
     pub(in crate::ledger::node::home) fn note_collection(
         &mut self,
+        timing: Timing<'_>,
         began: ArrivalNumber,
         not_heard: &BTreeSet<NodeId>,
-        now: Deadline,
     ) {
+        let now = timing.clock.now();
         if let Some((_, up_to_ms)) = self.awaited.take_if(|(number, _)| *number <= began) {
             let until = Deadline(now.0.saturating_add(CLEARED_FOR_MS));
             self.clearance = Some(Clearance { up_to_ms, until, not_heard: not_heard.clone() });
+            self.heard_sites.note_collection(timing.local, not_heard, up_to_ms.min(timing.voters_ms));
             self.next_turn_ms = now.0;
         }
     }
@@ -360,10 +422,12 @@ impl Agenda {
 
     /// Returns the work that is due at `voters_ms`.
     pub(in crate::ledger::node::home) fn due_work(&self, local: &LocalBank, now: Deadline, voters_ms: u64) -> DueWork {
+        let awaited = self.hindered.sites_awaited_since_ms().map(|since_ms| self.heard_sites.missing(local, since_ms));
         DueWork {
             waiting: self.by_time.range(..=voters_ms).map(|(_, chores)| chores.len() as u64).sum(),
             late_ms: self.stalled_since.map_or(0, |since| now.0.saturating_sub(since.0)),
             not_heard: self.missed_sites.clone(),
+            sweeps_wait_for: awaited.into_iter().flatten().collect(),
             ..self.hindered.report(local)
         }
     }

@@ -5,13 +5,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::agenda::SweepTimes;
 use super::{Agenda, EarlySales, Timing};
 use crate::ledger::chain::accounts::Place;
 use crate::ledger::node::home::limited::LimitedSites;
 use crate::ledger::node::home::own_entry::OwnEntry;
 use crate::ledger::node::home::{Clock, LocalBank, successors};
-use crate::ledger::{AccountState, Details, DueMark, OverdueReason, Refill, Schedule};
+use crate::ledger::{AccountState, Details, DueMark, ExpiryRule, OverdueReason, Refill, Schedule};
 use crate::types::{AccountId, Amount, NodeId, sum};
+
+/// Longest pause between two attempts to hear the missing sites during a grace period. Each may need a collection.
+const HEAR_AGAIN_MS_MAX: u64 = 10 * 60_000;
 
 /// The next step for an account that may be due.
 pub(in crate::ledger::node::home) enum NextStep {
@@ -21,6 +25,12 @@ pub(in crate::ledger::node::home) enum NextStep {
     Later(u64),
     /// The work cannot be done now. The status reports the reason, and the home tries again later.
     Hindered(OverdueReason),
+    /// Some sites are not heard since `since_ms`, and may have renewed the account (G3).
+    HearSites {
+        since_ms: u64,
+        /// The time of the next attempt, or `None` if the grace period is over, so that the sweep is overdue.
+        again_ms: Option<u64>,
+    },
     /// The other sites of the `payer` must send this amount first.
     Fetch {
         payer: AccountId,
@@ -51,11 +61,11 @@ pub(in crate::ledger::node::home) struct ChoreJudge<'a> {
 }
 
 impl ChoreJudge<'_> {
-    /// Returns the next step in sweeping an account whose grace period ends at `due_ms`.
-    pub(in crate::ledger::node::home) fn sweep(&self, account: AccountId, due_ms: Option<u64>) -> NextStep {
+    /// Returns the next step in sweeping an account.
+    pub(in crate::ledger::node::home) fn sweep(&self, account: AccountId, times: Option<SweepTimes>) -> NextStep {
         let local = self.local;
-        let (Some(due_ms), Some(rule), Some(at)) =
-            (due_ms, local.bank.expiry_rule_for(account), local.own_place(account))
+        let (Some(times), Some(rule), Some(at)) =
+            (times, local.bank.expiry_rule_for(account), local.own_place(account))
         else {
             return NextStep::Nothing;
         };
@@ -70,16 +80,33 @@ impl ChoreJudge<'_> {
         if self.timing().has_wrong_term(account) {
             return NextStep::Hindered(OverdueReason::WrongTerm);
         }
-        let due_ms = due_ms.max(self.last_loss_ms(account, at).saturating_add(rule.grace_ms));
-        if due_ms > self.voters_ms {
-            return NextStep::Later(due_ms);
+        if times.first_ms() > self.voters_ms {
+            return NextStep::Later(times.first_ms());
         }
 
         let here = local.book.spendable(at);
         let left = |not_heard| if local.book.is_shared(at) { local.left_after_debts(account, not_heard) } else { here };
         let nobody = BTreeSet::new();
         let within_reach = left(self.not_heard);
-        if here == Amount::ZERO && left(&nobody) == Amount::ZERO {
+        let is_empty = here == Amount::ZERO && left(&nobody) == Amount::ZERO;
+        let due_ms = times.due_ms.max(self.last_loss_ms(account, at, rule).saturating_add(rule.grace_ms));
+
+        // The sites are heard during the grace period, so that shops that close at night delay no sweep.
+        if let Some(since_ms) = times.loads_end_ms
+            && !is_empty
+            && self.agenda.heard_sites().missing(local, since_ms).next().is_some()
+        {
+            let again_ms = self.voters_ms.saturating_add((rule.grace_ms / 10).clamp(1, HEAR_AGAIN_MS_MAX));
+            return NextStep::HearSites {
+                since_ms,
+                again_ms: (due_ms > self.voters_ms).then_some(again_ms.min(due_ms)),
+            };
+        }
+        if due_ms > self.voters_ms {
+            return NextStep::Later(due_ms);
+        }
+
+        if is_empty {
             let owes = self.timing().has_uncovered_debt(account);
             return if owes { NextStep::Hindered(OverdueReason::OwesAdvance) } else { NextStep::Nothing };
         }
@@ -107,11 +134,12 @@ impl ChoreJudge<'_> {
 
     /// Returns when a store was last lost that may have approved payments of an account, or 0. The grace period
     /// restarts then, because these payments need the money when they are repeated (R19). Sites without a part of the
-    /// account do not count, because a bank with many shops would otherwise never sweep.
-    fn last_loss_ms(&self, account: AccountId, at: Place) -> u64 {
+    /// account count only if they can have renewed it (G3), because each further site makes sweeps later.
+    fn last_loss_ms(&self, account: AccountId, at: Place, rule: &ExpiryRule) -> u64 {
         let local = self.local;
+        let renewing_sites = rule.renew.then(|| local.bank.nodes()).into_iter().flatten();
         let parts = local.book.is_shared(at).then(|| local.usable_parts(account)).into_iter().flatten();
-        let sites = parts.map(|(part, _)| local.bank.home_of(part)).chain([local.me]);
+        let sites = parts.map(|(part, _)| local.bank.home_of(part)).chain([local.me]).chain(renewing_sites);
         sites.filter_map(|site| local.bank.members().lost_up_to(site)).max().map_or(0, |id| id.unix_ms())
     }
 

@@ -15,6 +15,8 @@ const MISTIMED_LISTED_MAX: usize = 100;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Hindered {
     sweeps: BTreeMap<Place, OverdueReason>,
+    /// The `sweeps` that wait for sites, each with the time since which all sites must be heard (G3).
+    awaiting_sites: BTreeMap<Place, u64>,
     refills: BTreeMap<Place, OverdueReason>,
     /// Refills with `up_to` whose source is empty.
     spent_sources: BTreeMap<Place, OverdueReason>,
@@ -39,10 +41,21 @@ impl Hindered {
         }
     }
 
+    pub(super) fn insert_awaiting_sites(&mut self, at: Place, since_ms: u64) {
+        self.sweeps.insert(at, OverdueReason::SiteNotHeard);
+        self.awaiting_sites.insert(at, since_ms);
+    }
+
+    /// Returns the latest time since which a sweep needs all sites to be heard.
+    pub(super) fn sites_awaited_since_ms(&self) -> Option<u64> {
+        self.awaiting_sites.values().copied().max()
+    }
+
     pub(super) fn remove(&mut self, chore: Chore) {
         match chore {
             Chore::Sweep(at) => {
                 self.sweeps.remove(&at);
+                self.awaiting_sites.remove(&at);
                 self.wrong_terms.remove(&at);
                 self.debtors.remove(&at);
             }

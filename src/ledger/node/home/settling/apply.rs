@@ -80,7 +80,10 @@ impl Home {
         let hash = block.hash();
         let own = block.run_of(self.local.me).map_or(&[][..], |run| &run.operations);
 
-        // The bank advances first, because its new watermark says where the log begins.
+        // The agenda finds its items by the ends from before the block.
+        self.agenda.remove_renewed(&self.local, block);
+
+        // The bank advances before the log, because its new watermark says where the log begins.
         let last_seq = self.local.last_seq();
         self.local.bank.advance(delta);
         self.local.book.remove_settled(own.len(), self.local.log_first());
