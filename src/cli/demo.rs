@@ -4,10 +4,12 @@ mod advance;
 mod retail;
 
 use std::cell::Cell;
+use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use clap::Args;
+use futures_util::future::join_all;
 use serde_json::json;
 use tempfile::TempDir;
 use tracing::Level;
@@ -15,7 +17,7 @@ use tracing::Level;
 pub(super) use self::advance::Advance;
 use super::commands::converse;
 use super::node::cannot_start;
-use super::node::http::Sockets;
+use super::node::http::serve_demo;
 use super::session::{ClientCommands, SessionArgs};
 use super::signals::Signals;
 use super::{CommandFailure, Finished, Output, Report, conclude, log};
@@ -39,7 +41,7 @@ const EXAMPLES: &str = "Examples:
 const NOTES: &str = "\
 The demo runs the nodes A, B and C on local ports. Its prompt accepts every client command, and can simulate failures
 with kill C, revive C, partition A | B C and heal. Other terminals can connect with the printed export command. A build
-with HTTP support also serves the web console. quit, Ctrl-D, SIGTERM or the end of a script stops the nodes.
+with HTTP support serves each site's console. quit, Ctrl-D, SIGTERM or the end of a script stops the nodes.
 
 Each site has a float of 100, such as float@C, from which it advances up to 20 to a customer whose funds are
 unreachable. To try that with card:ann@A, which has 50, type partition C. Then run, here or in another terminal:
@@ -176,11 +178,10 @@ impl RunDemo {
     async fn converse(self, directory: &Path, output: Output, demo: &mut Demo) -> Result<u8, CommandFailure> {
         let addresses = addresses_of(demo);
         let nodes = addresses.join(",");
-        let http = match Sockets::anywhere().await? {
-            Some(sockets) => Some(sockets.serve_demo(demo, directory)?),
-            None => None,
-        };
-        let at = http.as_ref().map(|http| format!("http://{}", http.address()));
+        let servers = serve_demo(demo, directory).await?;
+        let consoles: BTreeMap<_, _> =
+            servers.iter().map(|(site, http)| (*site, format!("http://{}", http.address()))).collect();
+        let at = consoles.values().next();
 
         let place = match self.keep {
             Some(_) => format!("in {}", directory.display()),
@@ -188,7 +189,11 @@ impl RunDemo {
         };
         conclude(&match output {
             Output::Human => {
-                let page = at.map(|at| format!("\nWeb console: {at}\nOpenAPI document: {at}/openapi.json"));
+                let others: Vec<_> = consoles.iter().skip(1).map(|(site, at)| format!("{site} at {at}")).collect();
+                let others = others.join(" and ");
+                let page = at.map(|at| {
+                    format!("\nWeb console: {at}\nOther sites' consoles: {others}\nOpenAPI document: {at}/openapi.json")
+                });
                 let payment = if self.retail { "card-1004@A sales 4.50 --till A" } else { "A B 5" };
                 format!(
                     "The nodes {} are running, with their stores {place}.{}\n\
@@ -203,6 +208,7 @@ impl RunDemo {
                 let mut result = json!({ "nodes": nodes, "directory": directory.display().to_string() });
                 if let Some(at) = at {
                     result["http"] = json!(at);
+                    result["consoles"] = json!(consoles);
                 }
                 result.to_string()
             }
@@ -221,9 +227,7 @@ impl RunDemo {
             status = session => status,
         };
 
-        if let Some(http) = http {
-            http.stop(true).await;
-        }
+        join_all(servers.into_values().map(|http| http.stop(true))).await;
         status
     }
 }

@@ -2,14 +2,18 @@
 //!
 //! A *float* is an account out of which a site that is cut off advances money to its customers.
 
+use std::sync::Arc;
+
 use actix_web::{get, web};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
+use super::ServerState;
 use super::answer::{Problem, Problems};
 use super::clients::HttpCaller;
 use super::till::PathAccount;
 use super::waiting::Within;
+use crate::client::Client;
 use crate::output::json::{DebtJson, FloatJson};
 use crate::types::AccountId;
 use crate::wire::client::LIST_PAGE_MAX;
@@ -56,12 +60,22 @@ pub(super) async fn get_debts(
     caller: HttpCaller,
     account: PathAccount,
     params: web::Query<DebtsParams>,
+    server_state: web::Data<ServerState>,
 ) -> Result<web::Json<FloatDebts>, Problem> {
     let count = params.count.unwrap_or(LIST_PAGE_MAX);
     if !(1..=LIST_PAGE_MAX).contains(&count) {
         return Err(Problem::usage(format!("count must be between 1 and {LIST_PAGE_MAX}")));
     }
-    let page = caller.client().await?.debts(*account, params.after, count, params.within_ms.0).await?;
+
+    // Only an offline site knows its latest advances, so it answers even if a longer chain was seen at another node.
+    let borrowed = caller.client().await?;
+    let mut client = Client::clone(&borrowed);
+    let gaps = server_state.streams.feed.gaps().await;
+    if gaps.is_some_and(|gaps| gaps.told.is_cut_off && gaps.node == account.home()) {
+        client = client.sharing_seen_height(Arc::default());
+    }
+
+    let page = client.debts(*account, params.after, count, params.within_ms.0).await?;
     let debts = page.told.debts.iter().map(DebtJson::from).collect();
     Ok(web::Json(FloatDebts { float: FloatJson::from(&page), debts, next: page.told.next }))
 }

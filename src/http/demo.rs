@@ -1,5 +1,6 @@
 //! Requests of a demo's visitors, who kill nodes, restart them, cut the links between them, and move the clock.
 
+use std::collections::BTreeMap;
 use std::time::{Duration, UNIX_EPOCH};
 
 use actix_web::http::header::{DATE, HeaderMap, HeaderName, HeaderValue};
@@ -15,6 +16,15 @@ use crate::types::NodeId;
 use crate::wire::clock::{test_clock_offset_ms, wall_clock_ms};
 
 const CLOCK_OFFSET: HeaderName = HeaderName::from_static("paxbank-clock-offset");
+
+/// The settings that only the servers of a demo have.
+#[derive(Clone)]
+pub(crate) struct DemoFront {
+    /// Executes the orders of visitors.
+    pub(crate) orders: Orders,
+    /// The port of each site's server, so that the consoles can link to each other.
+    pub(crate) ports: BTreeMap<NodeId, u16>,
+}
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]

@@ -35,6 +35,7 @@ mod new_payment;
 mod nodes;
 mod now;
 mod openapi;
+mod own_site;
 mod page;
 mod payments;
 mod place;
@@ -74,10 +75,10 @@ use utoipa::openapi::OpenApi;
 use utoipa_actix_web::AppExt as _;
 
 use self::clients::Clients;
+pub(crate) use self::demo::DemoFront;
 use self::pool::ClientPool;
 use crate::actors::steady::SteadyClock;
 use crate::client::OwnNode;
-use crate::node::demo::Orders;
 use crate::node::monitor::Monitor;
 use crate::types::NodeId;
 use crate::types::entropy::Entropy;
@@ -109,8 +110,8 @@ pub(crate) struct Front {
     pub(crate) monitor: Watched,
     /// Directories with the node's durable data, which may become full.
     pub(crate) disks: Vec<PathBuf>,
-    /// Executes the orders of a demo's visitors.
-    pub(crate) demo: Option<Orders>,
+    /// Present if the server belongs to a demo.
+    pub(crate) demo: Option<DemoFront>,
 }
 
 /// A running HTTP server.
@@ -153,7 +154,7 @@ struct Application {
     server_state: web::Data<ServerState>,
     guard: web::Data<guard::Guard>,
     api: web::Data<OpenApi>,
-    demo: Option<Orders>,
+    demo: Option<DemoFront>,
     clock: SteadyClock,
 }
 
@@ -194,11 +195,15 @@ impl Application {
         let Self { site, server_state, guard, api, demo, clock } = self;
         App::new()
             // These come first, because the scope `/v1` answers for all paths below it.
-            .configure(|config| demo.iter().for_each(|orders| demo::routes(config, orders.clone())))
+            .configure(|config| {
+                if let Some(demo) = &demo {
+                    demo::routes(config, demo.orders.clone());
+                }
+            })
             .into_utoipa_app()
             .configure(routes)
             .into_app()
-            .configure(|config| page::routes(config, site, demo.is_some()))
+            .configure(|config| page::routes(config, site, demo.as_ref()))
             .app_data(server_state)
             .app_data(guard)
             .app_data(api)

@@ -48,7 +48,7 @@ pub(super) struct Nodes {
 #[utoipa::path(tag = "nodes", responses((status = 200, description = "The status.", body = Nodes), Problems))]
 #[get("/status")]
 pub(super) async fn get_status(caller: HttpCaller) -> Result<web::Json<Nodes>, Problem> {
-    let report = caller.client().await?.status().await?;
+    let report = caller.client().await?.poll_status().await?;
     let nodes = report.nodes.keys().map(|node| (node.to_string(), StatusJson::new(&report, *node)));
     let voters = report.voters().cloned();
     let failed = report.failed.iter().map(|(address, error)| (address.clone(), error.to_string()));

@@ -1,4 +1,4 @@
-//! Data for the start page, read once for everybody who has it open: a hundred viewers cause no more requests to the
+//! Data for the Watch view, read once for everybody who has it open: a hundred viewers cause no more requests to the
 //! nodes than one.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -109,7 +109,7 @@ impl Now {
             return Ok(cached.response_for(caller, can_read_all));
         }
         let client = caller.client().await?;
-        let report = client.status().await?;
+        let report = client.poll_status().await?;
         let up: Vec<_> = report.nodes.values().flatten().collect();
         let of: Vec<NodeProgress> = up.iter().map(|one| (one.node, one.state, one.height, one.log)).collect();
         let (before, recipients) =

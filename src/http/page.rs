@@ -4,10 +4,10 @@ use actix_web::http::header::CONTENT_SECURITY_POLICY;
 use actix_web::web::ServiceConfig;
 use actix_web::{HttpMessage as _, HttpRequest, HttpResponse, web};
 
-use super::ServerState;
 use super::answer::Problem;
 use super::clients::HttpCaller;
 use super::guard::{HasAccountData, Unverified};
+use super::{DemoFront, ServerState, own_site};
 use crate::types::NodeId;
 
 /// Name, media type and content of each file. The first one is served at `/`.
@@ -62,10 +62,11 @@ const SCRIPT: &str = "text/javascript; charset=utf-8";
 const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self' data:; \
                       base-uri 'none'; form-action 'none'; frame-ancestors 'none'";
 
-/// Adds the routes of the page that `site` serves. With `in_demo`, visitors can also kill nodes and cut links.
-pub(super) fn routes(config: &mut ServiceConfig, site: NodeId, in_demo: bool) {
+/// Adds the routes of the page that `site` serves. In a demo, visitors can also kill nodes and cut links.
+pub(super) fn routes(config: &mut ServiceConfig, site: NodeId, demo: Option<&DemoFront>) {
     // The name of a node has no character that means anything in HTML.
-    let body = format!("<body data-site=\"{site}\"{}>", if in_demo { " data-demo" } else { "" });
+    let ports = demo.map(|demo| format!(" data-demo='{}'", serde_json::json!(demo.ports))).unwrap_or_default();
+    let body = format!("<body data-site=\"{site}\"{ports}>");
     for &(name, kind, text) in FILES {
         let plain = web::Bytes::from_static(text.as_bytes());
         let (path, for_site) = match name {
@@ -82,6 +83,7 @@ pub(super) fn routes(config: &mut ServiceConfig, site: NodeId, in_demo: bool) {
     }
 
     config.route("/page/tour.json", web::get().to(tour)).route("/page/now.json", web::get().to(now));
+    config.route("/page/site.json", web::get().to(own_site::get));
     // Browsers send `Origin` with a POST, so this shows whether a payment would pass the guard.
     config.route("/page/origin", web::post().to(async || web::Json(serde_json::json!({}))));
 }

@@ -2,12 +2,14 @@
 //!
 //! The module `served` exists twice. Without the feature `http`, its types have no values, and the flag is an error.
 
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use super::flags::NodeFlags;
 use crate::cli::CommandFailure;
 use crate::node::server::Server;
+use crate::types::NodeId;
 use crate::wire::access::Access;
 
 #[cfg(feature = "http")]
@@ -18,10 +20,10 @@ mod served {
 
     use tracing::info;
 
-    use super::{Access, CommandFailure, NodeFlags, PathBuf, Server, SocketAddr};
+    use super::{Access, BTreeMap, CommandFailure, NodeFlags, NodeId, PathBuf, Server, SocketAddr};
     use crate::cli::node::sockets::{listen, local_address};
-    use crate::http::{Front, Http};
-    use crate::node::demo::Demo;
+    use crate::http::{DemoFront, Front, Http};
+    use crate::node::demo::{Backend, Demo};
 
     /// Sockets for HTTP.
     pub(in crate::cli) struct Sockets(Vec<std::net::TcpListener>);
@@ -59,14 +61,34 @@ mod served {
         }
     }
 
-    impl Sockets {
-        /// Listens at a free port of the loopback interface. Returns `None` if this program has no HTTP.
-        pub(in crate::cli) async fn anywhere() -> Result<Option<Self>, CommandFailure> {
-            let sockets = listen("127.0.0.1:0", "HTTP").await?.into_iter().map(tokio::net::TcpListener::into_std);
-            let sockets: Result<_, _> = sockets.collect();
-            Ok(Some(Self(sockets.map_err(|error| CommandFailure::usage(error.to_string()))?)))
+    /// Serves HTTP for each site of a demo, at free ports of the loopback interface.
+    pub(in crate::cli) async fn serve_demo(
+        demo: &Demo,
+        directory: &Path,
+    ) -> Result<BTreeMap<NodeId, Served>, CommandFailure> {
+        let mut ports = BTreeMap::new();
+        let mut sites = Vec::new();
+        for backend in demo.backends() {
+            let mut sockets = Vec::new();
+            for listener in listen("127.0.0.1:0", "HTTP").await? {
+                ports.insert(backend.site, local_address(&listener)?.port());
+                sockets.push(listener.into_std().map_err(|error| CommandFailure::usage(error.to_string()))?);
+            }
+            sites.push((backend, Sockets(sockets)));
         }
 
+        let mut servers = BTreeMap::new();
+        for (Backend { site, clients_at, monitored }, sockets) in sites {
+            let now = move || monitored.lock().unwrap_or_else(PoisonError::into_inner).clone();
+            let monitor = Arc::new(move || now().expect("a demo begins with all its nodes"));
+            let disks = vec![directory.to_owned()];
+            let demo = Some(DemoFront { orders: demo.orders(), ports: ports.clone() });
+            servers.insert(site, sockets.start_server(Front { clients_at, access: None, monitor, disks, demo })?);
+        }
+        Ok(servers)
+    }
+
+    impl Sockets {
         /// Serves HTTP for a node.
         pub(in crate::cli) fn serve(
             self,
@@ -81,16 +103,6 @@ mod served {
             let http = self.start_server(Front { clients_at, access, monitor, disks, demo: None })?;
             info!(node = %server.node().id(), "HTTP is served at {scheme}://{}", http.address());
             Ok(http)
-        }
-
-        /// Serves HTTP for a demo, whose nodes can be killed and started again.
-        pub(in crate::cli) fn serve_demo(self, demo: &Demo, directory: &Path) -> Result<Served, CommandFailure> {
-            let monitored = demo.monitored();
-            let now = move || monitored.lock().unwrap_or_else(PoisonError::into_inner).clone();
-            let monitor = Arc::new(move || now().expect("a demo begins with all its nodes"));
-            let clients_at = demo.client_addresses();
-            let disks = vec![directory.to_owned()];
-            self.start_server(Front { clients_at, access: None, monitor, disks, demo: Some(demo.orders()) })
         }
 
         /// Starts the HTTP server.
@@ -119,7 +131,7 @@ mod served {
 mod served {
     use std::path::Path;
 
-    use super::{Access, CommandFailure, NodeFlags, PathBuf, Server, SocketAddr};
+    use super::{Access, BTreeMap, CommandFailure, NodeFlags, NodeId, PathBuf, Server, SocketAddr};
 
     use crate::node::demo::Demo;
 
@@ -147,22 +159,18 @@ mod served {
         }
     }
 
-    impl Sockets {
-        #[expect(clippy::unused_async, reason = "as with HTTP")]
-        pub(in crate::cli) async fn anywhere() -> Result<Option<Self>, CommandFailure> {
-            Ok(None)
-        }
+    #[expect(clippy::unused_async, reason = "as with HTTP")]
+    pub(in crate::cli) async fn serve_demo(_: &Demo, _: &Path) -> Result<BTreeMap<NodeId, Served>, CommandFailure> {
+        Ok(BTreeMap::new())
+    }
 
+    impl Sockets {
         pub(in crate::cli) fn serve(
             self,
             _: &Server,
             _: Option<Access>,
             _: Vec<PathBuf>,
         ) -> Result<Served, CommandFailure> {
-            match self {}
-        }
-
-        pub(in crate::cli) fn serve_demo(self, _: &Demo, _: &Path) -> Result<Served, CommandFailure> {
             match self {}
         }
     }
@@ -178,4 +186,4 @@ mod served {
     }
 }
 
-pub(in crate::cli) use served::{Served, Sockets};
+pub(in crate::cli) use served::{Served, serve_demo};

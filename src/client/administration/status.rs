@@ -14,6 +14,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, timeout_at};
 
 use crate::client::Client;
+use crate::client::connections::connection::NodeConnection;
 use crate::client::error::{ClientError, NodeError};
 use crate::ledger::SiteAllowance;
 use crate::types::NodeId;
@@ -26,6 +27,20 @@ pub const STATUS_WITHIN: Duration = Duration::from_secs(2);
 
 /// Time limit for the status of the most distant nodes.
 const FAR_WITHIN: Duration = Duration::from_secs(8);
+
+/// Time after which a poll gives up an open connection, which a router may have dropped silently, and opens a new one.
+const REUSED_WITHIN: Duration = Duration::from_secs(1);
+
+/// The nodes that are asked for a [`StatusReport`], and the connections that are used.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Survey {
+    /// All nodes, over new connections, on which no payment is queued.
+    All,
+    /// Like `All`, without the shops that only dial out.
+    Direct,
+    /// All nodes, over the connections that are already open.
+    Poll,
+}
 
 /// The state of all nodes of a bank.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
@@ -152,17 +167,33 @@ impl Client {
     /// # Errors
     /// [`ClientError`] if no node answers.
     pub async fn status(&self) -> Result<StatusReport, ClientError> {
-        self.status_where(|_| true).await
+        self.status_report(Survey::All).await
     }
 
     /// Like [`Client::status`], without asking the shops that only dial out.
     pub(crate) async fn direct_status(&self) -> Result<StatusReport, ClientError> {
-        self.status_where(|address| !is_dial_out(address)).await
+        self.status_report(Survey::Direct).await
     }
 
-    async fn status_where(&self, is_asked: fn(&str) -> bool) -> Result<StatusReport, ClientError> {
+    /// Like [`Client::status`], but reuses connections. The client must have no other calls in progress.
+    #[cfg(feature = "http")]
+    pub(crate) async fn poll_status(&self) -> Result<StatusReport, ClientError> {
+        self.status_report(Survey::Poll).await
+    }
+
+    /// Returns the status of the node at the client's first address, or of another one if that node is down.
+    #[cfg(feature = "http")]
+    pub(crate) async fn own_status(&self) -> Result<Status, ClientError> {
+        let site = self.own_site(FAR_WITHIN).await?;
+        match self.ask_one(site, CallBody::Status, STATUS_WITHIN).await? {
+            ReplyBody::Status(status) => Ok(status),
+            _ => Err(self.unexpected_response(site, "its status")),
+        }
+    }
+
+    async fn status_report(&self, survey: Survey) -> Result<StatusReport, ClientError> {
         self.refresh_test_clock(STATUS_WITHIN).await;
-        let mut report = self.collect_statuses(is_asked).await;
+        let mut report = self.collect_statuses(survey).await;
         if report.nodes.is_empty() {
             let mut failed: Vec<_> = report.failed.into_values().collect();
             let one = if failed.len() == 1 { failed.pop() } else { None };
@@ -182,14 +213,21 @@ impl Client {
         Ok(report)
     }
 
-    /// Asks the given addresses for their status, and then the addresses in the answers for which `is_asked` is true.
-    async fn collect_statuses(&self, is_asked: fn(&str) -> bool) -> StatusReport {
+    /// Asks the given addresses for their status, and then the addresses in the answers.
+    async fn collect_statuses(&self, survey: Survey) -> StatusReport {
         let until = Instant::now() + LOOKUP_WITHIN + FAR_WITHIN;
         let mut report = StatusReport::default();
         let mut asked = BTreeSet::new();
         let mut answered = BTreeSet::new();
         let mut asking = FuturesUnordered::new();
-        let ask = |address: String, expected| async move {
+        let ask = |address: String, expected: Option<NodeId>| async move {
+            if survey == Survey::Poll
+                && let Some(connection) = self.directory.live_at(&address)
+                && expected.is_none_or(|node| node == connection.node())
+                && let Ok(answer) = self.status_over(&connection, Instant::now() + REUSED_WITHIN).await
+            {
+                return (address, Ok(answer));
+            }
             let response = self.status_at(&address, expected).await;
             (address, response)
         };
@@ -215,7 +253,8 @@ impl Client {
             for (node, address) in status.homes.iter().filter(|_| is_believed) {
                 let has_answered = report.nodes.entry(*node).or_default().is_some();
                 let Some(address) = address.clone().filter(|_| !has_answered && *node != status.node) else { continue };
-                if is_asked(&address) && asked.insert(address.clone()) {
+                let is_asked = survey != Survey::Direct || !is_dial_out(&address);
+                if is_asked && asked.insert(address.clone()) {
                     asking.push(ask(address, Some(*node)));
                 }
             }
@@ -272,6 +311,14 @@ impl Client {
         let until = began + FAR_WITHIN;
         // Connecting took two round trips, and the request takes one.
         let until = until.min(Instant::now() + STATUS_WITHIN.max(began.elapsed() * 2));
+        self.status_over(&connection, until).await
+    }
+
+    async fn status_over(
+        &self,
+        connection: &NodeConnection,
+        until: Instant,
+    ) -> Result<(Status, Option<ClockLead>), NodeError> {
         let node = connection.node();
         let asked_ms = self.now_ms();
         match connection.ask(until, |_| CallBody::Status).await {

@@ -242,6 +242,11 @@ impl Directory {
         }
     }
 
+    /// Returns an open connection with the node at this address.
+    pub(in crate::client) fn live_at(&self, address: &str) -> Option<Arc<NodeConnection>> {
+        locked(&self.known).live.values().find(|open| open.address() == address && open.is_live()).cloned()
+    }
+
     /// Returns true if the client has recently waited for this node in vain.
     pub(in crate::client) fn was_silent(&self, node: NodeId) -> bool {
         let node = self.serving_node(node);

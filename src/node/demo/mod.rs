@@ -3,7 +3,7 @@
 //! - [`Demo::start`] starts the nodes, and [`Demo::stop`] ends them.
 //! - [`Orders::give`] sends a [`DemoOrder`], which [`Demo::obey`] executes, and waits for its effect.
 //! - [`Orders::advance`] moves the test clock.
-//! - [`Demo::client_addresses`] and [`Demo::monitored`] lead to the nodes.
+//! - [`Demo::client_addresses`] and `Demo::backends` lead to the nodes.
 //!
 //! The nodes have real sockets, so other processes can use them.
 
@@ -177,6 +177,14 @@ impl NodePorts {
 /// A running node that answers monitors, if there is one.
 pub(crate) type Monitored = Arc<Mutex<Option<Monitor>>>;
 
+/// The nodes behind the HTTP server of one site.
+#[cfg(feature = "http")]
+pub(crate) struct Backend {
+    pub(crate) site: NodeId,
+    pub(crate) clients_at: Vec<SocketAddr>,
+    pub(crate) monitored: Monitored,
+}
+
 /// The nodes and the links between them.
 pub(crate) struct Demo {
     genesis: Genesis,
@@ -188,6 +196,8 @@ pub(crate) struct Demo {
     wires: BTreeMap<Link, TcpProxy>,
     running: BTreeMap<NodeId, Running>,
     monitored: Monitored,
+    /// The monitor of each node since its last start.
+    monitors: BTreeMap<NodeId, Monitored>,
     /// The channel for orders. [`Demo::orders`] hands out its sender.
     order_sender: mpsc::Sender<Ordered>,
     order_receiver: mpsc::Receiver<Ordered>,
@@ -230,6 +240,7 @@ impl Demo {
             wires,
             running: BTreeMap::new(),
             monitored: Monitored::default(),
+            monitors: BTreeMap::new(),
             order_sender,
             order_receiver,
         };
@@ -251,10 +262,20 @@ impl Demo {
         Orders(self.order_sender.clone())
     }
 
-    /// Returns the node that answers monitors.
-    #[cfg_attr(not(feature = "http"), expect(dead_code, reason = "without HTTP, nobody monitors a demo"))]
-    pub(crate) fn monitored(&self) -> Monitored {
-        self.monitored.clone()
+    /// Returns the nodes behind each site's HTTP server. That of the first site has all nodes, so that programs need
+    /// only one address, whichever nodes are killed.
+    #[cfg(feature = "http")]
+    pub(crate) fn backends(&self) -> Vec<Backend> {
+        let mut backends = Vec::new();
+        for (&site, ports) in &self.ports {
+            backends.push(match backends.is_empty() {
+                true => Backend { site, clients_at: self.client_addresses(), monitored: self.monitored.clone() },
+                false => {
+                    Backend { site, clients_at: vec![ports.clients.address()], monitored: self.monitors[&site].clone() }
+                }
+            });
+        }
+        backends
     }
 
     /// Executes orders until the demo ends, and restarts the nodes after a change of members (R17).
@@ -363,7 +384,9 @@ impl Demo {
         let floats = self.floats.iter().filter(|float| float.account().home() == node).cloned().collect();
         let more = MoreListeners { floats, ..MoreListeners::default() };
         let (server, runtime) = Apart::start(Server::start_at(config, more, Entropy::from_os())).await?;
-        self.running.insert(node, Running { monitor: server.monitor(), server, runtime });
+        let monitor = server.monitor();
+        *self.monitors.entry(node).or_default().lock().unwrap_or_else(PoisonError::into_inner) = Some(monitor.clone());
+        self.running.insert(node, Running { monitor, server, runtime });
         self.update_monitored();
 
         // Until its clock is moved, a demo behaves exactly like real nodes.

@@ -10,7 +10,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::time::Instant;
 
 use super::{Directory, NotFound, no_address};
-use crate::client::connections::connection::{NodeConnection, locked};
+use crate::client::connections::connection::NodeConnection;
 use crate::client::error::NodeError;
 use crate::types::NodeId;
 use crate::wire::client::{CallBody, ReplyBody};
@@ -131,8 +131,7 @@ impl Directory {
         expected: Option<NodeId>,
         until: Instant,
     ) -> Result<Arc<NodeConnection>, NodeError> {
-        let at = locked(&self.known).live.values().find(|connection| connection.address() == address).cloned();
-        let Some(connection) = at.filter(|connection| connection.is_live()) else {
+        let Some(connection) = self.live_at(address) else {
             return self.open(address, expected, until).await;
         };
         let soon = until.min(Instant::now() + self.connect_within);
