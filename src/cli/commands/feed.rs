@@ -33,6 +33,7 @@ pub(super) struct ChainFollower {
     tip: Option<Hash>,
     /// Node to ask first: the one that answered last, or one with a longer chain.
     node: Option<NodeId>,
+    prefers_voters: bool,
     /// The time at which `next` has last changed.
     stepped_at: Instant,
     longest: watch::Receiver<Option<LongestChain>>,
@@ -45,6 +46,8 @@ struct LongestChain {
     node: NodeId,
     height: Height,
     tip: Hash,
+    /// The voter with the longest chain, among those that reach a quorum.
+    voter: Option<NodeId>,
     asked_at: Instant,
     are_all_ready: bool,
     are_voters_ready: bool,
@@ -65,7 +68,22 @@ impl ChainFollower {
     pub(super) fn new(client: Client, next: Height, tip: Option<Hash>) -> Self {
         let (sender, longest) = watch::channel(None);
         let height_poller = tokio::spawn(poll_heights(client.clone(), sender));
-        Self { client, next, tip, node: None, stepped_at: Instant::now(), longest, height_poller }
+        Self {
+            client,
+            next,
+            tip,
+            node: None,
+            prefers_voters: false,
+            stepped_at: Instant::now(),
+            longest,
+            height_poller,
+        }
+    }
+
+    /// Makes the reader wait for new blocks at a voter. Monitors see a backup's progress only at the node that it reads
+    /// from, and they may watch only the voters.
+    pub(super) fn prefer_voters(&mut self) {
+        self.prefers_voters = true;
     }
 
     /// Returns the height of the next block.
@@ -110,9 +128,12 @@ impl ChainFollower {
     /// Returns the next page of blocks. The page is empty if the node has no new block.
     pub(super) async fn poll(&mut self, to: Option<Height>) -> Result<Vec<Arc<Block>>, FollowError> {
         self.check_not_lost().map_err(FollowError::Permanent)?;
-        if let Some(longest) = self.longest.borrow_and_update().filter(|longest| longest.height >= self.next) {
-            self.node = Some(longest.node);
+        match *self.longest.borrow_and_update() {
+            Some(longest) if longest.height >= self.next => self.node = Some(longest.node),
+            Some(LongestChain { voter: Some(voter), .. }) if self.prefers_voters => self.node = Some(voter),
+            _ => {}
         }
+
         if let Some(node) = self.node.take() {
             match self.ask(Some(node), to, LAST_NODE_TIMEOUT).await {
                 // The node may be down, so the others are asked at once.
@@ -155,7 +176,9 @@ impl ChainFollower {
             return Err(FollowError::Permanent(beyond_fork("This command", last_read, fork, &advice)));
         }
         remark(format_args!("The bank was restored at block {fork}. Continuing with block {}.", self.next));
-        *self = Self::new(client, self.next, self.tip);
+        let mut restored = Self::new(client, self.next, self.tip);
+        restored.prefers_voters = self.prefers_voters;
+        *self = restored;
         Ok(())
     }
 
@@ -219,12 +242,18 @@ impl LongestChain {
     fn of(report: &StatusReport, asked_at: Instant, has_gaps: bool) -> Option<Self> {
         let is_ready = |status: &Status| status.state == State::Ready;
         let ready = report.nodes.values().flatten().filter(|status| is_ready(status));
+        let has_vote = |status: &Status| !report.is_shop(status.node) && status.voteless != Some(status.node);
+        let voters = ready.clone().filter(|status| has_vote(status) && status.reaches_majority());
+        let voter = voters.max_by_key(|status| status.height).map(|status| status.node);
+
         // A limited site, which is a shop that the bank does not fully trust, is chosen only if no other node is ready.
-        let &Status { node, height, tip, .. } = ready.max_by_key(|status| (!status.is_limited(), status.height))?;
+        let &Status { node, height, tip, .. } =
+            ready.max_by_key(|status| (!status.is_limited(), status.height, has_vote(status)))?;
+
         let mut unready = report.nodes.iter().filter(|(_, status)| !status.as_ref().is_some_and(is_ready));
         let are_all_ready = unready.clone().next().is_none();
         let are_voters_ready = unready.all(|(node, _)| report.is_shop(*node));
-        Some(Self { node, height, tip, asked_at, are_all_ready, are_voters_ready, has_gaps })
+        Some(Self { node, height, tip, voter, asked_at, are_all_ready, are_voters_ready, has_gaps })
     }
 }
 

@@ -111,6 +111,7 @@ impl<'a> GrowingFile<'a> {
     /// Appends new blocks until an error occurs, or the file is not in place. The future may be dropped at any time.
     pub(super) async fn follow(&mut self, client: Client) -> Result<(), CommandFailure> {
         let mut feed = ChainFollower::new(client, self.replay.height().next(), Some(self.replay.tip()));
+        feed.prefer_voters();
         let mut pause = POLL_INTERVAL;
         let mut is_disconnected = false;
         let mut has_reported_up_to_date = false;
