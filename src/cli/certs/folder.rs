@@ -104,22 +104,33 @@ impl Folder {
     /// Does one of three steps to a new authority. Returns what the user must do next.
     ///
     /// Parties with the files of one step trust parties with the files of the next step.
-    pub(super) fn next_authority(&mut self) -> Result<&'static str, String> {
+    pub(super) fn next_authority(&mut self) -> Result<String, String> {
+        let trusted_file = self.path.join(TRUSTED);
+        let trusted_file = trusted_file.display();
         let next_step = match self.next.take() {
             None if self.trusted.len() == 1 => {
                 let next = Authority::new()?;
                 self.trusted.push(next.certificate.clone());
                 self.next = Some(next);
-                "Step 1 of 3: all trust both authorities once each file is at its machine. Then run this again"
+                format!(
+                    "Step 1 of 3: these files trust both authorities. Copy each file to its machine.\n\
+                     Also copy {trusted_file} to every till, Prometheus, proxy and browser that uses it, and make them \
+                     reload it, or they cannot connect after step 2. Then run this again"
+                )
             }
             Some(next) => {
                 self.trusted.reverse();
                 self.signer = next;
                 "Step 2 of 3: the new authority has signed these. Once each file is at its machine, run this again"
+                    .to_owned()
             }
             None => {
                 self.trusted.truncate(1);
-                "Step 3 of 3: the old authority is not trusted any more once each file is at its machine"
+                format!(
+                    "Step 3 of 3: the old authority is not trusted any more once each file is at its machine.\n\
+                     Also copy {trusted_file} again to everything that uses it, because the earlier copies still trust \
+                     the old authority"
+                )
             }
         };
         self.save()?;

@@ -73,7 +73,8 @@ struct Renew {
     folder: PathBuf,
     /// Names of the nodes and clients to renew [default: all].
     names: Vec<String>,
-    /// Rotate the CA. This takes three steps: each time, run this command and copy the files to their machines.
+    /// Rotate the CA. This takes three steps: each time, run this command and copy the files to their machines,
+    /// including bank.pem to the tills.
     #[arg(long, conflicts_with = "names")]
     authority: bool,
     /// Keep the existing keys. Nodes then receive their certificates with the access file, and shops from the voters.
@@ -205,14 +206,14 @@ impl Renew {
     fn make_keys(&self, folder: &mut Folder, parties: &BTreeMap<Party, Vec<String>>) -> Result<Report, String> {
         let next = match self.authority {
             true => folder.next_authority()?,
-            false => "Copy each file to its machine; a node reloads it without a restart",
+            false => "Copy each file to its machine; a node reloads it without a restart".to_owned(),
         };
         let made = parties.iter().map(|(party, hosts)| folder.issue(*party, hosts)).collect::<Result<Vec<_>, _>>();
         let made = made.map_err(|why| {
             let renew = paxbank("certs renew").arg(self.folder.display());
             format!("{why}. After fixing that, finish this step by running {renew} without --authority")
         })?;
-        Ok(report(&made, next))
+        Ok(report(&made, &next))
     }
 
     fn keep_keys(&self, folder: &mut Folder, mut parties: BTreeMap<Party, Vec<String>>) -> Result<Report, String> {
