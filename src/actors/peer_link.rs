@@ -340,7 +340,7 @@ impl PeerLinkActor {
                 LinkAction::Witness(seen_by_peer) => self.neighbours.send(RoleMessage::Witness(peer, seen_by_peer)),
 
                 LinkAction::Up { votes } => {
-                    info!(%peer, votes, "link up");
+                    info!(%peer, admitted = votes, "link up");
                     self.neighbours.send(LinkChanged { peer, up: true, votes }.into());
                 }
                 LinkAction::Down => {

@@ -28,6 +28,7 @@ use tracing::{info, warn};
 use self::repair::{BlockRepair, REPAIR_INTERVAL};
 use self::request_size::RequestSize;
 use super::distance::Distances;
+use super::lasting::LastingWarning;
 use super::message::{BlocksReader, Durable, LinkChanged, ROLE_MAILBOX, ReadBlocks, RoleMessage, Stop, StoredRead};
 use super::neighbours::Neighbours;
 use super::outbox::Outbox;
@@ -66,6 +67,7 @@ pub struct ReconcileActor {
     request_size: RequestSize,
     repair: BlockRepair,
     read_ahead: Option<ReadAhead>,
+    read_warning: LastingWarning,
 
     timing: ReconcileTiming,
     start_delay: Duration,
@@ -98,6 +100,7 @@ impl ReconcileActor {
             request_size: RequestSize::default(),
             repair: BlockRepair::default(),
             read_ahead: None,
+            read_warning: LastingWarning::default(),
             timing,
             start_delay: Duration::ZERO,
             timers: BTreeMap::new(),
@@ -248,6 +251,10 @@ impl ReconcileActor {
     }
 
     fn log_why_not_admitted(&self) {
+        if self.core.has_left() {
+            warn!("this node was removed from the bank, and cannot rejoin under its name. Stop this node");
+            return;
+        }
         if self.core.is_joining() {
             info!("waiting for the block that adds this node (paxbank members add)");
             return;
@@ -267,12 +274,14 @@ impl ReconcileActor {
 
         if self.core.is_store_named_in_block() {
             info!("waiting for the block that admits this store");
-        } else {
+        } else if self.core.is_forced() {
             warn!(
                 peers = ?unconfirmed_by,
                 "these peers have not responded yet: a new store votes only after all its peers know it; to skip a \
                  node that never took part in this bank, use --force-admission=NAME"
             );
+        } else {
+            info!(peers = ?unconfirmed_by, "waiting for these peers to start, because all must know a new store");
         }
     }
 
@@ -318,6 +327,8 @@ impl ReconcileActor {
     fn on_blocks_read(&mut self, peer: NodeId, request: BlocksRequest, result: StoredRead) {
         match result {
             Ok(mut blocks) => {
+                self.read_warning.clear("blocks can be served again");
+
                 // Blocks that were read ahead may go beyond the end of this request.
                 blocks.retain(|block| block.height() <= request.to);
 
@@ -325,7 +336,7 @@ impl ReconcileActor {
                 self.send_to_peer(peer, BlocksResponse { blocks });
             }
             Err(error) => {
-                warn!(to = %peer, error = %store_error_text(&error), "cannot serve blocks");
+                self.read_warning.raise(format_args!("cannot serve blocks to {peer}: {}", store_error_text(&error)));
 
                 // An empty response makes the peer turn to another node.
                 if !error.may_be_retried() {

@@ -119,6 +119,8 @@ pub struct Reconcile {
     named: Option<Height>,
     /// True if this node does not belong to the bank. Then only a block can admit it (R17).
     joins: bool,
+    /// True if a block has removed this node.
+    has_left: bool,
     /// False if the answers of peers do not admit a new store, but only a block (V7).
     may_begin_bank: bool,
     /// Height of the last change of the bank's nodes that a peer has reported.
@@ -163,6 +165,7 @@ impl Reconcile {
             progress: false,
             named: None,
             joins: false,
+            has_left: false,
             may_begin_bank: true,
             reported_change: Height(0),
             returns: false,
@@ -176,6 +179,7 @@ impl Reconcile {
         let members = bank.members();
         self.named = (members.store_of(me) == Some(self.own)).then_some(members.changed());
         self.joins = !bank.nodes().any(|node| node == me);
+        self.has_left = members.heirs().contains_key(&me);
         if self.joins {
             // The store may be from a time when this node belonged to the bank. It has no vote now, so one answer is
             // enough to fetch the chain.
@@ -216,6 +220,15 @@ impl Reconcile {
     /// Returns true if this is a new store that only a block admits, because the node must begin no bank (V7).
     pub fn waits_for_block(&self) -> bool {
         self.standing == Standing::Baby && !self.may_begin_bank && !self.joins
+    }
+
+    pub(crate) fn has_left(&self) -> bool {
+        self.has_left
+    }
+
+    /// Returns true if the operator has asked to admit the store without some peers.
+    pub(crate) fn is_forced(&self) -> bool {
+        self.force || !self.never_came.is_empty()
     }
 
     /// Returns true if this node does not belong to the bank yet (R17).

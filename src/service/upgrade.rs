@@ -24,7 +24,9 @@ use crate::ledger::{
 };
 use crate::types::shell::paxbank;
 use crate::types::{AccountId, Amount, FurtherUnit, Height, NodeId, Seq, Unit, UnitTableError};
-use crate::wire::client::{CallBody, Failure, FailureCode, Levels, LogEntry, ReplyBody, Status, client_protocol_for};
+use crate::wire::client::{
+    CallBody, Failure, FailureCode, Levels, LogEntry, ReplyBody, State, Status, client_protocol_for,
+};
 
 /// Time limit for raising the format level before the first change of the bank that needs it.
 const RAISED_WITHIN: Duration = Duration::from_secs(5);
@@ -385,9 +387,13 @@ fn impossible_unit(error: &UnitTableError) -> Failure {
     failure(FailureCode::BadCall, error.to_string())
 }
 
+/// Returns the levels in a status. They are missing if the node has stopped, or if its store does not respond.
 fn levels(status: &Status) -> Result<&Levels, Failure> {
-    status
-        .levels
-        .as_ref()
-        .ok_or_else(|| failure(FailureCode::NotReady, "The format level is not known yet. Try again."))
+    status.levels.as_ref().ok_or_else(|| {
+        let message = match (status.state, &status.reason) {
+            (State::Stopped, Some(reason)) => format!("This node has stopped: {reason}"),
+            _ => "The store of this node does not respond. Try again.".to_owned(),
+        };
+        failure(FailureCode::NotReady, message)
+    })
 }

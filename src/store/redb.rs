@@ -354,8 +354,11 @@ impl DatabaseFile for RedbStore {
 
 impl Drop for RedbStore {
     fn drop(&mut self) {
-        // If this fails, the next process folds the log.
-        if let Err(error) = self.close() {
+        // If this fails, the next process folds the log. A store gets its path once it is open. Until then, the error
+        // goes to the caller of `open`, which retries many times on a full disk.
+        if let Err(error) = self.close()
+            && self.path.is_some()
+        {
             warn!(store = self.describe(), %error, "the write-ahead log was not merged; keep it with the store");
         }
         self.finish_folding();

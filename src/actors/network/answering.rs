@@ -42,6 +42,8 @@ pub(super) struct FindLink {
 pub(super) enum NoLink {
     /// The node has the cluster id of this bank. Operators see it in the status, so that they can add it.
     Newcomer,
+    /// The node belongs to the bank according to blocks that this node lacks.
+    Behind,
     /// This bank was restored from that of the node, which gets this refusal.
     LostBank(String),
     OtherBank,
@@ -133,10 +135,10 @@ async fn answer(
         let port = match network.send(find).await.map_err(|_| Ended::Stopping)? {
             Ok(port) => port,
             Err(no_link) => {
-                if matches!(no_link, NoLink::Newcomer | NoLink::LostBank(_)) {
+                if matches!(no_link, NoLink::Newcomer | NoLink::Behind | NoLink::LostBank(_)) {
                     who = peer.to_string();
                 }
-                return Err(connection.refuse(no_link_text(no_link, peer)).await);
+                return Err(connection.refuse(no_link_text(no_link, peer, hello.to)).await);
             }
         };
         who = peer.to_string();
@@ -163,12 +165,13 @@ async fn answer(
     Some((who, ended))
 }
 
-fn no_link_text(no_link: NoLink, peer: NodeId) -> String {
+fn no_link_text(no_link: NoLink, peer: NodeId, me: NodeId) -> String {
     match no_link {
         NoLink::Newcomer => {
             let add = paxbank("members add").arg(peer);
             format!("the bank has no node {peer}. To add it, run {add}")
         }
+        NoLink::Behind => format!("{me} does not know {peer} yet, because the store of {me} is new or lacks blocks"),
         NoLink::LostBank(reason) => reason,
         NoLink::WouldVote => {
             format!("{peer} is a limited site, but no voters have been chosen in this node's chain yet")

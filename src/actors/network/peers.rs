@@ -185,9 +185,12 @@ impl Handler<FindLink> for TcpNetwork {
         if let Some(refusal) = self.refusal_of_lost(peer, hello.cluster) {
             return Err(NoLink::LostBank(refusal));
         }
+
+        // A node that wants to join sends its address. Any other node with a newer list of members is one of them.
+        let is_behind = address.is_none() && self.bank.as_ref().is_some_and(|bank| hello.members > bank.changed);
         let is_shop = self.bank.as_ref().is_some_and(|bank| !bank.voters.is_empty()) && !self.is_voter(peer);
         if is_limited && !is_shop {
-            return Err(NoLink::WouldVote);
+            return Err(if is_behind { NoLink::Behind } else { NoLink::WouldVote });
         }
         if let Some(port) = self.ports.get(&peer) {
             self.look_for_second_server(&hello);
@@ -205,6 +208,10 @@ impl Handler<FindLink> for TcpNetwork {
         if !is_limited && (knows_another || hello.members > bank.changed && !has_majority) {
             bank.root.do_send(Acquainted(peer));
         }
+        if is_behind {
+            return Err(NoLink::Behind);
+        }
+
         if let Some(address) = is_limited.then(|| dial_out_address(peer)).or(address) {
             self.record_newcomer((peer, incarnation), address, hello.newest);
         }
