@@ -74,7 +74,7 @@ tests:
           - exp_labels: { severity: critical, job: paxbank, instance: a }
             exp_annotations:
               summary: a is not responding
-              advice: Start the node again. Its customers cannot pay there until then, but the other nodes keep working.
+              advice: Start the node, because nobody can pay there. If it is running, check its access file with paxbank doctor.
       - eval_time: 1m
         alertname: PaxbankNodeNotReady
         exp_alerts: []
@@ -231,3 +231,118 @@ tests:
           - { labels: '{alertname="PaxbankDueWorkWaits"}', value: 1 }
           - { labels: '{alertname="PaxbankRefillsUnpaid"}', value: 1 }
           - { labels: '{alertname="PaxbankExpiredMoneyStays"}', value: 1 }
+  - interval: 1m
+    input_series:
+      # B remembers an earlier closing. A restarts after half an hour.
+      - series: 'paxbank_site_closed{site="dead", instance="A"}'
+        values: "0x30 stale _ 0x40"
+      - series: 'paxbank_site_last_contact_seconds{site="dead", instance="A"}'
+        values: "200x30 stale _ 200x40"
+      - series: 'paxbank_site_closed{site="dead", instance="B"}'
+        values: "1x70"
+      - series: 'paxbank_site_last_contact_seconds{site="dead", instance="B"}'
+        values: "100x70"
+      # B has missed the closing, and C has a new disk.
+      - series: 'paxbank_site_closed{site="closed", instance="A"}'
+        values: "1x70"
+      - series: 'paxbank_site_last_contact_seconds{site="closed", instance="A"}'
+        values: "200x70"
+      - series: 'paxbank_site_closed{site="closed", instance="B"}'
+        values: "0x70"
+      - series: 'paxbank_site_last_contact_seconds{site="closed", instance="B"}'
+        values: "199x70"
+      - series: 'paxbank_site_closed{site="closed", instance="C"}'
+        values: "0x70"
+      - series: 'paxbank_site_last_contact_seconds{site="closed", instance="C"}'
+        values: "0x70"
+      # This shop reaches only A, whose clock is behind.
+      - series: 'paxbank_site_last_contact_seconds{site="connected", instance="A"}'
+        values: "0+60x70"
+      - series: 'paxbank_site_closed{site="connected", instance="B"}'
+        values: "0x70"
+      - series: 'paxbank_site_last_contact_seconds{site="connected", instance="B"}'
+        values: "9000x70"
+      # This one connects briefly between two scrapes.
+      - series: 'paxbank_site_closed{site="brief", instance="A"}'
+        values: "0x70"
+      - series: 'paxbank_site_last_contact_seconds{site="brief", instance="A"}'
+        values: "1x30 1830x40"
+      - series: 'paxbank_site_closed{site="unknown", instance="A"}'
+        values: "0x70"
+      - series: 'paxbank_site_last_contact_seconds{site="unknown", instance="A"}'
+        values: "0x70"
+    promql_expr_test:
+      - eval_time: 59m
+        expr: count by (alertname, site) (ALERTS{alertstate="firing", alertname!="PaxbankPodMissing"})
+        exp_samples: []
+      - eval_time: 61m
+        expr: count by (alertname, site) (ALERTS{alertstate="firing", alertname!="PaxbankPodMissing"})
+        exp_samples:
+          - { labels: '{alertname="PaxbankShopUnreachable", site="dead"}', value: 1 }
+          - { labels: '{alertname="PaxbankShopUnreachable", site="unknown"}', value: 1 }
+  - interval: 1m
+    input_series:
+      - series: 'paxbank_clock_seconds{instance="A"}'
+        values: "2+60x70"
+      - series: 'paxbank_clock_seconds{instance="B"}'
+        values: "-30+60x70"
+      - series: 'paxbank_warning{kind="access_file", instance="A"}'
+        values: "1x20 stale"
+      - series: 'paxbank_warning{kind="redis_memory", instance="B"}'
+        values: "1x20 stale"
+      - series: 'paxbank_state{state="ready", instance="A"}'
+        values: "1x70"
+      - series: 'paxbank_reason{reason="block 7 is damaged", instance="A"}'
+        values: "1x20 stale"
+      - series: 'paxbank_access_file{fingerprint="old", instance="A"}'
+        values: "1x70"
+      - series: 'paxbank_access_file{fingerprint="new", instance="B"}'
+        values: "1x70"
+    promql_expr_test:
+      - eval_time: 15m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing", alertname!="PaxbankPodMissing"})
+        exp_samples:
+          - { labels: '{alertname="PaxbankClockWrong", instance="B"}', value: 1 }
+          - { labels: '{alertname="PaxbankAccessFileInvalid", instance="A"}', value: 1 }
+          - { labels: '{alertname="PaxbankNodeWarns", instance="B"}', value: 1 }
+          - { labels: '{alertname="PaxbankNodeHindered", instance="A"}', value: 1 }
+      - eval_time: 59m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing", alertname!="PaxbankPodMissing"})
+        exp_samples:
+          - { labels: '{alertname="PaxbankClockWrong", instance="B"}', value: 1 }
+      - eval_time: 61m
+        expr: count by (alertname, instance) (ALERTS{alertstate="firing", alertname!="PaxbankPodMissing"})
+        exp_samples:
+          - { labels: '{alertname="PaxbankClockWrong", instance="B"}', value: 1 }
+          - { labels: '{alertname="PaxbankAccessFilesDiffer"}', value: 1 }
+  - interval: 4m
+    input_series:
+      - series: 'paxbank_site_report_age_seconds{site="north", instance="A"}'
+        values: "5x1100"
+      - series: 'paxbank_site_last_contact_seconds{site="north", instance="A"}'
+        values: "0+240x1100"
+      - series: 'paxbank_site_replaying{site="north", instance="A"}'
+        values: "1x1100"
+      - series: 'paxbank_site_warning{site="north", instance="A"}'
+        values: "1x1100"
+      - series: 'paxbank_site_entries_limit{site="north", instance="A"}'
+        values: "0x1100"
+      - series: 'paxbank_site_unforwarded_accounts{site="north", instance="A"}'
+        values: "1x1100"
+      - series: 'paxbank_site_overdue_refills{site="north", instance="A"}'
+        values: "1x1100"
+      - series: 'paxbank_site_overdue_sweeps{site="north", instance="A"}'
+        values: "1x1100"
+    promql_expr_test:
+      - eval_time: 9m
+        expr: count by (alertname) (ALERTS{alertstate="firing", alertname!="PaxbankPodMissing"})
+        exp_samples: []
+      - eval_time: 73h
+        expr: count by (alertname) (ALERTS{alertstate="firing", alertname!="PaxbankPodMissing"})
+        exp_samples:
+          - { labels: '{alertname="PaxbankLostSalesWait"}', value: 1 }
+          - { labels: '{alertname="PaxbankShopWarns"}', value: 1 }
+          - { labels: '{alertname="PaxbankSiteLacksLimits"}', value: 1 }
+          - { labels: '{alertname="PaxbankForwardingWaits"}', value: 1 }
+          - { labels: '{alertname="PaxbankShopDueWorkWaits"}', value: 1 }
+          - { labels: '{alertname="PaxbankShopExpiredMoneyStays"}', value: 1 }

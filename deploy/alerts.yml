@@ -9,7 +9,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} is not responding"
-          advice: Start the node again. Its customers cannot pay there until then, but the other nodes keep working.
+          advice: Start the node, because nobody can pay there. If it is running, check its access file with paxbank doctor.
       - alert: PaxbankNodeNotReady
         expr: paxbank_state{state="ready"} == 0
         for: 2m
@@ -19,6 +19,45 @@ groups:
           advice: >-
             {{ with printf "paxbank_reason{instance='%s'}" $labels.instance | query }}{{ . | first | label "reason" }}{{
             else }}Run paxbank status to see the reason{{ end }}.
+      - alert: PaxbankNodeHindered
+        expr: >-
+          count by (instance) (paxbank_reason{reason!~".* advances nothing.*"})
+          and on (instance) paxbank_state{state="ready"} == 1 unless on (instance) paxbank_may_be_off == 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} is running, but cannot do all of its work"
+          advice: Run paxbank doctor to see the reason.
+      - alert: PaxbankNodeWarns
+        expr: paxbank_warning{kind!="access_file"}
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has a warning of the kind {{ $labels.kind }}"
+          advice: Run paxbank doctor to see the warning and its fix.
+      - alert: PaxbankAccessFileInvalid
+        expr: paxbank_warning{kind="access_file"}
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The access file of {{ $labels.instance }} is invalid, so the previous permissions stay in force"
+          advice: Check the file with paxbank certs access. Fix it before a restart, after which the node would serve nobody.
+      - alert: PaxbankAccessFilesDiffer
+        expr: count(count by (fingerprint) (paxbank_access_file or paxbank_site_access_file)) > 1
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "The nodes have {{ $value }} different access files"
+          advice: Run paxbank doctor to see which nodes differ, and copy the same file to all of them.
+      - alert: PaxbankClockWrong
+        expr: >-
+          abs(paxbank_clock_seconds - timestamp(paxbank_clock_seconds)) > 5
+          unless on (instance) paxbank_may_be_off == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The clock of {{ $labels.instance }} differs from that of Prometheus by {{ $value | humanizeDuration }}"
+          advice: Correct the wrong clock (NTP). Then run paxbank doctor, which lists the accounts that need a repair.
       - alert: PaxbankReplicaMissing
         expr: count by (instance) (paxbank_reason{reason=~".*a replica is missing.*"})
         for: 30s
@@ -103,6 +142,20 @@ groups:
         annotations:
           summary: "{{ $labels.site }} has reached a limit, so its entries are not being settled"
           advice: Run paxbank status for details. Then raise its limits, or run paxbank members remove --stolen.
+      - alert: PaxbankSiteLacksLimits
+        expr: max by (site) (paxbank_site_entries_limit) == 0 and on (site) paxbank_site_last_contact_seconds
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.site }} is not allowed to settle anything"
+          advice: Copy the access file with its limits to the voters.
+      - alert: PaxbankForwardingWaits
+        expr: max by (site) (paxbank_site_unforwarded_accounts) > 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "The funds of cards that {{ $labels.site }} has replaced are not being forwarded"
+          advice: Run paxbank doctor to see the cards and the fix.
       - alert: PaxbankCannotAdvance
         expr: count by (instance) (paxbank_reason{reason=~".* advances nothing.*"})
         for: 5m
@@ -161,6 +214,25 @@ groups:
   # Voters export each shop's last report, even while the shop is offline. These rules use the newest report.
   - name: paxbank-shops
     rules:
+      - alert: PaxbankShopUnreachable
+        # The voter with the newest contact knows whether the shop has closed. Any new contact starts the hour again,
+        # but the restart of a voter does not.
+        expr: >-
+          max by (site) (last_over_time(paxbank_site_closed[5m]) == 0
+          and on (site, instance) topk by (site) (1, last_over_time(paxbank_site_last_contact_seconds[5m])))
+          unless on (site) changes(paxbank_site_last_contact_seconds[3m]) > 0
+        for: 1h
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.site }} has had no contact with any voter for an hour, and did not close cleanly"
+          advice: Start the shop server, or repair its connection. Until then, its latest sales are on only one disk.
+      - alert: PaxbankLostSalesWait
+        expr: max by (site) (paxbank_site_replaying)
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.site }} has not replayed the sales that a restore has lost"
+          advice: Start the shop, and keep its old store. If the shop is running, paxbank doctor shows what is missing.
       - alert: PaxbankShopStopped
         expr: >-
           max by (site) (paxbank_site_stopped == 1
@@ -179,6 +251,33 @@ groups:
         annotations:
           summary: "{{ $labels.site }} is running, but cannot do all of its work"
           advice: Run paxbank doctor to see the reason that the shop reported.
+      - alert: PaxbankShopWarns
+        expr: >-
+          max by (site) (paxbank_site_warning == 1
+          and on (site, instance) bottomk by (site) (1, paxbank_site_report_age_seconds))
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.site }} has a warning about its disk, its certificate or its access file"
+          advice: Run paxbank doctor to see the warning that the shop reported.
+      - alert: PaxbankShopDueWorkWaits
+        expr: >-
+          max by (site) ((paxbank_site_due_wait_seconds > 600 or paxbank_site_overdue_refills > 0)
+          and on (site, instance) bottomk by (site) (1, paxbank_site_report_age_seconds))
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "Sweeps or refills at {{ $labels.site }} are late, or cannot be paid"
+          advice: Run paxbank doctor while the shop is connected, to see the cause.
+      - alert: PaxbankShopExpiredMoneyStays
+        expr: >-
+          max by (site) (max_over_time(paxbank_site_overdue_sweeps[1h]) > 0
+          and on (site, instance) bottomk by (site) (1, paxbank_site_report_age_seconds))
+        for: 3d
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} expired accounts at {{ $labels.site }} cannot be emptied, or need a repair"
+          advice: Run paxbank doctor while the shop is connected, to see one of these accounts and the cause.
       - alert: PaxbankShopDiskFillsUp
         expr: >-
           max by (site) (paxbank_site_disk_free_bytes < 1073741824

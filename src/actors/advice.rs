@@ -6,13 +6,10 @@ use crate::paxos::handshake::LinkRefusal;
 use crate::store::StoreError;
 use crate::types::NodeId;
 use crate::types::shell::paxbank;
+use crate::wire::remarks::RESTORED;
 
 /// The command that lets the bank accept a node with a new store.
 const REPLACE_HINT: &str = " (paxbank members replace)";
-
-/// The beginning of the text with which a restored bank refuses a node of the lost one. A shop that stops because of
-/// that refusal gives it as its reason (B8).
-pub(crate) const RESTORED: &str = "the bank was restored";
 
 /// Returns a store error as text, with the command that helps.
 pub(crate) fn store_error_text(error: &StoreError) -> String {

@@ -19,11 +19,23 @@ pub const ENDS: [&str; 7] =
 /// Upper bounds of the latency histogram, in milliseconds.
 pub const LATENCIES_MS: [u64; 14] = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 2_000, 5_000, 10_000, 60_000];
 
+/// Upper bounds of the histogram of the store's writes, in microseconds.
+pub(crate) const SYNCS_US: Buckets =
+    [100, 250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 1_000_000, 2_500_000, 10_000_000];
+
+/// One number for each bucket of a histogram.
+pub(crate) type Buckets = [u64; LATENCIES_MS.len()];
+
+/// The count in each bucket, the count above the last bound, and the sum in seconds.
+pub(crate) type HistogramValues = (Buckets, u64, f64);
+
 /// The counters of one node. Payments are counted separately for each [`Wait`]: first `Local`, then `Settled`.
 #[derive(Debug, Default)]
 pub struct Counts {
     payments: [[AtomicU64; ENDS.len()]; 2],
+    /// The times from a client's call to the final answer for each of its payments.
     latencies: [Latencies; 2],
+    syncs: Latencies,
     rounds: AtomicU64,
     ballots_lost: AtomicU64,
     paid_twice: AtomicU64,
@@ -31,12 +43,26 @@ pub struct Counts {
     followers: Mutex<BTreeMap<String, Height>>,
 }
 
-/// A histogram of the time from a client's call to the final answer for each of its payments.
+/// A histogram of durations.
 #[derive(Debug, Default)]
 struct Latencies {
     within: [AtomicU64; LATENCIES_MS.len()],
     longer: AtomicU64,
     sum_us: AtomicU64,
+}
+
+impl Latencies {
+    fn record(&self, bounds_us: Buckets, count: u64, latency: Duration) {
+        let us = u64::try_from(latency.as_micros()).unwrap_or(u64::MAX);
+        let bucket = bounds_us.iter().position(|bound| us <= *bound);
+        add(bucket.map_or(&self.longer, |bucket| &self.within[bucket]), count);
+        add(&self.sum_us, us.saturating_mul(count));
+    }
+
+    fn values(&self) -> HistogramValues {
+        let sum = Duration::from_micros(read(&self.sum_us));
+        (self.within.each_ref().map(read), read(&self.longer), sum.as_secs_f64())
+    }
 }
 
 /// A client's call with payments. Each payment is counted when its final answer is known.
@@ -79,7 +105,7 @@ impl Counts {
         };
         let ended = answers.with_causes().filter(|(_, answer, _)| is_final(answer));
         let count = ended.map(|(_, answer, cause)| self.count(wait, &answer, cause)).count();
-        self.record_latency(wait, count, latency);
+        self.latencies[wait_index(wait)].record(LATENCIES_MS.map(|ms| ms * 1_000), count as u64, latency);
     }
 
     fn count(&self, wait: Wait, answer: &Answer, cause: Option<&Cause>) {
@@ -96,13 +122,14 @@ impl Counts {
         add(&self.payments[wait_index(wait)][end], 1);
     }
 
-    fn record_latency(&self, wait: Wait, count: usize, latency: Duration) {
-        let count = count as u64;
-        let us = u64::try_from(latency.as_micros()).unwrap_or(u64::MAX);
-        let Latencies { within, longer, sum_us } = &self.latencies[wait_index(wait)];
-        let bucket = LATENCIES_MS.iter().position(|bound| us <= bound * 1_000);
-        add(bucket.map_or(longer, |bucket| &within[bucket]), count);
-        add(sum_us, us.saturating_mul(count));
+    pub(super) fn record_sync(&self, duration: Duration) {
+        self.syncs.record(SYNCS_US, 1, duration);
+    }
+
+    /// Returns the durations of the store's writes like [`Self::latencies`], for the buckets of [`SYNCS_US`].
+    #[cfg(feature = "http")]
+    pub(crate) fn syncs(&self) -> HistogramValues {
+        self.syncs.values()
     }
 
     pub(super) fn round(&self) {
@@ -141,10 +168,7 @@ impl Counts {
     /// Returns the latencies of payments for each [`Wait`]: the count in each bucket of [`LATENCIES_MS`], the count
     /// above the last bound, and the sum in seconds.
     pub fn latencies(&self) -> [([u64; LATENCIES_MS.len()], u64, f64); 2] {
-        let read = |Latencies { within, longer, sum_us }: &Latencies| {
-            (within.each_ref().map(read), read(longer), Duration::from_micros(read(sum_us)).as_secs_f64())
-        };
-        self.latencies.each_ref().map(read)
+        self.latencies.each_ref().map(Latencies::values)
     }
 
     /// Returns how many rounds this node began, and how many it lost to a higher ballot.

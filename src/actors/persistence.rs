@@ -23,6 +23,7 @@ use tokio::time::Instant;
 use tracing::{debug, error, info};
 
 use super::advice::store_error_text;
+use super::counts::{CountWith, Counts};
 use super::lasting::LastingWarning;
 use super::message::{
     BlocksReader, CloseStore, Durable, Halt, IsHindered, Persist, ROLE_MAILBOX, ReadBlocks, ReadHead, Stop,
@@ -33,6 +34,7 @@ use super::task::next_turn;
 use crate::ledger::effect::{HaltReason, Record, Urgency};
 use crate::store::{DamagedBlocks, Head, Journal, Plan, StoreError, StoreFuture, StoreHost};
 use crate::types::Height;
+use crate::wire::remarks::cannot_write_message;
 
 /// Delays of Persistence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -82,6 +84,7 @@ pub struct PersistenceActor {
     current_write: Option<CurrentWrite>,
     last_write: LastWrite,
     reads: Reads,
+    counts: Option<Arc<Counts>>,
 
     node: Recipient<Halt>,
     /// True after a permanent error, or once the store is closed.
@@ -166,6 +169,7 @@ impl PersistenceActor {
             current_write: None,
             last_write: LastWrite::default(),
             reads: Reads::default(),
+            counts: None,
             node,
             is_halted: false,
             failure: None,
@@ -283,6 +287,14 @@ impl Handler<IsHindered> for PersistenceActor {
         // accepts a payment after it has reported the hang.
         self.publish_health();
         self.why_unwritable().is_some()
+    }
+}
+
+impl Handler<CountWith> for PersistenceActor {
+    type Result = ();
+
+    fn handle(&mut self, CountWith(counts): CountWith, _: &mut Context<Self>) {
+        self.counts = Some(counts);
     }
 }
 
@@ -422,6 +434,9 @@ impl PersistenceActor {
     fn finish_write(&mut self, duration: Duration, ctx: &mut Context<Self>) {
         let Some(write) = self.current_write.take() else { return };
         self.last_write.duration = duration;
+        if let Some(counts) = &self.counts {
+            counts.record_sync(duration);
+        }
         self.clear_failure();
 
         // Copy the journal's head before the next write advances it.
@@ -622,13 +637,6 @@ impl LocationCheck {
             ledger.do_send(StoreMissing(self.missing.clone()));
         }
     }
-}
-
-fn cannot_write_message(cause: &str) -> String {
-    format!(
-        "this node cannot write to its store ({cause}), so it approves and settles nothing. It resumes automatically \
-         once you fix the cause, such as a full disk or a stopped server"
-    )
 }
 
 fn missing_store_message(cause: &str, has_only_copy: bool) -> String {

@@ -64,6 +64,7 @@ use std::time::Duration;
 use backon::{BackoffBuilder as _, ExponentialBuilder};
 use tokio::time::Instant;
 
+pub(crate) use administration::faults::Fault;
 #[cfg(feature = "cli")]
 pub(crate) use administration::members;
 pub(crate) use administration::shops::Concern;

@@ -2,6 +2,7 @@
 
 mod due;
 mod shops;
+mod warnings;
 
 use std::fmt;
 use std::path::PathBuf;
@@ -11,7 +12,7 @@ use actix_web::http::header::ContentType;
 use actix_web::{HttpResponse, get, web};
 use futures_util::future::join3;
 use prometheus_client::collector::Collector;
-use prometheus_client::encoding::{DescriptorEncoder, NoLabelSet, text};
+use prometheus_client::encoding::{DescriptorEncoder, MetricEncoder, NoLabelSet, text};
 use prometheus_client::metrics::MetricType;
 use prometheus_client::registry::Registry;
 use tokio::sync::Mutex;
@@ -21,12 +22,13 @@ use super::ServerState;
 use super::Watched;
 use super::answer::{Problem, Problems};
 use super::clients::HttpCaller;
-use crate::actors::counts::{ENDS, LATENCIES_MS};
+use crate::actors::counts::{Buckets, ENDS, HistogramValues, LATENCIES_MS, SYNCS_US};
 use crate::ledger::{DebtsPage, LimitUse, SiteAllowance};
 use crate::node::monitor::{Hindrance, Monitor, NO_INDEX};
 use crate::store::room::free_bytes;
 use crate::wire::access::Access;
 use crate::wire::client::{State, Status};
+use crate::wire::wall_clock_ms;
 
 /// Returns the metrics of the node for Prometheus.
 #[utoipa::path(
@@ -171,6 +173,14 @@ fn counter(encoder: &mut DescriptorEncoder<'_>, name: &str, help: &str, value: O
     encoder.encode_counter::<NoLabelSet, _, u64>(&value, None)
 }
 
+fn histogram(mut encoder: MetricEncoder<'_>, bounds_us: Buckets, values: HistogramValues) -> fmt::Result {
+    let (within, longer, sum) = values;
+    let mut buckets: Vec<_> = bounds_us.into_iter().map(|bound| to_f64(bound) / 1e6).zip(within).collect();
+    buckets.push((f64::MAX, longer));
+    let count = buckets.iter().map(|(_, count)| count).sum();
+    encoder.encode_histogram::<NoLabelSet>(sum, count, &buckets, None)
+}
+
 /// Escapes a text as OpenMetrics demands, which the encoder does not do. Names of nodes and units need no escapes.
 fn label_value(text: &str) -> String {
     text.replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n")
@@ -208,13 +218,8 @@ impl Numbers {
         }
         let help = "Latency of the payment requests that were answered";
         let mut latencies = encoder.encode_descriptor("payment_seconds", help, None, MetricType::Histogram)?;
-        for (wait, (within, longer, sum)) in WAITS.iter().zip(counts.latencies()) {
-            let mut buckets: Vec<_> =
-                LATENCIES_MS.iter().zip(within).map(|(bound, count)| (to_f64(*bound) / 1_000.0, count)).collect();
-            buckets.push((f64::MAX, longer));
-            let count = buckets.iter().map(|(_, count)| count).sum();
-            let labels = [("wait", *wait)];
-            latencies.encode_family(&labels)?.encode_histogram::<NoLabelSet>(sum, count, &buckets, None)?;
+        for (wait, values) in WAITS.iter().zip(counts.latencies()) {
+            histogram(latencies.encode_family(&[("wait", *wait)])?, LATENCIES_MS.map(|ms| ms * 1_000), values)?;
         }
         let help = "Settled payments whose reference another site had already paid for the same account";
         counter(encoder, "paid_twice", help, Some(counts.paid_twice()))?;
@@ -243,6 +248,7 @@ impl Numbers {
         allowances(encoder, status)?;
         shops::encode(encoder, status)?;
         due::encode(encoder, status)?;
+        warnings::encode(encoder, status)?;
         let height = Some(to_f64(status.height.0));
         gauge(encoder, "height", "The height of this node's chain", height)?;
         gauge(encoder, "blocks_behind", "Blocks that this node is known to be missing", Some(to_f64(status.behind)))?;
@@ -309,6 +315,13 @@ impl Numbers {
     }
 
     fn machine(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        let help = "Time from the start of a write to the store until it is durable";
+        let syncs = encoder.encode_descriptor("store_sync_seconds", help, None, MetricType::Histogram)?;
+        histogram(syncs, SYNCS_US, self.monitor.counts().syncs())?;
+
+        let now = to_f64(wall_clock_ms()) / 1_000.0;
+        gauge(encoder, "clock_seconds", "The clock of this node, in seconds since 1970", Some(now))?;
+
         let (clients, places) = self.places.unzip();
         gauge(encoder, "clients", "Clients that are connected", clients.map(|clients| to_f64(clients as u64)))?;
         gauge(encoder, "clients_max", "Maximum number of clients", places.map(|places| to_f64(places as u64)))?;
@@ -346,10 +359,13 @@ fn links(encoder: &mut DescriptorEncoder<'_>, status: &Status) -> fmt::Result {
 /// Encodes the allowances of the limited sites, at a voter (T3).
 fn allowances(encoder: &mut DescriptorEncoder<'_>, status: &Status) -> fmt::Result {
     type Gauge<T> = (&'static str, &'static str, fn(&T) -> u64);
-    const ENTRIES: [Gauge<SiteAllowance>; 3] = [
+    const ENTRIES: [Gauge<SiteAllowance>; 4] = [
         ("site_entries_used", "The used part of a site's daily entries", |site| site.entries.used),
         ("site_entries_limit", "Entries that a site may settle in a day", |site| site.entries.limit),
         ("site_entries_waiting", "Entries of a site that its limits keep out of the chain", |site| site.waiting),
+        ("site_unforwarded_accounts", "Cards that a site has replaced, and whose funds wait", |site| {
+            site.unforwarded.len() as u64
+        }),
     ];
     const MONEY: [Gauge<LimitUse>; 2] = [
         ("site_daily_used_amount", "The used part of a site's daily money", |money| money.used),

@@ -11,6 +11,7 @@ use crate::actors::network::SendReport;
 use crate::ledger::DebtsPage;
 use crate::types::Epoch;
 use crate::wire::client::{FloatReport, SiteReport, State};
+use crate::wire::site_report::DueReport;
 
 /// Pause between two looks at the node, and the time limit for each question to its store.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
@@ -61,11 +62,14 @@ impl Reporter {
             _ => self.monitor.status().await.ok()?,
         };
         let access = status.access.unwrap_or_default();
+        let due = status.levels.map(|levels| levels.due).unwrap_or_default();
         let report = SiteReport {
             trouble: access.trouble,
             free_bytes: self.room.as_ref().and_then(|room| *room.borrow()),
             certificate_end_s: access.ends_s,
             floats,
+            access_file: access.file,
+            due: DueReport { late_ms: due.late_ms, sweeps: due.sweeps.count, refills: due.refills.count },
             guesses: access.guesses,
             is_replaying: access.replaying.contains(&status.node),
             ..SiteReport::new(status.state, status.reason)

@@ -287,6 +287,7 @@ impl Server {
         let counts = Arc::<Counts>::default();
         self.listener.do_send(CountWith(counts.clone()));
         self.node.proposer.do_send(CountWith(counts.clone()));
+        self.node.persistence.do_send(CountWith(counts.clone()));
         self.index.iter().for_each(|index| index.do_send(CountWith(counts.clone())));
         self.monitor_with(counts)
     }

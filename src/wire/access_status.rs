@@ -60,4 +60,21 @@ pub struct AccessStatus {
     /// Advice about what has to be fixed.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "text::deserialize_option")]
     pub trouble: Option<String>,
+    /// The kinds of that advice, for the node's own metrics. They are not sent.
+    #[serde(skip)]
+    pub(crate) warnings: BTreeSet<NodeWarning>,
+}
+
+/// A condition that does not keep a node from working yet, but needs an operator.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum NodeWarning {
+    /// The access file is invalid, so the previous one stays in force.
+    AccessFile,
+    /// The node cannot use its new identity file, or its renewed certificate.
+    Identity,
+    /// The certificate authority expires within a year.
+    Authority,
+    Disk,
+    RedisMemory,
+    NoIndex,
 }

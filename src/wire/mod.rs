@@ -11,7 +11,7 @@
 //! `tests/checks/wire_golden` checks that page.
 
 pub mod access;
-mod access_status;
+pub(crate) mod access_status;
 mod account;
 pub(crate) mod calls;
 pub mod client;
@@ -39,7 +39,7 @@ mod sent;
 pub(crate) mod shortcut;
 #[doc(hidden)]
 pub mod simulated;
-mod site_report;
+pub(crate) mod site_report;
 #[doc(hidden)]
 pub mod socket;
 mod statement;

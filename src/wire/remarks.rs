@@ -1,6 +1,7 @@
 //! The conditions of a node that commands act on, and the texts with which it tells people of them.
 //!
-//! Clients go by [`Conditions`]. Only this file reads texts: those of older nodes, and that of one failure.
+//! Clients go by [`Conditions`]. Only this file reads texts: those of older nodes, and those in released types that
+//! have no other field for the fact.
 //!
 //! A *shop* is a site without a vote, and a *limited site* is a shop whose spending the voters limit.
 
@@ -27,6 +28,40 @@ pub(crate) const NOT_REPEATED: &str = "approvals of the lost bank are missing";
 /// The failure of a search for an id that the node has not found, and that may still be repeated (R19).
 pub(crate) const MAY_BE_LOST: &str =
     "a store that was lost may have approved this id, and that approval may still be repeated";
+
+/// The beginning of the text with which a restored bank refuses a node of the lost one. A shop that stops because of
+/// that refusal gives it as its reason (B8).
+pub(crate) const RESTORED: &str = "the bank was restored";
+
+/// The texts before and after the cause, in the reason of a node whose store fails.
+const CANNOT_WRITE: [&str; 2] = [
+    "this node cannot write to its store (",
+    "), so it approves and settles nothing. It resumes automatically once you fix the cause, such as a full disk or a \
+     stopped server",
+];
+
+/// Returns the reason of a node whose store fails.
+pub(crate) fn cannot_write_message(cause: &str) -> String {
+    CANNOT_WRITE.join(cause)
+}
+
+/// The parts of a reason that begins with [`cannot_write_message`].
+pub(crate) struct WriteFailure<'a> {
+    /// The error of the store, without its advice.
+    pub(crate) cause: &'a str,
+    pub(crate) other_reasons: Option<&'a str>,
+}
+
+/// Returns true if a connection was rejected because of the client's credentials, and not because of its version.
+pub(crate) fn is_about_credentials(rejection: &str) -> bool {
+    let words = ["TLS", "certificate", "authority", "[client.", "token", "renew it", "clocks"];
+    words.iter().any(|word| rejection.contains(word))
+}
+
+/// Returns true if a connection was rejected because the node has no valid access file.
+pub(crate) fn lacks_access_file(rejection: &str) -> bool {
+    rejection.contains("serves no clients")
+}
 
 /// Returns the clause that names the sites whose entries wait (T7).
 pub(crate) fn waiting_text(sites: &BTreeSet<NodeId>) -> String {
@@ -59,6 +94,22 @@ impl Status {
             is_repeating: after(REPEATING).is_some(),
             not_repeated: detail(NOT_REPEATED).map(str::to_owned),
         })
+    }
+
+    /// Returns why the node cannot write, if its store fails.
+    pub(crate) fn write_failure(&self) -> Option<WriteFailure<'_>> {
+        let [before, after] = CANNOT_WRITE;
+        let (error, rest) = self.reason.as_deref()?.strip_prefix(before)?.split_once(after)?;
+        Some(WriteFailure { cause: error.split(". ").next()?, other_reasons: rest.strip_prefix("; ") })
+    }
+
+    /// Returns true if the node has stopped because its bank was restored.
+    pub(crate) fn has_stopped_for_restore(&self) -> bool {
+        self.reason.as_deref().is_some_and(|reason| reason.starts_with(RESTORED))
+    }
+
+    pub(crate) fn has_store_in_memory(&self) -> bool {
+        self.store == "memory"
     }
 
     /// Returns whether a node up to release 0.4.0 can decide. Later ones tell that in their answer to `recall`.

@@ -47,9 +47,30 @@ pub struct SiteReport {
     /// True if it still has to replay sales that a restore has lost (B8).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) is_replaying: bool,
+    /// Fingerprint of its access file.
+    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "text::deserialize_option")]
+    pub(crate) access_file: Option<String>,
+    /// Its sweeps and refills that are late or have failed.
+    #[serde(default, skip_serializing_if = "DueReport::is_empty")]
+    pub(crate) due: DueReport,
     /// The wall clock of the voter when the report arrived. The voter sets it.
     #[serde(default)]
     pub received_ms: u64,
+}
+
+/// The figures of a shop's [`DueWork`](crate::ledger::DueWork) on which alerts are based.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct DueReport {
+    pub(crate) late_ms: u64,
+    pub(crate) sweeps: u64,
+    pub(crate) refills: u64,
+}
+
+impl DueReport {
+    fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
 }
 
 /// A float of a shop, with the advances that are not settled yet.
@@ -68,6 +89,7 @@ pub struct FloatReport {
 impl SiteReport {
     const TEXT_MAX: usize = 600;
     const PROGRAM_MAX: usize = 32;
+    const FINGERPRINT_MAX: usize = 80;
     const FLOATS_MAX: usize = 16;
 
     /// Returns the report of a node of this program, without figures.
@@ -83,6 +105,8 @@ impl SiteReport {
             clock_ms: super::clock::machine_clock_ms(),
             guesses: Guesses::default(),
             is_replaying: false,
+            access_file: None,
+            due: DueReport::default(),
             received_ms: 0,
         }
     }
@@ -94,6 +118,7 @@ impl SiteReport {
             reason: self.reason.map(|reason| text::brief(&reason, Self::TEXT_MAX)),
             trouble: self.trouble.map(|trouble| text::brief(&trouble, Self::TEXT_MAX)),
             program: text::brief(&self.program, Self::PROGRAM_MAX),
+            access_file: self.access_file.map(|file| text::brief(&file, Self::FINGERPRINT_MAX)),
             floats: own_floats.take(Self::FLOATS_MAX).collect(),
             guesses: self.guesses.bounded(),
             ..self
@@ -105,6 +130,8 @@ impl SiteReport {
         let words = |text: &Option<String>| text.as_ref().map(|text| text.replace(char::is_numeric, ""));
         self.state != earlier.state
             || self.floats != earlier.floats
+            || self.access_file != earlier.access_file
+            || self.due.is_empty() != earlier.due.is_empty()
             || self.guesses != earlier.guesses
             || self.is_replaying != earlier.is_replaying
             || self.certificate_end_s != earlier.certificate_end_s

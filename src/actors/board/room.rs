@@ -4,7 +4,6 @@ use std::ops::Range;
 
 use tokio::sync::watch;
 
-use crate::actors::advice::join_reasons;
 use crate::store::room::{DiskUse, HARDLY_ANY_ROOM, LITTLE_ROOM};
 
 /// The measures of the room for a store. Each is `None` if nothing measures it.
@@ -23,8 +22,12 @@ impl Room {
     /// Returns advice if little space is left.
     pub(super) fn low_space_warning(&self) -> Option<String> {
         let little = self.little.as_ref().map_or(LITTLE_ROOM, |little| *little.borrow());
-        let memory = self.memory.as_ref().and_then(|warning| warning.borrow().clone());
-        join_reasons([self.advice(HARDLY_ANY_ROOM..little), memory])
+        self.advice(HARDLY_ANY_ROOM..little)
+    }
+
+    /// Returns advice if little memory is left.
+    pub(super) fn low_memory_warning(&self) -> Option<String> {
+        self.memory.as_ref().and_then(|warning| warning.borrow().clone())
     }
 
     /// Returns advice if hardly any space is left.

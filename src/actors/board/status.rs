@@ -15,6 +15,7 @@ use crate::ledger::{LEVEL_FIRST, LEVEL_NEWEST, Voters};
 use crate::paxos::message::level_read_by;
 use crate::types::NodeId;
 use crate::types::shell::{option, paxbank};
+use crate::wire::access_status::NodeWarning;
 use crate::wire::client::{AccessStatus, Levels, PeerStatus, PeerStatuses, State, Status};
 use crate::wire::connect::is_dial_out;
 use crate::wire::remarks::{Conditions, NOT_REPEATED, REPEATING};
@@ -108,8 +109,17 @@ impl Board {
         status.replaying = self.replaying_shops();
         status.guesses.clone_from(&self.time.saved.guesses);
         status.may_begin_anew = self.founds_alone && !self.no_new_bank;
-        status.trouble = join_reasons([status.trouble, self.room.low_space_warning()]);
-        status.trouble = join_reasons([status.trouble, self.missing_index.clone()]);
+
+        for (kind, warning) in [
+            (NodeWarning::Disk, self.room.low_space_warning()),
+            (NodeWarning::RedisMemory, self.room.low_memory_warning()),
+            (NodeWarning::NoIndex, self.missing_index.clone()),
+        ] {
+            if warning.is_some() {
+                status.warnings.insert(kind);
+                status.trouble = join_reasons([status.trouble, warning]);
+            }
+        }
         Some(status).filter(|status| *status != AccessStatus::default())
     }
 

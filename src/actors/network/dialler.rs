@@ -12,7 +12,7 @@ use tracing::warn;
 use super::connection::{Connection, Ended, REASON_MAX, show_newcomer};
 use super::restored::MetRestored;
 use super::{ConnectionReport, NetworkTiming, TcpNetwork};
-use crate::actors::advice::{RESTORED, link_refusal_text};
+use crate::actors::advice::link_refusal_text;
 use crate::actors::links::LinkPort;
 use crate::actors::message::{Introduce, Introduced};
 use crate::paxos::Hello;
@@ -21,6 +21,7 @@ use crate::types::entropy::Entropy;
 use crate::types::text::brief;
 use crate::wire::FrameError;
 use crate::wire::access::{Access, tls};
+use crate::wire::remarks::RESTORED;
 
 /// The interval at which a node checks if it has to dial a peer that should dial it.
 const ISOLATION_CHECK_INTERVAL: Duration = Duration::from_secs(1);

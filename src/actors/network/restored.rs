@@ -16,7 +16,6 @@ use tokio::time::sleep;
 use super::connection::{Connection, Ended};
 use super::frames::{Errand, ReturnRequest};
 use super::{NetworkTiming, TcpNetwork};
-use crate::actors::advice::RESTORED;
 use crate::actors::board::ReturnShown;
 use crate::actors::message::{Halt, Introduce};
 use crate::actors::task::Task;
@@ -27,6 +26,7 @@ use crate::types::text::is_address;
 use crate::types::{Hash, Incarnation, NodeId};
 use crate::wire::access::Access;
 use crate::wire::connect::dial_out_address;
+use crate::wire::remarks::RESTORED;
 
 /// Pause between two RETURNs to one voter.
 const RETURN_INTERVAL: Duration = Duration::from_millis(500);

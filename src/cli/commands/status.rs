@@ -1,6 +1,6 @@
 //! `paxbank status`: shows the state of all nodes.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use clap::Args;
 use serde_json::json;
@@ -9,6 +9,7 @@ use super::{NodesArgs, columns};
 use crate::actors::advice::join_reasons;
 use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::{Client, LastHeard, State, Status, StatusReport};
+use crate::node::monitor::Hindrance;
 use crate::output::json;
 use crate::types::{NodeId, nodes_text};
 
@@ -22,6 +23,7 @@ All addresses are asked once, in parallel, with a timeout of two seconds (longer
   zombie   the node has restarted, and is catching up
   ready    the node serves clients
   stopped  the node has stopped permanently
+A ready node whose store fails is shown as cannot_write, although its state in JSON stays ready.
 
 Voters are listed first. Below the table, each offline site is shown with its last contact and whether it stopped with
 everything settled. Shops are shown with their last report, their use of their limits, and anything that needs
@@ -31,6 +33,9 @@ Exit status: 0 at least one node responded, 3 none did, 5 a node in --nodes or P
 Other stopped nodes do not count, so that a script can ask about one node.";
 
 const OPEN_ACCESS_WARNING: &str = "anyone who can reach it has full access; see paxbank certs";
+
+const CANNOT_WRITE_ADVICE: &str =
+    "Such a node approves nothing, and resumes automatically once you fix the cause. For advice, run paxbank doctor.";
 
 /// Shows the state of all nodes.
 #[derive(Args)]
@@ -64,6 +69,7 @@ fn report(report: &StatusReport) -> Report {
     });
 
     let mut lines = vec![table(report)];
+    lines.extend(write_failures(report));
     if let Some(voters) = report.voters() {
         json["voters"] = json!(voters);
         lines.push(roles(report, voters));
@@ -79,8 +85,10 @@ fn report(report: &StatusReport) -> Report {
     lines.extend(report.nodes.keys().filter_map(|site| Some(format!("{site} {}", report.allowance_of(*site)?))));
 
     let statuses = || report.nodes.values().flatten();
-    let reasons = statuses()
-        .filter_map(|status| Some((status.node, format!(", {}: {}", status.state.name(), status.reason.as_ref()?))));
+    let reasons = statuses().filter_map(|status| {
+        let reason = status.write_failure().map_or(status.reason.as_deref(), |failure| failure.other_reasons)?;
+        Some((status.node, format!(", {}: {reason}", state_name(status))))
+    });
     let accesses = statuses().flat_map(|status| {
         let open = status.access.as_ref().filter(|access| access.open).map(|_| OPEN_ACCESS_WARNING);
         let trouble = status.access.as_ref().and_then(|access| access.trouble.as_deref());
@@ -109,6 +117,33 @@ fn report(report: &StatusReport) -> Report {
     }
     lines.extend(report.unexpected_failures().values().map(ToString::to_string));
     Report { human: lines.join("\n"), json }
+}
+
+/// Lists the nodes that cannot write, with one line for each cause, because nodes may share a Redis.
+fn write_failures(report: &StatusReport) -> Vec<String> {
+    let mut by_cause: BTreeMap<&str, Vec<NodeId>> = BTreeMap::new();
+    for status in report.nodes.values().flatten() {
+        if let Some(failure) = status.write_failure() {
+            by_cause.entry(failure.cause).or_default().push(status.node);
+        }
+    }
+
+    let mut lines = Vec::new();
+    for (cause, nodes) in &by_cause {
+        let store = if nodes.len() == 1 { "its store" } else { "their stores" };
+        lines.push(format!("{} cannot write to {store}: {cause}", nodes_text(nodes)));
+    }
+    if !lines.is_empty() {
+        lines.push(CANNOT_WRITE_ADVICE.to_owned());
+    }
+    lines
+}
+
+fn state_name(status: &Status) -> &'static str {
+    match status.state {
+        State::Ready if status.write_failure().is_some() => Hindrance::Store.name(),
+        state => state.name(),
+    }
 }
 
 /// Names the voters, and counts the other sites. Those that are off have no row in the table, and are named here.
@@ -146,7 +181,7 @@ fn row(node: &NodeId, status: Option<&Status>) -> [String; 9] {
     let peers = peers.trim_start_matches(" + ").to_owned();
     [
         node.to_string(),
-        status.state.name().to_owned(),
+        state_name(status).to_owned(),
         status.height.to_string(),
         status.behind.to_string(),
         status.tip.short(),

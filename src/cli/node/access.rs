@@ -24,6 +24,7 @@ use crate::wire::access::identity::{Fingerprint, day};
 use crate::wire::access::restrictions::Restrictions;
 use crate::wire::access::served::{AccessText, SecuredPeers};
 use crate::wire::access::{Access, Credentials, Identity, Rights};
+use crate::wire::access_status::NodeWarning;
 
 /// Pause between two checks of the files. A change counts after two equal checks, because the file may still be
 /// written.
@@ -68,10 +69,10 @@ impl NodeFlags {
 
         let withdrawn = files.withdrawn(&rights, &BTreeSet::new());
         let identity = files.identity(&restrictions).map_err(CommandFailure::usage)?;
-        let warnings = files.warnings(&identity, &restrictions);
         let credentials = Credentials::new(files.node, identity, rights.map_err(|why| files.place_of(&why)));
-        let credentials = credentials.map_err(CommandFailure::usage)?.without(withdrawn).troubled(joined(&warnings));
+        let credentials = credentials.map_err(CommandFailure::usage)?.without(withdrawn);
         let credentials = credentials.with_access_text(text).with_restrictions(restrictions);
+        let credentials = files.add_warnings(credentials, Vec::new());
 
         if let (Ok(_), Some(trouble)) = (credentials.rights(), credentials.trouble()) {
             warn!("{trouble}");
@@ -173,13 +174,19 @@ impl CredentialFiles {
         restrictions.settings.get(&self.node).map_or(&[], |settings| &settings.certificates)
     }
 
-    /// Returns the warnings about files that are valid.
-    fn warnings(&self, identity: &Identity, restrictions: &Restrictions) -> Vec<String> {
-        let has_missed_renewal =
-            self.certificates(restrictions).first().is_some_and(|newest| identity.ends_before(newest));
-        let missed = "its renewed certificate is for a different key. Copy its new file to this machine; for a shop, \
-                      paxbank invite writes that file";
-        has_missed_renewal.then(|| missed.to_owned()).into_iter().chain(self.authority_warning()).collect()
+    /// Adds the `troubles` of invalid files to the credentials, and the warnings about files that are valid.
+    fn add_warnings(&self, credentials: Credentials, mut troubles: Vec<(NodeWarning, String)>) -> Credentials {
+        let newest = self.certificates(credentials.restrictions()).first();
+        if newest.is_some_and(|newest| credentials.identity().ends_before(newest)) {
+            let missed = "its renewed certificate is for a different key. Copy its new file to this machine; for a \
+                          shop, paxbank invite writes that file";
+            troubles.push((NodeWarning::Identity, missed.to_owned()));
+        }
+
+        // The place of the CA key is the operator's choice, so it has no kind, and raises no alert.
+        let (kinds, mut texts): (BTreeSet<_>, Vec<_>) = troubles.into_iter().unzip();
+        texts.extend(self.authority_warning());
+        credentials.troubled(joined(&texts)).with_warnings(kinds)
     }
 
     /// Returns a warning if the authority's key is on this machine. A person who takes the machine over could create
@@ -262,7 +269,8 @@ impl CredentialFiles {
             // Clients only get the position of the error, and not the text of the file.
             warn!("{why}");
             let rights = before.rights().cloned().map_err(|_| self.place_of(&why))?;
-            troubles.push(format!("{}; the previous permissions stay in force", why.place()));
+            let trouble = format!("{}; the previous permissions stay in force", why.place());
+            troubles.push((NodeWarning::AccessFile, trouble));
             Ok::<_, String>(rights)
         });
 
@@ -284,7 +292,7 @@ impl CredentialFiles {
             }
         });
         let credentials = credentials.or_else(|why| {
-            troubles.push(format!("{why}; the previous identity stays in force"));
+            troubles.push((NodeWarning::Identity, format!("{why}; the previous identity stays in force")));
             own(before.identity().clone())
         });
 
@@ -292,8 +300,7 @@ impl CredentialFiles {
         let credentials = credentials.unwrap_or_else(|_| before.clone()).without(withdrawn);
         let credentials = credentials.with_access_text(text.or(before.access_text()));
         let is_all_good = troubles.is_empty() && rights.is_ok();
-        troubles.extend(self.warnings(credentials.identity(), &restrictions));
-        let credentials = credentials.with_restrictions(restrictions).troubled(joined(&troubles));
+        let credentials = self.add_warnings(credentials.with_restrictions(restrictions), troubles);
         CredentialsRead { credentials, is_all_good, is_foreign }
     }
 }

@@ -3,6 +3,7 @@
 // First, because it has the heading under which rustdoc lists these methods.
 pub(super) mod status;
 
+pub(super) mod faults;
 pub(crate) mod members;
 pub(super) mod shops;
 mod upgrade;

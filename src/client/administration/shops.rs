@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
+use super::faults::Fault;
 use super::status::StatusReport;
 use crate::types::shell::paxbank;
 use crate::types::{NodeId, UnitTable};
@@ -20,6 +21,8 @@ const CLOCK_TOLERANCE_MS: u64 = 5_000;
 pub(crate) struct Concern {
     /// The shop. It may still wait to be added to the bank.
     pub(crate) site: NodeId,
+    #[serde(skip)]
+    pub(crate) fault: Fault,
     /// True if the shop cannot sell. False for a warning.
     pub(crate) is_problem: bool,
     /// The cause and the advice, for people. Words in quotes are the shop's own.
@@ -69,7 +72,7 @@ impl StatusReport {
 
     fn concerns_of(&self, site: NodeId) -> Vec<Concern> {
         let mut concerns = Vec::new();
-        let mut add = |is_problem, text| concerns.push(Concern { site, is_problem, text });
+        let mut add = |fault, is_problem, text| concerns.push(Concern { site, fault, is_problem, text });
 
         if let Some(seen_ms) = self.news_of(site).filter_map(|news| news.second_box_ms).max() {
             let text = format!(
@@ -78,7 +81,17 @@ impl StatusReport {
                  as stolen",
                 age(seen_ms)
             );
-            add(self.last_heard(site).is_some_and(|last| !last.is_closed), text);
+            add(Fault::SecondServer, self.last_heard(site).is_some_and(|last| !last.is_closed), text);
+        }
+
+        // A connected shop reports its replay itself.
+        let is_connected = self.of_voters().any(|voter| voter.peers_up.contains(&site));
+        if !is_connected
+            && self.of_voters().flat_map(|voter| &voter.access).any(|access| access.replaying.contains(&site))
+        {
+            let text = "has not replayed the sales that a restore has lost, so balances and reports lack them. Start \
+                        the shop, and keep its old store";
+            add(Fault::LostSales, false, text.to_owned());
         }
 
         let Some(report) = self.report_of(site) else { return concerns };
@@ -86,21 +99,24 @@ impl StatusReport {
         if self.nodes.get(&site).is_none_or(Option::is_none) {
             let verb = if report.state == State::Stopped { "has stopped, and reports" } else { "reports" };
             if report.state == State::Stopped || report.reason.is_some() {
-                add(
-                    report.state != State::Ready,
-                    format!("{verb}: {:?}", report.reason.as_deref().unwrap_or_default()),
-                );
+                let is_ready = report.state == State::Ready;
+                let fault = if is_ready { Fault::NodeHindered } else { Fault::NodeNotReady };
+                add(fault, !is_ready, format!("{verb}: {:?}", report.reason.as_deref().unwrap_or_default()));
             }
             if let Some(trouble) = &report.trouble {
-                add(false, format!("has reported: {trouble:?}"));
+                add(Fault::NodeWarning, false, format!("has reported: {trouble:?}"));
             }
             if report.certificate_end_s.is_some_and(|end_s| end_s < wall_clock_ms() / 1_000) {
-                add(true, "its certificate has expired. Renew it with paxbank certs renew --same-key".to_owned());
+                add(
+                    Fault::CertificateExpired,
+                    true,
+                    "its certificate has expired. Renew it with paxbank certs renew --same-key".to_owned(),
+                );
             }
         }
 
         for (float, _) in report.floats.iter().filter(|(_, float)| float.limit > Some(float.balance)) {
-            add(false, format!("{float} has less than one customer may borrow. Top it up"));
+            add(Fault::FloatLow, false, format!("{float} has less than one customer may borrow. Top it up"));
         }
         concerns
     }
@@ -118,7 +134,7 @@ fn waiting_servers(voter: &Status) -> impl Iterator<Item = Concern> {
             ),
             (false, false) => format!("a new shop server is waiting to be admitted. Run {command}"),
         };
-        Concern { site, is_problem: is_member, text }
+        Concern { site, fault: Fault::ServerWaits, is_problem: is_member, text }
     })
 }
 

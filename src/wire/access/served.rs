@@ -27,6 +27,7 @@ use super::restrictions::Restrictions;
 use super::rights::{PLAIN, Rights};
 use super::tls::{self, Shown};
 use crate::types::NodeId;
+use crate::wire::access_status::NodeWarning;
 use crate::wire::client::AccessStatus;
 use crate::wire::socket::Socket;
 use crate::wire::wall_clock_ms;
@@ -58,6 +59,7 @@ pub struct Credentials {
     restrictions: Restrictions,
     /// Other problems of the files for the operator, such as a new version with a mistake.
     trouble: Option<String>,
+    warnings: BTreeSet<NodeWarning>,
 }
 
 impl Credentials {
@@ -85,6 +87,7 @@ impl Credentials {
             withdrawn: rights.as_ref().map(|rights| rights.withdrawn.clone()).unwrap_or_default(),
             rights,
             trouble: None,
+            warnings: BTreeSet::new(),
             access_text: None,
             node,
             restrictions: Restrictions::default(),
@@ -130,6 +133,11 @@ impl Credentials {
         Self { trouble, ..self }
     }
 
+    /// Sets the kinds of those problems.
+    pub(crate) fn with_warnings(self, warnings: BTreeSet<NodeWarning>) -> Self {
+        Self { warnings, ..self }
+    }
+
     /// Returns the identity of the node.
     pub fn identity(&self) -> &Identity {
         &self.identity
@@ -157,8 +165,13 @@ impl Credentials {
             ends_s: self.identity.ends_s(),
             trouble: self.trouble(),
             limited: self.identity.is_limited(),
+            warnings: self.warnings.clone(),
             ..AccessStatus::default()
         };
+        if self.identity.authority_reminder().is_some() {
+            status.warnings.insert(NodeWarning::Authority);
+        }
+
         if let Ok(rights) = &self.rights {
             status.plain_nodes = rights.plain_nodes;
             status.plain_clients = rights.clients.keys().any(|name| name.as_str() == PLAIN);

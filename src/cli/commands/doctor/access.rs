@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::CheckResults;
-use crate::client::{Status, StatusReport};
+use crate::client::{Fault, Status, StatusReport};
 use crate::types::{NodeId, nodes_text};
 
 const OPEN_ACCESS_ADVICE: &str =
@@ -17,31 +17,41 @@ pub(super) fn check_all(statuses: &[&Status], findings: &mut CheckResults) {
     let mut files: BTreeMap<&str, Vec<NodeId>> = BTreeMap::new();
     for status in statuses {
         let Some(access) = &status.access else { continue };
-        let subject = format!("node {}", status.node);
+        let subject = status.node;
         if access.open {
             let message = "other machines can reach it without authentication, so anyone could spend from any account \
                            or pose as a node";
-            findings.warning(&subject, message, OPEN_ACCESS_ADVICE);
+            findings.warning(Fault::OpenAccess, subject, message, OPEN_ACCESS_ADVICE);
         }
         if let Some(trouble) = &access.trouble {
-            findings.warning(&subject, trouble.as_str(), None);
+            findings.warning(Fault::NodeWarning, subject, trouble.as_str(), None);
         }
         if access.plain_nodes {
             let plain: Vec<_> = status.peers_up.iter().filter(|peer| !is_secured(status, peer)).collect();
             match plain.is_empty() {
                 true => {
                     let advice = "Delete plain-nodes from its access file.";
-                    findings.warning(&subject, "nodes may connect without TLS, but none does", advice);
+                    findings.warning(
+                        Fault::OpenAccess,
+                        subject,
+                        "nodes may connect without TLS, but none does",
+                        advice,
+                    );
                 }
                 false => {
                     let message = format!("is connected without TLS to {}", nodes_text(plain));
-                    findings.warning(&subject, message, "Start those nodes with --identity and --access, too.");
+                    findings.warning(
+                        Fault::OpenAccess,
+                        subject,
+                        message,
+                        "Start those nodes with --identity and --access, too.",
+                    );
                 }
             }
         }
         if access.plain_clients {
             let advice = "Delete [client.plain] from its access file once all clients have an identity.";
-            findings.warning(&subject, "clients may connect without TLS", advice);
+            findings.warning(Fault::OpenAccess, subject, "clients may connect without TLS", advice);
         }
 
         if let Some(file) = &access.file {
@@ -56,6 +66,7 @@ pub(super) fn check_all(statuses: &[&Status], findings: &mut CheckResults) {
         let groups: Vec<_> = files.values().map(nodes_text).collect();
         let message = format!("the access files differ: {}", groups.join(" / "));
         findings.warning(
+            Fault::AccessFilesDiffer,
             "bank",
             message,
             "Copy the same file to all nodes, or permissions will depend on which node is asked.",
@@ -70,7 +81,7 @@ fn check_parts(statuses: &[&Status], findings: &mut CheckResults) {
                        top-up from the wrong card";
         let advice =
             "List the cards in `parts` in the site's section of the access file, or narrow the till's `debit`.";
-        findings.warning(&format!("node {site}"), message, advice);
+        findings.warning(Fault::ShopSettings, *site, message, advice);
     }
 }
 
@@ -91,30 +102,38 @@ pub(super) fn check_allowances(report: &StatusReport, findings: &mut CheckResult
         let Some(allowance) = report.allowance_of(*site) else { continue };
         let subject = format!("site {site}");
         if allowance.waiting > 0 {
-            findings.problem(&subject, allowance.to_string(), ADVICE);
+            findings.problem(Fault::LimitReached, &subject, allowance.to_string(), ADVICE);
         } else if status.as_ref().is_some_and(|status| !status.is_limited()) {
             let message = "its limits do not apply, because it has the certificate of a full node";
             findings.warning(
+                Fault::ShopSettings,
                 &subject,
                 message,
                 "Revoke that certificate with paxbank certs withdraw, and run paxbank invite again.",
             );
         } else if allowance.entries.limit == 0 {
             findings.problem(
+                Fault::LimitsMissing,
                 &subject,
                 "is not allowed to settle anything",
                 "Copy the access file with its limits to the voters.",
             );
         } else if allowance.moves_no_money {
-            findings.problem(&subject, "refuses every sale, because its daily limit is 0", DAILY_ADVICE);
+            findings.problem(
+                Fault::ShopSettings,
+                &subject,
+                "refuses every sale, because its daily limit is 0",
+                DAILY_ADVICE,
+            );
         } else if allowance.daily.first().is_some_and(|(unit, _)| Some(*unit) != own_unit) {
             findings.warning(
+                Fault::ShopSettings,
                 &subject,
                 "refuses every sale in the bank's own unit, whose daily limit is 0",
                 DAILY_ADVICE,
             );
         } else if allowance.percent() >= WARNING_PERCENT {
-            findings.warning(&subject, allowance.to_string(), ADVICE);
+            findings.warning(Fault::LimitNear, &subject, allowance.to_string(), ADVICE);
         } else {
             fullest = fullest.max(Some((allowance.percent(), subject, allowance.to_string())));
         }
@@ -144,19 +163,14 @@ pub(super) fn check_forwarding(statuses: &[&Status], findings: &mut CheckResults
                 format!("has left, so funds are no longer forwarded from the cards that it replaced: {accounts}");
             let advice =
                 "Delete its section in the voters' access file, or repeat paxbank replace as an administrator.";
-            findings.warning(&subject, message, advice);
+            findings.warning(Fault::ForwardingWaits, &subject, message, advice);
         } else {
             let message =
                 format!("its daily limit delays the forwarding of funds from the cards that it replaced: {accounts}");
             let advice = "Raise its `daily` in the voters' access file, or repeat paxbank replace as an administrator.";
-            findings.warning(&subject, message, advice);
+            findings.warning(Fault::ForwardingWaits, &subject, message, advice);
         }
     }
-}
-
-/// Returns true if a node rejected the client because of its credentials, and not because of its version.
-pub(super) fn is_credentials_error(why: &str) -> bool {
-    ["TLS", "certificate", "authority", "[client.", "token", "renew it", "clocks"].iter().any(|word| why.contains(word))
 }
 
 fn is_secured(status: &Status, peer: &NodeId) -> bool {

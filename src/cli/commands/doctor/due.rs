@@ -6,7 +6,7 @@ use super::CheckResults;
 use crate::cli::commands::expiry::findings::{Finding, Harm, Search};
 use crate::cli::commands::schedule::rule_of;
 use crate::cli::moment::Zone;
-use crate::client::{Client, ReadLevel, STATUS_WITHIN, Status, StatusReport};
+use crate::client::{Client, Fault, ReadLevel, STATUS_WITHIN, Status, StatusReport};
 use crate::types::nodes_text;
 use crate::types::shell::paxbank;
 
@@ -18,12 +18,14 @@ const REPAIR_ADVICE: &str = "Correct the clocks, and then run paxbank expiry --r
 /// Time after which work that is due has waited too long. Many accounts at one midnight take some minutes.
 const LATE_MS_MAX: u64 = 10 * 60_000;
 
-pub(super) fn check(subject: &str, status: &Status, findings: &mut CheckResults) {
+pub(super) fn check(status: &Status, findings: &mut CheckResults) {
+    let subject = status.node;
     let Some(due) = status.levels.as_ref().map(|levels| &levels.due) else { return };
     if due.late_ms > LATE_MS_MAX {
         let message =
             format!("overdue sweeps and refills: {}, waiting for {} minutes", due.waiting, due.late_ms / 60_000);
         findings.warning(
+            Fault::DueWorkLate,
             subject,
             message,
             "Check that a majority of the voters is up, and that their clocks are correct.",
@@ -36,7 +38,12 @@ pub(super) fn check(subject: &str, status: &Status, findings: &mut CheckResults)
         if overdue.count > 0 && !overdue.example.is_some_and(|(_, why)| why.is_mistimed()) {
             let example = overdue.example.map(|(account, why)| format!(", such as {account}: {why}"));
             let message = format!("{what}: {}{}", overdue.count, example.unwrap_or_default());
-            findings.warning(subject, message, "Fix the cause, and the node will retry automatically.");
+            findings.warning(
+                Fault::DueWorkFails,
+                subject,
+                message,
+                "Fix the cause, and the node will retry automatically.",
+            );
         }
     }
 
@@ -54,7 +61,12 @@ pub(super) fn check(subject: &str, status: &Status, findings: &mut CheckResults)
 
     if !due.not_heard.is_empty() {
         let message = format!("made refills while it could not reach {}", nodes_text(&due.not_heard));
-        findings.warning(subject, message, "Spending there since the last block is refilled in the next period.");
+        findings.warning(
+            Fault::RefilledWithoutSite,
+            subject,
+            message,
+            "Spending there since the last block is refilled in the next period.",
+        );
     }
 }
 
@@ -63,7 +75,9 @@ pub(super) async fn check_bank(client: &Client, report: &StatusReport, findings:
     let search = Search::new(client, report, STATUS_WITHIN);
     match (search.find(SWEEPS_MAX).await, search.named().next()) {
         (Ok(found), _) => report_harm(&found, findings),
-        (Err(_), Some((account, why))) => findings.warning("bank", format!("{account}: {why}"), REPAIR_ADVICE),
+        (Err(_), Some((account, why))) => {
+            findings.warning(Fault::MistimedAccounts, "bank", format!("{account}: {why}"), REPAIR_ADVICE)
+        }
         // The other checks say why the bank cannot be read.
         (Err(_), None) => {}
     }
@@ -74,7 +88,7 @@ pub(super) async fn check_bank(client: &Client, report: &StatusReport, findings:
                 let end = Zone::UTC.end_text(end_ms);
                 let never = paxbank("expire").arg(float);
                 let message = format!("the float {float} has an expiry date, {end}. To remove it: {never} --never");
-                findings.warning("bank", message, None);
+                findings.warning(Fault::FloatExpires, "bank", message, None);
             }
         }
     }
@@ -95,6 +109,11 @@ fn report_harm(found: &[Finding], findings: &mut CheckResults) {
     for (kind, accounts) in by_kind {
         let at_least = if found.len() >= SWEEPS_MAX { "at least " } else { "" };
         let example = accounts.first().map(|account| format!(", such as {account}")).unwrap_or_default();
-        findings.warning("bank", format!("{kind}: {at_least}{}{example}", accounts.len()), REPAIR_ADVICE);
+        findings.warning(
+            Fault::MistimedAccounts,
+            "bank",
+            format!("{kind}: {at_least}{}{example}", accounts.len()),
+            REPAIR_ADVICE,
+        );
     }
 }

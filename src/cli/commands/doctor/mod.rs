@@ -7,6 +7,8 @@ mod due;
 mod nodes;
 mod stores;
 
+use std::fmt;
+
 use clap::Args;
 use serde_json::{Value, json};
 use tokio::net::TcpListener;
@@ -15,8 +17,10 @@ use super::NodesArgs;
 use crate::cli::node::flags::address;
 use crate::cli::node::listen;
 use crate::cli::{CommandFailure, Finished, RedisLogin, Report};
+use crate::client::Fault;
 use crate::store::StoreAddress;
 use crate::types::text::followed_by;
+use crate::types::{NodeId, nodes_text};
 use crate::wire::client::{CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION};
 
 const EXAMPLES: &str = "Examples:
@@ -59,11 +63,43 @@ enum Level {
     Problem,
 }
 
+/// The thing that was checked.
+#[derive(Debug)]
+enum Subject {
+    Nodes(Vec<NodeId>),
+    /// Anything else, such as the bank, a file or an address.
+    Named(String),
+}
+
+impl From<NodeId> for Subject {
+    fn from(node: NodeId) -> Self {
+        Self::Nodes(vec![node])
+    }
+}
+
+impl<Name: AsRef<str> + ?Sized> From<&Name> for Subject {
+    fn from(name: &Name) -> Self {
+        Self::Named(name.as_ref().to_owned())
+    }
+}
+
+impl fmt::Display for Subject {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Nodes(nodes) if nodes.len() == 1 => write!(f, "node {}", nodes[0]),
+            Self::Nodes(nodes) => write!(f, "nodes {}", nodes_text(nodes)),
+            Self::Named(name) => f.write_str(name),
+        }
+    }
+}
+
 /// Result of one check.
 #[derive(Debug)]
 struct Finding {
     level: Level,
-    subject: String,
+    /// `None` if the level is `Ok`.
+    fault: Option<Fault>,
+    subject: Subject,
     message: String,
     /// Advice for the operator. `None` if there is no problem, or if the message already has the advice.
     advice: Option<&'static str>,
@@ -84,24 +120,42 @@ impl Level {
 }
 
 impl CheckResults {
-    fn ok(&mut self, subject: &str, message: impl Into<String>) {
-        self.add(Level::Ok, subject, message, None);
+    fn ok(&mut self, subject: impl Into<Subject>, message: impl Into<String>) {
+        self.add(Level::Ok, None, subject.into(), &message.into(), None);
     }
 
-    fn warning(&mut self, subject: &str, message: impl Into<String>, advice: impl Into<Option<&'static str>>) {
-        self.add(Level::Warning, subject, message, advice.into());
+    fn warning(
+        &mut self,
+        fault: Fault,
+        subject: impl Into<Subject>,
+        message: impl Into<String>,
+        advice: impl Into<Option<&'static str>>,
+    ) {
+        self.add(Level::Warning, Some(fault), subject.into(), &message.into(), advice.into());
     }
 
-    fn problem(&mut self, subject: &str, message: impl Into<String>, advice: impl Into<Option<&'static str>>) {
-        self.add(Level::Problem, subject, message, advice.into());
+    fn problem(
+        &mut self,
+        fault: Fault,
+        subject: impl Into<Subject>,
+        message: impl Into<String>,
+        advice: impl Into<Option<&'static str>>,
+    ) {
+        self.add(Level::Problem, Some(fault), subject.into(), &message.into(), advice.into());
     }
 
-    fn add(&mut self, level: Level, subject: &str, message: impl Into<String>, advice: Option<&'static str>) {
-        let message = message.into();
+    fn add(
+        &mut self,
+        level: Level,
+        fault: Option<Fault>,
+        subject: Subject,
+        message: &str,
+        advice: Option<&'static str>,
+    ) {
         // Many errors begin with their subject, which the output already has.
-        let rest = message.strip_prefix(subject).and_then(|rest| rest.strip_prefix(": ").or(rest.strip_prefix(' ')));
-        let message = rest.unwrap_or(&message).to_owned();
-        self.0.push(Finding { level, subject: subject.to_owned(), message, advice });
+        let rest = message.strip_prefix(&subject.to_string());
+        let rest = rest.and_then(|rest| rest.strip_prefix(": ").or(rest.strip_prefix(' ')));
+        self.0.push(Finding { level, fault, subject, message: rest.unwrap_or(message).to_owned(), advice });
     }
 
     /// Joins equal findings about several nodes, so that the report of a large bank stays short.
@@ -109,12 +163,9 @@ impl CheckResults {
         for finding in std::mem::take(&mut self.0) {
             let is_equal = |other: &&mut Finding| {
                 (other.level, &other.message, other.advice) == (finding.level, &finding.message, finding.advice)
-                    && other.subject.starts_with("node")
             };
-            match (finding.subject.strip_prefix("node "), self.0.iter_mut().find(is_equal)) {
-                (Some(node), Some(first)) => {
-                    first.subject = format!("{}, {node}", first.subject.replacen("node ", "nodes ", 1));
-                }
+            match (self.0.iter_mut().find(is_equal).map(|first| &mut first.subject), &finding.subject) {
+                (Some(Subject::Nodes(nodes)), Subject::Nodes(more)) => nodes.extend(more),
                 _ => self.0.push(finding),
             }
         }
@@ -137,15 +188,16 @@ impl CheckResults {
 
 impl Finding {
     fn line(&self) -> String {
-        let Self { level, subject, message, advice } = self;
+        let Self { level, subject, message, advice, .. } = self;
         let text = advice.map_or_else(|| message.clone(), |advice| followed_by(message, advice));
         // Messages of other systems may have line breaks, but each finding takes one line.
         format!("{:<7}  {subject}: {text}", level.name()).replace('\n', " ")
     }
 
     fn json(&self) -> Value {
-        let Self { level, subject, message, advice } = self;
-        json!({ "level": level.name(), "subject": subject, "message": message, "advice": advice })
+        let Self { level, fault, subject, message, advice } = self;
+        let subject = subject.to_string();
+        json!({ "level": level.name(), "code": fault, "subject": subject, "message": message, "advice": advice })
     }
 }
 
@@ -161,7 +213,7 @@ impl Doctor {
         for store in &self.stores {
             match self.redis.log_in(store.clone()) {
                 Ok(store) => stores::check_all(&store, self.redis_replicas, &mut findings),
-                Err(message) => findings.problem(&store.to_string(), message, None),
+                Err(message) => findings.problem(Fault::CheckIncomplete, &store.to_string(), message, None),
             }
         }
         for at in &self.listens {
@@ -169,7 +221,12 @@ impl Doctor {
         }
         if !self.nodes.is_given() && self.stores.is_empty() && self.listens.is_empty() {
             let message = "nothing else was checked";
-            findings.warning("paxbank", message, "Pass --nodes, --store or --listen to choose what to check.");
+            findings.warning(
+                Fault::CheckIncomplete,
+                "paxbank",
+                message,
+                "Pass --nodes, --store or --listen to choose what to check.",
+            );
         }
         Ok(findings.finished())
     }
@@ -181,11 +238,11 @@ async fn check_port(at: &str, findings: &mut CheckResults) {
         Ok(listeners) if listeners.iter().any(is_open) => {
             let advice =
                 "Restrict it to nodes and clients, because connections are neither encrypted nor authenticated.";
-            findings.warning(at, "is free, and can be reached from other machines", advice);
+            findings.warning(Fault::OpenAccess, at, "is free, and can be reached from other machines", advice);
         }
         Ok(_) => findings.ok(at, "is free to listen on"),
         Err(CommandFailure { message, .. }) => {
-            findings.problem(at, message.strip_prefix("--listen ").unwrap_or(&message), None);
+            findings.problem(Fault::PortUnusable, at, message.strip_prefix("--listen ").unwrap_or(&message), None);
         }
     }
 }
@@ -198,17 +255,17 @@ mod tests {
     fn a_warning_is_no_failure_and_a_problem_is_one() {
         let mut findings = CheckResults::default();
         findings.ok("paxbank", "version 1");
-        findings.warning("node A", "is behind", "Wait.");
+        findings.warning(Fault::NodeBehind, "node A", "is behind", "Wait.");
         let Finished { report, status } = findings.finished();
         assert_eq!(status, 0);
         let human = report.unwrap().human;
         assert_eq!(human, "ok       paxbank: version 1\nwarning  node A: is behind. Wait.\nproblems: 0, warnings: 1");
-        findings.problem("node B", "is\naway", None);
+        findings.problem(Fault::NodeUnreachable, "node B", "is\naway", None);
         let Finished { report, status } = findings.finished();
         let json = report.unwrap().json;
         assert_eq!((status, &json["problems"], &json["checks"][2]["level"]), (1, &json!(1), &json!("problem")));
         assert!(findings.0[2].line().contains("is away"), "one line each");
-        findings.problem("A.redb", "A.redb: is damaged", None);
+        findings.problem(Fault::StoreUnusable, "A.redb", "A.redb: is damaged", None);
         assert_eq!(findings.0[3].line(), "problem  A.redb: is damaged", "what it is about, once");
     }
 }

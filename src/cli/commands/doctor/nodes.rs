@@ -4,10 +4,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{CheckResults, Level, access, due};
-use crate::actors::advice::RESTORED;
+use super::{CheckResults, Subject, access, due};
 use crate::cli::commands::clocks::{SKEW_MAX_MS, local_clock_error, seconds};
-use crate::client::{Client, Concern, LastHeard, NodeError, STATUS_WITHIN, State, Status, StatusReport};
+use crate::client::{Client, Concern, Fault, LastHeard, NodeError, STATUS_WITHIN, State, Status, StatusReport};
 use crate::ledger::members::ENDED_STORE;
 use crate::ledger::{
     LEVEL_NEWEST, LEVEL_WITH_EXTENDED_NAMES, LEVEL_WITH_METADATA, LEVEL_WITH_SCHEDULES, LEVEL_WITH_SUCCESSORS,
@@ -15,9 +14,12 @@ use crate::ledger::{
 };
 use crate::types::shell::paxbank;
 use crate::types::{Height, NodeId, nodes_text};
+use crate::wire::remarks;
 
 const UNREACHABLE_ADVICE: &str = "Start the node, or check that its client port is reachable from here.";
 const VERSION_ADVICE: &str = "Use the same version of paxbank as the nodes.";
+const OTHER_BANK_ADVICE: &str = "Correct the addresses in --nodes. If it should be the same bank, compare its \
+                                 --genesis, --opening and --peer with those of the other nodes.";
 
 pub(super) async fn check_all(client: &Client, findings: &mut CheckResults) {
     match client.status().await {
@@ -32,7 +34,7 @@ pub(super) async fn check_all(client: &Client, findings: &mut CheckResults) {
                 failed.iter().for_each(|error| report_unreachable("node", error, findings));
             }
             Some(error) => report_unreachable("node", error, findings),
-            None => findings.problem("nodes", error.to_string(), None),
+            None => findings.problem(Fault::CheckIncomplete, "nodes", error.to_string(), None),
         },
     }
 }
@@ -46,13 +48,14 @@ fn check_bank(report: &StatusReport, findings: &mut CheckResults) {
         if of_another_bank { "See below for the node that belongs to another bank." } else { UNREACHABLE_ADVICE };
 
     for (node, status) in report.nodes.iter().filter(|(node, _)| !off.contains(node)) {
-        let subject = format!("node {node}");
         match status {
-            Some(status) => check_node(&subject, status, &off, findings),
+            Some(status) => check_node(status, &off, findings),
             // The error of an unreachable node is found by its client address, which the other nodes know.
             None => match statuses.iter().find_map(|status| failed.remove(status.homes.get(node)?.as_ref()?)) {
-                Some(error) => report_unreachable(&subject, &error, findings),
-                None => findings.problem(&subject, "its client address is unknown", no_address_advice),
+                Some(error) => report_unreachable(*node, &error, findings),
+                None => {
+                    findings.problem(Fault::NodeUnreachable, *node, "its client address is unknown", no_address_advice)
+                }
             },
         }
     }
@@ -72,7 +75,12 @@ fn check_bank(report: &StatusReport, findings: &mut CheckResults) {
     } else {
         let verb = if majority == 1 { "is" } else { "are" };
         let message = format!("{}, {majority} {verb} needed", ready_text(ready_nodes().count(), report));
-        findings.problem("bank", message, "Start more nodes, because nothing is settled without a quorum.");
+        findings.problem(
+            Fault::NoQuorum,
+            "bank",
+            message,
+            "Start more nodes, because nothing is settled without a quorum.",
+        );
     }
 
     check_tips(&statuses, findings);
@@ -92,15 +100,22 @@ fn check_bank(report: &StatusReport, findings: &mut CheckResults) {
 /// Reports what the voters know of the shops (D6), except for those that are `named` already.
 fn check_shops(report: &StatusReport, named: &BTreeSet<NodeId>, findings: &mut CheckResults) {
     let mut off = &report.sites_off() - named;
-    for Concern { site, is_problem, text } in report.concerns().into_iter().filter(|one| !named.contains(&one.site)) {
-        let level = if is_problem { Level::Problem } else { Level::Warning };
-        findings.add(level, &format!("site {site}"), text, None);
-        // The problem explains why the shop has no link.
+    for Concern { site, fault, is_problem, text } in
+        report.concerns().into_iter().filter(|one| !named.contains(&one.site))
+    {
+        let subject = format!("site {site}");
         if is_problem {
+            findings.problem(fault, &subject, text, None);
+            // The problem explains why the shop has no link.
             off.remove(&site);
+        } else {
+            findings.warning(fault, &subject, text, None);
         }
     }
-    off.into_iter().for_each(|site| check_site_off(site, report, findings));
+
+    for site in off {
+        check_site_off(site, report, findings);
+    }
 }
 
 /// Names a site without a vote that is off (V8).
@@ -111,6 +126,7 @@ fn check_site_off(site: NodeId, report: &StatusReport, findings: &mut CheckResul
     match last.is_some_and(|last| last.is_closed) {
         true => findings.ok("bank", message),
         false => findings.warning(
+            Fault::ShopUnreachable,
             "bank",
             message,
             "Start it, or repair its connection. Until then, reports may lack its latest sales.",
@@ -124,7 +140,8 @@ fn check_founders(statuses: &[&Status], findings: &mut CheckResults) {
         let message =
             "if the founders lost their stores while the other sites are offline, they would create the bank again";
         findings.warning(
-            &format!("node {}", status.node),
+            Fault::MayBeginAnew,
+            status.node,
             message,
             "Add --no-new-bank to the settings of each founder.",
         );
@@ -145,11 +162,10 @@ async fn check_sites_of_lost_bank(
     }
     for site in client.members(STATUS_WITHIN).await.map(|members| members.told).unwrap_or_default() {
         let replace = paxbank("members replace").arg(site.node);
-        let subject = format!("node {}", site.node);
         if site.peer.returns && site.heir.is_none() {
             let message =
                 format!("has stopped, because the bank was restored: {replace} brings it back with its sales");
-            findings.problem(&subject, message, None);
+            findings.problem(Fault::ServerWaits, site.node, message, None);
         } else if off.contains(&site.node) && site.peer.store == Some(ENDED_STORE) {
             let message = "has not come back since the restore, and may be approving payments on its old store that \
                            this bank lacks";
@@ -157,7 +173,7 @@ async fn check_sites_of_lost_bank(
                           give it a new file from paxbank invite --peer. For a former voter, a node on Redis or a \
                           node of an earlier release, save its approvals with paxbank members lost, and then start it \
                           with --bank and a new, empty store.";
-            findings.problem(&subject, message, advice);
+            findings.problem(Fault::ShopUnreachable, site.node, message, advice);
         } else {
             continue;
         }
@@ -178,60 +194,74 @@ fn blocks_behind(behind: u64) -> String {
 }
 
 /// Reports a node that gave no answer.
-fn report_unreachable(subject: &str, error: &NodeError, findings: &mut CheckResults) {
-    let advice = match error {
+fn report_unreachable(subject: impl Into<Subject>, error: &NodeError, findings: &mut CheckResults) {
+    let (fault, advice) = match error {
         // A node that rejects the client's credentials also gives advice.
-        NodeError::Version { why, .. } if access::is_credentials_error(why) => None,
-        NodeError::Unreachable { why, .. } if why.contains("serves no clients") => None,
-        NodeError::Version { .. } => Some(VERSION_ADVICE),
-        NodeError::WrongNode { .. } => Some("Correct the addresses in --nodes."),
-        NodeError::WrongCluster { .. } => Some(
-            "Correct the addresses in --nodes. If it should be the same bank, compare its --genesis, --opening and \
-             --peer with those of the other nodes.",
-        ),
-        _ => Some(UNREACHABLE_ADVICE),
+        NodeError::Version { why, .. } if remarks::is_about_credentials(why) => (Fault::CheckIncomplete, None),
+        NodeError::Unreachable { why, .. } if remarks::lacks_access_file(why) => (Fault::AccessFileInvalid, None),
+        NodeError::Version { .. } => (Fault::CheckIncomplete, Some(VERSION_ADVICE)),
+        NodeError::WrongNode { .. } => (Fault::CheckIncomplete, Some("Correct the addresses in --nodes.")),
+        NodeError::WrongCluster { .. } => (Fault::NodeUnreachable, Some(OTHER_BANK_ADVICE)),
+        _ => (Fault::NodeUnreachable, Some(UNREACHABLE_ADVICE)),
     };
-    findings.problem(subject, error.to_string(), advice);
+    findings.problem(fault, subject, error.to_string(), advice);
 }
 
-fn check_node(subject: &str, status: &Status, off: &BTreeSet<NodeId>, findings: &mut CheckResults) {
+fn check_node(status: &Status, off: &BTreeSet<NodeId>, findings: &mut CheckResults) {
     let Status { state, height, behind, reason, .. } = status;
+    let subject = status.node;
     let reason = reason.as_deref();
     match state {
         State::Stopped => {
-            let has_advice = reason.is_some_and(|reason| reason.starts_with(RESTORED));
-            let advice = (!has_advice).then_some("Check that it was started with the correct store.");
+            // After a restore, the reason has its own advice.
+            let advice =
+                (!status.has_stopped_for_restore()).then_some("Check that it was started with the correct store.");
             return findings.problem(
+                Fault::NodeNotReady,
                 subject,
                 format!("stopped permanently: {}", reason.unwrap_or("no reason")),
                 advice,
             );
         }
+        State::Baby | State::Zombie if status.heirs.contains_key(&status.node) => {
+            findings.warning(Fault::NodeNotReady, subject, reason.unwrap_or("has left the bank. Stop this node"), None);
+        }
         State::Baby => {
             let message = reason.unwrap_or("it is new, and is waiting for its peers");
-            findings.warning(subject, message, "Start all nodes of the bank, and check the connections between them.");
+            findings.warning(
+                Fault::NodeNotReady,
+                subject,
+                message,
+                "Start all nodes of the bank, and check the connections between them.",
+            );
         }
         State::Zombie => {
             let why = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
             let message = format!("is catching up from height {height}, {}{why}", blocks_behind(*behind));
-            findings.warning(subject, message, "Wait. If it makes no progress, check its connections.");
+            findings.warning(
+                Fault::NodeNotReady,
+                subject,
+                message,
+                "Wait. If it makes no progress, check its connections.",
+            );
         }
         State::Ready => match reason {
             // A ready node gives a reason if it is limited: its store takes no writes, or there is no majority.
-            Some(reason) => findings.problem(subject, reason, None),
+            Some(reason) => findings.problem(Fault::NodeHindered, subject, reason, None),
             None => findings.ok(subject, format!("ready at height {height}")),
         },
     }
 
     if *behind > 0 && *state == State::Ready {
         let message = format!("{} the longest chain", blocks_behind(*behind));
-        findings.warning(subject, message, "Wait. If it makes no progress, check its connections.");
+        findings.warning(Fault::NodeBehind, subject, message, "Wait. If it makes no progress, check its connections.");
     }
 
-    check_links(subject, status, off, findings);
-    due::check(subject, status, findings);
-    if status.store == "memory" {
+    check_links(status, off, findings);
+    due::check(status, findings);
+    if status.has_store_in_memory() {
         findings.warning(
+            Fault::StoreSettings,
             subject,
             "keeps everything in memory",
             "Give it a --store, or its data is lost when it stops.",
@@ -240,7 +270,7 @@ fn check_node(subject: &str, status: &Status, off: &BTreeSet<NodeId>, findings: 
 }
 
 /// Checks that a node has links with all others, except for the sites that are `off`.
-fn check_links(subject: &str, status: &Status, off: &BTreeSet<NodeId>, findings: &mut CheckResults) {
+fn check_links(status: &Status, off: &BTreeSet<NodeId>, findings: &mut CheckResults) {
     let expected = status.homes.keys().filter(|peer| **peer != status.node && !off.contains(*peer));
     let missing: Vec<&NodeId> = expected.filter(|peer| !status.peers_up.contains(*peer)).collect();
     if missing.is_empty() {
@@ -250,9 +280,9 @@ fn check_links(subject: &str, status: &Status, off: &BTreeSet<NodeId>, findings:
     let advice = "Check that they are running. Of any two nodes, the one that was added later (or, among founders, \
                   the one with the smaller name) must reach the other's peer port.";
     if status.are_a_majority(status.peers_up.iter().chain([&status.node])) {
-        findings.warning(subject, message, advice);
+        findings.warning(Fault::LinkDown, status.node, message, advice);
     } else {
-        findings.problem(subject, format!("{message}, so it has no quorum"), advice);
+        findings.problem(Fault::NoQuorum, status.node, format!("{message}, so it has no quorum"), advice);
     }
 }
 
@@ -264,7 +294,12 @@ fn check_tips(statuses: &[&Status], findings: &mut CheckResults) {
         if other.tip != status.tip {
             let message =
                 format!("{} and {} hold different blocks at height {}", other.node, status.node, status.height);
-            findings.problem("bank", message, "The history has forked. Stop the nodes, and see paxbank verify.");
+            findings.problem(
+                Fault::ChainsDiffer,
+                "bank",
+                message,
+                "The history has forked. Stop the nodes, and see paxbank verify.",
+            );
         }
     }
 }
@@ -288,7 +323,7 @@ fn check_versions(statuses: &[&Status], findings: &mut CheckResults) {
                 nodes.iter().map(each).collect::<Vec<_>>().join("; ")
             );
             let advice = "Finish the update by restarting the older nodes with the new version, one at a time.";
-            findings.warning("bank", message, advice);
+            findings.warning(Fault::UpgradeUnfinished, "bank", message, advice);
         }
     }
 }
@@ -329,7 +364,7 @@ fn check_level(statuses: &[&Status], findings: &mut CheckResults) {
                  have at most 32 bytes and no colon."
             }
         };
-        return findings.warning("bank", message, advice);
+        return findings.warning(Fault::UpgradeUnfinished, "bank", message, advice);
     }
 
     // Shops, and other nodes that joined later, never raise the level. That matters only to users of metadata.
@@ -348,7 +383,12 @@ fn check_clocks(report: &StatusReport, findings: &mut CheckResults) {
     let findings_before = findings.0.len();
     let local_error = local_clock_error(&report.clocks);
     if let Some(wrong) = &local_error {
-        findings.warning("this machine", format!("its clock is {}", wrong.sentence()), CLOCK_ADVICE);
+        findings.warning(
+            Fault::LocalClockWrong,
+            "this machine",
+            format!("its clock is {}", wrong.sentence()),
+            CLOCK_ADVICE,
+        );
     }
     // If this machine's clock is wrong, the nodes that contradict it are right.
     let correct_nodes = local_error.map(|wrong| wrong.nodes).unwrap_or_default();
@@ -356,7 +396,7 @@ fn check_clocks(report: &StatusReport, findings: &mut CheckResults) {
         if clock.apart_ms() > SKEW_MAX_MS {
             let side = if clock.least_ms > 0 { "ahead of" } else { "behind" };
             let message = format!("its clock is {} {side} this machine's", seconds(clock.apart_ms()));
-            findings.warning(&format!("node {node}"), message, CLOCK_ADVICE);
+            findings.warning(Fault::ClockWrong, *node, message, CLOCK_ADVICE);
         }
     }
     // Network delays make each lead a range. Only the gap between the ranges of two nodes is certain.
@@ -366,7 +406,7 @@ fn check_clocks(report: &StatusReport, findings: &mut CheckResults) {
     let apart = ahead.least_ms.saturating_sub(behind.most_ms).max(0).unsigned_abs();
     if apart > SKEW_MAX_MS {
         let message = format!("the clock of {fast} is {} ahead of that of {slow}", seconds(apart));
-        findings.warning("bank", message, CLOCK_ADVICE);
+        findings.warning(Fault::ClockWrong, "bank", message, CLOCK_ADVICE);
     }
     if findings.0.len() == findings_before {
         findings.ok("bank", "the clocks of the nodes that report them agree with this machine's");

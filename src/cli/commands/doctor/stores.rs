@@ -7,6 +7,7 @@ use std::path::Path;
 use super::CheckResults;
 use crate::actors::advice::store_error_text;
 use crate::cli::check::{files, verify};
+use crate::client::Fault;
 use crate::ledger::Run;
 use crate::ledger::home::is_of_home;
 use crate::platform::files::{can_create_in, can_read_and_write};
@@ -27,6 +28,7 @@ pub(super) fn check_all(store: &StoreAddress, replicas: u8, findings: &mut Check
         StoreAddress::Redis(address) => check_redis(&subject, address, replicas, findings),
         StoreAddress::Memory => {
             findings.warning(
+                Fault::StoreSettings,
                 &subject,
                 "is lost when its process ends",
                 "For real money, use redb:DIR, redis://... or unix:...",
@@ -39,14 +41,14 @@ fn check_redb(subject: &str, directory: &Path, findings: &mut CheckResults) {
     if !directory.is_dir() {
         let advice =
             "Correct the address, unless this is a new node. The other nodes treat an empty store as a lost disk.";
-        return findings.problem(subject, "there is no such directory", advice);
+        return findings.problem(Fault::StoreUnusable, subject, "there is no such directory", advice);
     }
     check_directory(subject, directory, findings);
     match files(directory) {
         Ok(files) => files.iter().for_each(|path| check_redb_file(path, findings)),
         // Exit status 5 stands for damage.
-        Err(failure) if failure.status == 5 => findings.problem(subject, failure.message, None),
-        Err(failure) => findings.warning(subject, failure.message, None),
+        Err(failure) if failure.status == 5 => findings.problem(Fault::StoreUnusable, subject, failure.message, None),
+        Err(failure) => findings.warning(Fault::StoreEmpty, subject, failure.message, None),
     }
 }
 
@@ -72,8 +74,8 @@ fn check_redb_file(path: &Path, findings: &mut CheckResults) {
             (StoreError::Locked { .. }, _) => {
                 findings.ok(&subject, "in use by another process, so it was not checked");
             }
-            (StoreError::Unused, text) => findings.warning(&subject, text, None),
-            (_, text) => findings.problem(&subject, text, None),
+            (StoreError::Unused, text) => findings.warning(Fault::StoreEmpty, &subject, text, None),
+            (_, text) => findings.problem(Fault::StoreUnusable, &subject, text, None),
         },
     }
 }
@@ -83,14 +85,14 @@ fn warn_of_accounts_named_like_parts(subject: &str, path: &Path, audit: &Audit, 
         Ok(accounts) => accounts,
         Err(error) => {
             let message = format!("the names of its accounts were not checked: {}", store_error_text(&error));
-            return findings.warning(subject, message, None);
+            return findings.warning(Fault::CheckIncomplete, subject, message, None);
         }
     };
     for account in accounts {
         let message = format!("{account} is what {} can spend of {}", account.home(), account.whole());
         let advice = "Anyone who may spend from that account may spend from this one. If it belongs to somebody else, \
                       pay it out to an account with another name.";
-        findings.warning(subject, message, advice);
+        findings.warning(Fault::AmbiguousAccount, subject, message, advice);
     }
 }
 
@@ -100,10 +102,14 @@ fn check_redis(subject: &str, address: &RedisAddress, replicas: u8, findings: &m
     match checked {
         Ok((None, risks)) if risks.is_empty() => findings.ok(subject, "answers, and keeps what it acknowledged"),
         Ok((fault, risks)) => {
-            fault.into_iter().for_each(|fault| findings.problem(subject, fault.to_string(), None));
-            risks.into_iter().for_each(|risk| findings.warning(subject, risk, None));
+            if let Some(fault) = fault {
+                findings.problem(Fault::StoreUnusable, subject, fault.to_string(), None);
+            }
+            for risk in risks {
+                findings.warning(Fault::StoreSettings, subject, risk, None);
+            }
         }
-        Err(error) => return findings.problem(subject, store_error_text(&error), None),
+        Err(error) => return findings.problem(Fault::StoreUnusable, subject, store_error_text(&error), None),
     }
     check_redis_memory(subject, address, findings);
     if replicas > 0 {
@@ -111,13 +117,18 @@ fn check_redis(subject: &str, address: &RedisAddress, replicas: u8, findings: &m
     }
     let nodes = match RedisStore::nodes(&RedisAddress { accept_unsafe: true, ..address.clone() }) {
         Ok(nodes) => nodes,
-        Err(error) => return findings.problem(subject, store_error_text(&error), None),
+        Err(error) => return findings.problem(Fault::StoreUnusable, subject, store_error_text(&error), None),
     };
     if let Err(error) = RedisStore::check_unread(address, &nodes) {
-        findings.problem(subject, store_error_text(&error), None);
+        findings.problem(Fault::StoreUnusable, subject, store_error_text(&error), None);
     }
     if nodes.is_empty() {
-        findings.warning(subject, "there is no store in it", "The other nodes treat an empty store as a lost disk.");
+        findings.warning(
+            Fault::StoreEmpty,
+            subject,
+            "there is no store in it",
+            "The other nodes treat an empty store as a lost disk.",
+        );
     } else {
         findings.ok(subject, format!("holds what was stored by {}", nodes_text(&nodes)));
     }
@@ -130,10 +141,14 @@ fn check_redis_memory(subject: &str, address: &RedisAddress, findings: &mut Chec
                 format!("its memory is full, {used} bytes of the {max} of its maxmemory: nodes cannot write to it");
             let advice =
                 "Raise maxmemory there, remove other data, or give its nodes an --archive. They resume automatically.";
-            findings.problem(subject, message, advice);
+            findings.problem(Fault::StoreFillsUp, subject, message, advice);
         }
-        Ok(memory) => memory.warning().into_iter().for_each(|warning| findings.warning(subject, warning, None)),
-        Err(error) => findings.problem(subject, store_error_text(&error), None),
+        Ok(memory) => {
+            if let Some(warning) = memory.warning() {
+                findings.warning(Fault::StoreFillsUp, subject, warning, None);
+            }
+        }
+        Err(error) => findings.problem(Fault::StoreUnusable, subject, store_error_text(&error), None),
     }
 }
 
@@ -142,6 +157,7 @@ fn check_redis_replicas(subject: &str, address: &RedisAddress, needed: u8, findi
         Ok(online) if online < usize::from(needed) => {
             let message = format!("a replica is missing: {online} of {needed} connected");
             findings.problem(
+                Fault::ReplicaMissing,
                 subject,
                 message,
                 "Start the replica, and check its log. A node approves nothing without it.",
@@ -153,35 +169,40 @@ fn check_redis_replicas(subject: &str, address: &RedisAddress, needed: u8, findi
                     format!("a replica confirms no write: {online} connected, {confirming} of {needed} confirm");
                 let advice = "Set appendonly yes and appendfsync always on the replica. If it has both, it is hung or \
                               still writing its first log. A node approves nothing without it.";
-                findings.problem(subject, message, advice);
+                findings.problem(Fault::ReplicaMissing, subject, message, advice);
             }
             Ok(_) => findings.ok(subject, format!("replicas connected: {online}")),
             Err(error) => {
                 let message =
                     format!("replicas connected: {online}, but it is unknown if they confirm writes: {error}");
-                findings.warning(subject, message, "Check that they have appendonly yes and appendfsync always.");
+                findings.warning(
+                    Fault::CheckIncomplete,
+                    subject,
+                    message,
+                    "Check that they have appendonly yes and appendfsync always.",
+                );
             }
         },
-        Err(error) => findings.problem(subject, store_error_text(&error), None),
+        Err(error) => findings.problem(Fault::StoreUnusable, subject, store_error_text(&error), None),
     }
 }
 
 fn check_directory(subject: &str, directory: &Path, findings: &mut CheckResults) {
     if !can_create_in(directory) {
         let advice = "Start the node as the directory's owner, or give its user write permission.";
-        findings.problem(subject, "this user may not write into the directory", advice);
+        findings.problem(Fault::StoreUnusable, subject, "this user may not write into the directory", advice);
     }
     check_permissions(subject, directory, findings);
     match free_bytes(directory) {
         Some(bytes) => check_free_space(subject, bytes, little_room_in(directory), findings),
-        None => findings.warning(subject, "the free disk space cannot be determined", None),
+        None => findings.warning(Fault::CheckIncomplete, subject, "the free disk space cannot be determined", None),
     }
 }
 
 fn check_file_access(subject: &str, file: &Path, findings: &mut CheckResults) {
     if !can_read_and_write(file) {
         let advice = "Start the node as the user who owns it.";
-        findings.problem(subject, "this user may not read and write it", advice);
+        findings.problem(Fault::StoreUnusable, subject, "this user may not read and write it", advice);
     }
     check_permissions(subject, file, findings);
 }
@@ -191,8 +212,10 @@ fn check_free_space(subject: &str, bytes: u64, little: u64, findings: &mut Check
     let less = |than: u64| format!("{message}, less than {} MiB", than >> 20);
     let advice = "Free some space, because a node with a full disk approves and settles nothing.";
     match bytes {
-        bytes if bytes < HARDLY_ANY_ROOM => findings.problem(subject, less(HARDLY_ANY_ROOM), advice),
-        bytes if bytes < little => findings.warning(subject, less(little), advice),
+        bytes if bytes < HARDLY_ANY_ROOM => {
+            findings.problem(Fault::StoreFillsUp, subject, less(HARDLY_ANY_ROOM), advice)
+        }
+        bytes if bytes < little => findings.warning(Fault::StoreFillsUp, subject, less(little), advice),
         _ => findings.ok(subject, message),
     }
 }
@@ -201,7 +224,7 @@ fn check_permissions(subject: &str, path: &Path, findings: &mut CheckResults) {
     let Ok(metadata) = path.metadata() else { return };
     if mode_of(&metadata).is_some_and(|mode| mode & 0o022 != 0) {
         let message = "other users of this machine may change it";
-        findings.warning(subject, message, "Remove that permission with chmod go-w.");
+        findings.warning(Fault::StoreSettings, subject, message, "Remove that permission with chmod go-w.");
     }
 }
 
@@ -276,7 +299,8 @@ mod tests {
         std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o666)).unwrap();
         let mut findings = CheckResults::default();
         check_all(&StoreAddress::Redb(directory.path().to_owned()), 0, &mut findings);
-        let about: Vec<_> = findings.0.iter().filter(|finding| finding.subject.ends_with("A.redb")).collect();
+        let about: Vec<_> =
+            findings.0.iter().filter(|finding| finding.subject.to_string().ends_with("A.redb")).collect();
         assert_eq!(about.iter().map(|finding| finding.level).collect::<Vec<_>>(), [Level::Warning, Level::Problem]);
         assert!(about[0].advice.unwrap().contains("chmod go-w"), "{about:?}");
         assert_eq!(std::fs::read(&file).unwrap(), b"no store");
