@@ -49,7 +49,8 @@ pub(super) fn check(status: &Status, findings: &mut CheckResults) {
 
     if !due.sweeps_wait_for.is_empty() {
         let message = format!("sweeps wait for {}", nodes_text(&due.sweeps_wait_for));
-        findings.warning(subject, message, "Bring each of these sites online, or remove it if it is gone for good.");
+        let advice = "Bring each of these sites online, or remove it if it is gone for good.";
+        findings.warning(Fault::DueWorkFails, subject, message, advice);
     }
 
     if due.spent_sources.count > 0 {
