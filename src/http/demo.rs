@@ -16,6 +16,7 @@ use crate::types::NodeId;
 use crate::wire::clock::{test_clock_offset_ms, wall_clock_ms};
 
 const CLOCK_OFFSET: HeaderName = HeaderName::from_static("paxbank-clock-offset");
+const TEST_CLOCK: HeaderName = HeaderName::from_static("paxbank-test-clock");
 
 /// The settings that only the servers of a demo have.
 #[derive(Clone)]
@@ -32,9 +33,13 @@ struct AdvanceBody {
     by: String,
 }
 
-/// Adds the offset and the time of the test clock to a response, if this is a demo whose clock was moved.
+/// Marks the response of a demo, whose clock can jump at any time. Adds the offset and the time once it has moved.
 pub(super) fn add_clock_headers(headers: &mut HeaderMap) {
-    let Some(offset_ms) = test_clock_offset_ms().filter(|ms| *ms != 0) else { return };
+    let Some(offset_ms) = test_clock_offset_ms() else { return };
+    headers.insert(TEST_CLOCK, HeaderValue::from_static("true"));
+    if offset_ms == 0 {
+        return;
+    }
     headers.insert(CLOCK_OFFSET, offset_ms.into());
 
     let date = httpdate::fmt_http_date(UNIX_EPOCH + Duration::from_millis(wall_clock_ms()));
