@@ -54,7 +54,9 @@ impl<T: DeserializeOwned + 'static> FromRequest for Body<T> {
                 [0xfe, 0xff, text @ ..] => utf_16(text, u16::from_be_bytes)?.into_bytes().into(),
                 text => text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text).into(),
             };
-            let wrong = |error| Problem::usage(mistake::describe(&error, &text));
+
+            let parse = |text: &[u8]| serde_json::from_slice::<Object<T>>(text).err();
+            let wrong = |error| Problem::usage(mistake::describe(&error, &text, parse));
             // A check of the whole text is quicker than one of each string. The other parser locates a mistake.
             let parsed = str::from_utf8(&text).map_or_else(|_| serde_json::from_slice(&text), serde_json::from_str);
             let Object(value) = parsed.map_err(wrong)?;

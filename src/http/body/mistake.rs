@@ -1,9 +1,14 @@
 //! Describes why a body cannot be read, in the terms of its author: fields, and not columns.
 
+use crate::output::json::AT_LEAST_ONE;
 use crate::types::text::brief;
 
-/// Returns the message for an `error` in the JSON `text`.
-pub(super) fn describe(error: &serde_json::Error, text: &[u8]) -> String {
+/// Returns the message for an `error` in the JSON `text`. `parse` returns the error of the same parser for another text.
+pub(super) fn describe(
+    error: &serde_json::Error,
+    text: &[u8],
+    parse: fn(&[u8]) -> Option<serde_json::Error>,
+) -> String {
     let line = error.line();
     let column = error.column();
     let message = error.to_string();
@@ -26,12 +31,20 @@ pub(super) fn describe(error: &serde_json::Error, text: &[u8]) -> String {
     let lines_before = text.split_inclusive(|byte| *byte == b'\n').take(line.saturating_sub(1));
     let read = lines_before.map(<[u8]>::len).sum::<usize>() + column;
     let read = text.get(..read).unwrap_or(text);
-    // If the last value of an object is rejected after it was read, the parser has passed the closing brace.
-    let read = read.strip_suffix(b"}").filter(|_| !what.starts_with("missing field")).unwrap_or(read);
-    match path_at_end(read) {
-        path if path.is_empty() => what.to_owned(),
-        path => format!("{what} (in `{}`)", brief(&path, 80)),
+
+    // After an error, the parser still passes one comma or closing bracket. If the text fails without that character,
+    // the value before it is wrong. Otherwise the mistake is in a whole object, such as two fields that conflict.
+    let mut path = match read.trim_ascii_end() {
+        [before @ .., b',' | b'}' | b']'] if parse(before).is_some_and(|error| error.is_data()) => path_at_end(before),
+        read => path_at_end(read),
+    };
+
+    // Only a whole payment shows whether its amount may be 0.
+    let is_payment = path.is_empty() || path.ends_with(']');
+    if what == AT_LEAST_ONE && is_payment {
+        path += if path.is_empty() { "amount" } else { ".amount" };
     }
+    if path.is_empty() { what.to_owned() } else { format!("{what} (in `{}`)", brief(&path, 80)) }
 }
 
 /// A step into a JSON value.
@@ -76,8 +89,12 @@ fn path_at_end(text: &[u8]) -> String {
 #[cfg(test)]
 mod tests {
     use serde::Deserialize;
+    use serde::de::DeserializeOwned;
 
     use super::*;
+    use crate::http::body::Object;
+    use crate::http::new_payment::NewPayment;
+    use crate::output::json::Units;
 
     #[derive(Debug, Deserialize)]
     #[serde(deny_unknown_fields)]
@@ -89,7 +106,12 @@ mod tests {
     }
 
     fn message(text: &[u8]) -> Option<String> {
-        serde_json::from_slice::<Order>(text).err().map(|error| describe(&error, text))
+        message_of::<Order>(text)
+    }
+
+    fn message_of<T: DeserializeOwned>(text: &[u8]) -> Option<String> {
+        let parse = |text: &[u8]| serde_json::from_slice::<T>(text).err();
+        parse(text).map(|error| describe(&error, text, parse))
     }
 
     const NESTED: &str = "{\"count\":1,\n\"parts\":[{\"count\":1,\"note\":\"é\\\":[{,\\\\\"},\n{\"count\":300}]}";
@@ -111,22 +133,35 @@ mod tests {
     }
 
     #[test]
-    fn a_last_value_that_is_rejected_after_it_was_read_is_named() {
-        #[derive(Debug, Deserialize)]
-        #[serde(try_from = "u8")]
-        struct Rejected;
-
-        impl TryFrom<u8> for Rejected {
-            type Error = &'static str;
-
-            fn try_from(_: u8) -> Result<Self, Self::Error> {
-                Err("too many")
+    fn the_order_of_the_fields_does_not_change_which_one_is_blamed() {
+        for (fields, blamed) in [
+            (r#""amount":0"#, "[0].amount"),
+            (r#""amount":"x""#, "[0].amount"),
+            (r#""amount":{"value":1}"#, "[0].amount"),
+            (r#""amount":[1]"#, "[0].amount"),
+            (r#""fill_to":0"#, "[0].fill_to"),
+            (r#""amount":1,"all":true"#, "[0]"),
+            (r#""amount":1,"of":"R-1""#, "[0]"),
+            (r#""amount":1,"at":"a b""#, "[0].at"),
+            (r#""amount":1,"metadata":{"a":"1","a":"2","b":"3"}"#, "[0].metadata"),
+            (r#""amount":1,"metadata":{"a":"1","b":2}"#, "[0].metadata.b"),
+        ] {
+            let others = r#""from":"A","to":"B""#;
+            for text in [format!("[{{{fields},{others}}},{{}}]"), format!("[{{{others},{fields}}}]")] {
+                for text in [text.replace('}', "\n }").replace(',', " ,\n"), text] {
+                    let message = message_of::<Vec<Object<Box<NewPayment>>>>(text.as_bytes()).unwrap();
+                    assert!(message.ends_with(&format!("(in `{blamed}`)")), "{text}: {message}");
+                }
             }
         }
+    }
 
-        let text = br#"[{"count":1}]"#;
-        let error = serde_json::from_slice::<Vec<std::collections::BTreeMap<String, Rejected>>>(text).unwrap_err();
-        assert_eq!(describe(&error, text), "too many (in `[0].count`)");
+    #[test]
+    fn an_item_that_is_rejected_after_it_was_read_is_named() {
+        for text in ["[1,true,1]", "[1, true, 1]", "[1,true]"] {
+            let message = message_of::<Vec<Units>>(text.as_bytes()).unwrap();
+            assert!(message.ends_with("(in `[1]`)"), "{text}: {message}");
+        }
     }
 
     #[test]
