@@ -4,12 +4,14 @@
 //! stores keeps the offset for the next start.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 use std::io::{self, Write as _};
 use std::path::Path;
 use std::str::FromStr;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp};
 use serde_json::json;
@@ -27,6 +29,9 @@ use crate::wire::wall_clock_ms;
 
 /// The name of the file with the offset.
 const OFFSET_FILE: &str = "clock-offset-ms";
+
+/// The name of the file with the [`MonthStep`].
+const MONTH_STEP_FILE: &str = "clock-month-step";
 
 /// The largest offset, which is a thousand years. It keeps all dates within four-digit years.
 const OFFSET_MAX_MS: i64 = 365_250 * 24 * 3_600 * 1_000;
@@ -77,11 +82,36 @@ impl FromStr for Jump {
 }
 
 impl Jump {
-    /// Returns the length in milliseconds of this jump, if it starts at `from_ms`.
-    fn length_ms(self, from_ms: u64) -> Option<i64> {
-        let from = Timestamp::from_millisecond(from_ms.try_into().ok()?).ok()?;
-        let to = from.to_zoned(TimeZone::UTC).checked_add(self.0).ok()?;
-        Some(to.timestamp().as_millisecond() - from.as_millisecond())
+    /// Returns the length in milliseconds of this jump if it starts at `from_ms`, and the step that replaces `last`.
+    fn measure(self, from_ms: u64, last: Option<MonthStep>) -> Option<(i64, Option<MonthStep>)> {
+        let from = Timestamp::from_millisecond(from_ms.try_into().ok()?).ok()?.to_zoned(TimeZone::UTC);
+        let mut to = from.checked_add(self.0).ok()?;
+
+        let mut step = None;
+        if self.0.get_months() > 0 || self.0.get_years() > 0 {
+            let continued = last.filter(|last| last.reached == from.date());
+            let wanted_day = continued.map_or(from.day(), |last| last.wanted_day);
+            to = to.with().day(wanted_day.clamp(to.day(), to.days_in_month())).build().ok()?;
+            step = Some(MonthStep { reached: to.date(), wanted_day });
+        }
+        Some((to.timestamp().as_millisecond() - from.timestamp().as_millisecond(), step))
+    }
+}
+
+/// The end of the last jump by months or years. Like a monthly refill, jumps from 31 January go to 28 February, and then
+/// to 31 March.
+#[derive(Clone, Copy)]
+struct MonthStep {
+    reached: Date,
+    /// The day of the month on which these jumps began.
+    wanted_day: i8,
+}
+
+impl MonthStep {
+    fn kept(directory: &Path) -> Option<Self> {
+        let text = std::fs::read_to_string(directory.join(MONTH_STEP_FILE)).ok()?;
+        let (reached, wanted_day) = text.trim().split_once(' ')?;
+        Some(Self { reached: reached.parse().ok()?, wanted_day: wanted_day.parse().ok()? })
     }
 }
 
@@ -125,11 +155,11 @@ pub(crate) fn kept_offset_ms(directory: &Path) -> Result<i64, DemoError> {
     offset_ms.ok_or_else(|| failed("it must contain a number of milliseconds".to_owned()))
 }
 
-fn keep_offset(directory: &Path, offset_ms: i64) -> Result<(), DemoError> {
-    let path = directory.join(OFFSET_FILE);
+fn keep(directory: &Path, name: &str, value: impl Display) -> Result<(), DemoError> {
+    let path = directory.join(name);
     let write = || -> io::Result<()> {
         let mut file = NamedTempFile::new_in(directory)?;
-        writeln!(file, "{offset_ms}")?;
+        writeln!(file, "{value}")?;
         file.as_file().sync_all()?;
         file.persist(&path)?;
         sync_name(&path)
@@ -141,15 +171,20 @@ impl Demo {
     /// Moves the clock, and waits until each site with a quorum has tried and settled the work that is due.
     pub(super) async fn advance(&self, jump: Jump) -> Result<Advanced, DemoError> {
         let before_ms = test_clock_offset_ms().unwrap_or_default();
-        let offset_ms = jump.length_ms(wall_clock_ms()).and_then(|ms| ms.checked_add(before_ms));
-        let offset_ms = offset_ms.filter(|ms| *ms <= OFFSET_MAX_MS).ok_or(DemoError::TooFar)?;
+        let (length_ms, step) =
+            jump.measure(wall_clock_ms(), MonthStep::kept(&self.directory)).ok_or(DemoError::TooFar)?;
+        let offset_ms = length_ms.checked_add(before_ms).filter(|ms| *ms <= OFFSET_MAX_MS).ok_or(DemoError::TooFar)?;
 
         // Settle first, because the grace period of an expiry date that is settled after the jump would start only then.
         self.share_clock().await;
         self.finish_due_work().await.ok_or(DemoError::Busy)?;
 
+        if let Some(MonthStep { reached, wanted_day }) = step {
+            keep(&self.directory, MONTH_STEP_FILE, format_args!("{reached} {wanted_day}"))?;
+        }
+
         // Write the offset first, so that a restart never finds entries from its future.
-        keep_offset(&self.directory, offset_ms)?;
+        keep(&self.directory, OFFSET_FILE, offset_ms)?;
         set_test_clock_offset(offset_ms);
 
         let working = self.finish_due_work().await.ok_or(DemoError::Unstable)?;

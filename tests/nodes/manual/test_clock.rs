@@ -44,6 +44,26 @@ async fn one_jump_makes_one_refill_and_lists_those_that_are_blocked() {
 }
 
 #[tokio::test]
+async fn twelve_jumps_of_a_month_make_twelve_refills_from_31_january() {
+    let temporary = tempfile::tempdir().unwrap();
+    let keep = ["--keep", temporary.path().to_str().unwrap()];
+    let start: jiff::Timestamp = "2101-01-31T12:00:00Z".parse().unwrap();
+    let ahead_ms = start.as_millisecond().cast_unsigned() - wall_clock_ms();
+    let month = "plan@B C 1; advance 1mo; advance 1m;";
+
+    // The demo restarts on 28 February.
+    let setup = format!("advance {ahead_ms}ms; open plan@B; refill plan@B --to 10 --from B --every month; {month}");
+    results_with(&keep, &setup).await;
+    let results = results_with(&keep, &format!("{} balance B; advance 1d; advance 1mo", month.repeat(11))).await;
+
+    let [.., source, _, later] = &results[..] else { panic!() };
+    assert_eq!(source["settled"], 100 - 10 - 12);
+    for (jump, date) in [(&results[1], "2101-03-31"), (&results[31], "2102-01-31"), (later, "2102-03-01")] {
+        assert!(jump["now"].as_str().unwrap().starts_with(date), "{jump}");
+    }
+}
+
+#[tokio::test]
 async fn without_a_quorum_only_the_time_moves() {
     let setup = "open plan@C; refill plan@C --to 10 --from C --every day; plan@C A 4; partition C";
     let script = "advance 2d; balance plan@C; kill A; advance 1d; revive A; heal; advance 0s; balance plan@C";
