@@ -196,7 +196,7 @@ pub(super) struct AccountStatement {
     /// The unit of the amounts. Absent for the bank's own unit.
     #[serde(skip_serializing_if = "Option::is_none")]
     unit: Option<json::UnitJson>,
-    /// The entries, the newest first.
+    /// The entries, the last settled first.
     entries: Vec<StatementEntryJson>,
     /// With `unsettled`, on the first page: the newest 1,000 unsettled entries of the node. They follow on `settled`.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -209,7 +209,7 @@ pub(super) struct AccountStatement {
     next: Option<u64>,
 }
 
-/// Lists the settled entries of an account at all sites, the newest first.
+/// Lists the settled entries of an account at all sites, the last settled first.
 ///
 /// Transfers between the sites of the account are left out. Any node answers, also while sites are down.
 #[utoipa::path(
@@ -228,7 +228,7 @@ pub(super) async fn get_whole_statement(
     statement_page(&client, query, period.into_inner()).await
 }
 
-/// Lists the settled entries of an account at its home site, the newest first.
+/// Lists the settled entries of an account at its home site, the last settled first.
 ///
 /// These are the entries of its events. They include transfers to and from other sites, and no payments at those.
 #[utoipa::path(

@@ -164,7 +164,7 @@ pub(super) struct PaymentConditions {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct PaymentPaging {
-    /// Point before which the page begins: `next` of the previous page [default: the newest payment].
+    /// Point before which the page begins: `next` of the previous page [default: the start of the list].
     #[param(required = false, pattern = "^[0-9]{1,19}-[0-9]{1,19}(-[A-Za-z0-9_.-]{1,16})?$")]
     before: Option<String>,
     /// Maximum number of payments.
@@ -233,7 +233,7 @@ pub(super) struct PaymentList {
     /// limits.
     #[serde(skip_serializing_if = "Option::is_none")]
     incomplete: Option<GapsJson>,
-    /// The payments in the order of the chain, the newest first. A page may be short or empty, and still have `next`.
+    /// The payments in chain order, the last settled first. A page may be short or empty, and still have `next`.
     payments: Vec<ListedPaymentJson>,
     /// The value of `before` for the next page; `null` on the last.
     #[schema(required)]
@@ -245,6 +245,8 @@ pub(super) struct PaymentList {
 /// The list has the settled payments, and on request the unsettled ones of this node. Request pages until `next` is
 /// `null`: a node scans a limited number of payments for each page, so a page may be empty. Paging never skips or
 /// repeats a payment, even while payments are made or if other nodes answer later pages.
+///
+/// The payment that was settled last comes first. The times of payments from different sites can be out of order.
 #[utoipa::path(
     tag = "payments",
     params(PaymentConditions, PaymentPaging, MetadataFilter),

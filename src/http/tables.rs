@@ -101,7 +101,7 @@ pub(super) async fn download_accounts(
     download("accounts", dialect.accounts_header(query.expires_before_ms.is_some()), query, fetch).await
 }
 
-/// Returns all payments that the caller may read and that meet the conditions, as CSV, the newest first.
+/// Returns all payments that the caller may read and that meet the conditions, as CSV, the last settled first.
 ///
 /// If a later part cannot be read, the connection is closed before the end of the body. The header `Paxbank-Incomplete`
 /// is present if entries of some site may be missing.

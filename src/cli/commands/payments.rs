@@ -30,8 +30,9 @@ const EXAMPLES: &str = "Examples:
 
 const NOTES: &str = "\
 The command lists the payments that match all filters and whose payer or payee the client may read. They are in chain
-order, newest first. A payment's time is when its site approved it, and dates are in UTC unless you give --zone.
-Amounts are in the unit of the account in a filter, or else in the bank's own unit.
+order, the last settled first. A payment's time is when its site approved it, so the times of different sites can be out
+of order. Dates are in UTC unless you give --zone. Amounts are in the unit of the account in a filter, or else in the
+bank's own unit.
 
 A payment is listed once it is settled. With --unsettled, the list starts with the newer payments that the first node
 in --nodes has approved. To find an unsettled payment at any site, use paxbank find with its reference.

@@ -11,7 +11,7 @@ use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp};
 
 use crate::cli::CommandFailure;
-use crate::client::{Client, Order};
+use crate::client::{Client, ManyLegs, Order};
 use crate::ledger::{Float, Genesis};
 use crate::types::entropy::Entropy;
 use crate::types::{AccountId, Amount, NodeId};
@@ -65,6 +65,10 @@ const SALES_BY_DAY: [u64; 13] = [3, 3, 4, 4, 6, 7, 2, 3, 4, 4, 5, 7, 6];
 /// The number of moments at which the tills have sold today.
 const MOMENTS_TODAY: i64 = 18;
 
+/// The number of last moments whose sales are settled in the order of their times. They have over 100 sales, which fill
+/// the first page of payments.
+const MOMENTS_IN_ORDER: usize = 20;
+
 /// Time limit for each batch of samples.
 const ORDER_WITHIN: Duration = Duration::from_secs(30);
 
@@ -91,8 +95,13 @@ pub(super) fn bank(sites: &[NodeId]) -> Option<(Genesis, Vec<Float>)> {
 pub(super) async fn add_samples(client: &Client, sites: &[NodeId]) -> Result<(), CommandFailure> {
     let mut shops = Shop::all(sites).unwrap_or_default();
     let mut entropy = Entropy::from_seed(1);
+    let moments = moments();
+    let first_in_order = moments.len() - MOMENTS_IN_ORDER;
 
-    for (number, moment) in moments().into_iter().enumerate() {
+    for (number, moment) in moments.into_iter().enumerate() {
+        if number == first_in_order {
+            client.settle(None, ORDER_WITHIN).await?;
+        }
         move_clock_to(moment.time_ms);
 
         let batches = shops.iter_mut().enumerate().map(|(position, shop)| {
@@ -106,9 +115,17 @@ pub(super) async fn add_samples(client: &Client, sites: &[NodeId]) -> Result<(),
                 _ => {}
             }
             shop.end_batch();
-            send(client.clone().till_at(shop.site), orders)
+            (client.clone().till_at(shop.site), Order::batch(orders).within(ORDER_WITHIN))
         });
-        try_join_all(batches).await?;
+
+        if number < first_in_order {
+            try_join_all(batches.map(|(till, batch)| send(till, batch))).await?;
+        } else {
+            // A block groups its payments by site, so each batch needs a block of its own.
+            for (till, batch) in batches {
+                send(till, batch.settled()).await?;
+            }
+        }
     }
 
     set_test_clock_offset(0);
@@ -116,8 +133,8 @@ pub(super) async fn add_samples(client: &Client, sites: &[NodeId]) -> Result<(),
     Ok(())
 }
 
-async fn send(till: Client, orders: Vec<Order>) -> Result<(), CommandFailure> {
-    for result in till.send(&Order::batch(orders).within(ORDER_WITHIN)).await? {
+async fn send(till: Client, batch: Order<ManyLegs>) -> Result<(), CommandFailure> {
+    for result in till.send(&batch).await? {
         if let Some(code) = result?.code() {
             return Err(CommandFailure::usage(format!("A sample sale failed with {code}. Start a new demo.")));
         }

@@ -95,7 +95,7 @@ impl Client {
         Err(ClientError::of(NodeError::undecided(node, FailureCode::NotReady, &message)))
     }
 
-    /// Returns a page of the settled payments that this client may read, newest first.
+    /// Returns a page of the settled payments that this client may read, in chain order with the last settled first.
     ///
     /// With `unsettled`, the list comes from the node at the client's first address, even if its chain is behind, and
     /// starts with that node's unsettled payments.

@@ -33,7 +33,7 @@ pub struct PastBalance {
     pub height: Height,
 }
 
-/// The settled entries of an account, the newest first, page by page.
+/// The settled entries of an account, the last settled first, page by page.
 pub struct StatementPages {
     client: Client,
     /// The query for the next page; `None` after the last one.

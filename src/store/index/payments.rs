@@ -1,4 +1,4 @@
-//! Lists settled payments, the newest first.
+//! Lists settled payments, the last settled first.
 //!
 //! A search takes its candidates from the rows with a reference, from the entries of an account, or from all rows of
 //! the period. It ends when the page is full, or after a fixed amount of reading. It skips *spans* (consecutive entries

@@ -170,6 +170,12 @@ async fn a_retail_demo_has_two_weeks_of_samples_and_never_adds_them_again() {
     assert_eq!((&first[0]["offset_ms"], ages().min()), (&json!(0), Some(0)));
     assert!(matches!(ages().max(), Some(12 | 13)));
 
+    let sales = payments.iter().filter(|payment| payment["to"].as_str().unwrap().starts_with("sales@"));
+    let listed: Vec<_> = sales.map(|sale| sale["time_ms"].as_u64().unwrap()).collect();
+    let mut by_time = listed.clone();
+    by_time.sort_unstable_by(|one, other| other.cmp(one));
+    assert_eq!(listed[..100], by_time[..100]);
+
     for site in ["A", "B", "C"] {
         let has = |side: &str, name: &str| payments.iter().any(|payment| payment[side] == format!("{name}@{site}"));
         assert!(has("to", "sales") && has("from", "sales") && has("from", "cash"), "{site}");
