@@ -2,6 +2,7 @@
 
 mod card_numbers;
 mod columns;
+mod name_forms;
 mod reader;
 mod rows;
 mod sums;
@@ -90,6 +91,8 @@ pub struct GenesisTable {
     pub(crate) respelled: Vec<RespelledRow>,
     /// The first names that a spreadsheet may have rounded, although the table does not prove it.
     pub(crate) doubtful: Vec<(RoundNumber, AccountId)>,
+    /// True if all names have points between their thousands. Only accounts that exist may be named so.
+    pub(crate) has_dotted_numbers: bool,
     /// The line of the last row, if only its amount suggests that it is the sum of the others.
     possible_sum: Option<u64>,
     /// True if some accounts are listed below a header without a column of balances.
@@ -129,7 +132,14 @@ impl GenesisTable {
         let (input, options) = options
             .look_ahead(input, |input, options| TableReader::new(nodes, home, &options).find_decimal_marks(input))
             .map_err(|error| TableError { line: 1, what: format!("the file cannot be read: {error}") })?;
-        TableReader::new(nodes, home, &options).read(input)
+
+        let table = TableReader::new(nodes, home, &options).read(input)?;
+        match table.accounts.first() {
+            Some((first, _)) if table.has_dotted_numbers && !options.may_name_existing_accounts => {
+                Err(table.dotted_number_error(*first))
+            }
+            _ => Ok(table),
+        }
     }
 
     /// Returns sentences about the parts of the table that may not have been read as its author expects.
@@ -147,6 +157,17 @@ impl GenesisTable {
         let reading = reading.chain(self.lacks_balances.then(|| no_balances.to_owned()));
         let skipped = self.skipped.sentences().into_iter();
         skipped.chain(self.columns.left_out()).chain(reading).chain(self.possible_sum.map(sum)).chain(address)
+    }
+
+    /// Returns the error for an account of a table that [`Self::has_dotted_numbers`].
+    pub(crate) fn dotted_number_error(&self, account: AccountId) -> TableError {
+        let name = account.name();
+        let what = format!(
+            "{name:?} has points between its thousands, so no card would match its account. Write {} in a column that \
+             is formatted as text, or write '{name} if the points are part of the name",
+            name.replace('.', "")
+        );
+        TableError { line: self.line_by_account[&account], what }
     }
 
     /// Returns the name of an account as the table spells it, without its home.

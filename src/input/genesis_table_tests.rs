@@ -276,3 +276,57 @@ fn a_header_may_have_an_index_column_and_line_breaks() {
         assert!(rows_at_a(table).is_err(), "{table}");
     }
 }
+
+#[test]
+fn a_last_row_with_the_sum_is_rejected_if_its_name_has_another_form() {
+    let table =
+        |names: &str, last: &str| rows_at_a(&format!("card,amount|{},25|{last},50", names.replace('|', ",25|")));
+    for names in ["6004711|6004712", "gift-1|gift-2", "Card 1|Card 2", "KX7F3HJQ|AB2C4DEF", "Anna Li|Ben", "ann|ben"] {
+        for label in
+            ["2 cards", "Balance at 31.12.2026", "Year-end balance", "May 2026", "Q4-2026", "FY26", "2026", "2枚"]
+        {
+            let message = table(names, label).expect_err(&format!("{names}: {label}"));
+            assert!(message.starts_with("line 4: is this the sum"), "{names}: {label}: {message}");
+            assert!(table(names, &format!("'{label}")).is_ok(), "{names}: {label}");
+        }
+    }
+
+    for (names, last) in [
+        ("998|999", "1000"),
+        ("'0571|'0572", "1573"),
+        ("Card 9|Card 10", "Card 11"),
+        ("xmas-1|xmas-2", "easter-1"),
+        ("user:ann|user:ben", "user:carl-2"),
+        ("6004 7110 0001|6004 7110 0002", "6004 7110 0003"),
+        ("9f1c-4e2a-77b0|03aa-41d9-c2fe", "5512-4096-beef"),
+        ("Anna|Ben", "Anna-Lena van Dijk"),
+        ("card-1@A|card-2@A", "treasury@A"),
+    ] {
+        assert!(table(names, last).is_ok(), "{names}: {last}");
+    }
+
+    let with_subtotals = rows_at_a("card,amount|a-1,1|a-2,2|2 cards,3|a-3,4|a-4,5|a-5,7|3 cards,16|5 cards,19");
+    assert!(with_subtotals.unwrap_err().contains("is this the sum"));
+}
+
+#[test]
+fn a_column_of_numbers_with_thousands_points_needs_an_apostrophe() {
+    let message = rows_at_a("card;amount|6.004.711;12|16.004.712.000;20|Summe;32").unwrap_err();
+    assert!(message.starts_with("line 2: ") && message.contains("Write 6004711 in"), "{message}");
+
+    for rows in ["'6.004.711,12|'6.004.712,20", "100.001,12|100.002,20", "1.200.300,12|1.20.3,20"] {
+        assert_eq!(rows_at_a(&format!("card,amount|{rows}")), Ok(rows.replace('\'', "")));
+    }
+}
+
+#[test]
+fn a_mask_of_hashes_is_neither_a_name_nor_a_comment() {
+    for table in ["amount,card|5,####1234", "card,amount|6004####12,5", "a-1,5|####1234,6", "#### #### 12;6|a-1;5"] {
+        assert!(rows_at_a(table).expect_err(table).contains("is a masked number"), "{table}");
+    }
+    for table in
+        ["amount,card|5,#1234", "card,amount|'####1234,5", "\"'####1234\",5", "#####|#### North, 2026|#### 2026|1234,5"]
+    {
+        assert_eq!(rows_at_a(table), Ok("1234,5".to_owned()), "{table}");
+    }
+}

@@ -217,7 +217,12 @@ impl OpenAccount {
                     date_order: self.date_order,
                     schedules: Schedules::new(),
                 };
-                let options = TableOptions { allows_schedules: true, may_omit_amounts: true, ..table };
+                let options = TableOptions {
+                    allows_schedules: true,
+                    may_omit_amounts: true,
+                    may_name_existing_accounts: true,
+                    ..table
+                };
                 let table = opener.read(&file, &options, dry_run).await?;
                 if dry_run {
                     Ok(plan::preview(&table, &opener.schedules, &opener.foresee(&table).await, from).into())

@@ -134,7 +134,14 @@ fn read_rows(input: impl Read, options: &TableOptions, amounts: &mut Amounts) ->
         undecoded.map_or(Ok(()), |error| Err(text_mistake(error)))?;
         let at_line = |what| (line, what);
 
-        let candidate = TotalsCandidate { line, text: &text, header: Some(&header), amounts, sheet: &sheet };
+        let candidate = TotalsCandidate {
+            line,
+            text: &text,
+            header: Some(&header),
+            amounts,
+            sheet: &sheet,
+            may_be_label: &|_| false,
+        };
         if totals.skip(&candidate, &mut skipped).map_err(at_line)? {
             continue;
         }

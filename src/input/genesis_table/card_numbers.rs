@@ -10,7 +10,7 @@ use super::columns::GenesisColumnKind;
 use crate::input::table::{Cell, CellType, Header, TableOptions};
 use crate::types::text::brief;
 
-/// Number of X's that make a mask. Fewer occur in ordinary codes, such as `XX-1234`.
+/// Number of X's or `#` that make a mask. Fewer occur in ordinary codes, such as `XX-1234` and `#1234`.
 const MASK_LETTERS_MIN: usize = 4;
 
 /// The columns without a title before the first one that has a title. They are left out if they count the rows.
@@ -64,6 +64,28 @@ impl UntitledColumns {
     }
 }
 
+/// Returns true for a number with two or more points between its thousands, unless an apostrophe confirms it.
+pub(super) fn is_dotted_number(name: &Cell<'_>) -> bool {
+    let groups: Vec<_> = name.text.split('.').collect();
+    let [first, thousands @ ..] = &groups[..] else { return false };
+    let is_grouped = (1..=3).contains(&first.len()) && thousands.iter().all(|group| group.len() == 3);
+    let is_number = !first.starts_with('0') && name.text.bytes().all(|byte| byte.is_ascii_digit() || byte == b'.');
+    is_number && is_grouped && thousands.len() >= 2 && name.kind != CellType::TypedText
+}
+
+/// Fails for a row such as `####1234,25`, which would otherwise be skipped as a comment.
+pub(super) fn check_comment(row: &str) -> Result<(), String> {
+    let (name, rest) = row.trim().split_once([',', ';', '\t']).unwrap_or((row.trim(), ""));
+
+    // Comments such as `#### 2026` and `#### North, 2026` have a space after their marks.
+    let is_one_word = !name.contains(' ');
+    let is_row = match rest.contains(|c: char| c.is_ascii_digit()) {
+        true => is_one_word || !name.contains(char::is_alphabetic),
+        false => is_one_word && name.ends_with(|c: char| c.is_ascii_digit()),
+    };
+    if is_row && name.starts_with("####") { check_not_masked(&Cell::plain(name)) } else { Ok(()) }
+}
+
 /// Fails for a name such as `****1234`, unless an apostrophe confirms it.
 pub(super) fn check_not_masked(name: &Cell<'_>) -> Result<(), String> {
     let written = &*name.text;
@@ -72,16 +94,21 @@ pub(super) fn check_not_masked(name: &Cell<'_>) -> Result<(), String> {
         return Ok(());
     }
     let shown = brief(written, 60);
+    // In a file without a header, `#` begins a comment unless it is in quotes.
+    let quote = if written.contains('#') { "\"" } else { "" };
     Err(format!(
-        "{shown:?} is a masked number, so no card would match its account. Export the full numbers, or write '{shown} \
-         if that is the name of the account"
+        "{shown:?} is a masked number, so no card would match its account. Export the full numbers, or write \
+         {quote}'{shown}{quote} if that is the name of the account"
     ))
 }
 
 fn is_masked(name: &str) -> bool {
     // The fast path: most names have no character of a mask.
-    if name.is_ascii() && !name.contains(['*', '.', 'X', 'x']) {
+    if name.is_ascii() && !name.contains(['*', '.', 'X', 'x', '#']) {
         return false;
+    }
+    if name.contains("####") {
+        return true;
     }
 
     let name = with_stars(name);
@@ -97,7 +124,10 @@ fn is_masked(name: &str) -> bool {
 /// Returns the letters and digits of a name, with a star for each character that may hide one.
 fn with_stars(name: &str) -> String {
     // Bullets become stars here, and an ellipsis becomes three points.
-    let ascii = deunicode(name).replace("...", "***");
+    let mut ascii = deunicode(name).replace("...", "***");
+    if ascii.matches('#').count() >= MASK_LETTERS_MIN {
+        ascii = ascii.replace('#', "*");
+    }
     let groups = || ascii.split(|c: char| !c.is_ascii_alphanumeric() && c != '*');
 
     // Among other letters, an X belongs to a word or to a random code.
@@ -117,11 +147,11 @@ mod tests {
     fn masked_numbers_are_told_from_names_and_codes() {
         let masked = "****1234|*1234|...1234|…1234|•••• •••• •••• 77f3|●●●● abcd|6004 **** **** 1234|600471******1234|\
                       6004-****|GC-****-12|Visa ****1234|XXXX-XXXX-5678|xxxxxxxxxxxx1234|XXXX1234|6004XXXXXXXX1234|\
-                      XXX-XX-1234|XXXX-XXXX-XXXX-ABCD|=\"****1234\"|××××1234";
+                      XXX-XX-1234|XXXX-XXXX-XXXX-ABCD|=\"****1234\"|××××1234|####1234|GC-####|###-##-1234";
         masked.split('|').for_each(|name| assert!(is_masked(name), "{name}"));
 
         let ordinary = "6004711|XX-1234|X1234|XXL-1234|AB7XXXX9Q2|Exxon 2026|XXXX Brewery|Louis XXX|M*A*S*H|5* Hotel 12|\
-                        Hotel Adler *****|*** VIP ***|Col·legi 2024|card.1234|Müller, Anna";
+                        Hotel Adler *****|*** VIP ***|Col·legi 2024|card.1234|#1234|###1234|Müller, Anna";
         ordinary.split('|').for_each(|name| assert!(!is_masked(name), "{name}"));
     }
 }

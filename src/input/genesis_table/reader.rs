@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 
-use super::card_numbers::{UntitledColumns, check_not_masked};
+use super::card_numbers::{UntitledColumns, check_comment, check_not_masked, is_dotted_number};
 use super::columns::{GenesisColumnKind, LAYOUT, LAYOUT_WITH_SCHEDULES};
 use super::rows::{AccountCells, account, row, without_apostrophe};
 use super::sums::{SumRows, sum_message};
@@ -88,13 +88,20 @@ impl<'a> TableReader<'a> {
             }
 
             let header = self.header.as_ref();
-            let candidate = TotalsCandidate { line, text: &text, header, amounts: &self.balances, sheet: &self.sheet };
+            let candidate = TotalsCandidate {
+                line,
+                text: &text,
+                header,
+                amounts: &self.balances,
+                sheet: &self.sheet,
+                may_be_label: &|name| self.sums.may_be_label(name),
+            };
             if self.totals.skip(&candidate, &mut self.table.skipped).map_err(error)? {
                 continue;
             }
 
             let read = match row(line, &text, header, &mut self.sheet) {
-                Ok(None) => Ok(()),
+                Ok(None) => check_comment(&text),
                 Ok(Some(row)) => match undecoded {
                     Some(undecoded) if !row.account.text.is_ascii() => return Err(undecoded.into()),
                     _ => self.add_row(line, &row).map(|account| self.add_former_accounts(line, &text, &row, account)),
@@ -204,6 +211,8 @@ impl<'a> TableReader<'a> {
         balance: Amount,
     ) -> Result<Option<AccountId>, String> {
         self.sheet.add_row(line);
+        let are_others_dotted = self.table.has_dotted_numbers || self.table.accounts.is_empty();
+        self.table.has_dotted_numbers = are_others_dotted && is_dotted_number(&row.account);
         self.table.accounts.push((account, balance));
         if let Some(name) = changed_name {
             self.table.renamed.insert(account, Renamed { line, written: row.account.text.to_string(), account, name });

@@ -12,6 +12,7 @@
 
 use std::collections::BTreeSet;
 
+use super::name_forms::{Likeness, NameForms};
 use crate::input::table::SumLabel;
 use crate::types::Amount;
 
@@ -40,6 +41,8 @@ pub(super) struct SumRows {
     without_subtotals: Group,
     /// The rows after the last subtotal.
     since_subtotal: Group,
+    /// The names of the plain rows that are not judged to be sums.
+    names: NameForms,
     /// The form of the last plain row's name.
     previous: Option<NameForm>,
     /// The last row, if its amount is the sum of the others.
@@ -85,8 +88,6 @@ struct NameForm {
     has_home: bool,
     /// True if the name is the number of rows above it, as among accounts that are numbered from 0.
     is_row_number: bool,
-    /// The text before the first hyphen, as in `gift-anna`.
-    prefix: Option<String>,
 }
 
 /// Returns the message for a row with a sum. `side` says where the rows are that it adds up.
@@ -103,6 +104,7 @@ impl SumRows {
         let form = NameForm::of(name, has_home, self.all.rows);
         let verdict = self.is_sum_of_all(balance, has_home).then(|| self.judge_by_name(name, label, &form));
         self.last_sum = verdict.flatten().map(|verdict| LastRow { line, verdict });
+
         self.all.add(amount);
         if self.since_subtotal.adds_up_to(amount) {
             self.since_subtotal = Group::default();
@@ -110,6 +112,7 @@ impl SumRows {
             self.without_subtotals.add(amount);
             self.since_subtotal.add(amount);
         }
+
         if label.has_sum_word() {
             let has_account_form =
                 name.contains('@') || !name.contains(char::is_whitespace) && name.contains(['-', '_', '.']);
@@ -117,6 +120,11 @@ impl SumRows {
             let above = self.plain;
             self.labelled.push(LabelledRow { line, label, amount, has_account_form, group, above });
             return;
+        }
+
+        // A subtotal such as `10 cards` must not make `20 cards` look like an account.
+        if self.last_line(SumVerdict::Sum).is_none() {
+            self.names.add(name);
         }
         self.plain.add(amount);
         self.since_label.add(amount);
@@ -140,18 +148,29 @@ impl SumRows {
     /// Judges a row whose amount is the sum of those above. Returns `None` if its name is that of an account.
     fn judge_by_name(&self, name: &str, label: SumLabel, form: &NameForm) -> Option<SumVerdict> {
         let previous = self.previous.as_ref()?;
-        let has_same_prefix = form.prefix.is_some() && form.prefix == previous.prefix;
-        let is_alike = (form.is_code && self.codes > 0) || has_same_prefix;
-        let stands_out = (self.are_codes() && !name.contains('@')) || (previous.has_home && !form.has_home);
+        let likeness = self.names.compare(name);
+        let stands_out = likeness == Likeness::Different
+            || (self.are_codes() && !name.contains('@'))
+            || (previous.has_home && !form.has_home);
         match label {
             // An apostrophe before the name says that the row is an account.
             SumLabel::Denied => None,
             // A totals row may count the accounts.
             SumLabel::None if name.parse() == Ok(self.all.rows) && !previous.is_row_number => Some(SumVerdict::Sum),
-            SumLabel::None if is_alike => None,
+            SumLabel::None if likeness == Likeness::Alike => None,
             SumLabel::None if !stands_out && self.amounts.len() < DIFFERENT_AMOUNTS_MIN => Some(SumVerdict::Unclear),
             _ => Some(SumVerdict::Sum),
         }
+    }
+
+    /// Returns true if the name of the next row may be a label, because it does not continue the names above it.
+    pub(super) fn may_be_label(&self, name: &str) -> bool {
+        !name.starts_with('\'')
+            && match self.names.compare(name) {
+                Likeness::Alike => false,
+                Likeness::Unclear => !name.contains('@'),
+                Likeness::Different => true,
+            }
     }
 
     /// Returns true if most accounts are known by codes, among which words stand out.
@@ -234,6 +253,6 @@ impl NameForm {
         let is_random = name.len() >= 8 && name.bytes().all(|byte| byte.is_ascii_uppercase() || byte == b'-');
         let is_code = is_random || name.contains(|c: char| c.is_ascii_digit());
         let is_row_number = name.parse() == Ok(rows_above);
-        Self { is_code, has_home, is_row_number, prefix: name.split_once('-').map(|(prefix, _)| prefix.to_owned()) }
+        Self { is_code, has_home, is_row_number }
     }
 }

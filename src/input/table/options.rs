@@ -55,6 +55,9 @@ pub(crate) struct TableOptions {
     /// True if a table of accounts needs no column of balances.
     #[arg(skip)]
     pub may_omit_amounts: bool,
+    /// True if the caller checks names such as `6.004.711` against the accounts of a ledger.
+    #[arg(skip)]
+    pub may_name_existing_accounts: bool,
 }
 
 /// A column that the user has named.

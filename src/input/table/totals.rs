@@ -66,6 +66,8 @@ pub(crate) struct TotalsCandidate<'a, K: 'static> {
     pub header: Option<&'a Header<K>>,
     pub amounts: &'a Amounts,
     pub sheet: &'a SheetReader,
+    /// Returns true if a name may be a label even if it has digits or hyphens, such as `20 cards` below card numbers.
+    pub may_be_label: &'a dyn Fn(&str) -> bool,
 }
 
 /// The place of a sum in [`Totals::by_unit`].
@@ -144,7 +146,7 @@ impl Totals {
         if !is_certain
             && self.control.has_total()
             && let Some(key) = self.find_sum(readings)
-            && self.is_doubtful(&cells, &accounts, has_formula, &key)
+            && self.is_doubtful(&cells, &accounts, has_formula, &key, row.may_be_label)
             && self.is_complete(row.amounts)
         {
             self.confirmed_total = Some(DoubtfulRow { line: row.line, text: excerpt(row.text) });
@@ -220,11 +222,19 @@ impl Totals {
     }
 
     /// Returns true if a row whose amount equals a sum may be a total, and is not simply one more card or payment.
-    fn is_doubtful(&self, cells: &[Cell<'_>], accounts: &[&str], has_formula: bool, key: &SumKey) -> bool {
+    fn is_doubtful(
+        &self,
+        cells: &[Cell<'_>],
+        accounts: &[&str],
+        has_formula: bool,
+        key: &SumKey,
+        may_be_label: &dyn Fn(&str) -> bool,
+    ) -> bool {
         let Some(sum) = self.by_unit.get(key.unit.name()).map(|(_, sums)| &sums[key.scope]) else { return false };
         let first = cells.iter().map(|cell| &*cell.text).find(|text| !text.is_empty());
         let has_sum_word = accounts.iter().copied().chain(first).any(|name| SumLabel::of(name).has_sum_word());
-        let stands_out = accounts.iter().all(|name| self.is_no_account(name) || !self.is_code(name));
+        let stands_out =
+            accounts.iter().all(|name| self.is_no_account(name) || !self.is_code(name) || may_be_label(name));
 
         // The control totals would fit both readings of a row of 0.
         sum.amount > 0 && (has_formula || has_sum_word || stands_out && sum.rows > 1)

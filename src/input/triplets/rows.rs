@@ -99,8 +99,14 @@ impl EarlierRows {
         if self.options.lacks_amounts || is_payment && !self.sheet.is_workbook() {
             return Ok(false);
         }
-        let row =
-            TotalsCandidate { line, text, header: self.header.as_ref(), amounts: &self.amounts, sheet: &self.sheet };
+        let row = TotalsCandidate {
+            line,
+            text,
+            header: self.header.as_ref(),
+            amounts: &self.amounts,
+            sheet: &self.sheet,
+            may_be_label: &|name| name.contains(' ') && !name.contains('@'),
+        };
         self.totals.skip(&row, &mut self.skipped)
     }
 

@@ -81,6 +81,8 @@ class Author:
         self.format_amounts()
         if self.table.doubt is None:
             endings = [self.add_nothing, self.add_total, self.add_summary, self.add_late_row]
+            if self.table.command == "open":
+                endings += [self.add_total_without_sum_word]
             if self.table.has_formulas:
                 endings += [self.add_summing_row, self.compute_amounts, self.compute_from_title]
             self.random.choice([self.add_nothing, self.add_total, *endings])()
@@ -151,6 +153,11 @@ class Author:
         if self.table.writer == "xlsxwriter":
             total = self.sum_formula(rows)
         self.table.rows.insert(rows, self.labelled(self.random.choice(["Total", "Summe", "Grand total:"]), total))
+
+    def add_total_without_sum_word(self) -> None:
+        label = self.random.choice([f"{len(self.amounts)} cards", "Stand 31.12.2026", "Year-end balance", "Q4-2026"])
+        self.table.rows.append(self.labelled(label, self.value(sum(self.amounts))))
+        self.table.doubt = "total without a word for a sum"
 
     def add_summary(self) -> None:
         self.add_total()

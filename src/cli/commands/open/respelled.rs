@@ -1,10 +1,14 @@
-//! Passes the rows of `paxbank open FILE` to the [`SpellingGuard`].
+//! Compares the spelling of the accounts in `paxbank open FILE` with that in the ledger.
 
 use std::collections::BTreeSet;
 
-use super::table::{TableOpener, load_reference};
+use futures_util::stream::iter;
+use futures_util::{StreamExt as _, TryStreamExt as _};
+
+use super::table::{ACCOUNTS_IN_FLIGHT, TableOpener, load_reference};
 use crate::cli::CommandFailure;
 use crate::cli::commands::respelling::{PaymentReading, RespelledPayment, SpellingGuard};
+use crate::client::{ClientError, ReadLevel};
 use crate::input::genesis_table::GenesisTable;
 use crate::types::{AccountId, Amount};
 
@@ -32,5 +36,30 @@ impl TableOpener {
         guard.check_readings(&payments.collect::<Vec<_>>()).await?;
 
         guard.check_accounts(table).await
+    }
+
+    /// Fails if the table has only names such as `6.004.711`, and the ledger lacks one of them.
+    pub(super) async fn check_dotted_numbers(&self, table: &GenesisTable, file: &str) -> Result<(), CommandFailure> {
+        if !table.has_dotted_numbers {
+            return Ok(());
+        }
+
+        let check = async |account: AccountId| match self.is_in_ledger(account).await? {
+            true => Ok(()),
+            false => Err(CommandFailure::usage(format!("{file}, {}", table.dotted_number_error(account)))),
+        };
+        iter(table.accounts()).map(|(account, _)| check(*account)).buffered(ACCOUNTS_IN_FLIGHT).try_collect().await
+    }
+
+    async fn is_in_ledger(&self, account: AccountId) -> Result<bool, CommandFailure> {
+        match self.client.whole_balance(account, ReadLevel::Local, self.within).await {
+            Ok(_) => Ok(true),
+            Err(error) if error.code() == "unknown_account" => Ok(false),
+            // A client that may not read the account still finds its load among the payments of the payer.
+            Err(ClientError::Failed(_)) => {
+                Ok(self.find_load(self.from.map(|from| from.home()), account).await?.is_some())
+            }
+            Err(error) => Err(error.into()),
+        }
     }
 }

@@ -106,7 +106,9 @@ impl TableOpener {
         nodes.extend(self.client.heirs().into_keys());
         let mut given = self.home.into_iter().chain(self.from.map(|from| from.home()));
         if let Some(stranger) = given.find(|node| !nodes.contains(node)) {
-            return Err(CommandFailure::usage(format!("the bank has no node {stranger}; correct --home or --from")));
+            return Err(CommandFailure::usage(format!(
+                "the bank has no node {stranger}; correct --home, or write --from as NAME@SITE"
+            )));
         }
 
         let table = GenesisTable::read_with_options(input, &nodes, self.home, &options);
@@ -129,6 +131,7 @@ impl TableOpener {
         }
         self.check_round_numbers(&table, &shown).await?;
         self.check_respelled(&table, &shown).await?;
+        self.check_dotted_numbers(&table, &shown).await?;
 
         // The user sees how the file was read before being asked to confirm it.
         report_reading(&table, "--output json lists all");

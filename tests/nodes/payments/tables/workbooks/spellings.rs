@@ -111,3 +111,16 @@ async fn a_card_is_not_loaded_without_its_full_number() {
         assert!(answer.json["genesis"].as_str().is_some_and(|text| text.contains(expected)), "{file}: {answer:?}");
     }
 }
+
+#[tokio::test]
+async fn card_numbers_with_thousands_points_are_accepted_only_if_the_ledger_has_them() {
+    let (_bank, desk) = bank().await;
+    let load = "open file --home A --from A";
+    let cards = "card;balance\n6.004.711;12,00\n6.004.712;20,00";
+    desk.assert_refuses_text(load, cards, "Write 6004711 in").await;
+
+    desk.assert_accepts_text(load, &cards.replace('\n', "\n'")).await;
+    desk.assert_accepts_text(load, cards).await;
+    desk.assert_refuses_text(load, &format!("{cards}\n6.004.713;1,00"), "line 4: \"6.004.713\" has points").await;
+    assert_eq!(desk.balance("6.004.711@A").await, 1_200);
+}

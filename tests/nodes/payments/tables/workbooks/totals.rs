@@ -78,6 +78,15 @@ async fn a_control_total_confirms_a_doubtful_last_row_as_a_total() {
         assert!(answer.rows().len() == 2 && answer.said.contains("line 4 is skipped as a total"), "{answer:?}");
     }
 
+    for label in ["2 cards", "Balance at 31.12.2026", "Year-end balance"] {
+        let file = format!("{CARDS}{label},37.50");
+        desk.assert_refuses_text(OPEN, &file, "line 4: is this the sum").await;
+        for (total, rows) in [("37.50", 2), ("75.00", 3)] {
+            let answer = desk.read(&format!("{OPEN} --expect-total {total}"), &file).await;
+            assert_eq!(answer.rows().len(), rows, "{answer:?}");
+        }
+    }
+
     // These rows are no totals, so the file differs from its source.
     for rest in ["gift-3,37.50", "'Total owed,37.50", "Total owed,37.00", "Total owed,37.50\ngift-3,0.00"] {
         desk.assert_refuses_text(&open, &format!("{CARDS}{rest}"), "line ").await;
