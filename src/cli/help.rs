@@ -1,9 +1,13 @@
 //! The layout of the help: the lists of commands in `paxbank -h` and `--help`, and the parts of each command's help.
 
+mod wrap;
+
 use std::fmt::Display;
 
 use clap::Command;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
+
+pub(super) use self::wrap::{fit_help, fit_text};
 
 /// The commands of each group, which `docs/generate` also uses for `docs/reference/cli.md`.
 const GROUPS: [(&str, &[&str]); 6] = [
@@ -73,6 +77,17 @@ fn instead(command: &str) -> Option<&'static str> {
     })
 }
 
+/// Returns our command for a word that other programs use.
+pub(super) fn command_for(word: &str) -> Option<&'static str> {
+    Some(match word {
+        "history" => "statement",
+        "create" | "new" => "open",
+        "send" => "transfer",
+        "transactions" => "payments",
+        _ => return None,
+    })
+}
+
 /// Replaces the flat list of commands: `-h` gets the everyday commands, and `--help` one list for each group.
 pub(super) fn grouped(command: Command) -> Command {
     let everyday = list("Everyday commands (paxbank --help lists all)", EVERYDAY.into_iter());
@@ -104,8 +119,15 @@ pub(super) fn summaries_first(command: Command) -> Command {
     })
 }
 
-/// Adds advice to the error about a surplus argument of `command`, which often means that another command was meant.
+/// Adds advice to the error about an unknown `command` or its surplus argument, if another command may have been meant.
 pub(super) fn with_advice(mut error: clap::Error, command: &str) -> clap::Error {
+    if let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand)
+        && (word == command || command == "help" || command.starts_with('-'))
+        && let Some(meant) = command_for(word)
+    {
+        error.insert(ContextKind::SuggestedSubcommand, ContextValue::String(meant.to_owned()));
+    }
+
     let is_surplus = error.kind() == ErrorKind::UnknownArgument
         && matches!(error.get(ContextKind::InvalidArg), Some(ContextValue::String(word)) if !word.starts_with('-'));
     let takes_file = matches!(command, "open" | "import");

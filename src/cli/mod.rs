@@ -248,7 +248,7 @@ fn parse_and_run() -> ExitCode {
         Ok(arguments) => return run(arguments),
         Err(ArgumentsError::Arguments(error)) => {
             let command = std::env::args_os().nth(1).unwrap_or_default();
-            let error = help::with_advice(error, &command.to_string_lossy());
+            let error = help::with_advice(help::fit_help(error), &command.to_string_lossy());
             without_secrets(config::of_environment(error, std::env::args_os().collect()))
         }
         Err(ArgumentsError::File(failure)) => {

@@ -14,6 +14,7 @@ use crate::input::table::{
     TableOptions, cells, heading, split_number, without_margins,
 };
 use crate::ledger::{Details, DetailsError};
+use crate::types::names::NODE_NAME_BYTES_MAX;
 use crate::types::text_file::TextError;
 use crate::types::{AccountId, Amount, AmountError, NameError, SumError, Unit, UnitTable};
 
@@ -49,10 +50,10 @@ pub enum TripletFault {
     #[error("{0}")]
     Form(String),
     /// The name of an account or a node is invalid.
-    #[error("{0}")]
+    #[error("{}", name_text(.0))]
     Name(#[from] NameError),
     /// The bank does not have this account.
-    #[error("there is no account {account}; this bank has {known}")]
+    #[error("there is no account {account}; this bank has {known}{}", site_advice(*.account))]
     UnknownAccount {
         /// The account.
         account: AccountId,
@@ -62,6 +63,21 @@ pub enum TripletFault {
     /// The amount is invalid.
     #[error("{0}")]
     Amount(#[from] AmountError),
+}
+
+/// Describes an invalid name. A name without `@` is read as that of a site, which has a lower limit than an account.
+fn name_text(error: &NameError) -> String {
+    match error {
+        NameError::TooLong { name, max: NODE_NAME_BYTES_MAX, .. } => {
+            format!("{name:?}… is no site. An account needs its site, so write NAME@SITE")
+        }
+        _ => error.to_string(),
+    }
+}
+
+/// Returns advice for an unknown account that was written without its site.
+fn site_advice(account: AccountId) -> String {
+    if account.is_short() { format!(". An account needs its site, so write {account}@SITE") } else { String::new() }
 }
 
 impl From<SumError> for TripletFault {

@@ -245,6 +245,9 @@ fn the_first_wrong_line_is_named_with_what_to_do() {
     assert!(error("(A, B)").contains("is not a transfer"));
     assert!(error("(A, B, 4) (B, C, 5)").contains("is not a transfer"));
     assert!(error("\n\n(A, D, 4)").starts_with("line 3: there is no account D; this bank has A, B, C"));
+    for name in ["card-7", "919108f7-52d1-4320-9bac-f847db4148a8"] {
+        assert!(error(&format!("A,{name},4")).contains("An account needs its site, so write"), "{name}");
+    }
     assert!(error("(A, B, 99999999999999999999)").contains("is larger than"));
     assert!(error("(A, B, 4.5)").contains("give a whole number"));
     assert!(error("(A, , 4)").contains("a name is empty"));

@@ -77,7 +77,7 @@ fn ambiguous_amounts_are_rejected() {
         ("-5.00", "is negative"),
         ("$50", "is not an amount in EUR. Write an amount such as 12.50"),
         ("1.2.3", "is not an amount"),
-        ("12.505", "could mean 12505.00 or 125.05"),
+        ("12.505", "has more decimals than EUR; round it, or write 12505.00"),
         ("1,00,00", "is not an amount"),
         ("0.505 EUR", "is not an amount in EUR, which has 2 decimals. Round it"),
         ("€0.001", "is not an amount"),

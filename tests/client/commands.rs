@@ -133,7 +133,8 @@ async fn unwritable_output_is_status_2_for_queries_and_keeps_the_status_of_a_tra
 #[tokio::test]
 async fn a_server_that_is_not_a_client_port_is_reported_with_a_hint() {
     for (greeting, expected) in [
-        (&b"HTTP/1.1 400 Bad Request\r\n\r\n"[..], "the server at this address is not a paxbank node"),
+        (&b"HTTP/1.1 400 Bad Request\r\n\r\n"[..], "this is an HTTP port"),
+        (b"SSH-2.0-server\r\n", "the server at this address is not a paxbank node"),
         (b"", "This may be the peer port: use the port of --client-listen"),
     ] {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();

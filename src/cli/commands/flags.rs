@@ -76,6 +76,12 @@ impl NodesArgs {
     pub(super) fn client_with(&self, options: ClientOptions) -> Result<Client, CommandFailure> {
         let given = self.nodes.iter().flat_map(|nodes| nodes.split(',')).map(str::trim);
         let addresses: Vec<&str> = given.filter(|address| !address.is_empty()).collect();
+        if addresses.iter().any(|address| address.starts_with("http://") || address.starts_with("https://")) {
+            return Err(CommandFailure::usage(
+                "--nodes needs a client address, and not the URL of the HTTP API or the web console. Use the HOST:PORT \
+                 of --client-listen, which the demo prints as PAXBANK_NODES.",
+            ));
+        }
         if let Some(wrong) = addresses.iter().find(|address| !is_address(address)) {
             return Err(CommandFailure::usage(format!(
                 "{wrong:?} is not an address. Use HOST:PORT, such as 127.0.0.1:8001, and separate several with commas."

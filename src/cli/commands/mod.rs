@@ -218,6 +218,7 @@ impl BankCommand {
             Self::Debts(command) => (&command.nodes, vec![command.float.0]),
             Self::Expire(command) => (&command.change.nodes, vec![command.account.0]),
             Self::Refill(command) => (&command.change.nodes, vec![command.account.0]),
+            Self::Replace(command) => (command.nodes(), vec![command.old.0, command.new.0]),
             Self::Freeze(command) | Self::Close(command) | Self::Reopen(command) => {
                 (command.nodes(), vec![command.account.0])
             }
@@ -309,6 +310,11 @@ impl From<OrderError> for CommandFailure {
             OrderError::RefundedElsewhere(..) | OrderError::HiddenPayers => 2,
             OrderError::SeveralPayments(_) | OrderError::WholeBatch(_) | OrderError::SeveralHolds => 2,
             OrderError::NotAllHeard(_) => 3,
+            OrderError::NoReference => {
+                return Self::usage(format!(
+                    "{error} Add --reference with a new one, such as the number of the return."
+                ));
+            }
             _ => return Self::usage(error.to_string()),
         };
         Self { code: error.code(), status, message: error.to_string() }

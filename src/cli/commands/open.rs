@@ -13,6 +13,7 @@ mod table;
 
 use std::cell::{Cell, RefCell};
 use std::path::{Path, PathBuf};
+use std::time::Duration;
 
 use clap::Args;
 use tokio::sync::Semaphore;
@@ -20,15 +21,16 @@ use tokio::sync::Semaphore;
 use self::schedules::Schedules;
 use self::table::{SEARCHES_IN_FLIGHT, TableOpener};
 use super::schedule::{end_of, rule_of};
-use super::sending::{Typed, send_change};
+use super::sending::{Typed, nothing_sent, send_change};
 use super::transfer::{checked_reference, finished, parse_text};
 use super::{DeadlineArgs, NodesArgs, WaitArg};
 use crate::cli::moment::{Moment, OtherZone, moment};
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, remark};
-use crate::client::{AccountChange, Client, Order, ReadLevel, STATUS_WITHIN};
+use crate::client::{AccountChange, Client, Order, OrderError, ReadLevel, STATUS_WITHIN};
 use crate::input::table::{DateOrder, TableOptions};
 use crate::output::render::opening_text;
+use crate::types::names::nodes_text;
 use crate::types::shell::paxbank;
 use crate::types::{AccountId, NameError, NodeId, ShortName, TransferId};
 
@@ -147,7 +149,8 @@ impl OpenAccount {
         let within = deadline.deadline;
         match target {
             AccountOrTable::Account(_) if from.is_some() || home.is_some() => Err(CommandFailure::usage(
-                "--from and --home apply only to a FILE. To load one account, use paxbank transfer.",
+                "--from and --home apply only to a FILE. Write one account as NAME@SITE, and load it with \
+                 paxbank transfer.",
             )),
             AccountOrTable::Account(_)
                 if dry_run
@@ -164,7 +167,7 @@ impl OpenAccount {
             AccountOrTable::Account(account) => {
                 let client = nodes.client()?;
                 let left = deadline.start();
-                let account = client.full_name(account, left()).await?;
+                let account = new_account(&client, account, left()).await?;
                 let mut order =
                     Order::open(account).reference(reference.as_deref().unwrap_or_default()).waiting(wait.into());
                 order.legs.id = id;
@@ -232,6 +235,34 @@ impl OpenAccount {
             }
         }
     }
+}
+
+/// Returns the account to open. A name without `@` must be that of a site, unless the client is a till.
+pub(super) async fn new_account(
+    client: &Client,
+    name: ShortName,
+    within: Duration,
+) -> Result<AccountId, CommandFailure> {
+    let code = match client.full_name(name, within).await {
+        Ok(account) if !account.is_short() => return Ok(account),
+        Ok(_) => "unknown_node",
+        Err(OrderError::Name(_)) => "usage",
+        Err(error) => return Err(error.into()),
+    };
+
+    let sites = client.nodes(within).await.map_err(nothing_sent)?;
+    let is_site = sites.contains_key(&name.0.home()) || client.heirs().contains_key(&name.0.home());
+    if is_site {
+        return Ok(name.0);
+    }
+
+    let name = name.0.name();
+    let example = sites.keys().next().map_or("A", NodeId::as_str);
+    let message = format!(
+        "The account {name} needs a site. Write it as NAME@SITE, such as {name}@{example}. This bank has {}.",
+        nodes_text(sites.keys())
+    );
+    Err(CommandFailure { code, status: 2, message })
 }
 
 /// Says on stderr that a rule has given a new account an end, and returns that end.

@@ -121,7 +121,7 @@ impl Executor for BankExecutor {
                 result
             }
             Command::Open(account) => {
-                let account = self.client.full_name(ShortName(account), self.within).await?;
+                let account = open::new_account(&self.client, ShortName(account), self.within).await?;
                 let order = Order::open(account).settled().within(self.within);
                 open::ask(&self.client, &order, "", stop.notified(), self.typed).await
             }

@@ -75,6 +75,7 @@ impl OrderArgs {
 /// Refunds a payment, in full or in part.
 #[derive(Args)]
 #[command(before_long_help = REFUND_EXAMPLES, after_long_help = REFUND_NOTES)]
+#[command(mut_arg("reference", |flag| flag.help("Required: the refund's own idempotency key, of up to 64 bytes")))]
 pub(in crate::cli) struct Refund {
     /// The reference or the id of the payment.
     payment: String,

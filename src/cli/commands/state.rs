@@ -66,9 +66,9 @@ unknown or not settled in time.";
 #[command(before_long_help = REPLACE_EXAMPLES, after_long_help = REPLACE_NOTES)]
 pub(in crate::cli) struct ReplaceAccount {
     /// The account of the lost card.
-    old: ShortName,
+    pub(super) old: ShortName,
     /// The account of the new card, which must be open.
-    new: ShortName,
+    pub(super) new: ShortName,
     #[command(flatten)]
     change: StateArgs,
 }
@@ -129,6 +129,10 @@ impl SetState {
 }
 
 impl ReplaceAccount {
+    pub(super) fn nodes(&self) -> &NodesArgs {
+        &self.change.change.nodes
+    }
+
     pub(super) async fn run(self) -> Result<Finished, CommandFailure> {
         self.change.run(self.old, AccountState::Frozen, Some(self.new)).await
     }

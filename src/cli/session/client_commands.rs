@@ -132,6 +132,13 @@ impl ClientCommands {
             words.remove(0);
             words.push("--help".to_owned());
         }
+        if let Some(Err(ParseError::Unknown { .. })) = short
+            && let Some(meant) = help::command_for(words.first()?)
+            && self.parser.find_subcommand(meant).is_some()
+        {
+            return Some(Statement::Short(Err(ParseError::Unknown { word: words.remove(0), suggestion: Some(meant) })));
+        }
+
         let name = self.parser.find_subcommand(words.first()?)?.get_name();
         let usage = |message: &str| Some(Statement::Answered(Err(CommandFailure::usage(message))));
         if !are_quotes_closed {
@@ -149,7 +156,7 @@ impl ClientCommands {
             Ok(ClientCommand { command: BankCommand::Shell(_), .. }) => usage("You are already in a shell."),
             Ok(command) => Some(Statement::Client(Box::new(ClientCommand { words, ..command }))),
             Err(help) if !help.use_stderr() => {
-                let human = help.to_string();
+                let human = help::fit_text(help.to_string());
                 Some(Statement::Answered(Ok(Report { json: json!({ "help": human }), human }.into())))
             }
             Err(_) if has_short_form && !has_flag => None,

@@ -22,6 +22,7 @@ use futures_util::FutureExt as _;
 use serde_json::json;
 use tokio::sync::Notify;
 
+use super::help::{command_for, fit_text};
 use super::signals::{self, Signals};
 use super::{CommandFailure, Finished, Output, Report, conclude, remark_at, typed_ahead};
 use crate::cli::shell::{Command, Grammar, Names, help, nearest, thousands_warning};
@@ -302,7 +303,7 @@ impl Session {
                 Statement::Short(Ok(Command::Quit)) => Flow::End,
                 Statement::Short(Ok(Command::Help(word))) => {
                     let others = if word.is_none() { client_commands.overview() } else { String::new() };
-                    let human = help(word, self.grammar) + &others;
+                    let human = fit_text(help(word, self.grammar) + &others);
                     let json = json!({ "help": human });
                     self.print_result(Ok(Report { human, json }.into()), position)
                 }
@@ -361,8 +362,10 @@ impl Session {
 
     /// Adds a hint if a command was misspelt: `chian 3 5` is parsed as a transfer of an account at a missing home.
     fn suggest_command(&self, failure: &mut CommandFailure, debit: AccountId) {
-        let command = nearest(debit.home().as_str(), self.grammar).filter(|_| failure.code == "unknown_node");
-        if let Some(command) = command {
+        let word = debit.home();
+        if failure.code == "unknown_node"
+            && let Some(command) = command_for(word.as_str()).or_else(|| nearest(word.as_str(), self.grammar))
+        {
             failure.message.push_str(&format!(" Did you mean the command {command}?"));
         }
     }

@@ -224,6 +224,12 @@ fn is_tls_error(error: &io::Error) -> bool {
 /// Returns the reason why there is no first answer, with a guess about what listens at that port.
 fn explain_missing_welcome(error: &FrameError) -> String {
     match error {
+        // The first four bytes of a response were read as the length of a frame.
+        FrameError::TooLong { bytes, .. } if u32::try_from(*bytes) == Ok(u32::from_be_bytes(*b"HTTP")) => {
+            "this is an HTTP port, such as that of the web console. Use the port of --client-listen, which the demo \
+             prints as PAXBANK_NODES"
+                .to_owned()
+        }
         FrameError::TooLong { .. } | FrameError::Malformed(_) => {
             format!("the server at this address is not a paxbank node ({error})")
         }

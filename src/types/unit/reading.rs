@@ -131,6 +131,10 @@ impl Unit {
                 // The mark stands between thousands. The digits could still count cents, as 1250 could. In a more
                 // precise unit, nobody writes smallest parts with marks.
                 let counts_units = number.counts_units || self.is_extended();
+                if !counts_units && self.decimals > 0 && self.value_of(&number).is_err() && mark.is_none() {
+                    // Neither reading of 5.001 is accepted, and a digit too many is the likelier mistake.
+                    return Err(self.mark_doubt(text));
+                }
                 self.value_of(&Number { text, whole: &format!("{whole}{decimals}"), decimals: "", counts_units })
             }
         }
