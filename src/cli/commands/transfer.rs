@@ -276,7 +276,7 @@ pub(super) async fn ask<T>(
             advice_on_missing(client, account, prepared.delivery.left(), typed).await.unwrap_or_default()
         }
         (Ok(Receipt { cause: Some(Cause::PaidBefore(_)), .. }) | Err(_), _) => String::new(),
-        (Ok(_), _) => other_site.map(stand_in_warning).unwrap_or_default(),
+        (Ok(_), _) => other_site.and_then(|part| stand_in_warning(order, part.home())).unwrap_or_default(),
     };
 
     let mut finished = match (result, details.reference.as_deref()) {
@@ -342,14 +342,16 @@ fn paying_part(result: &Result<Receipt, ClientError>) -> Option<AccountId> {
     approved?.payer.filter(|payer| payer.is_remote_part())
 }
 
-/// Returns a line for a reference that a site has paid in place of the account's home (S10).
-fn stand_in_warning(remote_part: AccountId) -> String {
-    let site = remote_part.home();
-    let home = remote_part.whole().home();
-    format!(
+/// Returns a warning if `site` has paid a reference in place of the first of the payers' homes (S10).
+fn stand_in_warning(order: &CheckedLeg, site: NodeId) -> Option<String> {
+    let home = order.payers().map(|payer| payer.whole().home()).min()?;
+    if site == home {
+        return None;
+    }
+    Some(format!(
         "\n{site} approved this payment in place of {home}. If {home} had already approved the same reference, it is \
          paid twice. Check with paxbank find --reference when {home} is back."
-    )
+    ))
 }
 
 /// Returns a line of advice for an account that does not exist.

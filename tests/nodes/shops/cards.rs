@@ -206,6 +206,10 @@ async fn the_id_of_an_order_stays_with_the_site_that_paid_it() {
     let no_site = ends(&bank, 2, "transfer card@A B 5 --reference order-9 --at Z").await;
     assert!(no_site.to_string().contains("Unknown site: Z"), "{no_site}");
 
+    // A is the first home of these payers, so it stands in for nobody.
+    let printed = text(&bank, "transfer C,card@A B 1 --reference order-8 --at B").await;
+    assert!(printed.contains("approved as entry A:") && !printed.contains("in place of"), "{printed}");
+
     // For all that a client knows, A has approved an id that the user gives.
     bank.client_way("A").set(Way::Cut);
     let id = bank.client().new_id();
