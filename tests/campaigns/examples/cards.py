@@ -2,8 +2,6 @@
 
 from datetime import date
 
-from gift_cards import extend
-
 
 def years_after(day, years):
     return day.replace(year=day.year + years) if (day.month, day.day) != (2, 29) else date(day.year + years, 3, 1)
@@ -11,9 +9,3 @@ def years_after(day, years):
 
 def valid_through(ledger, card):
     return date.fromisoformat(ledger.office.balance(card).valid_through)
-
-
-def extend_all(ledger, bank, years=5, **conditions):
-    """Processes the newest payments first, which is the worst order in which they can arrive."""
-    for payment in list(ledger.office.payments(**conditions)):
-        extend(bank, payment, years)

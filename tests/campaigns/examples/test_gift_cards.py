@@ -6,7 +6,7 @@ from datetime import timedelta
 from functools import partial
 
 import pytest
-from cards import extend_all, valid_through, years_after
+from cards import valid_through, years_after
 from gift_cards import CAP, room_of, sell, top_up
 from paxbank import Paid
 
@@ -22,9 +22,6 @@ def test_the_page_caps_a_card_and_extends_it(ledger):
     ledger.advance_to(ledger.start_of_next_month() + timedelta(days=400))
     assert isinstance(top_up(ledger.connect("B"), "gift-8@B", 1000, "B-5"), Paid)
     ledger.settle()
-
-    (ledger.folder / "gift_cards.py").symlink_to(ROOT / "examples/gift_cards.py")
-    ledger.shell(f"{blocks(PAGE, 'sh')[1].strip()} --count {len(list(ledger.office.payments()))}")
     assert valid_through(ledger, "gift-8@B") == years_after(ledger.now().date(), 5)
 
 
@@ -92,44 +89,26 @@ def test_a_card_is_loaded_once_after_a_crash_at_any_step(ledger):
     assert step >= 4
 
 
-def test_a_late_top_up_revives_a_swept_card_after_a_crash_at_any_step(ledger):
+def test_an_offline_top_up_keeps_a_card_beyond_its_old_date(ledger):
     till = ledger.connect("B")
-    cards = [f"gift-late-{step}@B" for step in range(13)]
-    for card in cards:
-        assert isinstance(sell(till, card, 1000, f"sell {card}"), Paid)
-
+    assert isinstance(sell(till, "gift-late", 1000, "B-9"), Paid)
     ledger.advance_to(ledger.start_of_next_month() + timedelta(days=4 * 365))
-    loaded = ledger.now()
-    for card in cards:
-        assert isinstance(top_up(till, card, 500, f"load {card}"), Paid)
-    ledger.advance("450d")
-    assert not any(map(ledger.total, cards))
-
-    crashes = []
-    for step, card in enumerate(cards):
-        program = partial(extend_all, ledger, payer="cash@B", payee=card)
-        crashes.append(ledger.crashes_at(step, program))
-        program(ledger.connect())
-        assert (ledger.total(card), valid_through(ledger, card)) == (1500, years_after(loaded.date(), 5))
-    assert crashes[0] and not crashes[-1]
-
-
-def test_unusual_cards_do_not_stop_head_office(ledger):
-    start = ledger.now()
-    till = ledger.connect("B")
-    for card in "gift-closed", "gift-frozen", "gift-lost", "gift-endless", "gift-offline":
-        assert isinstance(sell(till, card, 1000, card), Paid)
-    ledger.settle()
-    ledger.shell("""
-        paxbank transfer gift-closed@B sales@B 1000 --wait settled; paxbank close gift-closed@B
-        paxbank freeze gift-frozen@B
-        paxbank open gift-new@B; paxbank replace gift-lost@B gift-new@B
-        paxbank expire gift-endless@B --never
-    """)
-    before = valid_through(ledger, "gift-offline@B")
+    loaded = ledger.now().date()
 
     ledger.partition("B")
-    extend_all(ledger, ledger.office, years=6, since=start)
+    assert isinstance(top_up(till, "gift-late", 500, "B-10"), Paid)
+    ledger.advance("450d")
+    assert ledger.connect("A").pay("gift-late@B", "sales", 100, reference="A-2").code == "account_expired"
+    assert isinstance(till.pay("gift-late", "sales", 100, reference="B-11"), Paid)
+    assert isinstance(till.refund("B-11", 40, payer="gift-late", reference="B-12"), Paid)
+
     ledger.heal()
-    assert valid_through(ledger, "gift-frozen@B") == valid_through(ledger, "gift-offline@B") > before
-    assert ledger.office.balance("gift-endless@B").valid_through is None
+    assert (ledger.total("gift-late@B"), valid_through(ledger, "gift-late@B")) == (1440, years_after(loaded, 5))
+
+
+def test_the_file_fails_as_a_program_and_names_the_rule_of_the_page(ledger):
+    commands = blocks(PAGE, "sh")[1]
+    ledger.shell(commands)
+
+    message = ledger.shell(f"! python3 '{ROOT}/examples/gift_cards.py' 5 2>&1")
+    assert all(command.strip() in message for command in commands.splitlines())

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from datetime import date, timedelta
 from functools import partial
 
-from cards import extend_all, years_after
+from cards import years_after
 from gift_cards import CAP, room_of, sell, top_up
 from paxbank import Paid, Refused
 
@@ -26,7 +26,7 @@ class Card:
 
 
 def test_two_years_agree_with_the_model(ledger):
-    ledger.shell("paxbank expiry --for 'gift-*' --after 1y --grace 30d --rest-to breakage@A")
+    ledger.shell("paxbank expiry --for 'gift-*' --after 1y --renew --grace 30d --rest-to breakage@A")
     dice = random.Random(SEED)
     start = now = ledger.start_of_next_month()
     cards = {}
@@ -64,7 +64,6 @@ def test_two_years_agree_with_the_model(ledger):
             for number, (operation, name, amount, site) in enumerate(orders)
         ])  # fmt: skip
         if is_outage:
-            extend_all(ledger, ledger.office, years=1, since=now - timedelta(hours=1))
             ledger.heal()
             seen["outages"] += 1
 
@@ -78,11 +77,6 @@ def test_two_years_agree_with_the_model(ledger):
                 card.balance += amount
                 card.loaded += amount
                 card.valid_through = years_after(now.date(), 1)
-
-        ledger.settle()
-        head_office = partial(extend_all, ledger, years=1, since=now - timedelta(hours=1))
-        ledger.crashes_at(dice.randrange(24), head_office)
-        head_office(ledger.connect())
 
         ledger.settle()
         accounts = {row.account: row for row in ledger.office.accounts(contains="gift-", page_size=1000)}
