@@ -103,9 +103,9 @@ Approval = TypeVar("Approval", bound=Paid | Refunded | Done)
 def approved(result: Approval | Refused | Unknown) -> Approval:
     if not isinstance(result, Refused | Unknown):
         return result
-    if result.raw.get("next_step") == "person":
+    if result.next_step == "person":
         raise NeedsPerson(result.message)
-    if isinstance(result, Refused) and result.raw.get("next_step", "final") == "final":
+    if isinstance(result, Refused) and result.next_step == "final":
         raise Declined(result.code, result.message)
     raise TryAgain(result.message)
 
