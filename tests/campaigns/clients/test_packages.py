@@ -253,10 +253,11 @@ def test_the_till_keeps_an_order_until_the_node_decides_it(cluster: Cluster, tmp
     assert till("K-2 pay card-k 45", "drop", {"status": 404, "body": ""}, status=1).endswith(": K-2\n")
     assert till("K-3 void K-2 card-k", denied, status=1).endswith(": K-2, K-3\n")
     assert till("K-4 pay card-k 1", url=f"{proxy.url}/wrong", status=1).endswith(": K-2, K-3, K-4\n")
-    assert till("K-4 give-up").splitlines()[:8] == [
+    receipts = till("K-4 give-up").splitlines()
+    assert receipts[:2] + receipts[-6:] == [
+        *("order K-4", "declined: too_late"),
         *("order K-2", "approved: 45", "card-k@north: -45, has 55"),
         *("order K-3", "approved: 45", "card-k@north: +45, has 100"),
-        *("order K-4", "declined: too_late"),
     ]
 
     till("K-5 pay card-k 1", "drop", denied, status=1)
@@ -266,3 +267,21 @@ def test_the_till_keeps_an_order_until_the_node_decides_it(cluster: Cluster, tmp
     till("K-6 pay card-k 1", "delay", denied, status=1)
     assert till("K-6 give-up").splitlines()[:2] == ["order K-6", "declined: too_late"]
     assert json.loads(proxy.delayed.pop()()[1])["outcome"] == "refused"
+
+    # A rejection declines a new order, but an earlier run may have paid an old one.
+    error = {"code": "usage", "message": "Invalid.", "next_step": "final"}
+    invalid = {"status": 400, "body": {"error": error, "next_step": "final"}}
+    assert "declined: usage" in till("K-7 pay card-k 1", invalid)
+    till("K-8 pay card-k 1", "drop", denied, status=1)
+    assert "Order K-8 is parked" in till("", invalid, status=1)
+    assert till("K-9 pay card-k 2", None, "hang").startswith("order K-9\napproved: 2\n")
+    assert till("").splitlines() == ["order K-8", "approved: 1", "card-k@north: -1, has 96"]
+
+    # The step `new_id` renews the id of an order, unless the cashier has given it up.
+    stalled = {"add": {"next_step": "new_id"}}
+    proxy.requests.clear()
+    assert "declined: account_exists" in till("K-10 sell card-k 1", stalled)
+    till("K-11 pay card-k 1", "delay", denied, status=1)
+    assert "declined: too_late" in till("K-11 give-up", stalled)
+    attempts = {(json.loads(body)["reference"], json.loads(body)["id"]) for _, body in proxy.requests if body}
+    assert sorted(reference for reference, _ in attempts) == ["K-10", "K-10", "K-11"]

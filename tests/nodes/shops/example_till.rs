@@ -94,8 +94,8 @@ async fn the_example_of_a_till_prints_each_receipt_from_one_answer() {
     arguments.push("--http-listen=127.0.0.1:0".to_owned());
     bank.run_with("C", &arguments).await;
     let both = receipts(&bank, directory, "C-7 refund C-3").await;
-    assert_eq!(both[..4], ["order C-6", "approved: 170", "card-7@C: +20, has 20", &visitor("+150", 500)]);
-    assert_eq!(both[4..], ["order C-7", "approved: 80", "card-7@C: +80, has 100", &visitor("+0", 500)]);
+    assert_eq!(both[..4], ["order C-7", "approved: 80", "card-7@C: +80, has 100", &visitor("+0", 500)]);
+    assert_eq!(both[4..], ["order C-6", "approved: 170", "card-7@C: +20, has 100", &visitor("+150", 500)]);
     let repeated = receipts(&bank, directory, "C-3 pay card-7,card-9@A 250").await;
     assert_eq!(repeated[..3], ["order C-3", "void", "given back since: 250"]);
     assert_eq!(receipts(&bank, directory, "").await, [""; 0]);
