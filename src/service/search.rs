@@ -1,7 +1,8 @@
 //! Searches the chain for an id.
 //!
 //! The node knows the range of ids in each span of blocks, and a search skips the spans that cannot contain the id.
-//! `keeper.rs` completes these ranges, and saves them for the next start.
+//! `keeper.rs` completes these ranges, and saves them for the next start. Among the newest blocks, a search reads only
+//! those that have the id.
 
 mod keeper;
 
@@ -59,8 +60,9 @@ impl Service {
 
     async fn search_blocks(&self, id: TransferId, mut from: Height, last: Height) -> Result<Vec<Found>, Failure> {
         let mut found = Vec::new();
-        while from <= last {
-            let blocks = self.blocks(from, last).await?;
+        let next_to_read = |from| self.searches.ranges.lock().blocks.next_to_read(id, from, last);
+        while let Some(heights) = next_to_read(from) {
+            let blocks = self.blocks(*heights.start(), *heights.end()).await?;
             let Some(newest) = blocks.last() else { break };
             from = newest.height().next();
             for block in &blocks {

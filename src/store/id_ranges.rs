@@ -1,10 +1,12 @@
 //! The range of the ids in each *span* of consecutive blocks, and the file in which these outlive a start.
 //!
 //! Ids begin with their time, so the ids of neighbouring blocks lie close together. A search for an id skips the spans
-//! whose range cannot contain it.
+//! whose range cannot contain it. Within a span, `block_ids.rs` picks out the blocks to read.
 //!
 //! The file has a record for each span, in their order. Each checksum also covers the records before it, and each record
 //! has the hash of its last block. So the file fits a chain if its last record does. It can be deleted at any time.
+
+mod block_ids;
 
 use std::fs::{self, File};
 use std::io::{self, Seek as _, SeekFrom, Write as _};
@@ -13,6 +15,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
+use self::block_ids::BlockIds;
 use crate::ledger::Block;
 use crate::types::{Hash, Height, TransferId};
 
@@ -69,22 +72,28 @@ impl IdSpan {
     }
 }
 
-/// The spans of a chain, by their numbers.
+/// A summary of the ids in a chain.
 #[derive(Default)]
-pub(crate) struct IdRanges(Vec<IdSpan>);
+pub(crate) struct IdRanges {
+    /// The spans, by their numbers.
+    spans: Vec<IdSpan>,
+    pub(crate) blocks: BlockIds,
+}
 
 impl IdRanges {
     pub(crate) fn span(&self, number: usize) -> IdSpan {
-        self.0.get(number).copied().unwrap_or(IdSpan::unknown(number))
+        self.spans.get(number).copied().unwrap_or(IdSpan::unknown(number))
     }
 
     fn span_mut(&mut self, number: usize) -> &mut IdSpan {
-        self.0.extend((self.0.len()..=number).map(IdSpan::unknown));
-        &mut self.0[number]
+        self.spans.extend((self.spans.len()..=number).map(IdSpan::unknown));
+        &mut self.spans[number]
     }
 
-    /// Adds the ids of a block, if it is the next one of its span.
+    /// Adds the ids of a block. They count for its span only if it is the next block there.
     pub(crate) fn learn(&mut self, block: &Block) {
+        self.blocks.learn(block);
+
         let span = self.span_mut(span_of(block.height()));
         if block.height() != span.known.next() {
             return;
@@ -176,7 +185,7 @@ mod tests {
     use crate::ledger::{Action, Operation, Run};
     use crate::types::Seq;
 
-    fn block(height: u64, ids: &[u128]) -> Block {
+    pub(super) fn block(height: u64, ids: &[u128]) -> Block {
         let action = Action::Open { account: "A".parse().unwrap() };
         let operations = ids.iter().map(|id| Operation { id: (*id).into(), action }).collect();
         let run = Run { origin: "A".parse().unwrap(), first: Seq(1), operations };
@@ -201,18 +210,18 @@ mod tests {
         let mut ranges = IdRanges::default();
         (1..=300).for_each(|height| ranges.learn(&block(height, &[height.into()])));
         let (mut file, _) = IdRangesFile::open(path.clone(), Height(0));
-        file.write(0, &ranges.0).unwrap();
+        file.write(0, &ranges.spans).unwrap();
         (301..=600).for_each(|height| ranges.learn(&block(height, &[height.into()])));
-        file.write(1, &ranges.0[1..]).unwrap();
+        file.write(1, &ranges.spans[1..]).unwrap();
         let read = |height| IdRangesFile::open(path.clone(), Height(height)).1;
-        assert_eq!(read(600), ranges.0);
-        assert_eq!(read(599), ranges.0[..2]);
+        assert_eq!(read(600), ranges.spans);
+        assert_eq!(read(599), ranges.spans[..2]);
         let whole = fs::read(&path).unwrap();
         for offset in 0..whole.len() {
             let mut bytes = whole.clone();
             bytes[offset] ^= 1;
             fs::write(&path, bytes).unwrap();
-            assert_eq!(read(600), ranges.0[..offset / RECORD_BYTES]);
+            assert_eq!(read(600), ranges.spans[..offset / RECORD_BYTES]);
         }
     }
 }
