@@ -9,7 +9,7 @@ use super::cause::{Cause, Grounds};
 use super::request::{Answer, Approval, Ticket};
 use super::split::{PaymentPart, Split};
 use crate::ledger::ignored_in_eq::IgnoredInEq;
-use crate::types::{Amount, Seq, TransferId};
+use crate::types::{AccountId, Amount, Seq, TransferId};
 
 /// Answers to the requests of a batch, each with the number of its request, in the order of the decisions.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -41,8 +41,8 @@ pub(crate) struct Facts {
 pub(crate) struct RepeatedEntry {
     pub(crate) id: TransferId,
     pub(crate) part: PaymentPart,
-    /// The latest refunds of the entry that this home has made. The index may have some of them.
-    pub(crate) recent_refunds: BTreeMap<Seq, Amount>,
+    /// The latest refunds of the entry that this home knows, by refunding account and seq. The index may have some of them.
+    pub(crate) recent_refunds: BTreeMap<(AccountId, Seq), Amount>,
 }
 
 impl Facts {

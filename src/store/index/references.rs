@@ -318,10 +318,11 @@ impl ChainIndex {
     /// paid.
     pub(super) fn refunded_of(&self, RepeatedEntry { id, part, recent_refunds }: &RepeatedEntry) -> io::Result<Amount> {
         let settled = self.accounts.number(part.to).map(|payee| self.refunds(payee, part.from, *id)).transpose()?;
-        let settled = settled
-            .into_iter()
-            .flatten()
-            .filter(|refund| refund.row.sale.payee.is_some() || !recent_refunds.contains_key(&refund.row.seq));
+        let is_recent = |refund: &DetailedPayment| {
+            let from = self.accounts.nth(refund.sides[0].account as usize);
+            from.is_some_and(|(from, _)| recent_refunds.contains_key(&(from, refund.row.seq)))
+        };
+        let settled = settled.into_iter().flatten().filter(|refund| !is_recent(refund));
         let refunded = sum(settled.map(|refund| refund.amount).chain(recent_refunds.values().copied()));
         if refunded == Amount::ZERO || self.parts_of(part.from).len() < 2 {
             return Ok(refunded);

@@ -303,11 +303,17 @@ impl References {
         self.find_used(&local.bank, account, &key, past)
     }
 
-    /// Returns the refunds of an entry of the payment `id` that this home has made, and still remembers.
-    fn recent_refunds(&self, local: &LocalBank, id: TransferId, paid: PaymentPart) -> BTreeMap<Seq, Amount> {
-        let refunds = self.refunds.get(&(paid.to, id)).into_iter().flatten();
+    /// Returns the refunds of an entry of the payment `id` that this home still remembers. Its tills may have
+    /// made some out of another account than the one that was paid (C6).
+    fn recent_refunds(
+        &self,
+        local: &LocalBank,
+        id: TransferId,
+        paid: PaymentPart,
+    ) -> BTreeMap<(AccountId, Seq), Amount> {
+        let refunds = self.refunds_of(paid.to, id);
         let own = refunds.filter(|refund| local.bank.whole_of(refund.to) == local.bank.whole_of(paid.from));
-        own.map(|refund| (refund.seq, refund.amount)).collect()
+        own.map(|refund| ((refund.from, refund.seq), refund.amount)).collect()
     }
 
     /// Returns the entries of an approved leg that can be refunded. `entries` is empty for a *simple* leg, whose only
