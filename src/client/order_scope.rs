@@ -22,13 +22,28 @@ pub(super) struct OrderScope {
     /// The end of the grace period, or `None` during a search that has its own limit.
     end: Option<Instant>,
     unresponsive: Arc<Mutex<BTreeSet<NodeId>>>,
+    resolves_ids: bool,
 }
 
 impl Client {
     /// Returns a client for one order with this deadline.
     pub(super) fn for_order(&self, deadline: Instant) -> Self {
-        let scope = OrderScope { end: Some(moment_after(deadline, GRACE)), unresponsive: Arc::default() };
+        self.with_scope(deadline, true)
+    }
+
+    /// Like [`Client::for_order`], for a caller who looks up expired ids itself, as `run` and the deprecated calls do.
+    pub(super) fn for_order_without_lookups(&self, deadline: Instant) -> Self {
+        self.with_scope(deadline, false)
+    }
+
+    fn with_scope(&self, deadline: Instant, resolves_ids: bool) -> Self {
+        let scope = OrderScope { end: Some(moment_after(deadline, GRACE)), unresponsive: Arc::default(), resolves_ids };
         Self { order: Some(scope), ..self.clone() }
+    }
+
+    /// Returns true if the client looks up every id that a site has forgotten.
+    pub(super) fn resolves_ids(&self) -> bool {
+        self.order.as_ref().is_some_and(|scope| scope.resolves_ids)
     }
 
     /// Returns a client for a search that may outlast the order.

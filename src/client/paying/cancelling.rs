@@ -1,4 +1,4 @@
-//! Cancelling a payment at every site that could make it, and looking up ids that homes have forgotten.
+//! Cancelling a payment at every site that could make it.
 //!
 //! A *site* is a node at which an account can pay. A *part* is the money of the account at one site: the account itself
 //! at its home, and a remote part of it at any other node. An id has *expired* if it is so old that its home no longer
@@ -7,25 +7,19 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use futures_util::future::BoxFuture;
 use tokio::time::{Instant, sleep};
 
 use super::decision::{Decision, decision};
+use super::forgotten::has_expired;
 use super::payments::interrupted;
-use super::schedules::change_of_schedule;
 use super::transfers::Cancelling;
 use crate::client::error::{ClientError, NodeError, Outcome, Unknown, Why};
 use crate::client::reading::asking::{Missed, MoreAnswers, Retry, is_impossible_part};
 use crate::client::sites::payer::Payer;
-use crate::client::{Client, Findings, Receipt, Refusal, moment_after};
-use crate::ledger::payment_parts::{LeastPaid, pays};
-use crate::ledger::{Action, Answer, Found, Grounds, PaymentPart, Verdict, Wait};
-use crate::types::{AccountId, Amount, NodeId, TransferId};
+use crate::client::{Client, Receipt, Refusal, moment_after};
+use crate::ledger::{Answer, Verdict, Wait};
+use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::client::{CallBody, FailureCode, ReplyBody};
-
-/// The minimum time for searching a chain. A long chain takes longer than most deadlines, and the caller needs a
-/// definite answer.
-const SEARCH_MIN: Duration = Duration::from_secs(60);
 
 /// The time limit for finding the payment in a block if a site does not respond.
 pub(in crate::client) const LOOKUP_WITHIN: Duration = Duration::from_secs(3);
@@ -68,10 +62,11 @@ impl Client {
     async fn cancel_part(&self, id: TransferId, part: AccountId, deadline: Duration) -> Result<Receipt, ClientError> {
         let until = moment_after(Instant::now(), deadline);
         let mut receipts = self.orders(&[Cancelling { id, account: part }], Wait::Local, deadline, false).await;
-        let left = until.saturating_duration_since(Instant::now());
         match receipts.pop().unwrap_or_else(|| Ok(interrupted(id))) {
             Ok(receipt) => {
-                let receipt = self.resolve_if_expired(receipt, id, part, None, left).await?.for_request(id).by(part);
+                let mut receipts = BTreeMap::from([(part, receipt.for_request(id).by(part))]);
+                self.resolve_cancellations(id, Payer::Part(part), until, &mut receipts).await;
+                let receipt = receipts.remove(&part).unwrap_or_else(|| interrupted(id));
                 if !part.is_remote_part() || !matches!(receipt.outcome, Outcome::Refused(_)) {
                     return Ok(receipt);
                 }
@@ -157,10 +152,10 @@ impl Client {
             not_heard = self.ask_each(sites.keys().copied(), until, ask, take).await;
         }
         if not_heard.is_empty() {
-            self.resolve_expired(id, payer, until, &mut receipts).await;
+            self.resolve_cancellations(id, payer, until, &mut receipts).await;
         }
         let answers = self.parts_of(payer).into_iter().map(|part| {
-            let receipt = receipts.get(&part).filter(|receipt| !has_expired(receipt));
+            let receipt = receipts.get(&part).filter(|receipt| !is_unknown(receipt));
             (part, receipt.map(Receipt::is_approved))
         });
         match (decision(account, answers), not_heard.values().next().cloned()) {
@@ -180,8 +175,9 @@ impl Client {
             }
             // All sites responded, but one has forgotten the id, and the search of its chain gave no certain result.
             (Decision::Unknown, None) => {
-                let expired = receipts.into_values().find(has_expired);
-                Ok(expired.unwrap_or_else(|| interrupted(id)))
+                // A failed search goes first, because a retry may still find the payment.
+                let unknown = receipts.into_values().filter(is_unknown).min_by_key(has_expired);
+                Ok(unknown.unwrap_or_else(|| interrupted(id)))
             }
             (Decision::Approved(part), _) => Ok(receipts.remove(&part).unwrap_or_else(|| interrupted(id))),
             (Decision::Never, _) => Ok(receipts.remove(&account).unwrap_or_else(|| interrupted(id))),
@@ -211,7 +207,7 @@ impl Client {
     }
 
     /// Replaces `expired` receipts with the result of a search of the chain. These homes have forgotten the id.
-    async fn resolve_expired(
+    async fn resolve_cancellations(
         &self,
         id: TransferId,
         payer: Payer,
@@ -224,14 +220,16 @@ impl Client {
         if is_approved || expired.is_empty() {
             return;
         }
-        let left = until.saturating_duration_since(Instant::now());
-        let Ok(findings) = self.search_id(id, payer, left.max(SEARCH_MIN)).await else { return };
-        if let Some(approved) = findings.approval_of(payer) {
+
+        let ids_from_ms = if let Payer::Part(part) = payer { self.ids_from_ms(part.home()).await } else { None };
+        let search = self.search_forgotten(id, payer, until.saturating_duration_since(Instant::now())).await;
+        if let Some(approved) = search.as_ref().ok().and_then(|findings| findings.approval_of(payer)) {
             receipts.extend(approved.payer.map(|part| (part, approved)));
             return;
         }
-        for part in expired.into_iter().filter(|part| self.is_absent(&findings, *part)) {
-            receipts.insert(part, self.never_executed().by(part));
+        for part in expired {
+            let receipt = self.receipt_without_entry(id, &self.absence(&search, part));
+            receipts.insert(part, Receipt { ids_from_ms, ..receipt.by(part) });
         }
     }
 
@@ -298,100 +296,8 @@ impl Client {
         findings.found.retain(|found| Payer::Part(remote_part).is_replaced_in(found));
         findings.approval_of(account)
     }
-
-    /// Resolves the outcome of a request out of `account` if its home has forgotten the id. Returns any other receipt
-    /// unchanged.
-    ///
-    /// The home accepts no request with such an id, so the payment is in a block if it was ever approved. The outcome
-    /// stays unknown if a lost store may have approved it (R19).
-    ///
-    /// # Errors
-    /// [`ClientError::Conflict`] if the id was used for something else than `asked`.
-    pub(super) fn resolve_if_expired(
-        &self,
-        receipt: Receipt,
-        id: TransferId,
-        account: AccountId,
-        asked: Option<Action>,
-        deadline: Duration,
-    ) -> BoxFuture<'_, Result<Receipt, ClientError>> {
-        Box::pin(async move {
-            if !has_expired(&receipt) {
-                return Ok(receipt);
-            }
-            let payer = Payer::Part(account);
-            let ids_from_ms = self.ids_from_ms(account.home()).await;
-            let Ok(findings) = self.find_forgotten(id, account, deadline).await else { return Ok(receipt) };
-            if let Some(approved) = findings.approval_of(payer) {
-                let found = findings.of(account).map(Found::action);
-                let is_same = asked.is_none_or(|asked| found.is_some_and(|found| is_same_request(&asked, &found)));
-                let kept_may_be_outdated =
-                    matches!(asked, Some(Action::Transfer { to, .. }) if !self.has_heard_payee(&findings, to));
-                let approved = Receipt { id_known: asked.is_some(), kept_may_be_outdated, ..approved };
-                return if is_same { Ok(approved) } else { Err(ClientError::Conflict(id)) };
-            }
-            if !self.is_absent(&findings, account) {
-                return Ok(Receipt { ids_from_ms, ..receipt });
-            }
-            Ok(Receipt { payer: receipt.payer, ids_from_ms, ..self.never_executed() })
-        })
-    }
-
-    /// Searches the chain for an id that the home of `part` has forgotten. This may take longer than `deadline`.
-    pub(super) async fn find_forgotten(
-        &self,
-        id: TransferId,
-        part: AccountId,
-        deadline: Duration,
-    ) -> Result<Findings, ClientError> {
-        self.without_time_limit().search_id(id, Payer::Part(part), deadline.max(SEARCH_MIN)).await
-    }
-
-    /// Returns the earliest time that `home` accepts in new ids, if that is in the future. A home reports it for some
-    /// seconds after it has answered `expired`.
-    pub(super) async fn ids_from_ms(&self, home: NodeId) -> Option<u64> {
-        let response = self.try_once(home, Instant::now() + LOOKUP_WITHIN, CallBody::Status).await;
-        let Ok(ReplyBody::Status(status)) = response else { return None };
-        status.clock_ms.filter(|from_ms| *from_ms > self.now_ms())
-    }
-
-    /// Returns true if the node that decides about `part` has searched its whole chain, and has not found the id.
-    ///
-    /// A node does not search its chain if it remembers another use of the id, and it stops at the first block that has
-    /// the id.
-    pub(super) fn is_absent(&self, findings: &Findings, part: AccountId) -> bool {
-        let home = self.directory.serving_node(part.home());
-        let ends_search = |found: &Found| match found.verdict {
-            Verdict::Refused(_) => !found.was_never_seen() && self.directory.serving_node(found.from.home()) == home,
-            Verdict::Approved(_) | Verdict::Pending => true,
-        };
-        findings.heard.contains(&home) && !findings.found.iter().any(ends_search)
-    }
-
-    /// Returns the refusal of an id that was never approved, and is too old to be accepted.
-    pub(super) fn never_executed(&self) -> Receipt {
-        let Grounds { reason, cause } = Grounds::new(Refusal::Expired, self.seen(), Amount::ZERO, []);
-        Receipt::new(Outcome::Refused(reason), cause)
-    }
 }
 
-/// Returns true if an entry is what a request of one account asks for, at whichever site.
-pub(in crate::client) fn is_same_request(asked: &Action, made: &Action) -> bool {
-    match (*asked, *made) {
-        // The site chooses the payee of a new end or refill.
-        (_, Action::Transfer { amount: Amount::ZERO, .. }) if *asked == change_of_schedule(asked.account()) => true,
-        (Action::Transfer { .. }, Action::Transfer { .. }) | (Action::Hold { .. }, Action::Hold { .. }) => {
-            let (from, to, amount) = made.parts();
-            let entry = PaymentPart::new(from, to, amount);
-            let (from, to, amount) = asked.parts();
-            pays(&[entry], [(from, to)], amount, LeastPaid::All)
-        }
-        (Action::Set { state, .. }, Action::Set { state: other, .. }) => state == other,
-        (Action::Open { .. }, Action::Open { .. }) => true,
-        _ => false,
-    }
-}
-
-pub(in crate::client) fn has_expired(receipt: &Receipt) -> bool {
-    matches!(&receipt.outcome, Outcome::Unknown(unknown) if unknown.why == Why::Expired)
+fn is_unknown(receipt: &Receipt) -> bool {
+    matches!(receipt.outcome, Outcome::Unknown(_))
 }

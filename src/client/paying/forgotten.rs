@@ -1,124 +1,348 @@
-//! Finds the entries of a leg in the chain, if its site has forgotten them. A *leg* is one payment, hold or refund. It
-//! has several entries if it names a list of payers.
+//! Finds out what became of an id that its site has forgotten, and so answers with `expired`.
 //!
-//! `cancelling.rs` has a simpler search. It finds one entry, and compares no details, which is enough for one payer and a
-//! fixed price, without a refund or a hold to end.
+//! The site accepts no request with such an id, so the request is in a block if it was ever approved, unless a lost store
+//! had it (R19). A search yields a [`Fate`], which becomes the answer that the site would have given. `repeats.rs` then
+//! describes it like any other approval.
+//!
+//! A *leg* is one payment, hold or refund. It has several entries if it names a list of payers.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
+use tokio::time::Instant;
 
+use super::cancelling::LOOKUP_WITHIN;
 use super::checked_leg::CheckedLeg;
+use super::delivery::Delivery;
 use super::payments::Payment;
+use super::schedules::change_of_schedule;
 use super::sending::LegResult;
-use crate::client::error::{Unknown, Why};
-use crate::client::{Client, ClientError, Details, Findings, Outcome, Receipt, Refusal};
+use super::transfers::AccountRequest;
+use crate::client::error::{NodeError, Unknown, Why};
+use crate::client::{Client, ClientError, Details, Findings, Outcome, Payer, Receipt, Refusal};
 use crate::ledger::split::refund_part_id;
-use crate::ledger::{Found, PaymentPart, Verdict};
-use crate::types::{AccountId, Amount, TransferId, sum};
+use crate::ledger::{Action, Found, Grounds, PaymentPart, Verdict, Wait};
+use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
+use crate::wire::client::{CallBody, ReplyBody};
 
+/// The minimum time for searching a chain. A long chain takes longer than most deadlines, and the caller needs a
+/// definite answer.
+const SEARCH_MIN: Duration = Duration::from_secs(60);
+
+/// The result of searching the chain for a request.
+pub(in crate::client) enum Fate {
+    Made {
+        /// The approved entries, in their order. There is at least one.
+        entries: Vec<Found>,
+        /// True if the payee's home has answered, so that the entries have its refunds.
+        has_heard_payee: bool,
+    },
+    Absent(Absence),
+}
+
+/// The meaning of a search that has found no approval.
+#[derive(Clone)]
+pub(in crate::client) enum Absence {
+    /// The request was never approved.
+    Never,
+    /// A lost store may have approved the request, and an operator may still repeat it.
+    Lost,
+    /// Another use of the id has ended the search early, as it will end any later one.
+    Shadowed,
+    /// The search has failed, and a later one may succeed.
+    NotHeard(Option<Arc<NodeError>>),
+}
+
+/// Legs.
 impl Client {
-    /// Looks up the parts of an approved leg with a list, if its receipt lacks some.
-    pub(super) fn complete_parts<'a>(
+    /// Replaces the answers that only the chain can complete: expired ids, and approvals that lack some payers.
+    pub(super) fn resolve_legs<'a>(
         &'a self,
-        leg: &'a CheckedLeg,
-        receipt: Receipt,
-        within: Duration,
-    ) -> BoxFuture<'a, Result<Receipt, ClientError>> {
+        legs: &'a [CheckedLeg],
+        results: &'a mut [LegResult],
+        delivery: Delivery,
+    ) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            let leg = receipt.payer.map_or_else(|| leg.clone(), |part| leg.at_site_of(part));
-            let found = self.find_in_chain(&leg, receipt.id.unwrap_or(leg.id()), within).await?;
-            if !found.is_approved() {
-                return Ok(found);
+            let mut absences = Vec::new();
+            for (leg, result) in legs.iter().zip(&mut *results) {
+                let Ok(receipt) = result else { continue };
+                // A caller who looks up ids itself compares only actions.
+                let is_wanted = self.resolves_ids() || delivery.is_enforced && !leg.is_told_by_action();
+
+                if receipt.lacks_parts_of(leg) {
+                    *result = self.complete_parts(leg, receipt.clone(), delivery.left()).await;
+                } else if has_expired(receipt) && is_wanted {
+                    let ids_from_ms = self.ids_from_ms(leg.payment.from.home()).await;
+                    // Each search may read the whole chain, so a batch begins none after its time is over.
+                    let fate = match legs.len() > 1 && !delivery.together && self.is_out_of_time() {
+                        true => Fate::Absent(Absence::NotHeard(None)),
+                        false => self.fate_of_leg(leg, leg.id(), delivery.left()).await,
+                    };
+                    if let Fate::Absent(absence) = &fate {
+                        absences.push((absence.clone(), ids_from_ms));
+                    }
+                    *result = self.answer_to_leg(leg, leg.id(), fate).map(|receipt| with_horizon(receipt, ids_from_ms));
+                }
             }
-            // The receipt may be that of any one entry.
-            let Receipt { outcome, paid, parts, refunded, .. } = found;
-            let lacks_refunds = found.lacks_refunds && receipt.lacks_refunds;
-            Ok(Receipt { outcome, paid, parts, refunded: refunded.max(receipt.refunded), lacks_refunds, ..receipt })
+
+            if delivery.together {
+                self.share_absence(legs, results, absences);
+            }
         })
+    }
+
+    /// Gives all legs of a group one outcome, if none of them was made. Some legs have no proof of their own, because their
+    /// ids are new, or because the site still remembers their refusals.
+    fn share_absence(&self, legs: &[CheckedLeg], results: &mut [LegResult], absences: Vec<(Absence, Option<u64>)>) {
+        let must_stay = |result: &LegResult| match result {
+            Ok(receipt) => receipt.is_approved() || has_expired(receipt) && !self.resolves_ids(),
+            Err(error) => matches!(error, ClientError::Conflict(_)),
+        };
+        if results.iter().any(must_stay) {
+            return;
+        }
+
+        // An earlier attempt may have had only some of these ids, so a doubt about one of them outweighs a proof.
+        let precedence = |(absence, _): &(Absence, _)| match absence {
+            Absence::NotHeard(_) => 0,
+            Absence::Lost => 1,
+            Absence::Never => 2,
+            Absence::Shadowed => 3,
+        };
+        let Some((absence, ids_from_ms)) = absences.into_iter().min_by_key(precedence) else { return };
+        for (leg, result) in legs.iter().zip(results) {
+            let answer = self.answer_to_leg(leg, leg.id(), Fate::Absent(absence.clone()));
+            *result = answer.map(|receipt| with_horizon(receipt, ids_from_ms));
+        }
+    }
+
+    /// Looks up the parts of an approved leg with a list.
+    async fn complete_parts(&self, leg: &CheckedLeg, receipt: Receipt, within: Duration) -> LegResult {
+        let leg = receipt.payer.map_or_else(|| leg.clone(), |part| leg.at_site_of(part));
+        let found = self.find_entries(&leg, receipt.id.unwrap_or(leg.id()), within).await?;
+        if !found.is_approved() {
+            return Ok(found);
+        }
+
+        // The receipt may be that of any one entry.
+        let Receipt { outcome, paid, parts, refunded, .. } = found;
+        Ok(Receipt { outcome, paid, parts, refunded: refunded.max(receipt.refunded), ..receipt })
     }
 
     /// Returns the receipt of a leg that is known to be made, and whose id has expired.
     #[cfg(feature = "cli")]
-    pub(crate) async fn find_made(&self, leg: &CheckedLeg, within: Duration) -> Result<Receipt, ClientError> {
-        let mut receipt = self.find_in_chain(leg, leg.id(), within).await?;
-        receipt.add_amounts(leg);
-        Ok(receipt)
+    pub(crate) async fn find_made(&self, leg: &CheckedLeg, within: Duration) -> LegResult {
+        let mut result = self.find_entries(leg, leg.id(), within).await;
+        self.describe_approvals(std::slice::from_ref(leg), std::slice::from_mut(&mut result), false).await;
+        result
     }
 
-    /// Refuses the unknown legs of a group if another leg has expired without being executed.
-    ///
-    /// A home that still remembers the refusal of a leg does not search its chain, so that leg has no proof of its own.
-    pub(crate) fn refuse_rest_of_group(&self, results: &mut [LegResult]) {
-        let receipts = || results.iter().flatten();
-        let is_never_executed = |receipt: &Receipt| receipt.refusal() == Some(Refusal::Expired);
-        if receipts().any(Receipt::is_approved) || !receipts().any(is_never_executed) {
-            return;
-        }
-
-        for receipt in results.iter_mut().flatten().filter(|receipt| matches!(receipt.outcome, Outcome::Unknown(_))) {
-            *receipt = Receipt { payer: receipt.payer, ..self.never_executed() };
-        }
-    }
-
-    /// Searches the chain for a leg whose id its site has forgotten.
-    ///
-    /// The outcome is never [`Why::Expired`]. Callers would search again, for a payment of the whole price, and take
-    /// the payment of a part for a conflict.
-    pub(in crate::client) fn find_in_chain<'a>(
-        &'a self,
-        leg: &'a CheckedLeg,
+    /// Returns the answer to a leg whose entries should be in the chain under this id.
+    pub(in crate::client) async fn find_entries(
+        &self,
+        leg: &CheckedLeg,
         id: TransferId,
         within: Duration,
-    ) -> BoxFuture<'a, Result<Receipt, ClientError>> {
-        Box::pin(async move {
-            let Payment { from, amount, .. } = leg.payment;
-            let unknown = |last| Receipt::from(Outcome::Unknown(Unknown { id, why: Why::Deadline { within, last } }));
-            let ids_from_ms = self.ids_from_ms(from.home()).await;
+    ) -> LegResult {
+        self.answer_to_leg(leg, id, self.fate_of_leg(leg, id, within).await)
+    }
 
+    fn fate_of_leg<'a>(&'a self, leg: &'a CheckedLeg, id: TransferId, within: Duration) -> BoxFuture<'a, Fate> {
+        Box::pin(async move {
+            let Payment { from, to, amount, .. } = leg.payment;
             let mut entries = Vec::new();
-            let mut kept_may_be_outdated = false;
+            let mut has_heard_payee = true;
+
             // The entries of a refund have one payer, and an id each.
             let ids = if leg.is_refund() { leg.transfers().count() } else { 1 };
             for index in 0..ids {
-                let findings = match self.find_forgotten(refund_part_id(id, index), from, within).await {
-                    Ok(findings) => findings,
-                    Err(error) => return Ok(unknown(error.node_error())),
-                };
-                let found = approved_entries(leg, &findings);
-                // A missing entry proves nothing unless the payer's home has searched its whole chain.
-                if found.is_empty() && !self.is_absent(&findings, from) {
-                    return Ok(Receipt { ids_from_ms, ..unknown(findings.not_heard.into_values().next()) });
+                let search = self.search_forgotten(refund_part_id(id, index), Payer::Part(from), within).await;
+                let found = search.as_ref().map(|findings| approved_entries(leg, findings)).unwrap_or_default();
+                if found.is_empty() {
+                    match self.absence(&search, from) {
+                        // The entries of a leg share a block, so a lost store cannot have had the later ones alone.
+                        Absence::Never | Absence::Lost if index > 0 => break,
+                        absence => return Fate::Absent(absence),
+                    }
                 }
 
-                kept_may_be_outdated |= leg.can_be_refunded() && !self.has_heard_payee(&findings, leg.payment.to);
-                let is_over = found.is_empty();
+                has_heard_payee &= search.is_ok_and(|findings| self.has_heard_payee(&findings, to));
                 entries.extend(found);
-                if is_over || sum(entries.iter().map(|found| found.amount)) >= amount {
+                if sum(entries.iter().map(|found| found.amount)) >= amount {
                     break;
                 }
             }
-
-            let Some(&Verdict::Approved(approval)) = entries.first().map(|found| &found.verdict) else {
-                return Ok(Receipt { ids_from_ms, ..self.never_executed() });
-            };
-            let parts: Vec<_> = entries.iter().map(|one| PaymentPart::new(one.from, one.to, one.amount)).collect();
-            if !is_same_kind(&leg.payment.details, &entries[0]) || !leg.is_paid_by(&parts) {
-                return Err(ClientError::Conflict(id));
-            }
-
-            let paid = sum(parts.iter().map(|part| part.amount));
-            // Entries of 0 only name a payer. The first one is kept all the same.
-            let paying =
-                parts.into_iter().enumerate().filter(|(index, part)| part.amount > Amount::ZERO || *index == 0);
-            let parts = paying.map(|(_, part)| part).filter(|_| !leg.others.is_empty()).collect();
-            let refunded = entries.iter().filter_map(|found| found.refunded).reduce(|one, other| sum([one, other]));
-            let payer = Some(entries[0].from).filter(|payer| !leg.payers().any(|named| named == *payer));
-
-            let receipt = Receipt::from(Outcome::Approved(approval)).for_request(id);
-            let receipt = Receipt { id_known: true, kept_may_be_outdated, ..receipt };
-            Ok(Receipt { payer, paid: Some(paid), parts, refunded, lacks_refunds: refunded.is_none(), ..receipt })
+            Fate::Made { entries, has_heard_payee }
         })
+    }
+
+    /// Returns the answer that a site would give if it remembered the id of a leg.
+    ///
+    /// # Errors
+    /// [`ClientError::Conflict`] if the id was used for another request.
+    pub(in crate::client) fn answer_to_leg(&self, leg: &CheckedLeg, id: TransferId, fate: Fate) -> LegResult {
+        let (entries, has_heard_payee) = match fate {
+            Fate::Made { entries, has_heard_payee } => (entries, has_heard_payee),
+            // After `expired`, this caller would search again, and take the payment of a part for a conflict.
+            Fate::Absent(Absence::Lost | Absence::Shadowed) if !self.resolves_ids() => return Ok(not_heard(id, None)),
+            Fate::Absent(absence) => return Ok(self.receipt_without_entry(id, &absence)),
+        };
+        let mut parts: Vec<_> = entries.iter().map(|one| PaymentPart::new(one.from, one.to, one.amount)).collect();
+        if !is_same_kind(&leg.payment.details, &entries[0]) || !leg.is_paid_by(&parts) {
+            return Err(ClientError::Conflict(id));
+        }
+
+        // Only a list has parts. Its entries of 0 only name a payer, but the first one is kept all the same.
+        let paid = sum(parts.iter().map(|part| part.amount));
+        let first = parts[0];
+        parts.retain(|part| !leg.others.is_empty() && (part.amount > Amount::ZERO || *part == first));
+
+        let is_refundable = leg.can_be_refunded() && paid > Amount::ZERO;
+        let refunded = sum(entries.iter().filter_map(|found| found.refunded));
+        Ok(Receipt {
+            payer: leg.payers().all(|named| named != first.from).then_some(first.from),
+            paid: Some(paid),
+            parts,
+            refunded: (refunded > Amount::ZERO).then_some(refunded),
+            lacks_refunds: is_refundable && entries.iter().all(|found| found.refunded.is_none()),
+            kept_may_be_outdated: is_refundable && !has_heard_payee,
+            ..repeated_approval(&entries[0])
+        })
+    }
+}
+
+/// Changes of accounts.
+impl Client {
+    /// Sends a change to the site of its account, and looks up its id if that site has forgotten it.
+    pub(super) async fn decide_change(&self, request: AccountRequest<'_>, wait: Wait, within: Duration) -> LegResult {
+        let receipt = self.send_account_request(request, wait, within).await?;
+        if !has_expired(&receipt) || !self.resolves_ids() {
+            return Ok(receipt);
+        }
+
+        let AccountRequest { id, account, .. } = request;
+        let ids_from_ms = self.ids_from_ms(account.home()).await;
+        let search = self.search_forgotten(id, Payer::Part(account), within).await;
+
+        // A change counts for the whole account, whichever site has made it.
+        let found = search.iter().flat_map(|findings| &findings.found);
+        let made =
+            found.filter(|one| one.from.whole() == account.whole() && matches!(one.verdict, Verdict::Approved(_)));
+        let fate = match made.min_by_key(|one| one.from != account) {
+            Some(entry) => Fate::Made { entries: vec![entry.clone()], has_heard_payee: true },
+            None => Fate::Absent(self.absence(&search, account)),
+        };
+
+        let asked = match request.state {
+            Some(state) => Action::Set { account, state },
+            None if request.opens => Action::Open { account },
+            None => change_of_schedule(account),
+        };
+        Ok(with_horizon(self.answer_to_change(&asked, id, fate)?, ids_from_ms))
+    }
+
+    /// Like [`Client::answer_to_leg`], for a change of an account.
+    pub(in crate::client) fn answer_to_change(&self, asked: &Action, id: TransferId, fate: Fate) -> LegResult {
+        match fate {
+            Fate::Made { entries, .. } if is_same_change(asked, &entries[0].action()) => {
+                Ok(repeated_approval(&entries[0]))
+            }
+            Fate::Made { .. } => Err(ClientError::Conflict(id)),
+            Fate::Absent(absence) => Ok(self.receipt_without_entry(id, &absence)),
+        }
+    }
+}
+
+/// The search.
+impl Client {
+    /// Searches the chain for a forgotten id. This may take longer than `within`.
+    pub(super) fn search_forgotten(
+        &self,
+        id: TransferId,
+        payer: Payer,
+        within: Duration,
+    ) -> BoxFuture<'_, Result<Findings, ClientError>> {
+        Box::pin(async move { self.without_time_limit().search_id(id, payer, within.max(SEARCH_MIN)).await })
+    }
+
+    /// Interprets a search that has found no approval for `part`.
+    ///
+    /// That proves nothing unless the site of the part has searched its whole chain. A node does not search its chain if it
+    /// remembers another use of the id, and it stops at the first blocks that have the id.
+    pub(super) fn absence(&self, search: &Result<Findings, ClientError>, part: AccountId) -> Absence {
+        let findings = match search {
+            Ok(findings) => findings,
+            Err(error) => return Absence::NotHeard(error.node_error()),
+        };
+        let site = self.directory.serving_node(part.home());
+        let ends_search = |found: &Found| match found.verdict {
+            Verdict::Refused(_) => !found.was_never_seen() && self.directory.serving_node(found.from.home()) == site,
+            Verdict::Approved(_) | Verdict::Pending => true,
+        };
+
+        if findings.lost_stores().any(|lost| lost == site) {
+            Absence::Lost
+        } else if !findings.heard.contains(&site) || findings.found.iter().any(|one| one.verdict == Verdict::Pending) {
+            Absence::NotHeard(findings.not_heard.get(&site).cloned())
+        } else if findings.found.iter().any(ends_search) {
+            Absence::Shadowed
+        } else {
+            Absence::Never
+        }
+    }
+
+    /// Returns the result of an id that is in no block. It has [`Why::Expired`] only if a retry cannot help.
+    pub(super) fn receipt_without_entry(&self, id: TransferId, absence: &Absence) -> Receipt {
+        match absence {
+            Absence::Never => self.never_executed(),
+            Absence::Lost | Absence::Shadowed => Outcome::Unknown(Unknown { id, why: Why::Expired }).into(),
+            Absence::NotHeard(last) => not_heard(id, last.clone()),
+        }
+    }
+
+    /// Returns the earliest time that `home` accepts in new ids, if that is in the future. A home reports it for some
+    /// seconds after it has answered `expired`.
+    pub(super) async fn ids_from_ms(&self, home: NodeId) -> Option<u64> {
+        let response = self.try_once(home, Instant::now() + LOOKUP_WITHIN, CallBody::Status).await;
+        let Ok(ReplyBody::Status(status)) = response else { return None };
+        status.clock_ms.filter(|from_ms| *from_ms > self.now_ms())
+    }
+
+    /// Returns the refusal of an id that was never approved, and is too old to be accepted.
+    pub(super) fn never_executed(&self) -> Receipt {
+        let Grounds { reason, cause } = Grounds::new(Refusal::Expired, self.seen(), Amount::ZERO, []);
+        Receipt::new(Outcome::Refused(reason), cause)
+    }
+}
+
+pub(in crate::client) fn has_expired(receipt: &Receipt) -> bool {
+    matches!(&receipt.outcome, Outcome::Unknown(unknown) if unknown.why == Why::Expired)
+}
+
+/// Returns the result of a request that a failed search has left unknown.
+pub(super) fn not_heard(id: TransferId, last: Option<Arc<NodeError>>) -> Receipt {
+    Outcome::Unknown(Unknown { id, why: Why::Deadline { within: Duration::ZERO, last } }).into()
+}
+
+/// Adds the earliest time for a new id, which the caller needs unless the request was approved.
+fn with_horizon(receipt: Receipt, ids_from_ms: Option<u64>) -> Receipt {
+    if receipt.is_approved() { receipt } else { Receipt { ids_from_ms, ..receipt } }
+}
+
+fn repeated_approval(entry: &Found) -> Receipt {
+    let Verdict::Approved(approval) = entry.verdict else { return not_heard(entry.id, None) };
+    Receipt { id: Some(entry.id), id_known: true, is_repeated: true, ..Outcome::Approved(approval).into() }
+}
+
+/// Returns true if an entry is the change that a request asks for, at whichever site.
+fn is_same_change(asked: &Action, made: &Action) -> bool {
+    match (*asked, *made) {
+        // The site chooses the payee of a new end or refill.
+        (Action::Transfer { .. }, Action::Transfer { amount, .. }) => amount == Amount::ZERO,
+        (Action::Set { state, .. }, Action::Set { state: other, .. }) => state == other,
+        (Action::Open { .. }, Action::Open { .. }) => true,
+        _ => false,
     }
 }
 

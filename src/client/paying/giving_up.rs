@@ -69,10 +69,8 @@ impl Client {
             legs.iter().any(|leg| leg.is_id_given) && legs.iter().any(|leg| leg.payment.details.reference.is_some())
         };
         let is_group_in_doubt = too_late.together && has_both(legs);
-        let is_forgotten = is_group_in_doubt && is_forgotten_group(results);
         let is_unpaid = |result: &LegResult| is_refusal(result) || matches!(result, Err(ClientError::Conflict(_)));
-        let is_in_doubt =
-            |at: &usize| is_forgotten || is_unpaid(&results[*at]) && (is_group_in_doubt || has_both(&legs[*at..=*at]));
+        let is_in_doubt = |at: &usize| is_unpaid(&results[*at]) && (is_group_in_doubt || has_both(&legs[*at..=*at]));
         let in_doubt: Vec<_> = (0..legs.len()).filter(is_in_doubt).collect();
 
         let renewed: Vec<_> = in_doubt.iter().map(|&at| self.with_new_id(&legs[at])).collect();
@@ -98,13 +96,6 @@ impl Client {
         findings.found.iter().any(|paid| options.payers.contains(&paid.from.whole()))
             || deciders.any(|site| findings.not_heard.contains_key(&site))
     }
-}
-
-/// Returns true if a site has forgotten the caller's id in a group. It then rejects the new ids of the other legs too.
-fn is_forgotten_group(results: &[LegResult]) -> bool {
-    results.iter().any(|result| matches!(result, Err(ClientError::NotReady(_))))
-        && results.iter().any(Result::is_ok)
-        && !results.iter().flatten().any(Receipt::is_approved)
 }
 
 fn is_refusal(result: &LegResult) -> bool {

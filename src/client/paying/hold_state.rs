@@ -7,7 +7,7 @@ use futures_util::future::BoxFuture;
 use crate::client::reading::asking::is_too_old;
 use crate::client::{CheckedLeg, Client, ClientError, Findings, HoldState, Payer, Receipt};
 use crate::ledger::{Action, Found};
-use crate::types::{Amount, NodeId, sum};
+use crate::types::{AccountId, Amount, Height, NodeId, TransferId, sum};
 use crate::wire::client::{CallBody, ReplyBody};
 
 /// The time for each node to report the state of a hold.
@@ -77,24 +77,67 @@ impl Client {
         Ok(joint_state(entries.iter().map(state_of).collect()))
     }
 
-    /// Finds out what has become of a hold that is repeated, unless its site has said that it is open.
-    pub(super) fn describe_end_of_hold<'a>(
-        &'a self,
-        leg: &'a CheckedLeg,
-        receipt: &'a mut Receipt,
-    ) -> BoxFuture<'a, ()> {
-        Box::pin(async move {
-            let may_have_ended = receipt.hold_state.map_or(receipt.was_paid_before(), |state| state != HoldState::Open);
-            let Some(id) = receipt.id.filter(|_| may_have_ended) else { return };
-            let part = receipt.payer.unwrap_or(leg.payment.from);
-            if let Ok(all) = self.search_hold(Some(part.home()), id, Payer::Part(part), WITHIN).await
-                && let Some(hold) = all.of(part)
-                && let Some(state) = self.state_of_whole_hold(&all, hold, WITHIN).await
-            {
-                receipt.hold_state = Some(state);
-                receipt.may_be_charged = false;
+    /// Adds what has become of a repeated hold, as far as any node can tell.
+    pub(super) async fn add_hold_state(&self, leg: &CheckedLeg, receipt: &mut Receipt) {
+        let Some(id) = receipt.id else { return };
+        let mut holders: Vec<_> = receipt.parts.iter().map(|part| part.from).collect();
+        if holders.is_empty() {
+            holders.push(receipt.payer.unwrap_or(leg.payment.from));
+        }
+        let part = holders[0];
+
+        // The site knows whether the hold is open, and its end, which a retry may have named differently. It is asked even
+        // after a long search for the id, or no retry would ever get a state.
+        if receipt.hold_state != Some(HoldState::Ended)
+            && !self.is_unresponsive(self.directory.serving_node(part.home()))
+        {
+            let client = if receipt.hold_state.is_none() { &self.without_time_limit() } else { self };
+            if let Ok(until_ms) = client.end_if_open(id, &holders, leg.payment.to).await {
+                let listed = if until_ms.is_some() { HoldState::Open } else { HoldState::Ended };
+                receipt.may_be_charged = *receipt.hold_state.get_or_insert(listed) == HoldState::Ended;
+                receipt.until_ms = until_ms;
             }
-        })
+        }
+        if receipt.hold_state == Some(HoldState::Open) {
+            return;
+        }
+
+        // Only a search finds the charge. If the site has not answered, another node may have the end in a block.
+        let site = receipt.hold_state.is_some().then_some(part.home());
+        if let Ok(all) = self.search_hold(site, id, Payer::Part(part), WITHIN).await
+            && let Some(hold) = all.of(part)
+            && let Some(state) = self.state_of_whole_hold(&all, hold, WITHIN).await
+        {
+            receipt.hold_state = Some(state);
+            receipt.may_be_charged = false;
+        }
+    }
+
+    /// Asks the site of a hold for its end time. Returns `None` if it is no longer open for any of its `holders`.
+    async fn end_if_open(
+        &self,
+        id: TransferId,
+        holders: &[AccountId],
+        payee: AccountId,
+    ) -> Result<Option<u64>, ClientError> {
+        for &part in holders {
+            // Holds are listed by payer and id, so this page begins with the hold.
+            let after = u128::from(id).checked_sub(1).map(|before| (part, before.into()));
+            let site = self.directory.serving_node(part.home());
+            let ask =
+                |account| self.ask_one(site, CallBody::HoldPage { account, after, count: 1, seen: Height(0) }, WITHIN);
+
+            // The client may read only one of the two accounts.
+            let reply = match ask(part.whole()).await {
+                Err(ClientError::Failed(_)) => ask(payee).await,
+                reply => reply,
+            };
+            let ReplyBody::HoldPage { page, .. } = reply? else { return Err(self.unexpected_response(site, "holds")) };
+            if let Some(hold) = page.holds.iter().find(|hold| hold.id == id && hold.from == part) {
+                return Ok(Some(hold.until_ms));
+            }
+        }
+        Ok(None)
     }
 }
 

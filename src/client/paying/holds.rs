@@ -113,7 +113,7 @@ impl Client {
         }
         let action = Action::Transfer { from, to, amount: Amount::ZERO };
         let kind = SiteRequestKind::EndOfHold(hold);
-        let request = SiteRequest { kind, sent_id: charge, named: from, action, may_pay_less: false };
+        let request = SiteRequest { kind, sent_id: charge, named: from, action };
         let patience = self.patience(within);
         let survey = self.survey_for(&[request], patience).await;
         let router = Router::new(self, &survey, patience);

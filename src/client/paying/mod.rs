@@ -11,7 +11,7 @@ pub(super) mod checked_leg;
 mod checking;
 pub(super) mod decision;
 pub(super) mod delivery;
-mod forgotten;
+pub(super) mod forgotten;
 mod giving_up;
 mod hold_ends;
 mod hold_state;
@@ -23,6 +23,7 @@ mod payer_lists;
 pub(crate) mod payments;
 pub(super) mod receipt;
 pub(super) mod refunds;
+mod repeats;
 mod replacing;
 #[cfg(feature = "cli")]
 mod rows;

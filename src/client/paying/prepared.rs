@@ -10,7 +10,6 @@ use std::pin::pin;
 use futures_util::future::{BoxFuture, join};
 use tracing::{Instrument as _, Span, debug, debug_span, field};
 
-use super::cancelling::has_expired;
 use super::checked_leg::CheckedLeg;
 use super::checking::CheckedLegs;
 use super::delivery::Delivery;
@@ -271,20 +270,10 @@ impl PreparedLegs<'_> {
         }
 
         span.record("id", legs.first().map(|first| field::display(first.id())));
-        let mut results = match self.given_up[..] {
+        let results = match self.given_up[..] {
             [] => client.send_legs(legs, delivery).instrument(span.clone()).await,
             _ => self.send_or_give_up().instrument(span.clone()).await,
         };
-
-        for (leg, result) in legs.iter().zip(&mut results) {
-            // Each search may read the whole chain, so none begins after the deadline.
-            if result.as_ref().is_ok_and(has_expired) && !delivery.left().is_zero() {
-                client.resolve_request(result, leg.id(), leg.action(), delivery.left()).await;
-            }
-        }
-        if delivery.together {
-            client.refuse_rest_of_group(&mut results);
-        }
 
         for (leg, result) in legs.iter().zip(&results) {
             log_result(span, leg.id(), leg.payment.details.reference.as_deref(), result);

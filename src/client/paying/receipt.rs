@@ -90,8 +90,7 @@ pub struct Receipt {
     pub balances: BTreeMap<AccountId, Amount>,
     /// The current state of a hold that an earlier attempt made.
     pub hold_state: Option<HoldState>,
-    /// True if `hold_state` says that the hold has ended, but the client could not check whether it was charged. This
-    /// happens in a batch or a group.
+    /// True if `hold_state` says that the hold has ended, but the client could not check whether it was charged.
     pub may_be_charged: bool,
     /// With [`Refusal::CutOff`], true if the payer's total at all sites would cover the order.
     pub would_suffice: Option<bool>,
@@ -136,7 +135,7 @@ pub struct Receipt {
     pub(crate) is_payment: bool,
     /// True if the payment was made before, and `refunded` may be too small.
     pub(crate) lacks_refunds: bool,
-    /// Like `id_known`, but also true if the site knew the id from an earlier attempt of this call.
+    /// Like `id_known`, but also true for any repeated hold, and if the site knew the id from an earlier attempt of this call.
     pub(crate) is_repeated: bool,
     /// True if the site has refused this very request because it arrived late, or because the site stalled.
     pub(crate) came_late: bool,
@@ -237,8 +236,9 @@ impl Receipt {
         self.payable = facts.payable;
         self.may_be_charged = facts.is_held == Some(false);
         self.lacks_refunds |= facts.lacks_refunds;
-        self.is_repeated = facts.id_known;
         self.came_late = facts.came_late;
+        // Nodes before release 0.11.0 reveal the retry of a hold only by its state.
+        self.is_repeated = facts.id_known || facts.is_held.is_some();
         self.payer = facts.used_by;
         self.parts = facts.parts;
         self.out_of_reach = facts.out_of_reach;
@@ -297,7 +297,7 @@ impl Receipt {
         self.other_payments = leg.planned.as_ref().map(|planned| planned.other_payments.clone()).unwrap_or_default();
     }
 
-    pub(super) fn add_kept(&mut self) {
+    fn add_kept(&mut self) {
         self.kept_may_be_outdated |= self.lacks_refunds && self.amount.is_some_and(|amount| amount > Amount::ZERO);
 
         let amount = self.amount.filter(|_| !self.lacks_refunds);

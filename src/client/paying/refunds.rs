@@ -1,4 +1,4 @@
-//! Completes the receipt of an order that was paid before, whether its site has recognized the id or the reference.
+//! Adds the refunds to the receipt of an order that was paid before.
 //!
 //! The deciding site may lack two facts: the payee's home may have refunded the payment, and another site may have paid
 //! the same order during a network partition. This file fetches them, and `ledger/requests/order_history.rs` interprets them.
@@ -6,18 +6,18 @@
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
 use futures_util::stream::iter;
-use tokio::time::Instant;
 
 use super::checked_leg::CheckedLeg;
 use super::payments::Payment;
 use crate::client::error::NodeError;
 use crate::client::order_scope::GRACE;
-use crate::client::{Client, ClientError, HoldState, Outcome, Payer, Receipt, Referred, Unknown, Why};
+use crate::client::{Client, ClientError, Outcome, Payer, Receipt, Referred, Unknown, Why};
 use crate::ledger::order_history::{OrderHistory, Reported};
 use crate::ledger::{Cause, PaymentPart};
 use crate::types::{Amount, NodeId, TransferId, sum};
-use crate::wire::client::{CallBody, ReferOptions, ReplyBody};
+use crate::wire::client::ReferOptions;
 
 /// Time limit for one search for refunds. All searches of an order also share the order's limit.
 const WITHIN: Duration = Duration::from_secs(2);
@@ -70,46 +70,40 @@ impl CheckedLeg {
 impl Client {
     /// Adds the payer and the refunds of earlier payments to their receipts. Another site may have made the payment
     /// (S10), and an order that was paid and refunded is not paid now.
-    pub(super) async fn describe_earlier(
-        &self,
-        legs: &[CheckedLeg],
-        results: &mut [Result<Receipt, ClientError>],
+    pub(super) fn add_refunds<'a>(
+        &'a self,
+        legs: &'a [CheckedLeg],
+        results: &'a mut [Result<Receipt, ClientError>],
         together: bool,
-    ) {
-        // The fast path: first answers need nothing.
-        let is_first_answer = |result: &Result<Receipt, ClientError>| {
-            result.as_ref().is_ok_and(|receipt| !receipt.is_repeated && !receipt.lacks_refunds)
-        };
-        if results.iter().all(is_first_answer) {
-            return;
-        }
-
-        // Each step below clears this flag once the payee's home has answered.
-        for (leg, result) in legs.iter().zip(&mut *results) {
-            if let Ok(receipt) = result
-                && receipt.is_approved()
-            {
-                receipt.kept_may_be_outdated =
-                    (receipt.is_repeated || receipt.was_paid_before()) && self.is_refunded_elsewhere(leg);
+    ) -> BoxFuture<'a, ()> {
+        Box::pin(async move {
+            // Each step below clears this flag once the payee's home has answered.
+            for (leg, result) in legs.iter().zip(&mut *results) {
+                if let Ok(receipt) = result
+                    && receipt.is_approved()
+                {
+                    receipt.kept_may_be_outdated |=
+                        (receipt.is_repeated || receipt.was_paid_before()) && self.is_refunded_elsewhere(leg);
+                }
             }
-        }
-        Box::pin(self.mark_unrefunded(legs, results, WITHIN)).await;
+            self.mark_unrefunded(legs, results, WITHIN).await;
 
-        let earlier = legs.iter().zip(&mut *results).filter(|(leg, result)| match result {
-            Ok(receipt) => self.needs_search(leg, receipt),
-            Err(ClientError::Conflict(_)) => !together && leg.payment.details.is_invoice(),
-            Err(_) => false,
-        });
-        let descriptions: Vec<_> = earlier.map(|(leg, result)| self.describe(leg, result, together)).collect();
-        if descriptions.is_empty() {
-            return;
-        }
-        let searches: Vec<_> = iter(descriptions).buffer_unordered(SEARCHES_MAX).collect().await;
+            let earlier = legs.iter().zip(&mut *results).filter(|(leg, result)| match result {
+                Ok(receipt) => self.needs_search(leg, receipt),
+                Err(ClientError::Conflict(_)) => !together && leg.payment.details.is_invoice(),
+                Err(_) => false,
+            });
+            let descriptions: Vec<_> = earlier.map(|(leg, result)| self.describe(leg, result, together)).collect();
+            if descriptions.is_empty() {
+                return;
+            }
+            let searches: Vec<_> = iter(descriptions).buffer_unordered(SEARCHES_MAX).collect().await;
 
-        // All legs of a group have one outcome.
-        if together && let Some(error) = searches.into_iter().find_map(Result::err) {
-            legs.iter().zip(results).for_each(|(leg, result)| *result = Ok(maybe_refunded(leg, &error)));
-        }
+            // All legs of a group have one outcome.
+            if together && let Some(error) = searches.into_iter().find_map(Result::err) {
+                legs.iter().zip(results).for_each(|(leg, result)| *result = Ok(maybe_refunded(leg, &error)));
+            }
+        })
     }
 
     /// Returns true if a leg is a payment whose refunds another site decides than the one that has approved it.
@@ -120,7 +114,12 @@ impl Client {
     }
 
     fn needs_search(&self, leg: &CheckedLeg, receipt: &Receipt) -> bool {
-        let has_reference = leg.payment.details.reference.is_some();
+        let details = &leg.payment.details;
+        if !details.reference_kind.is_payment() || details.until_ms.is_some() {
+            return false;
+        }
+
+        let has_reference = details.reference.is_some();
         if receipt.lacks_refunds && (receipt.was_paid_before() || has_reference) {
             return true;
         }
@@ -128,8 +127,7 @@ impl Client {
         // The site has recognized the id, and has added the refunds that it knows.
         let can_ask_payee = receipt.kept_may_be_outdated && !self.is_unresponsive(leg.payment.to.home());
         let may_have_duplicate = has_reference && receipt.refunded > Some(Amount::ZERO);
-        let is_open_hold = receipt.id_known && receipt.hold_state == Some(HoldState::Open);
-        receipt.is_repeated && (can_ask_payee || may_have_duplicate || is_open_hold)
+        receipt.is_repeated && (can_ask_payee || may_have_duplicate)
     }
 
     /// Completes one receipt. If two sites have paid the order, the result may be replaced altogether.
@@ -150,10 +148,6 @@ impl Client {
             }
             return Ok(());
         };
-        if !leg.payment.details.reference_kind.is_payment() || receipt.is_repeated && receipt.hold_state.is_some() {
-            self.describe_hold(leg, receipt).await;
-            return Ok(());
-        }
 
         let EarlierPayments { entries, has_heard_payee } = match self.find_earlier(leg, receipt.id).await {
             Ok(earlier) => earlier,
@@ -248,20 +242,6 @@ impl Client {
         Ok(())
     }
 
-    /// Adds the end of an earlier hold, which a retry may have named differently.
-    async fn describe_hold(&self, leg: &CheckedLeg, receipt: &mut Receipt) {
-        let Payment { from, to, ref details, .. } = leg.payment;
-        let Some(id) = receipt.id.filter(|_| details.until_ms.is_some()) else { return };
-        // The client may read only one of the two accounts.
-        for account in [receipt.parts.first().map_or(from, |part| part.from).whole(), to] {
-            let listed = self.try_once(from.home(), Instant::now() + WITHIN, CallBody::Holds { account }).await;
-            if let Ok(ReplyBody::Holds(holds)) = listed {
-                receipt.until_ms = holds.iter().find(|hold| hold.id == id).map(|hold| hold.until_ms);
-                return;
-            }
-        }
-    }
-
     /// Finds the payment of an order that two sites have paid, if the site that reported a conflict knows the other one.
     async fn find_despite_conflict(&self, leg: &CheckedLeg) -> Option<Result<Receipt, ClientError>> {
         let payment = &leg.payment;
@@ -343,5 +323,8 @@ impl Client {
 /// Returns the result of a leg that was paid earlier, and whose refunds could not be read in time. An approval would
 /// tell a shop to deliver an order that it may have voided.
 fn maybe_refunded(leg: &CheckedLeg, error: &ClientError) -> Receipt {
-    Outcome::Unknown(Unknown { id: leg.id(), why: Why::Deadline { within: WITHIN, last: error.node_error() } }).into()
+    let why = Why::Deadline { within: WITHIN, last: error.node_error() };
+    // A retry must name the site that has stood in for the home.
+    let payer = leg.is_order_at_site().then_some(leg.payment.from);
+    Receipt { payer, ..Outcome::Unknown(Unknown { id: leg.id(), why }).into() }
 }

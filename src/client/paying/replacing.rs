@@ -25,7 +25,7 @@ impl Client {
     ) -> BoxFuture<'a, Result<Receipt, ClientError>> {
         Box::pin(async move {
             let group = [release_leg(old, hold), hold.clone()];
-            let mut receipts = self.deliver(&group, Delivery { together: true, ..delivery }).await;
+            let mut receipts = self.decide_legs(&group, Delivery { together: true, ..delivery }).await;
             // The receipts are taken from the end: first the new hold's, then the release's.
             let mut pop_receipt = || receipts.pop().unwrap_or_else(|| Ok(interrupted(hold.payment.id)));
             match pop_receipt()? {

@@ -18,7 +18,7 @@ pub(crate) struct PreparedRows<'a> {
 
 impl Client {
     pub(crate) fn prepare_rows<'a>(&self, legs: &'a [CheckedLeg], delivery: Delivery) -> PreparedRows<'a> {
-        PreparedRows { legs, delivery, client: self.for_order(delivery.until) }
+        PreparedRows { legs, delivery, client: self.for_order_without_lookups(delivery.until) }
     }
 
     /// Repeats a change of an account at the site that approved it before its store was lost (R19).

@@ -75,8 +75,7 @@ impl Client {
         delivery: Delivery,
     ) -> Result<Receipt, ClientError> {
         let account = request.account;
-        let send =
-            |account, left| self.send_account_request(AccountRequest { account, ..request }, delivery.wait, left);
+        let send = |account, left| self.decide_change(AccountRequest { account, ..request }, delivery.wait, left);
         let Some(&Schedule::End(end)) = request.schedule.filter(|_| !request.opens) else {
             return send(account, delivery.left()).await;
         };
@@ -87,8 +86,8 @@ impl Client {
                 let kind = SiteRequestKind::End;
                 let sent_id = self.sent_id(request.id);
                 let action = change_of_schedule(account);
-                let request = SiteRequest { kind, sent_id, named: account, action, may_pay_less: false };
-                self.decide_at_one_site(request, delivery.left(), send).await?
+                let to_route = SiteRequest { kind, sent_id, named: account, action };
+                self.decide_at_one_site(request.id, to_route, delivery.left(), send).await?
             }
         };
 

@@ -3,7 +3,8 @@
 //! 1. `with_valid_id` replaces an id that a site rejects for its time. Only single orders take this step.
 //! 2. `send_legs` diverts the legs that need several requests: those that open their payee or are given up, and voids.
 //! 3. `dispatch` has `routing.rs` choose the site of each leg that several sites could decide.
-//! 4. `deliver` has `transfers.rs` send the legs and retry, and adds what is known of earlier payments to the receipts.
+//! 4. `decide_legs` has `transfers.rs` send the legs and retry, and `forgotten.rs` look up the ids that have expired.
+//! 5. `describe_approvals` in `repeats.rs` adds the amounts, and what has happened since an earlier approval.
 //!
 //! Rare steps return a [`BoxFuture`]. A future is as large as its largest step, and each order copies it. And the body
 //! of an async function is compiled in each program that awaits it, while a boxed one is compiled once, in the library.
@@ -15,9 +16,9 @@ use futures_util::future::BoxFuture;
 use tokio::time::timeout;
 use tracing::debug;
 
-use super::cancelling::has_expired;
 use super::checked_leg::CheckedLeg;
 use super::delivery::Delivery;
+use super::forgotten::has_expired;
 use super::leg::LegKind;
 use super::payments::interrupted;
 use super::states::StateChange;
@@ -63,7 +64,7 @@ impl Client {
             _ if request.schedule.is_some() => Box::pin(self.send_schedule(request, part, delivery)),
             (_, Some(new)) => Box::pin(self.replace_account(account, part, new, change_to(AccountState::Frozen))),
             (Some(state), _) => self.change_state(account, part, change_to(state)),
-            (None, _) => Box::pin(self.send_account_request(request, wait, within)),
+            (None, _) => Box::pin(self.decide_change(request, wait, within)),
         }
     }
 
@@ -80,9 +81,6 @@ impl Client {
         let mut result = results.pop().unwrap_or_else(|| Ok(interrupted(leg.id())));
 
         result.iter_mut().for_each(|receipt| receipt.complete_accounts(till.as_ref()));
-        if let (Ok(receipt), Some(_)) = (&mut result, leg.payment.details.until_ms) {
-            self.describe_end_of_hold(leg, receipt).await;
-        }
         result
     }
 
@@ -96,26 +94,26 @@ impl Client {
         }
     }
 
-    /// Chooses the site of each leg, sends it there, and adds the amounts to its receipt.
+    /// Chooses the site of each leg, sends it there, and describes the results.
     pub(in crate::client) async fn dispatch(&self, legs: &[CheckedLeg], delivery: Delivery) -> Vec<LegResult> {
-        let mut results = match legs {
+        let (at_sites, mut results) = match legs {
             [_, _, ..] if delivery.together => self.route_group(legs, delivery).await,
             _ if legs.iter().any(CheckedLeg::has_choice_of_site) => self.route_legs(legs, delivery).await,
-            _ => self.deliver(legs, delivery).await,
+            _ => return self.deliver(legs, delivery).await,
         };
-        for (leg, result) in legs.iter().zip(&mut results) {
-            if let Ok(receipt) = result
-                && receipt.lacks_parts_of(leg)
-            {
-                *result = self.complete_parts(leg, receipt.clone(), delivery.left()).await;
-            }
-            result.iter_mut().for_each(|receipt| receipt.add_amounts(leg));
-        }
+        self.describe_approvals(&at_sites, &mut results, delivery.together).await;
         results
     }
 
-    /// Sends each leg to the site of its payers, and adds what the client can find out about earlier payments.
+    /// Like [`Client::dispatch`], at the sites that the legs name.
     pub(in crate::client) async fn deliver(&self, legs: &[CheckedLeg], delivery: Delivery) -> Vec<LegResult> {
+        let mut results = self.decide_legs(legs, delivery).await;
+        self.describe_approvals(legs, &mut results, delivery.together).await;
+        results
+    }
+
+    /// Gets the decision about each leg from the site of its payers, or from the chain if the site has forgotten it.
+    pub(in crate::client) async fn decide_legs(&self, legs: &[CheckedLeg], delivery: Delivery) -> Vec<LegResult> {
         if let [hold @ CheckedLeg { kind: LegKind::ReplaceHold(old), .. }] = legs {
             return vec![self.replace_hold(*old, hold, delivery).await];
         }
@@ -127,12 +125,13 @@ impl Client {
         let requests: Vec<_> =
             legs.iter().map(|leg| LegRequest { leg, group_home, tells_balance, tells_accounts }).collect();
         let mut results = self.orders(&requests, wait, delivery.left(), delivery.is_enforced).await;
-        self.describe_earlier(legs, &mut results, together).await;
+
         self.describe_passed_ends(legs, &mut results).await;
-        for (leg, result) in legs.iter().zip(&mut results).filter(|_| delivery.is_enforced) {
-            if !leg.is_told_by_action() && result.as_ref().is_ok_and(has_expired) {
-                *result = self.find_in_chain(leg, leg.id(), delivery.left()).await;
-            }
+        let needs_chain = |(leg, result): (&CheckedLeg, &LegResult)| {
+            result.as_ref().is_ok_and(|receipt| has_expired(receipt) || receipt.lacks_parts_of(leg))
+        };
+        if legs.iter().zip(&results).any(needs_chain) {
+            self.resolve_legs(legs, &mut results, delivery).await;
         }
         results
     }
@@ -163,7 +162,12 @@ impl Client {
             let mut result = send(id).await;
             ids_used += 1;
             if !needs_new_id(&result, is_given, ids_used, delivery.left()) {
-                self.resolve_request(&mut result, id, order, delivery.left()).await;
+                // A new end or refill is a transfer of 0.
+                if let (Ok(receipt), Action::Transfer { amount, .. }) = (&mut result, order)
+                    && receipt.is_approved()
+                {
+                    receipt.amount.get_or_insert(amount);
+                }
                 return (id, result);
             }
 
@@ -183,30 +187,6 @@ impl Client {
             // Only the time changes, because the other bits may have a meaning to the caller.
             (self.directory.clocks.generate_id(None, id.into()), clocks)
         })
-    }
-
-    /// Finds the outcome of a request if its site has forgotten the id, and adds the amount to an approval.
-    pub(super) async fn resolve_request(
-        &self,
-        result: &mut LegResult,
-        id: TransferId,
-        asked: Action,
-        within: Duration,
-    ) {
-        if let Ok(receipt) = result
-            && has_expired(receipt)
-        {
-            let payer = receipt.payer.unwrap_or(asked.account());
-            *result = self.resolve_if_expired(receipt.clone(), id, payer, Some(asked), within).await;
-            if let (Ok(receipt), Action::Transfer { .. }) = (&mut *result, asked) {
-                receipt.add_kept();
-            }
-        }
-        if let (Ok(receipt), Action::Transfer { amount, .. } | Action::Hold { amount, .. }) = (result, asked)
-            && receipt.is_approved()
-        {
-            receipt.amount.get_or_insert(amount);
-        }
     }
 }
 

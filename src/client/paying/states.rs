@@ -154,7 +154,7 @@ impl Client {
             successor,
             ..AccountRequest::opening(id, part, reference)
         };
-        let receipt = self.send_account_request(request, wait, change.time_left()).await?;
+        let receipt = self.decide_change(request, wait, change.time_left()).await?;
         // Another site has reopened its part under the reference. This one may have missed that request, or have frozen
         // the account since. Its memory of the first id tells which (K1).
         if let (Some(_), Some(Cause::PaidBefore(id))) = (receipt.payer, &receipt.cause)
@@ -172,8 +172,7 @@ impl Client {
     async fn freeze(&self, account: AccountId, change: StateChange<'_>) -> Result<Receipt, ClientError> {
         let action = Action::Set { account, state: change.state };
         let sent_id = self.sent_id(change.id);
-        let request =
-            SiteRequest { kind: SiteRequestKind::Freeze, sent_id, named: account, action, may_pay_less: false };
+        let request = SiteRequest { kind: SiteRequestKind::Freeze, sent_id, named: account, action };
         let send = |part, _| async move {
             match self.send_state(part, change).await {
                 // The chain has no room for the account's remote parts, so only its home can freeze it (N2).
@@ -184,7 +183,7 @@ impl Client {
                 result => result,
             }
         };
-        let receipt = self.decide_at_one_site(request, change.time_left(), send).await?;
+        let receipt = self.decide_at_one_site(change.id, request, change.time_left(), send).await?;
         Ok(self.with_reach(Receipt { payer: None, ..receipt }, account, change).await)
     }
 

@@ -47,7 +47,7 @@ impl Client {
         deadline: Duration,
     ) -> Vec<Result<Receipt, ClientError>> {
         let delivery = Delivery::new(wait, deadline);
-        self.for_order(delivery.until).send_legs(&legs_of(payments), delivery).await
+        self.for_order_without_lookups(delivery.until).send_legs(&legs_of(payments), delivery).await
     }
 
     /// Sends a group to the site that it names, also if it has a reference.
@@ -64,7 +64,7 @@ impl Client {
             return Err(ClientError::of(NodeError::Garbled { node: other.home(), why }.into()));
         }
         let delivery = Delivery { together: true, ..Delivery::new(wait, deadline) };
-        Ok(self.for_order(delivery.until).deliver(&legs, delivery).await)
+        Ok(self.for_order_without_lookups(delivery.until).deliver(&legs, delivery).await)
     }
 
     /// Sends one leg up to a price.
@@ -135,7 +135,8 @@ impl Client {
 
 impl Client {
     async fn send_leg(&self, leg: &CheckedLeg, delivery: Delivery) -> Result<Receipt, ClientError> {
-        let result = self.for_order(delivery.until).send_legs(std::slice::from_ref(leg), delivery).await.pop();
+        let result =
+            self.for_order_without_lookups(delivery.until).send_legs(std::slice::from_ref(leg), delivery).await.pop();
         result.unwrap_or_else(|| Ok(interrupted(leg.id())))
     }
 }

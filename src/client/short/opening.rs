@@ -9,8 +9,8 @@ use tokio::time::Instant;
 
 use super::sale::Sale;
 use super::{LEGS_AT_ONCE, search_time};
-use crate::client::paying::cancelling::has_expired;
 use crate::client::paying::checked_leg::TopUp;
+use crate::client::paying::forgotten::has_expired;
 use crate::client::paying::keys::reference_for;
 use crate::client::paying::payments::{Payment, interrupted};
 use crate::client::paying::sending::LegResult;

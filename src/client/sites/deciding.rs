@@ -5,13 +5,12 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::router::{Route, Router, Sites};
+use super::router::{Conclusion, Route, Router, Sites};
 use super::survey::{Ability, Questions, Survey};
-use crate::client::paying::cancelling::is_same_request;
+use crate::client::paying::forgotten::{Absence, Fate};
 use crate::client::reading::asking::MoreAnswers;
-use crate::client::{Client, ClientError, Outcome, Receipt, moment_after};
-use crate::ledger::payment_parts::{LeastPaid, pays};
-use crate::ledger::{Action, Found, PaymentPart, Verdict};
+use crate::client::{Client, ClientError, Findings, Receipt, moment_after};
+use crate::ledger::{Action, Found, Verdict};
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::client::{CallBody, Hold, ReplyBody};
 
@@ -39,8 +38,6 @@ pub(in crate::client) struct SiteRequest {
     /// The account or the remote part that the request names.
     pub(in crate::client) named: AccountId,
     pub(in crate::client) action: Action,
-    /// True if the entry of this payer may have less than the amount of `action`.
-    pub(in crate::client) may_pay_less: bool,
 }
 
 /// The 12 bits after the time in each id that a client generates. No UUID of version 7 has them. The time takes the
@@ -93,25 +90,6 @@ impl SiteRequest {
         let yields_to_voter = || survey.may_be_limited(part.home()) && survey.able_voter().is_some();
         self.kind == SiteRequestKind::Freeze && (!survey.can_decide(part.home(), Ability::Log) || yields_to_voter())
     }
-
-    /// Returns the outcome of this request if its id has this settled approval.
-    pub(super) fn outcome_of(&self, found: &Found) -> Option<Result<Receipt, ClientError>> {
-        let Verdict::Approved(approval) = found.verdict else { return None };
-        let receipt = Receipt::from(Outcome::Approved(approval)).for_request(found.id).by(found.from);
-        let refunded = found.refunded.filter(|sum| sum.units() > 0);
-        let receipt = Receipt { refunded, lacks_refunds: found.refunded.is_none(), ..receipt };
-        // Each payer of a list has a request of its own, while `action` names the first one.
-        let (_, to, amount) = self.action.parts();
-        let entry = PaymentPart::new(found.from, found.to, found.amount);
-        if self.may_pay_less && pays(&[entry], [(self.named, to)], amount, LeastPaid::Nothing) {
-            return Some(Ok(Receipt { paid: Some(found.amount), ..receipt }));
-        }
-        Some(if is_same_request(&self.action, &found.action()) {
-            Ok(receipt)
-        } else {
-            Err(ClientError::Conflict(found.id))
-        })
-    }
 }
 
 impl Client {
@@ -120,9 +98,10 @@ impl Client {
         (!self.directory.clocks.is_unsent(id)).then_some(id)
     }
 
-    /// Has a request decided by the right site. `send` gets the part at that site, and the remaining time.
+    /// Has a change of an account decided by the right site. `send` gets the part at that site, and the remaining time.
     pub(in crate::client) async fn decide_at_one_site<F: Future<Output = Result<Receipt, ClientError>>>(
         &self,
+        id: TransferId,
         request: SiteRequest,
         deadline: Duration,
         send: impl FnOnce(AccountId, Duration) -> F,
@@ -135,9 +114,28 @@ impl Client {
         match router.route(request).await {
             Route::To(part) => {
                 let result = send(part, until.saturating_duration_since(Instant::now())).await;
-                router.conclude(request, part, result).await
+                match self.conclude(&router, request, part, &result).await {
+                    Conclusion::Stands => result,
+                    Conclusion::Overruled(fate) => self.answer_to_change(&request.action, id, fate),
+                    Conclusion::Unknown(receipt) => Ok(*receipt),
+                }
             }
+            Route::Settled(fate) => self.answer_to_change(&request.action, id, fate),
             Route::Ended(result) => *result,
+        }
+    }
+
+    /// Like [`Router::conclude`], but leaves forgotten ids to a caller who looks them up itself.
+    pub(super) async fn conclude(
+        &self,
+        router: &Router<'_, Self>,
+        request: SiteRequest,
+        part: AccountId,
+        result: &Result<Receipt, ClientError>,
+    ) -> Conclusion {
+        match router.conclude(request, part, result).await {
+            Conclusion::Overruled(Fate::Absent(_)) if !self.resolves_ids() => Conclusion::Stands,
+            conclusion => conclusion,
         }
     }
 
@@ -193,16 +191,12 @@ impl Sites for Client {
         if let Ok(ReplyBody::Holds(holds)) = reply { Some(holds) } else { None }
     }
 
-    async fn find_settled(
-        &self,
-        at: Vec<NodeId>,
-        id: TransferId,
-        parts: &[AccountId],
-        until: Instant,
-    ) -> Option<Found> {
+    async fn find_settled(&self, at: Vec<NodeId>, id: TransferId, parts: &[AccountId], until: Instant) -> Fate {
+        let mut heard = BTreeSet::new();
         let mut approval: Option<Found> = None;
         let is_wanted = |found: &Found| parts.contains(&found.from) && matches!(found.verdict, Verdict::Approved(_));
-        let take = |_, reply| {
+        let take = |site, reply| {
+            heard.insert(self.directory.serving_node(site));
             if let ReplyBody::Traces { traces, .. } = reply {
                 match (&mut approval, traces.into_iter().find(is_wanted)) {
                     // The payee's home knows the refunds first.
@@ -213,7 +207,18 @@ impl Sites for Client {
             }
             Ok(approval.as_ref().map_or(MoreAnswers::Needed, |found| self.answers_after(found)))
         };
-        self.ask_each(at.into_iter(), until, |site| self.try_once(site, until, CallBody::Trace { id }), take).await;
-        approval
+        let ask = |site| self.try_once(site, until, CallBody::Trace { id });
+        let mut not_heard = self.ask_each(at.into_iter(), until, ask, take).await;
+
+        not_heard.retain(|site, _| parts.iter().any(|part| part.home() == *site));
+        let findings = Findings::new(Vec::from_iter(approval), heard, not_heard);
+        if let Some(entry) = findings.found.first() {
+            return Fate::Made { has_heard_payee: self.has_heard_payee(&findings, entry.to), entries: findings.found };
+        }
+        Fate::Absent(match findings.not_heard.values().next() {
+            None => Absence::Never,
+            Some(_) if findings.lost_stores().count() == findings.not_heard.len() => Absence::Lost,
+            Some(error) => Absence::NotHeard(Some(error.clone())),
+        })
     }
 }

@@ -22,10 +22,9 @@ use tracing::debug;
 
 use super::deciding::{SiteRequest, SiteRequestKind, has_mark};
 use super::survey::{Ability, Survey};
-use crate::client::paying::cancelling::has_expired;
+use crate::client::paying::forgotten::{Absence, Fate, has_expired};
 use crate::client::reading::asking::is_impossible_part;
 use crate::client::{ClientError, Hold, Outcome, Receipt, Refusal, Unknown, Why};
-use crate::ledger::Found;
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::client::Known;
 
@@ -44,8 +43,7 @@ pub(in crate::client) trait Sites {
     async fn list_holds(&self, site: NodeId, account: AccountId, until: Instant) -> Option<Vec<Hold>>;
 
     /// Searches these sites for the approval of an id for one of these parts.
-    async fn find_settled(&self, at: Vec<NodeId>, id: TransferId, parts: &[AccountId], until: Instant)
-    -> Option<Found>;
+    async fn find_settled(&self, at: Vec<NodeId>, id: TransferId, parts: &[AccountId], until: Instant) -> Fate;
 }
 
 /// Chooses the site of a request, and judges that site's answer. It sends no request itself.
@@ -60,8 +58,19 @@ pub(in crate::client) struct Router<'a, S> {
 pub(super) enum Route {
     /// The site of this part decides.
     To(AccountId),
-    /// Nothing must be sent.
+    /// A block has the id, so nothing must be sent.
+    Settled(Fate),
+    /// Nothing must be sent, and the request has this result.
     Ended(Box<Result<Receipt, ClientError>>),
+}
+
+/// The judgement of a site's answer.
+pub(super) enum Conclusion {
+    Stands,
+    /// The search for an earlier attempt has found one, or cannot exclude one.
+    Overruled(Fate),
+    /// A silent site may have approved an earlier attempt.
+    Unknown(Box<Receipt>),
 }
 
 impl Route {
@@ -84,7 +93,7 @@ impl<'a, S: Sites> Router<'a, S> {
         let route = self.find_route(request).await;
         match &route {
             Route::To(part) => debug!(payer = %request.account(), site = %part.home(), "chose the deciding site"),
-            Route::Ended(_) => {
+            Route::Settled(_) | Route::Ended(_) => {
                 debug!(payer = %request.account(), "not sent: a site may have decided an earlier attempt")
             }
         }
@@ -108,7 +117,10 @@ impl<'a, S: Sites> Router<'a, S> {
             return route;
         }
         let suspects = self.suspects(request).await;
-        self.settled_outcome(request, &suspects).await.map_or(route, Route::ended)
+        match self.settled_use(id, &suspects).await {
+            made @ Fate::Made { .. } => Route::Settled(made),
+            Fate::Absent(_) => route,
+        }
     }
 
     /// Returns the request of the payer about which the sites know most, or else of the first one. For an order, that
@@ -280,10 +292,10 @@ impl<S: Sites> Router<'_, S> {
         let settled_hold = self.settled_use(hold, &parts).await;
         let silent_parts = self.survey.parts_with(hold, account, None);
         match (settled_hold, silent_parts.first()) {
-            (Some(found), _) => Ok(found.from),
+            (Fate::Made { entries, .. }, _) => Ok(entries[0].from),
             // A silent site may have made the hold, and not settled it yet.
-            (None, Some(silent)) => Err(self.survey.error(silent.home())),
-            (None, None) => Ok(account),
+            (Fate::Absent(_), Some(silent)) => Err(self.survey.error(silent.home())),
+            (Fate::Absent(_), None) => Ok(account),
         }
     }
 
@@ -356,18 +368,13 @@ impl<S: Sites> Router<'_, S> {
         sites.iter().all(|site| self.survey.is_outvoted(*site, count))
     }
 
-    /// Returns the outcome of a request if a block has its id for one of these parts.
-    async fn settled_outcome(&self, request: SiteRequest, parts: &[AccountId]) -> Option<Result<Receipt, ClientError>> {
-        let found = self.settled_use(request.sent_id?, parts).await?;
-        let payee_home = self.survey.serving_node(found.to.home());
-        let kept_may_be_outdated = found.may_have_refunds() && !self.survey.able_sites().any(|site| site == payee_home);
-        Some(request.outcome_of(&found)?.map(|receipt| Receipt { id_known: true, kept_may_be_outdated, ..receipt }))
-    }
-
     /// Finds the approval of an id for one of these parts, in the chains of the sites that can decide.
-    async fn settled_use(&self, id: TransferId, parts: &[AccountId]) -> Option<Found> {
-        if parts.is_empty() || self.patience.is_zero() {
-            return None;
+    async fn settled_use(&self, id: TransferId, parts: &[AccountId]) -> Fate {
+        if parts.is_empty() {
+            return Fate::Absent(Absence::Never);
+        }
+        if self.patience.is_zero() {
+            return Fate::Absent(Absence::NotHeard(None));
         }
         self.sites.find_settled(self.survey.able_sites().collect(), id, parts, self.until()).await
     }
@@ -375,17 +382,19 @@ impl<S: Sites> Router<'_, S> {
 
 /// The step after the answer.
 impl<S: Sites> Router<'_, S> {
-    /// Returns the outcome of a request, given the result from the site of `part`.
+    /// Judges the result from the site of `part`.
     pub(super) async fn conclude(
         &self,
         request: SiteRequest,
         part: AccountId,
-        result: Result<Receipt, ClientError>,
-    ) -> Result<Receipt, ClientError> {
+        result: &Result<Receipt, ClientError>,
+    ) -> Conclusion {
         // No other site can have the request if its id is new, or if it is a hold: each try of a hold goes to the site
         // that it names.
-        let Some(id) = request.sent_id.filter(|_| request.kind != SiteRequestKind::Hold) else { return result };
-        let is_doubtful = match &result {
+        let Some(id) = request.sent_id.filter(|_| request.kind != SiteRequestKind::Hold) else {
+            return Conclusion::Stands;
+        };
+        let is_doubtful = match result {
             Ok(receipt) => may_be_contradicted(receipt, request.kind, part),
             Err(error) => {
                 // If this try was not sent and the site of the hold is silent, an earlier try may have ended the hold
@@ -395,20 +404,33 @@ impl<S: Sites> Router<'_, S> {
             }
         };
         if !is_doubtful {
-            return result;
+            return Conclusion::Stands;
         }
         let mut suspects = self.suspects(request).await;
 
         // A block with an earlier try ends the doubt.
-        if let Some(settled) = self.settled_outcome(request, &suspects).await {
-            return settled;
-        }
+        let absence = match self.settled_use(id, &suspects).await {
+            Fate::Absent(absence) => absence,
+            made => return Conclusion::Overruled(made),
+        };
+        let has_other_suspects = suspects.iter().any(|suspect| *suspect != part);
 
         // Otherwise the outcome is unknown while a relevant suspect is silent. After an answer of `part`, the other
         // parts are relevant. After an error only `part` is, because it has the hold.
         let is_relevant = |suspect: AccountId| if result.is_err() { suspect == part } else { suspect != part };
         suspects.retain(|suspect| self.survey.known(id, *suspect).is_none() && is_relevant(*suspect));
-        if suspects.is_empty() { result } else { Ok(self.unknown_at(id, &suspects)) }
+        if !suspects.is_empty() {
+            return Conclusion::Unknown(self.unknown_at(id, &suspects).into());
+        }
+
+        // The other suspects have forgotten ids of that age. A refusal needs their proof that no lost store had it (R19).
+        let is_refusal = result.as_ref().is_ok_and(|receipt| receipt.refusal().is_some());
+        match absence {
+            Absence::Lost | Absence::NotHeard(_) if is_refusal && has_other_suspects => {
+                Conclusion::Overruled(Fate::Absent(absence))
+            }
+            _ => Conclusion::Stands,
+        }
     }
 
     /// Returns a part whose site may have made a request and forgotten its id, if the site of `part` has only barred

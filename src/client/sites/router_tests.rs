@@ -6,7 +6,7 @@ use futures_util::FutureExt as _;
 
 use super::*;
 use crate::client::sites::deciding::with_mark;
-use crate::ledger::{Action, Approval, Grounds, Verdict};
+use crate::ledger::{Action, Approval, Found, Grounds, Verdict};
 use crate::types::{Amount, Height, Seq};
 use crate::wire::client::Condition;
 
@@ -35,6 +35,12 @@ fn part(site: usize) -> AccountId {
 
 fn payment_from(from: AccountId) -> Action {
     Action::Transfer { from, to: "shop@A".parse().unwrap(), amount: Amount::new(5) }
+}
+
+fn approval_in(fate: Fate) -> Receipt {
+    let Fate::Made { entries, .. } = fate else { panic!("no search fails here") };
+    let Verdict::Approved(approval) = entries[0].verdict else { panic!("a block has only approvals") };
+    Outcome::Approved(approval).into()
 }
 
 /// Returns refusals that depend on the site and the moment, so that another attempt may have been approved.
@@ -87,10 +93,13 @@ impl Sites for FakeSites {
         Some(Vec::new())
     }
 
-    async fn find_settled(&self, at: Vec<NodeId>, id: TransferId, parts: &[AccountId], _: Instant) -> Option<Found> {
-        let site = self.settled.filter(|site| !at.is_empty() && parts.contains(&part(*site)))?;
+    async fn find_settled(&self, at: Vec<NodeId>, id: TransferId, parts: &[AccountId], _: Instant) -> Fate {
+        let Some(site) = self.settled.filter(|site| !at.is_empty() && parts.contains(&part(*site))) else {
+            return Fate::Absent(Absence::Never);
+        };
         let approval = Approval { origin: node(site), seq: Seq(1), height: Some(Height(1)) };
-        Some(Found::new(id, &payment_from(part(site)), Verdict::Approved(approval)))
+        let entry = Found::new(id, &payment_from(part(site)), Verdict::Approved(approval));
+        Fate::Made { entries: vec![entry], has_heard_payee: true }
     }
 }
 
@@ -130,11 +139,14 @@ impl Attempt {
             sent_id: (!self.is_new).then_some(self.id),
             named: part(self.named),
             action: payment_from(part(HOME)),
-            may_pay_less: false,
         };
 
         let site = match router.route(request).now_or_never().unwrap() {
             Route::To(chosen) => (0..3).find(|site| part(*site) == chosen).unwrap(),
+            Route::Settled(fate) => {
+                self.check_is_true(&approval_in(fate));
+                return Vec::new();
+            }
             Route::Ended(result) => {
                 result.iter().for_each(|receipt| self.check_is_true(receipt));
                 return Vec::new();
@@ -149,8 +161,12 @@ impl Attempt {
 
         for refusal in refusals() {
             let Grounds { reason, cause } = Grounds::new(refusal, Height(1), Amount::ZERO, []);
-            let answer = Ok(Receipt::new(Outcome::Refused(reason), cause));
-            let receipt = router.conclude(request, part(site), answer).now_or_never().unwrap().unwrap();
+            let answer = Receipt::new(Outcome::Refused(reason), cause);
+            let receipt = match router.conclude(request, part(site), &Ok(answer.clone())).now_or_never().unwrap() {
+                Conclusion::Stands => answer,
+                Conclusion::Overruled(fate) => approval_in(fate),
+                Conclusion::Unknown(receipt) => *receipt,
+            };
             self.check_is_true(&receipt);
             let is_certain = self.is_new || !(0..3).any(|site| self.is_silent(site));
             assert!(!is_certain || receipt.refusal().is_some(), "a refusal is doubted without a reason: {self:?}");

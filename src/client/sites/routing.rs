@@ -6,6 +6,7 @@
 //! or none. A *part* is the money of an account at one site. The *survey* has the answers of the sites, and *patience*
 //! is the time limit for one question.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -14,16 +15,21 @@ use futures_util::stream::iter;
 use tokio::time::Instant;
 
 use super::deciding::{SiteRequest, SiteRequestKind};
-use super::router::{Route, Router};
+use super::router::{Conclusion, Route, Router};
 use crate::client::paying::checked_leg::CheckedLeg;
 use crate::client::paying::checked_leg::SiteChoice;
 use crate::client::paying::delivery::Delivery;
+use crate::client::paying::forgotten::Fate;
 use crate::client::paying::payments::{Payment, interrupted};
+use crate::client::paying::sending::LegResult;
 use crate::client::{Client, ClientError, Outcome, Receipt, Refusal};
 use crate::types::AccountId;
 
 /// Number of legs of a batch for which the sites are asked further questions at once.
 const INQUIRIES_MAX: usize = 16;
+
+/// The legs at the sites that have decided them, and their results.
+type Routed<'a> = (Cow<'a, [CheckedLeg]>, Vec<LegResult>);
 
 impl CheckedLeg {
     /// Returns the kind of the leg, if more than one site could decide it.
@@ -52,7 +58,7 @@ impl Client {
         &'a self,
         legs: &'a [CheckedLeg],
         delivery: Delivery,
-    ) -> BoxFuture<'a, Vec<Result<Receipt, ClientError>>> {
+    ) -> BoxFuture<'a, Routed<'a>> {
         Box::pin(async move {
             let patience = self.patience(delivery.left());
 
@@ -60,7 +66,7 @@ impl Client {
             let requests_of = |leg: &CheckedLeg| self.site_requests(leg, leg.site_request_kind(), delivery);
             let by_payer: Vec<_> = legs.iter().map(requests_of).collect();
             if by_payer.iter().all(Vec::is_empty) {
-                return self.deliver(legs, delivery).await;
+                return (legs.into(), self.decide_legs(legs, delivery).await);
             }
             let survey = &self.survey_for(&by_payer.concat(), patience).await;
             let router = Router::new(self, survey, patience);
@@ -78,38 +84,59 @@ impl Client {
             };
             let routes: Vec<_> = iter(0..legs.len()).map(route).buffered(INQUIRIES_MAX).collect().await;
 
-            // 3. Send the legs, except those whose result is known already (`Route::Ended`).
+            // 3. Send the legs, except those whose result is known already.
             let mut routed = Vec::new();
             for ((leg, request), route) in legs.iter().zip(requests).zip(&routes) {
                 if let Route::To(part) = route {
                     routed.push(if request.is_some() { leg.at_site_of(*part) } else { leg.clone() });
                 }
             }
-            let mut results = self.deliver(&routed, delivery).await.into_iter();
+            let mut results = self.decide_legs(&routed, delivery).await.into_iter();
 
             // 4. Check each result against what other sites may have done with an earlier try.
             let concluded_by = Instant::now() + patience;
             let conclude = move |(index, route): (usize, Route)| {
                 let leg = &legs[index];
-                let (part, result) = match route {
-                    Route::To(part) => (Some(part), results.next().unwrap_or_else(|| Ok(interrupted(leg.id())))),
-                    Route::Ended(result) => (None, *result),
-                };
+                let answer = if let Route::To(_) = route { results.next() } else { None };
                 async move {
-                    let Some(request) = requests[index] else { return result };
-                    let mut result = result;
-                    if let Some(part) = part {
-                        result = self.or_as_named(leg, part, result, delivery).await;
-                        result = router_until(concluded_by).conclude(request, part, result).await;
-                    }
+                    let answer = answer.unwrap_or_else(|| Ok(interrupted(leg.id())));
+                    let Some(request) = requests[index] else { return (leg.clone(), answer) };
+                    let (at_site, result) = match route {
+                        Route::To(part) => {
+                            let (at_site, answer) = self.or_as_named(leg, part, answer, delivery).await;
+                            match self.conclude(&router_until(concluded_by), request, part, &answer).await {
+                                Conclusion::Stands => (at_site, answer),
+                                Conclusion::Overruled(fate) => self.answer_from_chain(leg, fate, delivery).await,
+                                Conclusion::Unknown(receipt) => (at_site, Ok(*receipt)),
+                            }
+                        }
+                        Route::Settled(fate) => self.answer_from_chain(leg, fate, delivery).await,
+                        Route::Ended(result) => (leg.clone(), *result),
+                    };
                     // The receipt of a hold names its payer only if that is not the part which the leg names.
                     let is_news =
                         |payer: &AccountId| request.kind != SiteRequestKind::Hold || *payer != leg.payment.from;
-                    result.map(|receipt| Receipt { payer: receipt.payer.filter(is_news), ..receipt })
+                    (at_site, result.map(|receipt| Receipt { payer: receipt.payer.filter(is_news), ..receipt }))
                 }
             };
-            iter(routes.into_iter().enumerate()).map(conclude).buffered(INQUIRIES_MAX).collect().await
+            let concluded = iter(routes.into_iter().enumerate()).map(conclude).buffered(INQUIRIES_MAX);
+            let (at_sites, results): (Vec<_>, _) = concluded.unzip().await;
+            (at_sites.into(), results)
         })
+    }
+
+    /// Returns the result of a leg for which the router has searched the chain, with the leg at the site of its entry.
+    async fn answer_from_chain(&self, leg: &CheckedLeg, fate: Fate, delivery: Delivery) -> (CheckedLeg, LegResult) {
+        let Fate::Made { entries, .. } = &fate else { return (leg.clone(), self.answer_to_leg(leg, leg.id(), fate)) };
+        let leg = leg.at_site_of(entries[0].from);
+
+        // The router has found the entry of only one payer.
+        let result = match leg.others.is_empty() {
+            true => self.answer_to_leg(&leg, leg.id(), fate),
+            false => self.find_entries(&leg, leg.id(), delivery.left()).await,
+        };
+        let result = result.map(|receipt| receipt.or_by(leg.payment.from));
+        (leg, result)
     }
 
     /// Makes a group. A site knows all its ids or none, so the leg with the first home by name stands for all.
@@ -117,14 +144,14 @@ impl Client {
         &'a self,
         legs: &'a [CheckedLeg],
         delivery: Delivery,
-    ) -> BoxFuture<'a, Vec<Result<Receipt, ClientError>>> {
+    ) -> BoxFuture<'a, Routed<'a>> {
         Box::pin(async move {
             let first_home = |position: &usize| legs[*position].payers().map(|payer| payer.whole().home()).min();
             let lead = (0..legs.len()).min_by_key(first_home).unwrap_or_default();
             let requests =
                 self.site_requests(&legs[lead], is_group_at_site(legs).then_some(SiteRequestKind::Order), delivery);
             if requests.is_empty() {
-                return self.deliver(legs, delivery).await;
+                return (legs.into(), self.decide_legs(legs, delivery).await);
             }
 
             let patience = self.patience(delivery.left());
@@ -135,21 +162,22 @@ impl Client {
             let mut own_results = Vec::new();
             let of_lead = match router.route(request).await {
                 Route::To(mut part) => {
-                    own_results = self.deliver_at(legs, part, delivery).await;
+                    own_results = self.decide_at(legs, part, delivery).await;
                     // A site that has only cancelled an id takes it for a conflict with a paid reference of another leg.
                     if matches!(own_results[lead], Err(ClientError::Conflict(_)))
                         && let Some(forgetful) = router.forgetful_part_behind(request, part)
                     {
                         part = forgetful;
-                        own_results = self.deliver_at(legs, part, delivery).await;
+                        own_results = self.decide_at(legs, part, delivery).await;
                     }
 
-                    let checked = router.conclude(request, part, own_results[lead].clone()).await;
-                    if checked == own_results[lead] {
-                        return own_results;
+                    match self.conclude(&router, request, part, &own_results[lead]).await {
+                        Conclusion::Stands => return (at_site_of(legs, part).into(), own_results),
+                        Conclusion::Overruled(fate) => self.answer_from_chain(&legs[lead], fate, delivery).await.1,
+                        Conclusion::Unknown(receipt) => Ok(*receipt),
                     }
-                    checked
                 }
+                Route::Settled(fate) => self.answer_from_chain(&legs[lead], fate, delivery).await.1,
                 Route::Ended(result) => *result,
             };
 
@@ -162,34 +190,25 @@ impl Client {
                     _ => self.follow_lead(leg, &of_lead, delivery.left()).await,
                 });
             }
-            results
+            let part = of_lead.ok().and_then(|receipt| receipt.payer);
+            (part.map_or(legs.into(), |part| at_site_of(legs, part).into()), results)
         })
     }
 
     /// Sends a group to the site of `part`.
-    async fn deliver_at(
-        &self,
-        legs: &[CheckedLeg],
-        part: AccountId,
-        delivery: Delivery,
-    ) -> Vec<Result<Receipt, ClientError>> {
-        let routed: Vec<_> = legs.iter().map(|leg| leg.at_site_of(part)).collect();
-        let results = self.deliver(&routed, delivery).await.into_iter().zip(&routed);
+    async fn decide_at(&self, legs: &[CheckedLeg], part: AccountId, delivery: Delivery) -> Vec<LegResult> {
+        let routed = at_site_of(legs, part);
+        let results = self.decide_legs(&routed, delivery).await.into_iter().zip(&routed);
         results.map(|(result, leg)| Ok(result?.or_by(leg.payment.from))).collect()
     }
 
     /// Returns the result of a leg of a group, given that of the leading leg, which did not come from the group's site.
-    async fn follow_lead(
-        &self,
-        leg: &CheckedLeg,
-        of_lead: &Result<Receipt, ClientError>,
-        within: Duration,
-    ) -> Result<Receipt, ClientError> {
+    async fn follow_lead(&self, leg: &CheckedLeg, of_lead: &LegResult, within: Duration) -> LegResult {
         let mut receipt = of_lead.clone()?;
         match (&mut receipt.outcome, receipt.payer) {
             (Outcome::Approved(_), Some(part)) => {
                 let leg = leg.at_site_of(part);
-                return Ok(self.find_in_chain(&leg, leg.id(), within).await?.by(leg.payment.from));
+                return Ok(self.find_entries(&leg, leg.id(), within).await?.by(leg.payment.from));
             }
             (Outcome::Unknown(unknown), _) => unknown.id = leg.id(),
             _ => {}
@@ -206,33 +225,38 @@ impl Client {
             return Vec::new();
         }
         let action = leg.action();
-        let may_pay_less = leg.may_pay_less() || !leg.others.is_empty();
-        leg.payers().map(|named| SiteRequest { kind, sent_id, named, action, may_pay_less }).collect()
+        leg.payers().map(|named| SiteRequest { kind, sent_id, named, action }).collect()
     }
 
     /// Adds the payer to the result of a leg. If the account in the name of its remote part does not exist, sends the
-    /// leg as it is: that name is then an ordinary account of its node (S1).
+    /// leg as it is: that name is then an ordinary account of its node (S1). Also returns the leg as it was sent.
     async fn or_as_named(
         &self,
         leg: &CheckedLeg,
         part: AccountId,
-        result: Result<Receipt, ClientError>,
+        result: LegResult,
         delivery: Delivery,
-    ) -> Result<Receipt, ClientError> {
+    ) -> (CheckedLeg, LegResult) {
         let named = leg.payment.from;
-        let routed = leg.at_site_of(part).payment.from;
-        let receipt = result?.or_by(routed);
-        if let Some(Refusal::UnknownAccount { account }) = receipt.refusal()
+        let routed = leg.at_site_of(part);
+        if let Ok(Some(Refusal::UnknownAccount { account })) = result.as_ref().map(Receipt::refusal)
             && account == named.whole()
             && leg.is_order_at_site()
             && leg.is_ordinary()
-            && routed != named
+            && routed.payment.from != named
+            && let Some(as_named) = self.decide_legs(std::slice::from_ref(leg), delivery).await.pop()
+            && !matches!(as_named, Err(ClientError::NoNode(_)))
         {
-            let as_named = self.deliver(std::slice::from_ref(leg), delivery).await.pop();
-            return as_named.filter(|result| !matches!(result, Err(ClientError::NoNode(_)))).unwrap_or(Ok(receipt));
+            return (leg.clone(), as_named);
         }
-        Ok(receipt)
+
+        let result = result.map(|receipt| receipt.or_by(routed.payment.from));
+        (routed, result)
     }
+}
+
+fn at_site_of(legs: &[CheckedLeg], part: AccountId) -> Vec<CheckedLeg> {
+    legs.iter().map(|leg| leg.at_site_of(part)).collect()
 }
 
 /// Returns true if a group has a reference and names a site, and a home of its payers could make it as well. That is

@@ -110,14 +110,13 @@ impl<'a> LineGroup<'a> {
             let legs: Vec<_> = lines.iter().zip(&self.ids).map(|(line, id)| line.leg(*id)).collect();
             let mut delivery = Delivery::new(Wait::Local, *within).together(true);
             delivery.has_new_ids = has_new_ids;
-            let mut replies = client.prepare_rows(&legs, delivery).send().await;
+            let replies = client.prepare_rows(&legs, delivery).send().await;
 
             // The usual case: no id has expired, so the replies are the results.
             if !replies.iter().any(has_expired) {
                 if replies.iter().any(|reply| matches!(reply, Err(ClientError::Conflict(_)))) {
                     check_references(client, lines, *within).await?;
                 }
-                client.refuse_rest_of_group(&mut replies);
                 return Ok(lines.iter().zip(replies).map(|(line, reply)| End::of_line(line, reply)).collect());
             }
 

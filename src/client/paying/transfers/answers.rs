@@ -153,8 +153,8 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         receipt.set_decision(outcome, home_answer.cause.take());
         receipt.paid = home_answer.paid;
         if let Some(split) = home_answer.split.take() {
+            receipt.id_known = split.id_known && !self.states[index].undecided;
             receipt.add_facts(*split);
-            receipt.id_known = receipt.is_repeated && !self.states[index].undecided;
         }
     }
 

@@ -1,0 +1,296 @@
+//! A retry gets the same response, whether its site remembers the id, has forgotten it, is down, or has left (R10).
+//!
+//! Site B decides every kind of order here, C is the home of the payee, and the requests go to the HTTP server of A.
+
+use std::collections::BTreeMap;
+use std::rc::Rc;
+use std::time::Duration;
+
+use paxos_banking::client::Client;
+use paxos_banking::actors::message::AdminCommand;
+use paxos_banking::ledger::HomeLimits;
+use paxos_banking::types::{NodeId, TransferId};
+use paxos_banking::wire::client::{CallBody, Known, ReplyBody};
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+use super::{OPENING, WITHIN, client, machine, plan, settle_all, sites, start};
+use crate::advances::{now_ms, start_clock};
+use crate::clients::ClientContext;
+use crate::faults::Nemesis;
+use crate::network::Set;
+use crate::world::simulate;
+
+const ACCOUNTS: &[&str] = &["promo", "card", "spare", "shop", "float"];
+const IDS_REMEMBERED: usize = 60;
+
+/// The fields in which two retries may differ.
+const MAY_DIFFER: [&str; 5] = [
+    // A site recognizes either the id or the reference.
+    "id_known",
+    "paid_before",
+    // Only a site that recognizes the order adds the present balances.
+    "balance",
+    "balance_text",
+    "balances",
+];
+
+struct Request {
+    name: String,
+    path: String,
+    body: Value,
+}
+
+struct Scene<'a> {
+    nemesis: Nemesis<'a>,
+    context: Rc<ClientContext>,
+    ids: Client,
+    requests: Vec<Request>,
+}
+
+fn home() -> NodeId {
+    sites()[1]
+}
+
+fn with(mut body: Value, more: &Value) -> Value {
+    body.as_object_mut().unwrap().extend(more.as_object().unwrap().clone());
+    body
+}
+
+fn sale(more: &Value) -> Value {
+    with(json!({ "from": "card@B", "to": "shop@C", "amount": 3 }), more)
+}
+
+/// Returns the rows of a batch, or else the only outcome.
+fn outcomes(response: &Value) -> Vec<Value> {
+    response["outcomes"].as_array().cloned().unwrap_or_else(|| vec![response.clone()])
+}
+
+/// Returns the fields that differ between two outcomes, with both values.
+fn differences(one: &Value, other: &Value, ignored: &[&str]) -> BTreeMap<String, String> {
+    let fields = [one, other].into_iter().flat_map(|outcome| outcome.as_object().unwrap().keys());
+    let compared = fields.filter(|field| !MAY_DIFFER.iter().chain(ignored).any(|name| name == field));
+    let different = compared.filter(|field| one[field] != other[field]);
+    different.map(|field| (field.clone(), format!("{} became {}", one[field], other[field]))).collect()
+}
+
+impl Scene<'_> {
+    async fn post(&self, path: &str, body: &Value) -> Value {
+        self.context.update_accesses(self.nemesis.world);
+        let call = self.nemesis.world.accesses()[&sites()[0]][0].http.post(&format!("/v1/{path}"), &[], body);
+        call.response.await.unwrap().body
+    }
+
+    fn with_id(&self, body: Value) -> Value {
+        with(body, &json!({ "id": self.ids.new_id() }))
+    }
+
+    /// Has an order approved, and keeps it for the retries. Returns its id.
+    async fn approve(&mut self, name: &str, path: &str, body: Value) -> String {
+        let body = if path == "batches" { body } else { self.with_id(body) };
+        let path = format!("{path}?wait=local");
+        let answers = outcomes(&self.post(&path, &body).await);
+        assert!(answers.iter().all(|answer| answer["outcome"] == "approved"), "{name}: {answers:?}");
+
+        self.requests.push(Request { name: name.to_owned(), path, body });
+        answers[0]["id"].as_str().unwrap().to_owned()
+    }
+
+    /// Makes every kind of order at B. None of them needs another site.
+    async fn approve_all_kinds(&mut self) {
+        self.approve("plain", "transfers", sale(&json!({}))).await;
+        self.approve("reference", "transfers", sale(&json!({ "reference": "order" }))).await;
+        self.approve("up to", "transfers", sale(&json!({ "up_to": true }))).await;
+        let list = json!({ "from": ["promo@B", "card@B"], "amount": OPENING + 1 });
+        self.approve("list", "transfers", sale(&list)).await;
+        for (name, together) in [("batch", false), ("group", true)] {
+            let rows = [json!({}), json!({ "up_to": true })].map(|more| self.with_id(sale(&more)));
+            self.approve(name, "batches", json!({ "transfers": rows, "together": together })).await;
+        }
+
+        let paid = self.approve("refunded", "transfers", sale(&json!({ "to": "shop@B", "reference": "back" }))).await;
+        let refund = json!({ "from": "shop@B", "to": "card@B", "amount": 1, "refund_of": paid });
+        self.approve("refund", "transfers", refund).await;
+
+        self.approve("open hold", "holds", sale(&json!({}))).await;
+        let hold = self.approve("charged hold", "holds", sale(&json!({}))).await;
+        self.approve("charge", "transfers", sale(&json!({ "from_hold": hold, "amount": 2 }))).await;
+        let hold = self.approve("released hold", "holds", sale(&json!({ "reference": "released" }))).await;
+        self.approve("release", "transfers", sale(&json!({ "from_hold": hold, "amount": 0 }))).await;
+
+        self.approve("opening", "accounts", json!({ "account": "new@B" })).await;
+        self.approve("freeze", "accounts/spare@B/state", json!({ "state": "frozen" })).await;
+        self.approve("reopening", "accounts/spare@B/state", json!({ "state": "open" })).await;
+        self.approve("freeze at a site", "accounts/spare@A/state", json!({ "state": "frozen", "at": "B" })).await;
+    }
+
+    /// Repeats each order, and gives it up if its route can. Returns all outcomes by name.
+    async fn repeat_all(&self) -> BTreeMap<String, Value> {
+        let mut all = BTreeMap::new();
+        for Request { name, path, body } in &self.requests {
+            let queries = if path.starts_with("accounts") { &[""][..] } else { &["", "&give_up=true"] };
+            for query in queries {
+                let rows = outcomes(&self.post(&format!("{path}{query}"), body).await);
+                all.extend(rows.into_iter().enumerate().map(|(row, one)| (format!("{name} {row}{query}"), one)));
+            }
+        }
+        all
+    }
+
+    /// Fills the memory of B with refusals, which move no money.
+    async fn make_home_forget(&self) {
+        let last = TransferId::from_parts(now_ms() - 1_000, 0);
+        for from in ["card@B", "promo@B", "shop@B", "spare@B", "new@B"] {
+            let refused = || self.with_id(sale(&json!({ "from": from, "to": "nobody@B" })));
+            let rows: Vec<_> = std::iter::repeat_with(refused).take(2 * IDS_REMEMBERED).collect();
+            self.post("batches", &json!({ "transfers": rows })).await;
+        }
+        settle_all(self.nemesis.world).await;
+
+        let ids = ["card@B", "promo@B", "shop@B", "spare@B"].map(|from| (last, from.parse().unwrap())).into();
+        let reply = self.nemesis.world.accesses()[&home()][0].service.answer(CallBody::Recall { ids }).await;
+        let Ok(ReplyBody::Recalled { known, .. }) = reply else { panic!("{reply:?}") };
+        assert_eq!(known, [Known::Forgotten; 4]);
+    }
+
+    /// Cuts the links between B and the other nodes. Clients still reach it.
+    async fn cut_home_off(&self) {
+        let [a, b, c] = sites();
+        self.nemesis.world.set(Set::Cut([(a, b), (b, a), (c, b), (b, c)].into())).await;
+    }
+
+    /// Removes B, which is down, and makes C its heir.
+    async fn remove_home(&mut self) {
+        let leave = AdminCommand::Leave { node: home(), heir: sites()[2], known: BTreeMap::new() };
+        self.nemesis.world.node(sites()[2]).unwrap().change(leave, WITHIN).await.unwrap();
+        self.nemesis.wait(WITHIN).await;
+    }
+
+    async fn replace_store_of_home(&mut self) {
+        self.nemesis.destroy(home()).await;
+        self.nemesis.heal_network().await;
+        self.nemesis.world.revive(home()).await;
+        while self.nemesis.world.record.borrow().is_out(home()) {
+            self.nemesis.wait(Duration::from_secs(3)).await;
+            self.nemesis.replace_stores().await;
+        }
+        self.nemesis.restart_halted().await;
+        self.nemesis.wait(WITHIN).await;
+    }
+}
+
+/// Runs a schedule in a bank without other faults, whose sites do not settle by themselves.
+fn play(schedule: impl AsyncFnOnce(&mut Scene<'_>)) {
+    simulate(async {
+        start_clock();
+        let mut plan = plan(0);
+        plan.limits = HomeLimits { ids_remembered_max: IDS_REMEMBERED, ..HomeLimits::default() };
+        plan.timing.settle_age = Some(Duration::from_secs(3_600));
+        let mut world = start(&plan, 0, ACCOUNTS).await;
+        let context = Rc::new(ClientContext::new(&world, plan.workload, OPENING));
+        let machine = machine(context.clone(), world.entropy.split());
+
+        let scene = async {
+            settle_all(&world).await;
+            let ids = client(&mut world);
+            let nemesis = Nemesis::new(&mut world, &plan, &context);
+            schedule(&mut Scene { nemesis, context: context.clone(), ids, requests: Vec::new() }).await;
+        };
+        machine.run(Box::pin(scene)).await;
+    });
+}
+
+#[test]
+fn r10_every_retry_has_the_same_description_wherever_its_approval_is_found() {
+    play(async |scene| {
+        scene.approve_all_kinds().await;
+        let routed = sale(&json!({ "at": "A", "reference": "at a site" }));
+        scene.approve("order at a site", "transfers", routed).await;
+        settle_all(scene.nemesis.world).await;
+        for (number, request) in scene.requests.iter().enumerate() {
+            if ["plain", "list", "charge", "order at a site"].contains(&request.name.as_str()) {
+                let refund = json!({ "of": request.body["id"], "amount": 1, "reference": format!("refund {number}") });
+                assert_eq!(scene.post("refunds", &refund).await["outcome"], "approved");
+            }
+        }
+        settle_all(scene.nemesis.world).await;
+
+        let remembered = scene.repeat_all().await;
+        assert!(remembered.values().all(|outcome| outcome["outcome"] == "approved"), "{remembered:#?}");
+        let states = ["open", "charged", "released"].map(|name| &remembered[&format!("{name} hold 0")]["hold_state"]);
+        assert_eq!(states, ["open", "charged", "ended"]);
+        assert_eq!(["plain 0", "charge 0", "up to 0"].map(|name| remembered[name]["kept"].clone()), [2, 1, 3]);
+
+        let mut wrong = Vec::new();
+        let mut compare = |stage: &str, retries: BTreeMap<String, Value>, ignored: &[&str]| {
+            for (name, retry) in retries {
+                let fields = differences(&remembered[&name], &retry, ignored);
+                wrong.extend((!fields.is_empty()).then(|| format!("{stage}, {name}: {fields:?}")));
+            }
+        };
+        scene.make_home_forget().await;
+        compare("forgotten", scene.repeat_all().await, &[]);
+
+        // Only orders with a choice of site are sought elsewhere, and no other site can tell that a hold is still open.
+        scene.nemesis.destroy(home()).await;
+        let mut retries = scene.repeat_all().await;
+        assert_eq!(retries["open hold 0"]["outcome"], "unknown");
+        retries.retain(|_, retry| retry["outcome"] == "approved" || retry["outcome"] == "refused");
+        for name in ["charged hold 0", "released hold 0", "charge 0", "order at a site 0"] {
+            assert!(retries.contains_key(name), "{name} is in a block");
+        }
+        compare("down", retries, &["not_heard", "can_still_pay", "can_still_pay_text"]);
+
+        scene.remove_home().await;
+        compare("removed", scene.repeat_all().await, &[]);
+        assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    });
+}
+
+#[test]
+fn r19_every_order_that_a_lost_store_may_have_approved_is_unknown_and_expired_at_once() {
+    for is_removed in [false, true] {
+        play(async |scene| {
+            scene.cut_home_off().await;
+            scene.approve_all_kinds().await;
+            let rows = [scene.with_id(sale(&json!({}))), sale(&json!({ "reference": "without an id" }))];
+            scene.approve("group with one id", "batches", json!({ "transfers": rows, "together": true })).await;
+
+            if is_removed {
+                scene.nemesis.destroy(home()).await;
+                scene.remove_home().await;
+            } else {
+                scene.replace_store_of_home().await;
+            }
+
+            let began = Instant::now();
+            let mut retries = scene.repeat_all().await;
+            retries.retain(|_, retry| retry["outcome"] != "unknown" || retry["reason"]["code"] != "expired");
+            assert!(retries.is_empty(), "removed: {is_removed}: {:#}", json!(retries));
+            assert!(began.elapsed() < WITHIN, "no order waits for its deadline");
+
+            let again = scene.with_id(sale(&json!({ "reference": "order" })));
+            assert_eq!(scene.post("transfers", &again).await["outcome"], "approved");
+            assert_eq!(scene.repeat_all().await["reference 0"]["paid_before"], again["id"]);
+        });
+    }
+}
+
+#[test]
+fn c6_a_retry_counts_the_void_of_its_own_site_once_before_and_after_its_block() {
+    play(async |scene| {
+        let at_till = sale(&json!({ "at": "B", "alone": true, "reference": "sale" }));
+        let id = scene.approve("sale", "transfers", at_till).await;
+        settle_all(scene.nemesis.world).await;
+
+        scene.cut_home_off().await;
+        let void = json!({ "from": "shop@B", "to": "card@B", "amount": 1, "refund_of": id, "at": "B", "alone": true });
+        scene.approve("void", "transfers", void).await;
+        assert_eq!(scene.repeat_all().await["sale 0"]["kept"], 2);
+
+        scene.nemesis.heal_network().await;
+        scene.nemesis.wait(WITHIN).await;
+        settle_all(scene.nemesis.world).await;
+        assert_eq!(scene.repeat_all().await["sale 0"]["kept"], 2);
+    });
+}
