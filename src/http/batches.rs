@@ -219,6 +219,11 @@ impl BatchSender<'_> {
         // This step can fail the whole request, so it comes before anything is sent.
         let invalid = self.describe_invalid(batch)?;
 
+        // A lost store may have approved the whole group, so none of its legs may look unpaid.
+        if self.together && batch.checked.errors.values().any(|error| *error == OrderError::MayBeLost) {
+            return batch.legs.iter().map(|leg| unsendable_row(leg, OrderError::MayBeLost, self.client)).collect();
+        }
+
         let none_sent = |why: &str| {
             let reason = ReasonJson::new(&Refusal::Together, Some(why.to_owned()));
             batch.checked.sendable.iter().map(|leg| not_sent(leg, reason.clone())).collect()

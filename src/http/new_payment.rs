@@ -248,6 +248,7 @@ pub(super) fn unsendable_row(leg: &OneLeg, error: OrderError, client: &Client) -
         | OrderError::Site(_)
         | OrderError::Details(_) => OutcomeCode::Refused,
         OrderError::Excluded(_) if leg.manner.pays_part => OutcomeCode::Refused,
+        OrderError::MayBeLost => OutcomeCode::Unknown,
         _ => OutcomeCode::NotSent,
     };
 

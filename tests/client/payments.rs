@@ -98,6 +98,7 @@ async fn a_forgotten_payment_of_a_part_is_unknown_until_a_search_finds_it() {
     let command = ["transfer", "A", "B", "50", "--up-to", "--id", ID, "--nodes", &home.address];
     let (status, first) = json_of(&command).await;
     assert_eq!((status, &first["outcome"]), (4, &json!("unknown")), "{first}");
+    assert_eq!(first["reason"]["code"], "deadline", "a retry helps after a failed search, unlike after `expired`");
     let (status, second) = json_of(&command).await;
     assert_eq!((status, &second["amount"], &second["rest"]), (0, &json!(35), &json!(15)), "{second}");
 }

@@ -79,7 +79,7 @@ impl Running {
         Self { server, client, blocks }
     }
 
-    /// Makes blocks whose ids ascend from this one on, and stops.
+    /// Makes blocks whose ids ascend from this one on, finds one of them, and stops.
     async fn grow(mut self, first_id: u128) {
         let opening = Opening { id: id(first_id), account: account("shop@A"), wait: Wait::Settled };
         self.server.node().open(opening).await.unwrap();
@@ -88,6 +88,10 @@ impl Running {
                 self.client.send(transfers(Wait::Settled, 20_000, &[(first_id + number, "A", "shop@A", 1)])).await;
             self.client.outcomes(tag, 1).await;
         }
+
+        let read_before = self.blocks.load(Ordering::Relaxed);
+        assert!(self.finds(first_id + 100).await);
+        assert_eq!(self.blocks.load(Ordering::Relaxed), read_before + 1, "a search reads only the block with the id");
         self.server.stop().await;
     }
 
@@ -126,6 +130,8 @@ async fn the_ranges_of_ids_outlive_a_start_and_those_of_another_chain_are_comput
     assert_eq!(restarted.blocks.load(Ordering::Relaxed), 1, "the last block shows that the file fits");
     assert!(restarted.finds(1_300).await);
     assert_eq!(restarted.blocks.load(Ordering::Relaxed), 1 + 256);
+    assert!(restarted.finds(1_400).await);
+    assert_eq!(restarted.blocks.load(Ordering::Relaxed), 1 + 256 + 1, "the first search has taken the fingerprints");
     restarted.server.stop().await;
 
     let other_disk = Disk::new();

@@ -8,7 +8,7 @@ use futures_util::future::{BoxFuture, join_all};
 
 use super::checked_leg::CheckedLeg;
 use super::leg::{LegKind, OneLeg, OrderError};
-use crate::client::Client;
+use crate::client::{Client, ClientError};
 use crate::ledger::exclusions::REPLACED_HOLD_AMONG_LEGS;
 use crate::ledger::extras::TOGETHER_MAX;
 
@@ -96,7 +96,7 @@ impl Client {
         let to = leg.payment.to;
         if let LegKind::ReplaceHold(old) = leg.kind {
             if !asked.knows_hold {
-                leg.payment.details = self.details_instead_of(old, &leg, within).await?;
+                leg.payment.details = self.details_instead_of(old, &leg, within).await.map_err(failed_search)?;
                 leg.old_payers = self.payers_if_lacking(old, asked, within / 2).await?.map(Box::new);
             }
         } else if asked.kind.is_hold() && leg.payment.details.until_ms.is_none() {
@@ -125,6 +125,10 @@ impl Client {
         let payers: Vec<_> = legs.iter().flat_map(CheckedLeg::payers).collect();
         self.find_two_homes(&payers, within).await.map_or(Ok(()), |[one, other]| Err(OrderError::Homes(one, other)))
     }
+}
+
+fn failed_search(error: ClientError) -> OrderError {
+    if error.node_error().is_some_and(|error| error.is_lost_store()) { OrderError::MayBeLost } else { error.into() }
 }
 
 /// Returns true if the check of a leg may have to ask the bank.

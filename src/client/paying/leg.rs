@@ -149,6 +149,13 @@ pub enum OrderError {
     /// The metadata is invalid.
     #[error(transparent)]
     Metadata(#[from] MetadataError),
+    /// A lost store may have approved an earlier attempt of the order, or the payment or hold that it names. The result
+    /// is unknown, and a retry cannot help until an operator has replayed the lost approvals.
+    #[error(
+        "The payment or hold was not found, but a lost store may have approved it, and also this request. Nothing was \
+         sent now. Check the lost approvals, which may still be replayed."
+    )]
+    MayBeLost,
 }
 
 impl OrderError {
@@ -167,6 +174,7 @@ impl OrderError {
             Self::SoldElsewhere(..) => "refund_elsewhere",
             Self::HiddenPayers => "hidden_payers",
             Self::NotAllHeard(_) => "not_all_heard",
+            Self::MayBeLost => "expired",
         }
     }
 }

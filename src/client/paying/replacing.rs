@@ -72,7 +72,7 @@ impl Client {
         }
         let findings = self.find_from(id, from, within).await?;
         let approved = findings.found.into_iter().find(is_approved_hold);
-        let first_error = findings.not_heard.into_values().next();
+        let first_error = findings.not_heard.into_values().min_by_key(|error| error.is_lost_store());
         match (approved, first_error) {
             // A site that was not heard may have the hold.
             (None, Some(error)) => Err(ClientError::of(error)),

@@ -49,12 +49,22 @@ impl<T> Findings<T> {
     }
 }
 
+impl NodeError {
+    /// Returns true if a node has not found an id that its lost store may have approved (R19).
+    pub(in crate::client) fn is_lost_store(&self) -> bool {
+        matches!(self, Self::Failed { failure, .. } if failure.says_may_be_lost())
+    }
+}
+
 impl Findings {
     /// Returns the nodes that count as not heard only because a lost store may have approved the id (R19).
     pub(crate) fn lost_stores(&self) -> impl Iterator<Item = NodeId> {
-        let is_lost =
-            |error: &NodeError| matches!(error, NodeError::Failed { failure, .. } if failure.says_may_be_lost());
-        self.not_heard.iter().filter(move |(_, error)| is_lost(error)).map(|(node, _)| *node)
+        self.not_heard.iter().filter(|(_, error)| error.is_lost_store()).map(|(node, _)| *node)
+    }
+
+    /// Returns true if some nodes were not heard, and all of them only because of their lost stores.
+    pub(in crate::client) fn lacks_only_lost_stores(&self) -> bool {
+        !self.not_heard.is_empty() && self.not_heard.values().all(|error| error.is_lost_store())
     }
 
     /// Returns the outcome of the id for this account.

@@ -33,6 +33,7 @@ impl Client {
         let hold = match holds[..] {
             [hold] => hold,
             [] if findings.not_heard.is_empty() => return Err(OrderError::UnknownHold),
+            [] if findings.lacks_only_lost_stores() => return Err(OrderError::MayBeLost),
             [] => return Err(OrderError::NotAllHeard(findings.not_heard.keys().copied().collect())),
             _ => return Err(OrderError::SeveralHolds),
         };

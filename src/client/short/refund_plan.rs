@@ -53,6 +53,8 @@ pub(super) enum Question {
 pub(super) struct Answers {
     /// The sales, and the nodes that were not heard.
     pub(super) sales: BTreeMap<Search, (Vec<Sale>, BTreeSet<NodeId>)>,
+    /// True if a search for the sales has missed a node for another reason than its lost store.
+    pub(super) has_missed_node: bool,
     pub(super) other_uses: Option<OtherUses>,
     /// The name as an id, if a request with that id was refused.
     pub(super) refused: Option<TransferId>,

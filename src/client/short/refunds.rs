@@ -34,9 +34,33 @@ impl Client {
         loop {
             match plan(&answers) {
                 Ok(planned) => return Ok(planned),
-                Err(Stop::Fail(error)) => return Err(error),
+                Err(Stop::Fail(error)) => return Err(self.doubt_if_lost(error, leg, &answers, delivery).await),
                 Err(Stop::Ask(question)) => self.find_out(question, leg, lookup, &mut answers, delivery).await?,
             }
+        }
+    }
+
+    /// Replaces the error of a refund whose sale was not found, if a lost store may have approved the sale or the refund.
+    /// An operator may still repeat both (R19).
+    async fn doubt_if_lost(
+        &self,
+        error: OrderError,
+        leg: &OneLeg,
+        answers: &Answers,
+        delivery: Delivery,
+    ) -> OrderError {
+        let has_sales = answers.sales.values().any(|(sales, _)| !sales.is_empty());
+        match (&error, leg.id) {
+            (OrderError::NotAllHeard(_), _) if !has_sales && !answers.has_missed_node => OrderError::MayBeLost,
+            (OrderError::UnknownPayment(_) | OrderError::NotRefundable { .. }, Some(id)) => {
+                match self.search_id_at(leg.site, id, Payer::Any, search_time(leg.site, delivery)).await {
+                    Ok(findings) if findings.not_heard.is_empty() => error,
+                    Ok(findings) if findings.lacks_only_lost_stores() => OrderError::MayBeLost,
+                    Ok(findings) => OrderError::NotAllHeard(findings.not_heard.into_keys().collect()),
+                    Err(failure) => failure.into(),
+                }
+            }
+            _ => error,
         }
     }
 
@@ -66,6 +90,7 @@ impl Client {
                 let payers = sales.iter().flat_map(Sale::named_payers).map(|payer| payer.whole()).collect();
                 let payers = self.matching_payers(lookup, payers, &heard, within).await?;
                 sales.retain(|sale| sale.named_payers().any(|payer| payers.contains(&payer.whole())));
+                answers.has_missed_node |= silent.values().any(|error| !error.is_lost_store());
                 answers.sales.insert(search, (sales, silent.into_keys().collect()));
             }
             Question::OtherUses(site) => {

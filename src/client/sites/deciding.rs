@@ -217,7 +217,7 @@ impl Sites for Client {
         }
         Fate::Absent(match findings.not_heard.values().next() {
             None => Absence::Never,
-            Some(_) if findings.lost_stores().count() == findings.not_heard.len() => Absence::Lost,
+            Some(_) if findings.lacks_only_lost_stores() => Absence::Lost,
             Some(error) => Absence::NotHeard(Some(error.clone())),
         })
     }

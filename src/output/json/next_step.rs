@@ -269,6 +269,7 @@ impl From<&OrderError> for Code<'static> {
         match error {
             OrderError::Client(error) => error.into(),
             OrderError::NotAllHeard(_) => Self::NOT_ALL_HEARD,
+            OrderError::MayBeLost => (&Why::Expired).into(),
             OrderError::Excluded(_)
             | OrderError::Details(_)
             | OrderError::Site(_)

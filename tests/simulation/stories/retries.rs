@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
 
-use paxos_banking::client::Client;
 use paxos_banking::actors::message::AdminCommand;
+use paxos_banking::client::Client;
 use paxos_banking::ledger::HomeLimits;
 use paxos_banking::types::{NodeId, TransferId};
 use paxos_banking::wire::client::{CallBody, Known, ReplyBody};
@@ -117,6 +117,17 @@ impl Scene<'_> {
         self.approve("charge", "transfers", sale(&json!({ "from_hold": hold, "amount": 2 }))).await;
         let hold = self.approve("released hold", "holds", sale(&json!({ "reference": "released" }))).await;
         self.approve("release", "transfers", sale(&json!({ "from_hold": hold, "amount": 0 }))).await;
+
+        // These orders take their accounts from a sale or a hold.
+        self.approve("refund by id", "refunds", json!({ "of": paid, "amount": 1, "reference": "some" })).await;
+        self.approve("void", "refunds", json!({ "of": "back", "reference": "rest" })).await;
+        let hold = self.approve("replaced hold", "holds", sale(&json!({}))).await;
+        let hold = self.approve("replacement", "holds", sale(&json!({ "instead_of": hold }))).await;
+        let hold = self.approve("short replacement", &format!("holds/{hold}/replace"), json!({ "amount": 4 })).await;
+        self.approve("short charge", &format!("holds/{hold}/charge"), json!({ "amount": 4 })).await;
+        let to_return = self.approve("exchanged", "transfers", sale(&json!({ "to": "shop@B" }))).await;
+        let rows = [sale(&json!({})), json!({ "of": to_return, "reference": "exchange" })].map(|row| self.with_id(row));
+        self.approve("exchange", "batches", json!({ "transfers": rows, "together": true })).await;
 
         self.approve("opening", "accounts", json!({ "account": "new@B" })).await;
         self.approve("freeze", "accounts/spare@B/state", json!({ "state": "frozen" })).await;
@@ -265,7 +276,9 @@ fn r19_every_order_that_a_lost_store_may_have_approved_is_unknown_and_expired_at
 
             let began = Instant::now();
             let mut retries = scene.repeat_all().await;
-            retries.retain(|_, retry| retry["outcome"] != "unknown" || retry["reason"]["code"] != "expired");
+            retries.retain(|_, retry| {
+                [&retry["outcome"], &retry["reason"]["code"], &retry["next_step"]] != ["unknown", "expired", "person"]
+            });
             assert!(retries.is_empty(), "removed: {is_removed}: {:#}", json!(retries));
             assert!(began.elapsed() < WITHIN, "no order waits for its deadline");
 
