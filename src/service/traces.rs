@@ -81,8 +81,8 @@ impl Service {
             Verdict::Approved(Approval { seq, height: None, .. }) => seq < log_first,
             _ => false,
         };
-        // An id that was cancelled before it arrived may belong to another account.
-        if traces.iter().all(Found::was_never_seen) || traces.iter().any(lacks_height) {
+        // An id that was refused or cancelled here may be approved for another site or account.
+        if traces.iter().all(|found| matches!(found.verdict, Verdict::Refused(_))) || traces.iter().any(lacks_height) {
             let found = self.search(id, height, reads).await?;
             traces.retain(|trace| found.iter().all(|settled| settled.from != trace.from));
             traces.extend(found);

@@ -268,7 +268,7 @@ impl Client {
 
     /// Interprets a search that has found no approval for `part`.
     ///
-    /// That proves nothing unless the site of the part has searched its whole chain. A node does not search its chain if it
+    /// That proves nothing unless the site of the part has searched its whole chain. A node may skip its chain if it
     /// remembers another use of the id, and it stops at the first blocks that have the id.
     pub(super) fn absence(&self, search: &Result<Findings, ClientError>, part: AccountId) -> Absence {
         let findings = match search {

@@ -25,14 +25,13 @@ const ACCOUNTS: &[&str] = &["promo", "card", "spare", "shop", "float"];
 const IDS_REMEMBERED: usize = 60;
 
 /// The fields in which two retries may differ.
-const MAY_DIFFER: [&str; 5] = [
+const MAY_DIFFER: [&str; 4] = [
     // A site recognizes either the id or the reference.
     "id_known",
     "paid_before",
     // Only a site that recognizes the order adds the present balances.
     "balance",
     "balance_text",
-    "balances",
 ];
 
 struct Request {
@@ -66,12 +65,14 @@ fn outcomes(response: &Value) -> Vec<Value> {
     response["outcomes"].as_array().cloned().unwrap_or_else(|| vec![response.clone()])
 }
 
-/// Returns the fields that differ between two outcomes, with both values.
-fn differences(one: &Value, other: &Value, ignored: &[&str]) -> BTreeMap<String, String> {
-    let fields = [one, other].into_iter().flat_map(|outcome| outcome.as_object().unwrap().keys());
-    let compared = fields.filter(|field| !MAY_DIFFER.iter().chain(ignored).any(|name| name == field));
-    let different = compared.filter(|field| one[field] != other[field]);
-    different.map(|field| (field.clone(), format!("{} became {}", one[field], other[field]))).collect()
+/// Removes the fields that may differ from an outcome and its parts.
+fn comparable(outcome: &Value, ignored: &[&str]) -> Value {
+    let mut fields = outcome.as_object().unwrap().clone();
+    fields.retain(|field, _| !MAY_DIFFER.iter().chain(ignored).any(|name| name == field));
+    if let Some(Value::Array(parts)) = fields.get_mut("parts") {
+        *parts = parts.iter().map(|part| comparable(part, ignored)).collect();
+    }
+    Value::Object(fields)
 }
 
 impl Scene<'_> {
@@ -235,8 +236,10 @@ fn r10_every_retry_has_the_same_description_wherever_its_approval_is_found() {
         let mut wrong = Vec::new();
         let mut compare = |stage: &str, retries: BTreeMap<String, Value>, ignored: &[&str]| {
             for (name, retry) in retries {
-                let fields = differences(&remembered[&name], &retry, ignored);
-                wrong.extend((!fields.is_empty()).then(|| format!("{stage}, {name}: {fields:?}")));
+                let [before, now] = [&remembered[&name], &retry].map(|outcome| comparable(outcome, ignored));
+                if before != now {
+                    wrong.push(format!("{stage}, {name}: {before} became {now}"));
+                }
             }
         };
         scene.make_home_forget().await;
@@ -253,7 +256,8 @@ fn r10_every_retry_has_the_same_description_wherever_its_approval_is_found() {
         compare("down", retries, &["not_heard", "can_still_pay", "can_still_pay_text"]);
 
         scene.remove_home().await;
-        compare("removed", scene.repeat_all().await, &[]);
+        // An heir that recognizes a reference names itself as the origin.
+        compare("removed", scene.repeat_all().await, &["origin"]);
         assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     });
 }
@@ -296,10 +300,11 @@ fn c6_a_retry_counts_the_void_of_its_own_site_once_before_and_after_its_block() 
         let id = scene.approve("sale", "transfers", at_till).await;
         settle_all(scene.nemesis.world).await;
 
-        scene.cut_home_off().await;
         let void = json!({ "from": "shop@B", "to": "card@B", "amount": 1, "refund_of": id, "at": "B", "alone": true });
         scene.approve("void", "transfers", void).await;
-        assert_eq!(scene.repeat_all().await["sale 0"]["kept"], 2);
+        scene.cut_home_off().await;
+        let retries = scene.repeat_all().await;
+        assert_eq!((&retries["void 0"]["height"], &retries["sale 0"]["kept"]), (&Value::Null, &json!(2)));
 
         scene.nemesis.heal_network().await;
         scene.nemesis.wait(WITHIN).await;
