@@ -176,7 +176,7 @@ export class Client extends Operations<Promise<PaymentResult>, Promise<ChangeRes
         });
     }
 
-    /** Lists settled payments, the newest first. */
+    /** Lists settled payments in chain order, the last settled first. */
     payments({ page_size, deadline_ms, signal, ...conditions }: PaymentFilter = {}): PagedListing<Payment> {
         const query = { ...paymentQuery(conditions), page_size, deadline_ms, signal };
         return this.#list('payments', 'payments', query, (cursor) => ({ before: cursor }));

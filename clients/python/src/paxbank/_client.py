@@ -91,7 +91,7 @@ class Client(Operations[PaymentResult, ChangeResult]):
         return self._list(account_pages(**conditions))
 
     def payments(self, **conditions: Unpack[PaymentFilter]) -> Listing[Payment]:
-        """Lists settled payments, the newest first."""
+        """Lists settled payments in chain order, the last settled first."""
         return self._list(payment_pages(**conditions))
 
     def totals(
@@ -195,7 +195,7 @@ class AsyncClient(Operations[Coroutine[Any, Any, PaymentResult], Coroutine[Any, 
         return self._list(account_pages(**conditions))
 
     def payments(self, **conditions: Unpack[PaymentFilter]) -> AsyncListing[Payment]:
-        """Lists settled payments, the newest first."""
+        """Lists settled payments in chain order, the last settled first."""
         return self._list(payment_pages(**conditions))
 
     async def totals(
