@@ -107,7 +107,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "More than 1 % of the payments at {{ $labels.instance }} take over a second"
-          advice: Check the disk. Payments with insufficient funds are also slower, because they wait for a settlement.
+          advice: Search the log of the node for "slow order", which says what the payments have waited for.
       - alert: PaxbankPaidTwice
         expr: increase(paxbank_paid_twice_total[30m]) > 0
         labels: { severity: warning }

@@ -412,7 +412,9 @@ impl PersistenceActor {
         let plan = Arc::new(self.journal.plan(records));
         debug!(number = plan.number, requests = acks.len(), "writing");
 
-        self.current_write = Some(CurrentWrite { began: Instant::now(), plan, acks, failed_attempts: 0 });
+        let began = Instant::now();
+        self.health.begin_write(began);
+        self.current_write = Some(CurrentWrite { began, plan, acks, failed_attempts: 0 });
         self.attempt_write(ctx);
     }
 
@@ -434,6 +436,7 @@ impl PersistenceActor {
     fn finish_write(&mut self, duration: Duration, ctx: &mut Context<Self>) {
         let Some(write) = self.current_write.take() else { return };
         self.last_write.duration = duration;
+        self.health.end_write();
         if let Some(counts) = &self.counts {
             counts.record_sync(duration);
         }

@@ -1,12 +1,30 @@
-//! Tells the roles that take orders whether the store is known to be down (R10).
+//! Tells the roles that take orders whether the store is known to be down (R10), and whether it was slow.
 
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
 
-/// A flag that only Persistence sets. It is shared, because asking Persistence would cost each order two messages.
+use tokio::time::Instant;
+
+use crate::client::locked;
+use crate::wire::delays::NOTABLE;
+
+/// State that only Persistence sets. It is shared, because asking Persistence would cost each order two messages.
 #[derive(Clone, Default)]
 pub(crate) struct StoreHealth {
     is_down: Arc<AtomicBool>,
+    writes: Arc<Mutex<WriteTimes>>,
+}
+
+#[derive(Default)]
+struct WriteTimes {
+    current_began: Option<Instant>,
+    last_slow_ended: Option<Instant>,
+}
+
+impl WriteTimes {
+    fn is_current_slow(&self) -> bool {
+        self.current_began.is_some_and(|began| began.elapsed() >= NOTABLE)
+    }
 }
 
 impl StoreHealth {
@@ -15,7 +33,25 @@ impl StoreHealth {
         self.is_down.load(Ordering::Relaxed)
     }
 
+    /// Returns true if the store is down, or a slow write was in progress at some time since `then`.
+    pub(crate) fn was_slow_since(&self, then: Instant) -> bool {
+        let writes = locked(&self.writes);
+        self.is_down() || writes.is_current_slow() || writes.last_slow_ended.is_some_and(|ended| ended > then)
+    }
+
     pub(super) fn set_down(&self, is_down: bool) {
         self.is_down.store(is_down, Ordering::Relaxed);
+    }
+
+    pub(super) fn begin_write(&self, now: Instant) {
+        locked(&self.writes).current_began = Some(now);
+    }
+
+    pub(super) fn end_write(&self) {
+        let mut writes = locked(&self.writes);
+        if writes.is_current_slow() {
+            writes.last_slow_ended = Some(Instant::now());
+        }
+        writes.current_began = None;
     }
 }

@@ -20,6 +20,7 @@ use super::payments::{OTHER_ORDER, asked, check_given_up, json_response, outcome
 use super::pool::Borrowed;
 use super::refusals::{Recorded, Refusals};
 use super::short_bodies::BatchPayment;
+use super::timing;
 use super::units::{check_unambiguous, check_units};
 use super::waiting::{OrderTerms, WaitParams};
 use crate::client::{
@@ -99,6 +100,7 @@ pub(super) async fn make_transfers(
     check_limits(&transfers, together)?;
 
     let turn = caller.queue(&transfers, reference.as_ref().or(key.as_ref()), terms.deadline);
+    let timed = timing::start(&transfers, reference.as_ref().or(key.as_ref()), terms);
     check_unambiguous(&caller, transfers.iter().filter_map(|new| new.units())).await?;
 
     let readings = KeyReadings::new(&request, key)?;
@@ -107,7 +109,7 @@ pub(super) async fn make_transfers(
         let keys: Vec<_> = key.into_iter().chain(reference).collect();
         pay(&client, transfers, &keys, together, terms, refusals).await
     };
-    let (status, outcomes) = caller.run_to_completion(|client| turn.run(client, pay_all)).await??;
+    let (status, outcomes) = caller.run_to_completion(timed, |client| turn.run(client, pay_all)).await??;
 
     let count = outcomes.len();
     Ok(json_response(status, &BatchOutcomes { outcomes }, count))

@@ -16,7 +16,9 @@ use super::payments::{self, is_far_ahead};
 use super::pool::Borrowed;
 use super::waiting::TimeoutParams;
 use crate::client::{Client, ClientError, Outcome};
+use crate::ledger::Wait;
 use crate::output::json::{OutcomeCode, OutcomeJson, Purpose};
+use crate::service::TimedOrder;
 use crate::types::{AccountId, NodeId, ShortList, TransferId};
 
 /// Time limit for looking up the request that used the id.
@@ -78,7 +80,7 @@ pub(super) async fn cancel_transfer(
         let named = payers[0].account().unwrap_or(from.first());
         Ok::<_, Problem>(OutcomeJson::of_cancelling(&client, id, named, &payers, &receipt, findings.as_ref()).await)
     };
-    let mut outcome = caller.run_to_completion(cancel).await??;
+    let mut outcome = caller.run_to_completion(TimedOrder::start(Wait::Local, Some(id), None), cancel).await??;
     outcome.state_next_step(Purpose::GivingUp);
 
     let status = match outcome.outcome {

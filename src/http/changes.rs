@@ -10,6 +10,7 @@ use super::waiting::SettleParams;
 use crate::client::{AccountChange, Client, Order};
 use crate::ledger::{Action, Wait};
 use crate::output::json::{OutcomeJson, Purpose};
+use crate::service::TimedOrder;
 
 /// Runs `send` to its end, and completes the outcome that it returns.
 pub(super) async fn change_account(
@@ -20,6 +21,8 @@ pub(super) async fn change_account(
     send: impl AsyncFnOnce(&Client, &Order<AccountChange>) -> Result<Box<OutcomeJson>, Problem> + 'static,
 ) -> Result<Box<OutcomeJson>, Problem> {
     let wanted = order.wait;
+    let reference = order.legs.texts.as_ref().ok().and_then(|texts| texts.reference.as_deref());
+    let timed = TimedOrder::start(wanted, order.legs.id, reference);
     let changes_state = matches!(order.action(), Action::Set { .. });
 
     let offline = settling.wait.is_none().then(|| cut_off::is_offline(request));
@@ -31,7 +34,7 @@ pub(super) async fn change_account(
         }
         send(&client, &order).await
     };
-    let mut outcome = caller.run_to_completion(change).await??;
+    let mut outcome = caller.run_to_completion(timed, change).await??;
     outcome.note_wait(wanted);
 
     // The node may have noticed an outage only while the request waited.

@@ -6,17 +6,15 @@
 
 use std::collections::VecDeque;
 use std::future::{Ready, ready};
-use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use actix_web::dev::Payload;
-use actix_web::http::header::{AUTHORIZATION, HeaderName};
+use actix_web::http::header::AUTHORIZATION;
 use actix_web::{FromRequest, HttpRequest, web};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::task::AbortHandle;
 use tokio::time::{Instant, sleep};
-use tracing::instrument::Instrumented;
 use tracing::{Instrument as _, Span, debug_span};
 
 use super::answer::Problem;
@@ -24,8 +22,9 @@ use super::key::Key;
 use super::new_payment::NewPayment;
 use super::pool::{Borrowed, ClientPool, Login, Sharing};
 use super::turns::{OrderNames, Turn, Turns};
-use super::{ServerState, till};
+use super::{ServerState, Watched, till, timing};
 use crate::client::locked;
+use crate::service::TimedOrder;
 use crate::types::{ClientName, NodeId};
 use crate::wire::access::Access;
 use crate::wire::access::identity::Fingerprint;
@@ -41,6 +40,7 @@ const FREE_WITHIN: Duration = Duration::from_secs(1);
 pub(super) struct Clients {
     pool: Arc<ClientPool>,
     access: Option<Access>,
+    monitor: Watched,
     slots: Arc<Semaphore>,
     turns: Arc<Turns>,
     /// Running work whose callers have disconnected, the oldest first. New requests can take its slots.
@@ -48,9 +48,9 @@ pub(super) struct Clients {
 }
 
 impl Clients {
-    pub(super) fn new(pool: Arc<ClientPool>, access: Option<Access>) -> Arc<Self> {
+    pub(super) fn new(pool: Arc<ClientPool>, access: Option<Access>, monitor: Watched) -> Arc<Self> {
         let slots = Arc::new(Semaphore::new(ORDERS_MAX));
-        Arc::new(Self { pool, access, slots, turns: Arc::default(), abandoned: Mutex::default() })
+        Arc::new(Self { pool, access, monitor, slots, turns: Arc::default(), abandoned: Mutex::default() })
     }
 
     /// Admits a caller that has a token of this bank, or needs none. The node that decides a request checks the
@@ -183,14 +183,16 @@ impl HttpCaller {
     /// After a disconnect, the work may be aborted if other requests need its slot.
     pub(super) async fn run_to_completion<F: Future<Output: 'static> + 'static>(
         &self,
+        order: TimedOrder,
         work: impl FnOnce(Borrowed) -> F,
     ) -> Result<F::Output, Problem> {
-        self.run_order(Sharing::IfNeeded, work).await
+        self.run_order(order, Sharing::IfNeeded, work).await
     }
 
     /// Like [`Self::run_to_completion`], with a choice of the client.
     pub(super) async fn run_order<F: Future<Output: 'static> + 'static>(
         &self,
+        order: TimedOrder,
         sharing: Sharing,
         work: impl FnOnce(Borrowed) -> F,
     ) -> Result<F::Output, Problem> {
@@ -205,8 +207,11 @@ impl HttpCaller {
 
         // The future is large and still mostly empty. Allocating first lets the compiler create it in place.
         let work = Box::into_pin(Box::write(Box::new_uninit(), work(client)));
+        let order = TimedOrder { trace_id: self.trace_id, ..order };
+        let work = timing::watch(work.instrument(span), order, self.clients.monitor.clone());
+
         let mut running = RunningOrder { clients: &self.clients, work: None };
-        let (work, _) = running.work.insert((work.instrument(span), slot));
+        let (work, _) = running.work.insert((work, slot));
         let output = work.await;
         running.work = None;
         Ok(output)
@@ -222,7 +227,7 @@ impl HttpCaller {
 /// Work with its slot. If this is dropped before the work has ended, a task continues it, and offers the slot to others.
 struct RunningOrder<'a, F: Future<Output: 'static> + 'static> {
     clients: &'a Clients,
-    work: Option<(Instrumented<Pin<Box<F>>>, OwnedSemaphorePermit)>,
+    work: Option<(F, OwnedSemaphorePermit)>,
 }
 
 impl<F: Future<Output: 'static> + 'static> Drop for RunningOrder<'_, F> {
@@ -242,11 +247,9 @@ impl FromRequest for HttpCaller {
     fn from_request(request: &HttpRequest, _: &mut Payload) -> Self::Future {
         let server_state = request.app_data::<web::Data<ServerState>>().expect("the server has it");
         let caller = server_state.clients.admit(token(request));
-        ready(
-            caller.and_then(|caller| {
-                Ok(Self { till_site: till::site_of(request)?, trace_id: trace_id(request), ..caller })
-            }),
-        )
+        ready(caller.and_then(|caller| {
+            Ok(Self { till_site: till::site_of(request)?, trace_id: timing::trace_id(request), ..caller })
+        }))
     }
 }
 
@@ -261,13 +264,6 @@ pub(super) async fn wait_for_slot<T>(take: impl Fn() -> Option<T>) -> Option<T> 
         }
     }
     take()
-}
-
-/// Returns the trace id in a W3C `traceparent` header, which is `VERSION-TRACE-PARENT-FLAGS`. Ignores an invalid header.
-fn trace_id(request: &HttpRequest) -> Option<u128> {
-    static HEADER: HeaderName = HeaderName::from_static("traceparent");
-    let digits = request.headers().get(&HEADER)?.to_str().ok()?.split('-').nth(1)?;
-    u128::from_str_radix(digits, 16).ok().filter(|id| digits.len() == 32 && *id != 0)
 }
 
 /// Returns the bearer token of a request.

@@ -13,11 +13,14 @@ use actix_web::http::{Method, StatusCode};
 use actix_web::middleware::Next;
 use actix_web::{Error, HttpMessage as _, ResponseError as _, web};
 use tokio::sync::Semaphore;
+use tokio::time::Instant;
 use tracing::info;
 
 use super::answer::Problem;
 use super::clients::token;
 use super::half_closed::{HALF_CLOSED_MAX, SocketWatch};
+use super::timing::trace_id;
+use crate::client::millis;
 use crate::output::json::Code;
 use crate::service::audit::TARGET as AUDIT;
 use crate::types::text::printable;
@@ -92,6 +95,8 @@ struct AuditedRequest {
     /// `None` if the caller closed the connection before the response.
     status: Option<StatusCode>,
     has_account_data: bool,
+    began: Instant,
+    trace_id: Option<u128>,
 }
 
 /// Marks a response to an open page that contains data of accounts, not only the state of the nodes.
@@ -101,7 +106,15 @@ impl AuditedRequest {
     fn of(request: &ServiceRequest) -> Self {
         let shown = token(request.request()).map(|token| Fingerprint::of(token.as_bytes()).to_string());
         let what = format!("{} {}", request.method(), printable(request.path()));
-        Self { from: request.peer_addr(), shown, what, status: None, has_account_data: false }
+        Self {
+            from: request.peer_addr(),
+            shown,
+            what,
+            status: None,
+            has_account_data: false,
+            began: Instant::now(),
+            trace_id: trace_id(request.request()),
+        }
     }
 }
 
@@ -113,7 +126,9 @@ impl Drop for AuditedRequest {
         }
         let from = self.from.map(|from| from.to_string());
         let status = self.status.map(|status| status.as_u16());
-        info!(target: AUDIT, from, shown = self.shown, call = self.what, status, "HTTP");
+        let duration_ms = millis(self.began.elapsed());
+        let trace_id = self.trace_id.map(|id| format!("{id:032x}"));
+        info!(target: AUDIT, from, shown = self.shown, call = self.what, status, duration_ms, trace_id, "HTTP");
     }
 }
 

@@ -15,6 +15,7 @@ use super::payments::{outcome_response, pay, send};
 use super::pool::Borrowed;
 use super::refusals::Refusals;
 use super::short_bodies::Release;
+use super::timing;
 use super::waiting::{HoldParams, OrderTerms, TimeoutParams, WaitParams};
 use crate::client::keys::reference_for;
 use crate::client::{Client, Details, OneLeg, PreparedLeg, Refusal};
@@ -194,7 +195,9 @@ pub(super) async fn release_hold(
 
     let names =
         NewPayment { from_hold: Some(hold), reference: reference.clone().map(Into::into), ..NewPayment::default() };
-    let turn = caller.queue(&[names.into()], key.as_ref(), terms.deadline);
+    let names = [Box::new(names)];
+    let turn = caller.queue(&names, key.as_ref(), terms.deadline);
+    let timed = timing::start(&names, key.as_ref(), terms);
     let release = async move |client: Borrowed, refusals: &mut Refusals| {
         let id = key.as_ref().map(|key| key.release_id(hold));
         let manner = Manner { is_alone: site.is_some(), ..Manner::default() };
@@ -212,7 +215,7 @@ pub(super) async fn release_hold(
             .decide(&as_sent, &mut prepared, async |release| send_release(&client, release, is_id_derived).await)
             .await
     };
-    let outcome = caller.run_to_completion(|client| turn.run(client, release)).await??;
+    let outcome = caller.run_to_completion(timed, |client| turn.run(client, release)).await??;
     Ok(outcome_response(&outcome))
 }
 

@@ -18,6 +18,7 @@ use super::payments::{check_given_up, outcome_response, send, sharing_for};
 use super::pool::{Borrowed, Sharing};
 use super::refusals::{Recorded, Refusals};
 use super::till::PathAccount;
+use super::timing;
 use super::units::{check_unambiguous, check_units};
 use super::waiting::{HoldParams, OrderTerms, Within};
 use crate::client::keys::reference_for;
@@ -139,6 +140,7 @@ pub(super) async fn make_hold(
     )]
     let until_ms = until_ms.map(|until_ms| until_ms as u64);
     let turn = caller.queue(std::slice::from_ref(&payment), key.as_ref(), terms.deadline);
+    let timed = timing::start(std::slice::from_ref(&payment), key.as_ref(), terms);
     check_unambiguous(&caller, payment.units().into_iter()).await?;
 
     let has_reference = payment.own_reference().is_some();
@@ -181,7 +183,7 @@ pub(super) async fn make_hold(
         };
         refusals.decide(&order, &mut hold, send_hold).await
     };
-    let outcome = caller.run_order(sharing, |client| turn.run(client, hold)).await??;
+    let outcome = caller.run_order(timed, sharing, |client| turn.run(client, hold)).await??;
     check_given_up(terms, &outcome)?;
     Ok(outcome_response(&outcome))
 }

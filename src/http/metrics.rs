@@ -223,6 +223,8 @@ impl Numbers {
         }
         let help = "Settled payments whose reference another site had already paid for the same account";
         counter(encoder, "paid_twice", help, Some(counts.paid_twice()))?;
+        let help = "Orders that took over a second, or over five if they waited for settlement";
+        counter(encoder, "slow_orders", help, Some(self.monitor.service().ports.slow_orders.total()))?;
         let [rounds, lost] = counts.rounds();
         counter(encoder, "rounds", "Rounds of Paxos that this node began", Some(rounds))?;
         counter(encoder, "ballots_lost", "Ballots of this node that lost to a higher one", Some(lost))

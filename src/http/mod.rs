@@ -52,6 +52,7 @@ pub mod simulated;
 mod states;
 mod tables;
 mod till;
+mod timing;
 mod totals;
 mod tour;
 mod turnover;
@@ -168,7 +169,7 @@ impl Application {
 
         let server_state = web::Data::new(ServerState {
             site,
-            clients: Clients::new(pool, access.clone()),
+            clients: Clients::new(pool, access.clone(), monitor.clone()),
             streams: events::Streams::new(monitor.clone()),
             metrics: metrics::Metrics::new(monitor, disks, access.clone()),
             catching_up: probes::CatchingUp::default(),

@@ -18,6 +18,7 @@ use super::key_readings::{KeyReadings, KeyUse};
 use super::new_payment::{NewPayment, unsendable};
 use super::pool::{Borrowed, Sharing};
 use super::refusals::{Recorded, Refusals};
+use super::timing;
 use super::units::{check_unambiguous, check_units};
 use super::waiting::{OrderTerms, WaitParams, Within};
 use crate::client::{self, AccountChange, CheckedLeg, Client, ClientError, Details, Order, PreparedLeg, Receipt};
@@ -74,6 +75,7 @@ pub(super) async fn pay(
         (key, _) => key,
     };
     let turn = caller.queue(std::slice::from_ref(&payment), key.as_ref(), terms.deadline);
+    let timed = timing::start(std::slice::from_ref(&payment), key.as_ref(), terms);
     check_unambiguous(&caller, payment.units().into_iter()).await?;
 
     let sharing = sharing_for(&payment, key.as_ref());
@@ -89,7 +91,7 @@ pub(super) async fn pay(
         check_units(&client, payment.unit.as_deref().map(|unit| (unit, &*prepared.leg)).as_slice()).await?;
         refusals.decide(&order, &mut prepared, async |prepared| send(&client, prepared).await).await
     };
-    let outcome = caller.run_order(sharing, |client| turn.run(client, pay)).await??;
+    let outcome = caller.run_order(timed, sharing, |client| turn.run(client, pay)).await??;
     check_given_up(terms, &outcome)?;
     Ok(outcome_response(&outcome))
 }

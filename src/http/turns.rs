@@ -26,6 +26,7 @@ use crate::client::locked;
 use crate::ledger::details::canonical;
 use crate::types::{ClientName, TransferId};
 use crate::wire::client::FailureCode;
+use crate::wire::delays::{Delay, DelayTimer};
 
 /// Number of claims for which the table keeps its memory while it is empty.
 const IDLE_CLAIMS_MAX: usize = 4_096;
@@ -236,6 +237,7 @@ impl Turn {
 
 /// Waits for the ends of requests. Returns false if the deadline comes first.
 async fn have_ended(ends: Vec<Arc<Semaphore>>, deadline: Instant) -> bool {
+    let _timer = DelayTimer::start(Delay::Turn);
     for end in ends {
         if timeout_at(deadline, end.acquire()).await.is_err() {
             return false;

@@ -64,7 +64,7 @@ use crate::ledger::{
     SiteAllowance, SiteLimits,
 };
 use crate::paxos::BlocksRequest;
-use crate::service::ClientPorts;
+use crate::service::{ClientPorts, SlowOrders};
 use crate::store::{RecoverOptions, Recovered, StoreError, StoreHost};
 use crate::types::entropy::Entropy;
 use crate::types::{AccountId, Epoch, Height, Incarnation, NodeId, TransferId};
@@ -500,6 +500,7 @@ impl Node {
             replacements: self.ledger.clone().recipient(),
             turns_away: self.ledger.clone().recipient(),
             store_health: self.store_health.clone(),
+            slow_orders: SlowOrders::default(),
             cannot_write: self.persistence.clone().recipient(),
             collect: self.ledger.clone().recipient(),
             change: self.ledger.clone().recipient(),

@@ -131,6 +131,11 @@ impl Monitor {
         }
     }
 
+    #[cfg(feature = "http")]
+    pub(crate) fn service(&self) -> &Service {
+        &self.service
+    }
+
     /// Adds a shortcut to a connection with `node`. Returns false if that is no connection of this node.
     #[cfg(feature = "http")]
     pub(crate) async fn take_shortcut(self, node: NodeId, shortcut: crate::wire::shortcut::Shortcut) -> bool {

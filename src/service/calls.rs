@@ -21,7 +21,7 @@ use super::orders::read_order;
 use super::questions::ClientQuestion;
 use super::socket::{CallReader, ReadResult};
 use super::units::CallerUnits;
-use super::{ClientConnection, OpenCall, ReplyPath, WITHIN_MAX, failure};
+use super::{ClientConnection, OpenCall, ReplyPath, TimedOrder, WITHIN_MAX, failure};
 use crate::actors::counts::Counted;
 use crate::ledger::Wait;
 use crate::types::Height;
@@ -30,6 +30,7 @@ use crate::wire::client::{
     CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, CallBody, CallFrame, Failure, FailureCode, TRANSFERS_MAX,
     common_version,
 };
+use crate::wire::delays::Delays;
 use crate::wire::shortcut::{DirectOrder, Shortcut};
 
 impl actix::Message for Shortcut {
@@ -130,7 +131,11 @@ impl ClientConnection {
                 let repetition = repeated_ms.map(|time_ms| self.repetition(&ask, time_ms, repeats_refill));
                 let (order, within) = read_order(ask);
 
-                let slot = self.open(path, count, within, ctx);
+                let timed = match &order {
+                    Ok(order) if path.direct.is_none() => TimedOrder::of_call(order),
+                    _ => None,
+                };
+                let slot = self.open(path, count, within, timed, ctx);
                 if let Some(wait) = payments_wait {
                     self.count_payments(slot, wait);
                 }
@@ -197,7 +202,14 @@ impl ClientConnection {
     }
 
     /// Opens a call of `count` requests, and returns its slot.
-    fn open(&mut self, path: ReplyPath, count: usize, within: Duration, ctx: &mut Context<Self>) -> u32 {
+    fn open(
+        &mut self,
+        path: ReplyPath,
+        count: usize,
+        within: Duration,
+        timed: Option<TimedOrder>,
+        ctx: &mut Context<Self>,
+    ) -> u32 {
         self.last_slot = self.last_slot.wrapping_add(1);
         let slot = self.last_slot;
         let until = Instant::now() + within;
@@ -208,6 +220,8 @@ impl ClientConnection {
             failure: None,
             audit: self.audit.take(),
             counted: None,
+            timed,
+            delays: Delays::new(),
             until,
             units_known: self.service.ports.facts().units().further().len(),
             given_up_before: self.service.ports.given_up.count(),
@@ -238,7 +252,7 @@ impl ClientConnection {
 
     /// Answers a call with a failure. The call counts in the window until then, if it could be read.
     fn refuse(&mut self, path: ReplyPath, failure: Failure, ctx: &mut Context<Self>) {
-        let slot = self.open(path, 0, WITHIN_MAX, ctx);
+        let slot = self.open(path, 0, WITHIN_MAX, None, ctx);
         self.fail(slot, failure);
         self.flush();
     }

@@ -44,6 +44,7 @@ use crate::ledger::answers::Facts;
 use crate::wire::access::Access;
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::client::{BALANCES, Failure, FailureCode, ORDERS, ReplyBody, TRANSFERS_MAX, TransferOutcome};
+use crate::wire::delays::{Delay, Delays};
 use crate::wire::shortcut::DirectReply;
 use crate::wire::socket::Socket;
 use audit::{CallAudit, IntroducedClient};
@@ -83,6 +84,7 @@ mod repeating;
 mod repeats;
 mod schedules;
 mod search;
+mod slow_orders;
 mod socket;
 mod sums;
 mod traces;
@@ -95,6 +97,7 @@ pub(crate) use own_client::OwnClient;
 pub use ports::{ClientPorts, Service};
 pub(crate) use pulse::Pulse;
 pub use search::ChainSearches;
+pub(crate) use slow_orders::{SlowOrders, TimedOrder};
 
 /// Maximum size of one client's open calls. A transfer counts as 1, any other call as [`QUESTION`].
 pub const WINDOW: usize = 4 * TRANSFERS_MAX;
@@ -142,6 +145,9 @@ struct OpenCall {
     audit: Option<CallAudit>,
     /// Adds the outcomes of payments to the metrics.
     counted: Option<Counted>,
+    /// `None` if the call came over a shortcut, whose sender times the whole order.
+    timed: Option<TimedOrder>,
+    delays: Delays,
     /// End of the client's waiting time.
     until: Instant,
     /// The number of further units with which the call was checked.
@@ -150,6 +156,14 @@ struct OpenCall {
     given_up_before: u64,
     /// True if another call has given up on a leg of this one, which then only seems to have come late.
     is_given_up: bool,
+}
+
+impl OpenCall {
+    fn log_if_slow(&mut self, service: &Service) {
+        if let Some(order) = self.timed.take() {
+            service.end_timed_call(TimedOrder { delays: std::mem::take(&mut self.delays), ..order });
+        }
+    }
 }
 
 /// The connection of one client.
@@ -380,7 +394,8 @@ impl ClientConnection {
         }
         let further_units = self.service.ports.facts().units().further().to_vec();
         let outcomes = std::mem::take(&mut call.decided);
-        let reply = DirectReply { outcomes, answer: None, failure: call.failure.take(), further_units };
+        let delays = std::mem::take(&mut call.delays);
+        let reply = DirectReply { outcomes, answer: None, failure: call.failure.take(), further_units, delays };
         // The client may have stopped waiting.
         drop(call.path.direct.take().map(|reply_to| reply_to.send(reply)));
         self.finish(slot);
@@ -388,8 +403,9 @@ impl ClientConnection {
 
     /// Forgets a call whose last reply is sent, which frees its share of the window.
     fn finish(&mut self, slot: u32) {
-        if let Some(call) = self.calls.remove(&slot) {
+        if let Some(mut call) = self.calls.remove(&slot) {
             self.deadlines.remove(&(call.until, slot));
+            call.log_if_slow(&self.service);
         }
         self.close_if_done();
     }
@@ -410,6 +426,9 @@ impl ClientConnection {
         }
         if let Some(counted) = &call.counted {
             counted.hear(answers);
+        }
+        if answers.has_waited_for_funds() {
+            call.delays.insert(Delay::Funds);
         }
 
         let outcome = |(number, answer, cause)| TransferOutcome::with_cause(slot_and_index(number).1, answer, cause);
@@ -452,7 +471,12 @@ impl ClientConnection {
         let calls = std::mem::take(&mut self.calls);
         self.stop_waiting(calls.keys().copied(), ctx);
         let gone = failure(FailureCode::Stopped, "the connection closed before the request was answered");
-        calls.into_values().filter_map(|call| call.audit).for_each(|audit| audit.write_line(Some(&gone)));
+        for mut call in calls.into_values() {
+            call.log_if_slow(&self.service);
+            if let Some(audit) = call.audit {
+                audit.write_line(Some(&gone));
+            }
+        }
         self.listener.do_send(Gone(self.number));
         ctx.stop();
     }

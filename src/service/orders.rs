@@ -25,6 +25,7 @@ use crate::ledger::{
 };
 use crate::types::{AccountId, Amount, PAYERS_MAX};
 use crate::wire::client::{CallBody, CallLeg, DESCRIBED_MAX, Failure, Transfer};
+use crate::wire::delays::Delay;
 
 /// A call whose order has not gone to the Ledger yet.
 pub(super) struct QueuedOrder {
@@ -260,6 +261,9 @@ impl ClientConnection {
         match prepared {
             Ok(Prepared::Ready(order)) => self.queued[position].order = Some(order),
             Ok(Prepared::AwaitsSettlement(order, settlement)) => {
+                if let Some(call) = self.calls.get_mut(&slot) {
+                    call.delays.insert(Delay::Settlement);
+                }
                 self.queued.remove(position);
                 let service = self.service.clone();
                 let index = self.statements.clone();

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use actix::Recipient;
 
-use super::{ChainSearches, GivenUpOrders, OwnClient};
+use super::{ChainSearches, GivenUpOrders, OwnClient, SlowOrders};
 use crate::actors::board::{ReadPeerFloats, ReadSiteNews, ReadStatus};
 use crate::actors::ledger::{
     AddUnit, ProposeChange, ReadAllowances, ReadDebts, ReadLeftBehind, ReadSchedules, SetExpiryRule, SubmitChecked,
@@ -87,6 +87,7 @@ pub struct ClientPorts {
     pub(crate) is_limited: bool,
     pub(crate) own_client: Option<Arc<OwnClient>>,
     pub(crate) given_up: GivenUpOrders,
+    pub(crate) slow_orders: SlowOrders,
     /// The monotonic clock on which deadlines of payments are measured.
     pub steady: SteadyClock,
 }

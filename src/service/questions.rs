@@ -33,6 +33,7 @@ use crate::wire::client::{
     CHAIN_PAGE_BYTES, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, CallBody, Failure, FailureCode, GenesisPage,
     LOG_PAGE_MAX, Levels, LogEntry, ReplyBody, State, StatementQuery, Status, TELLS_WALL_CLOCK, Welcome,
 };
+use crate::wire::delays::Delays;
 use crate::wire::remarks::waiting_text;
 use crate::wire::shortcut::DirectReply;
 use crate::wire::wall_clock_ms;
@@ -103,8 +104,13 @@ impl Answerer {
 
             if let Some(reply_to) = direct {
                 let further_units = self.service.ports.facts().units().further().to_vec();
-                let reply =
-                    DirectReply { outcomes: Vec::new(), answer: Some(response.into()), failure: None, further_units };
+                let reply = DirectReply {
+                    outcomes: Vec::new(),
+                    answer: Some(response.into()),
+                    failure: None,
+                    further_units,
+                    delays: Delays::new(),
+                };
                 // The client may have stopped waiting.
                 drop(reply_to.send(reply));
                 continue;

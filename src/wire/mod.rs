@@ -18,6 +18,7 @@ pub mod client;
 pub(crate) mod clock;
 #[doc(hidden)]
 pub mod connect;
+pub(crate) mod delays;
 mod envelope;
 mod failure;
 pub(crate) mod forward;

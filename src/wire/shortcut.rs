@@ -12,6 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::{mpsc, oneshot};
 
 use super::client::{CallBody, CallFrame, Failure, ReplyBody, TransferOutcome};
+use super::delays::Delays;
 use crate::types::FurtherUnit;
 
 /// Number of gathered requests at which they leave at once. The node then decides them while the client's thread reads
@@ -67,6 +68,8 @@ pub(crate) struct DirectReply {
     pub(crate) failure: Option<Failure>,
     /// All further units of the bank, because replies may be read in any order.
     pub(crate) further_units: Vec<FurtherUnit>,
+    /// What the order has waited for at the node.
+    pub(crate) delays: Delays,
 }
 
 impl CallBody {

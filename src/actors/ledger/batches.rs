@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use actix::Recipient;
 use tracing::{debug, debug_span};
 
-use crate::ledger::{Answer, Answers, Cause, Ticket};
+use crate::ledger::{Answer, Answers, Cause, Home, Ticket};
 use crate::types::TransferId;
 
 /// A batch of a client with missing answers.
@@ -38,6 +38,8 @@ type ByClient = std::collections::HashMap<Recipient<Answers>, BTreeSet<TaggedBat
 pub(super) struct Batches {
     by_number: foldhash::HashMap<u64, UnansweredBatch>,
     by_client: ByClient,
+    /// The batches in which a request has had to wait for funds.
+    unfunded: BTreeSet<u64>,
     /// Number of the newest batch.
     last: u64,
 }
@@ -59,8 +61,13 @@ impl Batches {
         self.last
     }
 
+    /// Remembers which of these batches wait for funds. Call this when they were submitted to `home`.
+    pub(super) fn note_unfunded(&mut self, numbers: impl IntoIterator<Item = u64>, home: &Home) {
+        self.unfunded.extend(numbers.into_iter().filter(|number| home.waits_for_funds(*number)));
+    }
+
     /// Answers requests of one batch, by their index in it.
-    pub(super) fn answer(&mut self, number: u64, answers: Answers) {
+    pub(super) fn answer(&mut self, number: u64, mut answers: Answers) {
         let Some(batch) = self.by_number.get_mut(&number) else { return };
         if !batch.ids.is_empty() {
             for (index, answer, cause) in answers.with_causes() {
@@ -68,6 +75,10 @@ impl Batches {
                 id.inspect(|id| debug_span!("request", %id).in_scope(|| log_answer(&answer, cause)));
             }
         }
+        if self.unfunded.contains(&number) {
+            answers.set_waited_for_funds();
+        }
+
         batch.open -= answers.len();
         // Sent even if the mailbox is full, because the connection waits for the answers to all requests.
         batch.reply_to.do_send(answers.numbered_from(batch.tag));
@@ -84,6 +95,7 @@ impl Batches {
 
     /// Removes a batch.
     fn close(&mut self, number: u64) {
+        self.unfunded.remove(&number);
         let Some(UnansweredBatch { tag, reply_to, .. }) = self.by_number.remove(&number) else { return };
         if let Some(batches) = self.by_client.get_mut(&reply_to) {
             batches.remove(&TaggedBatch { tag, number });

@@ -58,8 +58,10 @@ impl LedgerActor {
             return;
         }
         self.update_time();
-        let effects = self.core.submit_legs(self.single_orders.tickets.drain(..), &self.single_orders.legs, false);
-        self.single_orders.legs.clear();
+        let SingleOrders { legs, tickets } = &mut self.single_orders;
+        let effects = self.core.submit_legs(tickets.iter().copied(), legs, false);
+        self.batches.note_unfunded(tickets.drain(..).map(|ticket| ticket.batch), &self.core);
+        legs.clear();
         self.clocks.record_untimely(&mut self.core);
         self.enqueue(effects, ctx);
     }
@@ -112,6 +114,7 @@ impl LedgerActor {
         } else {
             self.update_time();
             let effects = self.core.submit_until(requests);
+            self.batches.note_unfunded(undecided.iter().map(|requests| requests.batch), &self.core);
             self.clocks.record_untimely(&mut self.core);
             self.enqueue(effects, ctx);
         }
@@ -127,6 +130,7 @@ impl LedgerActor {
 
         self.update_time();
         let effects = self.core.execute(batch, order);
+        self.batches.note_unfunded([batch], &self.core);
         self.clocks.record_untimely(&mut self.core);
         self.enqueue(effects, ctx);
     }

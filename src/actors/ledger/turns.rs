@@ -75,7 +75,7 @@ struct ClientQueue {
 
 /// Undecided requests of a batch.
 pub(super) struct Undecided {
-    batch: u64,
+    pub(super) batch: u64,
     /// All requests of the batch.
     requests: Rc<Vec<Request>>,
     until: Deadline,

@@ -31,6 +31,7 @@ use crate::wire::client::{
     common_version,
 };
 use crate::wire::connect::{connect_any, is_dial_out};
+use crate::wire::delays::{self, Delay, DelayTimer};
 use crate::wire::frame::{FrameLimits, frame_of};
 use crate::wire::shortcut::{DirectReply, Shortcut, ShortcutEntrance, SocketEnds};
 use crate::wire::socket::Socket;
@@ -259,6 +260,7 @@ impl NodeConnection {
         ask: impl FnOnce(Duration) -> CallBody,
     ) -> Result<ReplyBody, Arc<NodeError>> {
         let began = Instant::now();
+        let _timer = DelayTimer::start(Delay::Site(self.node()));
         let Some((_permit, queue_slot)) = self.reserve_call(until).await else { return Err(self.last_error()) };
         let (tag, answer) = self.calls.wait_for_one()?;
         queue_slot.send(frame_of(&self.call(tag.number(), ask(within(until)), parsed_with)));
@@ -281,6 +283,7 @@ impl NodeConnection {
 
         // The call is in the table like any other, so that giving it up marks the connection as busy.
         let began = Instant::now();
+        let _timer = DelayTimer::start(Delay::Site(self.node()));
         let (tag, answered) = self.calls.wait_for_one()?;
         let reply =
             shortcut.send(self.call(tag.number(), ask, client.parsed_with())).ok_or_else(|| self.last_error())?;
@@ -317,7 +320,10 @@ impl NodeConnection {
         // The reply has a channel of its own, so the call needs no tag.
         let Some(reply) = shortcut.send(call(0)) else { return BatchResult::unsent(count, self.last_error()) };
         match timeout_at(until, reply).await {
-            Ok(Ok(DirectReply { outcomes, failure, further_units, .. })) => {
+            Ok(Ok(DirectReply { outcomes, failure, further_units, delays: at_node, .. })) => {
+                for delay in at_node {
+                    delays::note(delay);
+                }
                 self.calls.record_reply();
                 self.units.learn_further(further_units);
                 BatchResult::of_reply(self.node(), count, outcomes, failure)
@@ -329,6 +335,7 @@ impl NodeConnection {
 
     async fn submit_to_socket(&self, until: Instant, count: usize, call: impl FnOnce(u64) -> CallFrame) -> BatchResult {
         let began = Instant::now();
+        let _timer = DelayTimer::start(Delay::Site(self.node()));
         let Some((_permit, queue_slot)) = self.reserve_call(until).await else {
             return BatchResult::unsent(count, self.last_error());
         };

@@ -54,7 +54,7 @@ pub struct AccountChange {
     pub(crate) schedule: Option<Schedule>,
     pub(in crate::client) successor: Option<AccountId>,
     pub(in crate::client) site: Option<NodeId>,
-    pub(in crate::client) texts: Result<Details, DetailsError>,
+    pub(crate) texts: Result<Details, DetailsError>,
 }
 
 impl<L> Order<L> {

@@ -22,6 +22,7 @@ pub struct Answers {
     repeated: IgnoredInEq<Vec<(u64, RepeatedEntry)>>,
     /// The numbers of the requests whose ids were known.
     known_ids: IgnoredInEq<Vec<u64>>,
+    has_waited_for_funds: IgnoredInEq<bool>,
 }
 
 /// The amounts that a home adds to its decision about a leg.
@@ -142,6 +143,15 @@ impl Answers {
     #[cfg(feature = "node")]
     pub(crate) fn known_ids(&self) -> &[u64] {
         &self.known_ids.0
+    }
+
+    /// Returns true if a request of this batch has had to wait for funds, which may explain a slow order.
+    pub(crate) fn has_waited_for_funds(&self) -> bool {
+        self.has_waited_for_funds.0
+    }
+
+    pub(crate) fn set_waited_for_funds(&mut self) {
+        self.has_waited_for_funds.0 = true;
     }
 
     /// Returns the facts about some answers with the numbers of their requests, in the order of the answers.

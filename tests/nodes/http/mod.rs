@@ -6,4 +6,5 @@ mod keys;
 mod monitored;
 mod payments;
 pub mod requests;
+mod slow_orders;
 mod store_down;

@@ -15,6 +15,7 @@ use crate::client::error::NodeError;
 use crate::types::NodeId;
 use crate::wire::client::Welcome;
 use crate::wire::connect::{is_dial_out, look_up};
+use crate::wire::delays::{self, Delay, DelayTimer};
 
 impl Directory {
     /// Returns a connection with `wanted`, or with any node if it is `None`.
@@ -40,6 +41,8 @@ impl Directory {
         until: Instant,
     ) -> BoxFuture<'_, Result<Arc<NodeConnection>, NotFound>> {
         Box::pin(async move {
+            let _timer = wanted.map(|node| DelayTimer::start(Delay::Site(node)));
+
             // Searches for one node take turns, so that later callers find the connection that the first has opened.
             let search = locked(&self.searches).entry(wanted).or_default().clone();
             let Ok(_guard) = timeout_at(until, search.lock()).await else {
@@ -78,6 +81,9 @@ impl Directory {
             let homes = self.homes();
             if found.is_err() && !homes.is_empty() && !homes.contains_key(&node) {
                 return Err(unknown_node(node, &homes));
+            }
+            if found.is_err() {
+                delays::note(Delay::Unreachable(node));
             }
             found
         })

@@ -269,6 +269,10 @@ impl PendingOrders {
         self.unanswered.decision_waiters_len()
     }
 
+    pub(in crate::ledger::node::home) fn has_waited_for_decision(&self, batch: u64) -> bool {
+        self.unanswered.has_waited_for_decision(batch)
+    }
+
     /// Returns the number of clients that wait for a settlement.
     pub(in crate::ledger::node::home) fn settlement_waiters_len(&self) -> usize {
         self.unanswered.settlement_waiters_len()

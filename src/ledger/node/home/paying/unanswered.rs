@@ -54,6 +54,12 @@ impl Unanswered {
         self.settling.count
     }
 
+    /// Returns true if a ticket of an unanswered batch has had to wait for a decision.
+    pub(super) fn has_waited_for_decision(&self, batch: u64) -> bool {
+        let has_waited = |batch: &Batch| batch.events.iter().any(|(_, event)| event.number().is_some());
+        self.undecided > 0 && self.batches.get(&batch).is_some_and(has_waited)
+    }
+
     fn add_to_batch(&mut self, ticket: Ticket, event: AwaitedEvent) {
         let batch = self.batches.entry(ticket.batch).or_default();
         batch.unanswered += 1;

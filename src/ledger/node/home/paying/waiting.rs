@@ -119,6 +119,11 @@ impl Home {
         }
         self.finish(step)
     }
+
+    /// Returns true if a batch that was just submitted has a request that waits for funds.
+    pub(crate) fn waits_for_funds(&self, batch: u64) -> bool {
+        self.pending.has_waited_for_decision(batch)
+    }
 }
 
 /// Deadlines and patience.
