@@ -1,5 +1,6 @@
 //! A shop that `paxbank invite` has made, its till, and the thief of both, with TLS on loopback (T1 to T6).
 
+mod authority;
 mod boxes;
 mod due_work;
 mod files;

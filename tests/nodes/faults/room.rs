@@ -98,3 +98,16 @@ async fn a_site_sells_with_references_while_its_store_has_room() {
     sell(&bank, "R-4").await;
     assert!(index.metadata().unwrap().len() > length);
 }
+
+#[tokio::test]
+async fn a_start_without_room_does_not_warn_at_each_retry() {
+    let mut bank = Bank::start(Stores::Redb, 100).await;
+    assert_eq!(bank.json(&["transfer", "A", "B", "1", "--wait=settled"]).await.0, 0);
+    bank.settled().await;
+    bank.kill("A").await;
+
+    let mut node = tokio::process::Command::new("sh");
+    node.args(["-c", r#"ulimit -f 1; exec "$0" node "$@""#, env!("CARGO_BIN_EXE_paxbank")]).args(bank.arguments("A"));
+    let log = String::from_utf8(node.kill_on_drop(true).output().await.unwrap().stderr).unwrap();
+    assert!(log.contains("File too large") && !log.contains("WARN"), "{log}");
+}

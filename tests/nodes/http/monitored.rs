@@ -77,6 +77,10 @@ async fn a_node_whose_redis_is_full_or_away_is_not_ready_and_says_why() {
 
     bank.redis["A"].kill();
     http.until_state("cannot_write").await;
+    let text = String::from_utf8(bank.paxbank(&["status"]).await.stdout).unwrap();
+    assert!(text.contains("\nA     cannot_write") && text.contains("\nA cannot write to its store: "), "{text}");
+    assert!(!text.contains("redis.conf"), "{text}");
+    assert_eq!(bank.json(&["status"]).await.1["nodes"]["A"]["state"], "ready");
     bank.redis["A"].restart();
     http.until_state("ready").await;
 }

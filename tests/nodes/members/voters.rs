@@ -302,3 +302,22 @@ async fn greet_as_release_0_1(bank: &Shops) -> ReplyBody {
     let frame = read_frame(&mut stream, &FrameLimits { bytes_max: 1 << 20, idle: PATIENCE, finish: PATIENCE }).await;
     paxos_banking::types::codec::decode::<Reply>(&frame.unwrap()).unwrap().told
 }
+
+#[tokio::test]
+async fn neither_a_voter_with_a_new_store_nor_a_removed_node_advises_to_add_a_member() {
+    let mut bank = Shops::start().await;
+    bank.add("S").await;
+    bank.add("T").await;
+    bank.ok("members remove T --heir A --yes").await;
+    bank.nodes["T"].logged("this node was removed from the bank").await;
+
+    bank.kill(&["A", "T"]).await;
+    std::fs::remove_dir_all(bank.directory.path().join("A")).unwrap();
+    bank.run("A", &["--no-new-bank"]).await;
+    bank.nodes["S"].logged("A does not know S yet").await;
+    bank.until("A", |status| status.state == State::Stopped).await;
+    assert!(!bank.nodes["A"].log().contains("members add"), "{}", bank.nodes["A"].log());
+    let at_shop = &bank.at["S"][1];
+    let (_, payment) = bank.paxbank(&format!("transfer A A 1 --reference R-1 --deadline 4s --nodes {at_shop}")).await;
+    assert!(payment.contains("with another store") && !payment.contains("format level"), "{payment}");
+}

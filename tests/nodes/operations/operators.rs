@@ -141,6 +141,8 @@ async fn a_new_bank_waits_for_all_nodes_unless_admission_is_forced() {
         let message = reply["error"]["message"].as_str().unwrap_or_default();
         assert!(code == 3 && message.contains(why), "{command:?}: {reply}");
     }
+    bank.nodes["A"].logged("waiting for these peers to start").await;
+    assert!(!bank.nodes["A"].log().contains("--force-admission"), "a normal first start needs no flag");
     for forced in ["--force-admission", "--force-admission=C"] {
         for name in ["A", "B"] {
             bank.kill(name).await;

@@ -143,3 +143,45 @@ async fn d6_a_forged_report_stays_text_about_its_own_shop() {
     head.office.ok("paxbank members remove north --heir A --stolen --yes --deadline 50s").await;
     head.office.until(&format!("{metrics} > metrics; ! grep 'site=.north' metrics")).await;
 }
+
+#[tokio::test]
+async fn v10_the_metrics_tell_a_dead_shop_from_a_closed_one_and_show_an_invalid_access_file() {
+    let mut head = HeadOffice::start().await;
+    let status = head.status().await;
+    let file = &status["nodes"]["A"]["access"]["file"];
+    head.until_metric(&format!("access_file{{fingerprint={file}}} 1")).await;
+    head.until_metric(&format!(r#"site_access_file{{site="north",fingerprint={file}}} 1"#)).await;
+    let metrics = head.office.ok(&format!("{} {TOKEN}", head.metrics)).await;
+    assert!(!metrics.contains("site_closed") && !metrics.contains(r#"kind="access_file""#), "{metrics}");
+
+    head.office.nodes.remove("north").unwrap().kill().await;
+    head.until_metric(r#"site_closed{site="north"} 0"#).await;
+    head.office.run("north", SHOP).await;
+    head.office.until("paxbank transfer float@north A 1 --wait settled --reference once").await;
+    head.office.edit("[client.owner]", "[client.owner");
+    head.until_metric(r#"warning{kind="access_file"} 1"#).await;
+    head.office.nodes.remove("north").unwrap().terminate().await;
+    head.until_metric(r#"site_closed{site="north"} 1"#).await;
+}
+
+#[tokio::test]
+async fn a_voter_sees_the_progress_of_a_backup_that_began_at_a_site_without_a_vote() {
+    let mut head = HeadOffice::start().await;
+    let [shop, voter] = ["north", "A"].map(|node| head.office.nodes[node].client_address.clone());
+    let mut backup = tokio::process::Command::new(env!("CARGO_BIN_EXE_paxbank"));
+    backup.args(["export", "--follow", "bank.jsonl", "--identity=keys/bank.pem", &format!("--nodes={shop},{voter}")]);
+    backup.env("PAXBANK_TOKEN", TOKEN).current_dir(&head.office.directory);
+    let _backup = backup.kill_on_drop(true).spawn().unwrap();
+
+    let height = &head.status().await["nodes"]["A"]["height"];
+    head.until_metric(&format!(r#"follower_height{{client="owner"}} {height}"#)).await;
+}
+
+#[tokio::test]
+async fn the_audit_line_of_an_http_request_has_its_duration_and_its_trace() {
+    let head = HeadOffice::start().await;
+    let trace = "00112233445566778899aabbccddeeff";
+    head.office.ok(&format!("{} {TOKEN} -H 'traceparent: 00-{trace}-1122334455667788-01'", head.metrics)).await;
+    let line: Value = serde_json::from_str(&head.office.nodes["A"].line_with(trace).await).unwrap();
+    assert!(line["call"] == "GET /metrics" && line["trace_id"] == trace && line["duration_ms"].is_u64(), "{line}");
+}

@@ -163,6 +163,13 @@ async fn a7_totals_are_incomplete_at_every_site_while_a_shop_has_sales_to_replay
         assert_eq!(incomplete["message"], "sales of S that a restore has lost are not replayed yet", "{command}");
     }
 
+    bank.kill(&["S"]).await;
+    for site in ["A", "T"] {
+        bank.until(site, |status| status.peers_up.len() == 1).await;
+    }
+    bank.ends("doctor", 0, "warning  site S: has not replayed the sales that a restore has lost").await;
+    bank.run("S", &[]).await;
+
     bank.ok(top_up).await;
     for site in ["A", "S", "T"] {
         bank.until(site, |status| Gaps::of(status).is_none()).await;
