@@ -39,7 +39,7 @@ macro_rules! refusals {
             }
 
             /// Returns the refusal without fields that has this code, or else [`Self::Other`].
-            pub(super) fn from_code(code: &str) -> Self {
+            pub(crate) fn from_code(code: &str) -> Self {
                 match code {
                     $($plain_code => Self::$plain,)*
                     _ => Self::Other { code: code.into() },

@@ -19,7 +19,7 @@ use crate::ledger::{Answer, Deadline, Request, Split, Ticket};
 use crate::types::{FurtherUnit, NodeId, Seq};
 
 /// Delay in milliseconds from which a deadline that is noticed late shows that the node has stalled.
-const STALL_MS_MIN: u64 = 300;
+const STALL_MS_MIN: u64 = 1_000;
 
 impl Home {
     /// Ends a collection that began at `began`. All blocks that it settled are applied.
@@ -175,9 +175,15 @@ impl Home {
 
     /// Refuses the pending orders whose deadlines have passed.
     pub(in crate::ledger::node::home) fn refuse_late(&mut self, step: &mut Step) {
-        while let Some(PendingOrder { order, waiters, deadline, .. }) = self.pending.pop_overdue(self.clock.now()) {
+        while let Some(PendingOrder { order, mut waiters, deadline, .. }) = self.pending.pop_overdue(self.clock.now()) {
+            // A copy that has waited until the deadline gets a new refusal, which callers must tell from a repeated one.
+            let is_given_up = deadline == Deadline::PASSED;
+            for waiter in &mut waiters {
+                waiter.has_joined &= is_given_up;
+            }
+
             // An order that has waited for funds all the time, or that a client has given up, needs no new try (R22).
-            let has_stalled = deadline != Deadline::PASSED && self.clock.now().0 - deadline.0 >= STALL_MS_MIN;
+            let has_stalled = !is_given_up && self.clock.now().0 - deadline.0 >= STALL_MS_MIN;
             let facts = Split { came_late: has_stalled, ..Split::default() };
             let grounds = self.local.grounds(order.legs[0].payment.request.from, Refusal::TooLate);
             self.refuse_order(step, &order.legs, &waiters, 0, grounds, &facts);
