@@ -3,7 +3,7 @@
 //! The command's own sender runs random files. Under all faults, an operator interrupts and resumes them, while tills
 //! use the same accounts and make the sites forget the ids of the run.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::future::pending;
 use std::rc::Rc;
@@ -19,10 +19,11 @@ use tokio::task::spawn_local;
 use tokio::time::sleep;
 
 use super::draw::Dice;
-use super::{OPENING, WITHIN, addresses, client, machine, plan, settle_all, sites, start, survive_faults};
+use super::{
+    OPENING, WITHIN, addresses, client, machine, plan, plan_with_losses, settle_all, sites, start, survive_faults,
+};
 use crate::advances::start_clock;
 use crate::clients::ClientContext;
-use crate::faults::Fault;
 use crate::network::Set;
 use crate::plan::Plan;
 use crate::summary::Counts;
@@ -31,7 +32,7 @@ use crate::world::{World, simulate};
 const ACCOUNTS: &[&str] = &["x", "y", "shop", "float"];
 
 /// The situations that the campaign with faults must meet.
-const COUNTED: [&str; 7] = [
+const COUNTED: [&str; 8] = [
     "approved",
     "refused",
     "unknown",
@@ -39,6 +40,7 @@ const COUNTED: [&str; 7] = [
     "lines paid under a later id",
     "lines paid by a process that did not hear it",
     "lines paid together",
+    "lost stores",
 ];
 
 #[derive(Clone, Debug)]
@@ -159,7 +161,7 @@ fn read_payments(chain: &Chain) -> Payments {
 }
 
 /// Compares all results of a file with the chain. Its last process has run without faults.
-fn check(file: &File, payments: &Payments, counts: &mut Counts) {
+fn check(file: &File, payments: &Payments, lost_stores: &BTreeSet<NodeId>, counts: &mut Counts) {
     let mut paid_lines = 0;
     for (position, line) in file.lines.iter().enumerate() {
         let results: Vec<_> = file.outputs.iter().filter_map(|output| output.lines.get(position)).collect();
@@ -176,7 +178,10 @@ fn check(file: &File, payments: &Payments, counts: &mut Counts) {
             let id: TransferId = result["id"].as_str().unwrap().parse().unwrap();
             let outcome = COUNTED.into_iter().find(|outcome| result["outcome"] == *outcome).unwrap();
             let is_last = process + 1 == results.len();
+            let is_at_lost_store = lost_stores.iter().any(|site| result["origin"] == site.as_str());
             let is_true = match outcome {
+                // A lost store takes its unsettled approvals with it (R16).
+                "approved" if is_at_lost_store && result["height"].is_null() && !is_last => true,
                 "approved" => paid == [(id, result["amount"].as_u64().unwrap())],
                 // A later process decides a forgotten refusal again, under another id.
                 "refused" => paid.iter().all(|(paid_id, _)| *paid_id > id && !is_last),
@@ -241,8 +246,7 @@ async fn start_bank(plan: &Plan, seed: u64) -> (World, Rc<ClientContext>) {
 
 /// Returns the statistics of a run, and the hash of its events.
 async fn resume_under_faults(seed: u64) -> (Counts, u64) {
-    let mut plan = plan(seed);
-    plan.faults.retain(|fault| *fault != Fault::StoreLost);
+    let mut plan = plan_with_losses(seed);
     plan.limits.ids_remembered_max = [20, 40, 80][usize::try_from(seed % 3).unwrap()];
     let (mut world, context) = start_bank(&plan, seed).await;
     let machine = machine(context.clone(), world.entropy.split());
@@ -269,7 +273,9 @@ async fn resume_under_faults(seed: u64) -> (Counts, u64) {
         settle_all(&world).await;
         let payments = read_payments(&world.record.borrow().chain);
         let mut counts = Counts::default();
-        files.iter().for_each(|file| check(file, &payments, &mut counts));
+        let lost_stores = world.record.borrow().exempt.destroyed.clone();
+        counts.add_many("lost stores", lost_stores.len() as u64);
+        files.iter().for_each(|file| check(file, &payments, &lost_stores, &mut counts));
         counts
     };
     let counts = machine.run(Box::pin(checked)).await;
@@ -338,7 +344,7 @@ async fn run_undisturbed(seed: u64) -> Counts {
     assert_eq!((0..file.lines.len()).map(paid).collect::<Vec<_>>(), expected, "a line has overtaken another");
 
     let mut counts = Counts::default();
-    check(&file, &payments, &mut counts);
+    check(&file, &payments, &BTreeSet::new(), &mut counts);
     counts
 }
 

@@ -1,15 +1,17 @@
-//! Every answer of the HTTP server about an order is true, and a refusal is final (R20).
+//! Every answer of the HTTP server about an order is true, including its next step (R22), and a refusal is final (R20).
 //!
-//! The real routes run in the processes of the simulated nodes, under all faults except the loss of a store.
+//! The real routes run in the processes of the simulated nodes, under all faults.
 //!
 //! - `requests`: random requests.
 //! - `till`: tills that repeat, duplicate, delay, abandon and give up their requests.
 //! - `closing`: further requests about each order, after the repair of the bank.
+//! - `steps`: a caller who follows only the next steps, after that repair.
 //! - `judge`: the comparison of all answers with the chain.
 
 mod closing;
 mod judge;
 mod requests;
+mod steps;
 mod till;
 
 use std::cell::RefCell;
@@ -23,10 +25,9 @@ use serde_json::Value;
 use tokio::task::spawn_local;
 
 use super::draw::Dice;
-use super::{GRANTS, OPENING, TILLS, client, machine, plan, sites, start, survive_faults};
-use crate::advances::start_clock;
+use super::{GRANTS, OPENING, TILLS, client, machine, plan, plan_with_losses, sites, start, survive_faults};
+use crate::advances::{now_ms, start_clock};
 use crate::clients::ClientContext;
-use crate::faults::Fault;
 use crate::summary::Counts;
 use crate::world::{World, simulate};
 use closing::Closing;
@@ -36,7 +37,7 @@ use till::{Attempt, Courier, Till};
 const ACCOUNTS: &[&str] = &["promo", "bought", "line", "spare", "shop", "float", "vault"];
 
 /// The situations that a campaign must meet.
-const COUNTED: [&str; 13] = [
+const COUNTED: [&str; 16] = [
     "approvals",
     "approvals after giving up",
     "refusals",
@@ -50,6 +51,9 @@ const COUNTED: [&str; 13] = [
     "retries with other payers",
     "retries of refunded orders",
     "typos in giving up",
+    "renewed ids",
+    "parked orders",
+    "shortcuts",
 ];
 
 /// Fields of bodies, each with its route.
@@ -72,8 +76,7 @@ fn all_but_the_vault() -> Grants {
 
 async fn run(seed: u64) -> RunSummary {
     start_clock();
-    let mut plan = plan(seed);
-    plan.faults.retain(|fault| *fault != Fault::StoreLost);
+    let plan = plan_with_losses(seed);
     let mut world = start(&plan, seed, ACCOUNTS).await;
     let context = Rc::new(ClientContext::new(&world, plan.workload, OPENING));
     context.update_accesses(&world);
@@ -82,6 +85,7 @@ async fn run(seed: u64) -> RunSummary {
         Courier { context: context.clone(), diary: Rc::default(), entropy: RefCell::new(world.entropy.split()).into() };
 
     let checked = async {
+        let began_ms = now_ms();
         let mut new_till =
             || Till { courier: courier.clone(), dice: Dice(world.entropy.split()), bank: client(&mut world) };
         let tills = (0..TILLS).map(|_| spawn_local(new_till().run())).collect();
@@ -89,7 +93,7 @@ async fn run(seed: u64) -> RunSummary {
             return Counts::default();
         }
         let forgets_ids = plan.limits.ids_remembered_max < HomeLimits::default().ids_remembered_max;
-        close_and_judge(&mut world, courier.clone(), forgets_ids).await
+        close_and_judge(&mut world, courier.clone(), forgets_ids, began_ms).await
     };
     GRANTS.set(Some(all_but_the_vault()));
     let counts = machine.run(Box::pin(checked)).await;
@@ -102,15 +106,16 @@ async fn run(seed: u64) -> RunSummary {
     RunSummary { counts, fields: attempts.iter().flat_map(decided_fields).collect(), trace: hasher.finish() }
 }
 
-async fn close_and_judge(world: &mut World, courier: Courier, forgets_ids: bool) -> Counts {
+async fn close_and_judge(world: &mut World, courier: Courier, forgets_ids: bool, began_ms: u64) -> Counts {
     let dice = Dice(world.entropy.split());
     let node = world.any_node();
     let mut closing =
-        Closing { world, courier, dice, node, forgets_ids, counts: Counts::default(), violations: Vec::new() };
+        Closing { world, courier, dice, node, began_ms, counts: Counts::default(), violations: Vec::new() };
     closing.close().await;
 
     let facts = closing.facts();
     let Closing { world, courier, mut counts, violations: late_violations, .. } = closing;
+    counts.add_many("shortcuts", world.accesses().values().flatten().map(|access| access.http.shortcuts()).sum());
     let violations = judge::judge(&courier.diary.borrow().attempts, &facts, forgets_ids, &mut counts);
     let violations = [violations, late_violations].concat();
     if !violations.is_empty() {

@@ -1,5 +1,6 @@
 //! The requests that follow the repair of the bank. No fault hides their answers, so each must be the right one.
 
+use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -19,13 +20,13 @@ use crate::summary::Counts;
 use crate::world::World;
 
 pub struct Closing<'a> {
-    pub world: &'a World,
+    pub world: &'a mut World,
     pub courier: Courier,
     pub dice: Dice,
     /// The node that gets the requests which name no site.
     pub node: NodeId,
-    /// True if the sites soon forget ids, so that an order with an id may stay unknown (R10).
-    pub forgets_ids: bool,
+    /// The time before the first fault.
+    pub began_ms: u64,
     pub counts: Counts,
     pub violations: Vec<String>,
 }
@@ -48,8 +49,10 @@ impl Closing<'_> {
 
         let undecided = std::mem::take(&mut self.courier.diary.borrow_mut().undecided);
         for request in undecided {
-            self.give_up(request).await;
+            let gives_up = self.dice.one_in(2);
+            self.follow_steps(request, gives_up).await;
         }
+        self.resend_stored_orders().await;
 
         settle_all(self.world).await;
         let facts = self.facts();
@@ -62,15 +65,22 @@ impl Closing<'_> {
         }
 
         // Random tills rarely or never meet these cases.
+        self.sell_with_old_ids().await;
+        self.send_a_sale_that_is_given_up().await;
         self.race_a_batch_with_its_row().await;
         self.deliver_a_void_again_after_its_sale().await;
         self.read_a_key_in_both_ways().await;
         self.sell_without_permission().await;
+        self.sell_during_a_stall().await;
         settle_all(self.world).await;
     }
 
     pub fn facts(&self) -> Facts {
-        Facts::read(&self.world.record.borrow().chain)
+        Facts::read(&self.world.record.borrow().chain, self.lost_stores())
+    }
+
+    pub fn lost_stores(&self) -> BTreeSet<NodeId> {
+        self.world.record.borrow().exempt.destroyed.clone()
     }
 
     fn paid_orders(&self, facts: &Facts) -> Vec<PaidOrder> {
@@ -84,7 +94,7 @@ impl Closing<'_> {
         orders.collect()
     }
 
-    fn send(&self, request: Rc<Request>, gives_up: bool) -> impl Future<Output = Attempt> + use<> {
+    pub fn send(&self, request: Rc<Request>, gives_up: bool) -> impl Future<Output = Attempt> + use<> {
         let delivery = Delivery {
             node: request.place.site().unwrap_or(self.node),
             delay: Duration::ZERO,
@@ -97,18 +107,10 @@ impl Closing<'_> {
         async move { courier.deliver(request, delivery).await.expect("all nodes run") }
     }
 
-    fn expect(&mut self, holds: bool, name: &str, violation: &str) {
+    pub fn expect(&mut self, holds: bool, name: &str, violation: &str) {
         if !holds {
             let story = describe(name, &self.courier.diary.borrow().attempts, &self.facts());
             self.violations.push(format!("{name} {violation}{story}"));
-        }
-    }
-
-    async fn give_up(&mut self, request: Rc<Request>) {
-        let attempt = self.send(request.clone(), true).await;
-        for row in &request.rows {
-            let may_be_forgotten = self.forgets_ids && row.id.is_some();
-            self.expect(attempt.verdict(&row.name).is_some() || may_be_forgotten, &row.name, "is never decided");
         }
     }
 
@@ -152,10 +154,7 @@ impl Closing<'_> {
         }
         let attempt = self.send(request.clone(), false).await;
         let told = attempt.outcome(&row.name).and_then(|outcome| outcome["refunded"].as_u64()).unwrap_or_default();
-        let holds = match attempt.verdict(&row.name) {
-            Some(verdict) => verdict == Verdict::Approved(*approval) && told == refunded,
-            None => self.forgets_ids && row.id.is_some(),
-        };
+        let holds = attempt.verdict(&row.name) == Some(Verdict::Approved(*approval)) && told == refunded;
         self.expect(holds, &row.name, &format!("is not reported as paid, with refunds of {refunded}"));
         self.counts.add_many("retries of refunded orders", (refunded > 0).into());
     }

@@ -50,11 +50,13 @@ pub struct Facts {
     /// The sum of the refunds, by the id of the payment.
     refunds: BTreeMap<TransferId, u64>,
     ended_holds: BTreeSet<TransferId>,
+    /// The sites that have lost a store, and with it their refusals and unsettled approvals.
+    lost_stores: BTreeSet<NodeId>,
 }
 
 impl Facts {
-    pub fn read(chain: &Chain) -> Self {
-        let mut facts = Self::default();
+    pub fn read(chain: &Chain, lost_stores: BTreeSet<NodeId>) -> Self {
+        let mut facts = Self { lost_stores, ..Self::default() };
         let blocks = (1..=chain.height().0).filter_map(|height| chain.block(Height(height)));
         for (Entry { origin, operation, .. }, _, details) in blocks.flat_map(|block| block.entries()) {
             let (Action::Transfer { from, to, amount } | Action::Hold { from, to, amount }) = operation.action else {
@@ -105,7 +107,8 @@ pub fn describe(name: &str, attempts: &[Attempt], facts: &Facts) -> String {
         if let (Some((response, _)), Some(outcome)) = (heard, attempt.outcome(name)) {
             let mut shown = outcome.as_object().or(response.body.as_object()).cloned().unwrap_or_default();
             shown.retain(|field, _| {
-                ["outcome", "id", "origin", "amount", "refunded", "reason", "error"].contains(&&**field)
+                ["outcome", "next_step", "id", "height", "origin", "amount", "refunded", "reason", "error"]
+                    .contains(&&**field)
             });
             write!(text, "\n    {} after {} requests: {}", response.status, response.requests_read, Value::from(shown))
                 .unwrap();
@@ -182,6 +185,7 @@ impl Case<'_> {
     fn check_answers(&self, counts: &mut Counts) -> Result<(), String> {
         let name = &self.row.name;
         for attempt in &self.own {
+            self.check_step(attempt)?;
             match attempt.verdict(name) {
                 Some(Verdict::Approved(approval)) => {
                     self.check_approval(attempt, approval)?;
@@ -203,11 +207,30 @@ impl Case<'_> {
         Ok(())
     }
 
+    /// Checks the steps that are wrong at any time, also during the faults (R22).
+    fn check_step(&self, attempt: &Attempt) -> Result<(), String> {
+        let Some(outcome) = attempt.outcome(&self.row.name) else { return Ok(()) };
+        let step = attempt.next_step(&self.row.name).ok_or("has an answer without a step")?;
+
+        let may_need_person = !self.facts.lost_stores.is_empty() || outcome["reason"]["code"] == "conflict";
+        let is_right = match outcome["outcome"].as_str() {
+            Some("approved") => step == "final" || attempt.request.is_group(),
+            Some("refused") => step == "final" || step == "new_id" && !attempt.gives_up,
+            Some("unknown") => step == "repeat" || step == "person" && may_need_person,
+            _ => true,
+        };
+        ensure(is_right, &format!("has the wrong step {step}"))
+    }
+
     fn is_released(&self) -> bool {
         self.row.kind == Kind::Release && self.row.hold.is_some_and(|hold| self.facts.ended_holds.contains(&hold))
     }
 
     fn check_approval(&self, attempt: &Attempt, told: Approval) -> Result<(), String> {
+        let is_settled = attempt.outcome(&self.row.name).is_some_and(|outcome| outcome["height"].is_u64());
+        if !is_settled && self.facts.lost_stores.contains(&told.site) {
+            return Ok(());
+        }
         if self.row.kind == Kind::Release {
             return ensure(self.is_released(), "is approved, but has not ended its hold");
         }
@@ -219,7 +242,8 @@ impl Case<'_> {
         ensure(!self.executions().is_empty(), "is approved, but not paid")?;
         ensure(self.executions().iter().any(|one| one.approval() == told), "is approved as another payment")?;
         let refunded = attempt.outcome(&self.row.name).and_then(|outcome| outcome["refunded"].as_u64());
-        ensure(refunded.unwrap_or_default() <= self.facts.refunded(told.id), "is reported with refunds that it lacks")
+        let has_refunds = refunded.unwrap_or_default() <= self.facts.refunded(told.id);
+        ensure(has_refunds || !self.facts.lost_stores.is_empty(), "is reported with refunds that it lacks")
     }
 
     fn check_refusal(&self, refused: &Attempt, code: &str, counts: &mut Counts) -> Result<(), String> {
@@ -242,7 +266,8 @@ impl Case<'_> {
         let stand_in = site.filter(|_| refused.request.place.allows_stand_in());
         for execution in self.executions().iter().filter(|_| !is_changed(refused)) {
             let paying = execution.attempt;
-            let is_forgotten = self.forgets_ids && stand_in.is_some_and(|site| site != execution.site.as_str());
+            let forgets = |site: &str| self.forgets_ids || self.facts.lost_stores.contains(&site.parse().unwrap());
+            let is_forgotten = stand_in.is_some_and(|site| site != execution.site.as_str() && forgets(site));
             let excuse =
                 excuse(&self.all[paying]).or(is_forgotten.then_some("exception: a stand-in has forgotten its refusal"));
             counts.add(excuse.ok_or_else(|| format!("is refused with {code}, but attempt {paying} has paid it"))?);

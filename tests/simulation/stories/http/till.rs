@@ -60,6 +60,11 @@ impl Attempt {
         Some(if self.request.route == BATCHES { &body["outcomes"][position] } else { body })
     }
 
+    /// Returns the step of the order with this name, or that of the error, if the caller has heard an answer.
+    pub fn next_step(&self, name: &str) -> Option<&str> {
+        self.outcome(name)?["next_step"].as_str().or(self.heard.as_ref()?.0.body["next_step"].as_str())
+    }
+
     pub fn verdict(&self, name: &str) -> Option<Verdict> {
         let outcome = self.outcome(name)?;
         let text = |value: &Value| value.as_str().unwrap_or_else(|| panic!("a field is missing: {outcome}")).to_owned();
