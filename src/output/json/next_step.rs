@@ -356,3 +356,6 @@ impl OutcomeJson {
         }
     }
 }
+
+#[cfg(all(test, feature = "http"))]
+mod tests;

@@ -4,6 +4,7 @@ mod clients;
 mod holds;
 mod keys;
 mod monitored;
+mod next_steps;
 mod payments;
 pub mod requests;
 mod slow_orders;
