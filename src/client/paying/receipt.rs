@@ -72,8 +72,8 @@ pub struct Receipt {
     /// True if an earlier attempt made the payment, and the client could not ask for all its refunds, for example because
     /// the payee's site is unreachable. Less than `kept` may be left, so repeat the order later before you deliver.
     pub kept_may_be_outdated: bool,
-    /// True if the site knew the id from an earlier call, and has repeated its answer. It is false if an earlier attempt
-    /// of this call may have arrived, and with nodes before release 0.11.0, so do not use it as a lock for deliveries.
+    /// True if the site knew the id from an earlier call, and has repeated its answer. An approval lacks it if an earlier
+    /// attempt of this call may have arrived, and with nodes before release 0.11.0, so it is no lock for deliveries.
     pub id_known: bool,
     /// The amount that can still be refunded, after a [`Refusal::RefundTooLarge`].
     pub refund_left: Option<Amount>,

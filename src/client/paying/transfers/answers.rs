@@ -153,7 +153,9 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         receipt.set_decision(outcome, home_answer.cause.take());
         receipt.paid = home_answer.paid;
         if let Some(split) = home_answer.split.take() {
-            receipt.id_known = split.id_known && !self.states[index].undecided;
+            // A repeated `too_late` is always marked, because a new one would mean that the site waited for funds (R22).
+            let may_be_first = self.states[index].undecided && receipt.refusal() != Some(Refusal::TooLate);
+            receipt.id_known = split.id_known && !may_be_first;
             receipt.add_facts(*split);
         }
     }
