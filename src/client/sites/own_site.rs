@@ -51,7 +51,7 @@ impl Client {
         tokio::select! {
             biased;
             answer = self.ask_any(first, ask, within) => answer,
-            answer = self.answer_instead_of(first, HEAD_START, ask, until) => Ok(answer),
+            answer = self.answer_instead_of(first, HEAD_START, ask, until) => answer,
         }
     }
 
@@ -70,7 +70,7 @@ impl Client {
         tokio::select! {
             biased;
             answer = self.ask(Some(first), true, deadline, ask) => answer,
-            answer = instead => Ok((answer.node, answer.told)),
+            answer = instead => answer.map(|answer| (answer.node, answer.told)),
         }
     }
 
@@ -81,7 +81,7 @@ impl Client {
         head_start: Duration,
         ask: impl Fn() -> CallBody,
         until: Instant,
-    ) -> FromNode<ReplyBody> {
+    ) -> Result<FromNode<ReplyBody>, ClientError> {
         sleep(head_start).await;
         let mut answers = FuturesUnordered::new();
         if let Some(silent) = first.map(|first| self.directory.serving_node(first)) {
@@ -104,13 +104,20 @@ impl Client {
         silent: NodeId,
         ask: CallBody,
         until: Instant,
-    ) -> Option<FromNode<ReplyBody>> {
+    ) -> Option<Result<FromNode<ReplyBody>, ClientError>> {
         if node == silent {
             return None;
         }
         while let Ok(ReplyBody::Status(status)) = self.try_once(node, until, CallBody::Status).await {
             if !status.peers_up.contains(&silent) {
-                return Some(FromNode { node, told: self.try_once(node, until, ask).await.ok()? });
+                // Another node may know a new account, but a till whose site is offline does not wait for one.
+                let is_offline_till =
+                    self.known_till().is_some_and(|till| till.site == node) && !status.reaches_majority();
+                return match self.try_once(node, until, ask).await {
+                    Ok(told) => Some(Ok(FromNode { node, told })),
+                    Err((error, _)) if is_offline_till && error.code() == "unknown_account" => Some(Err(error)),
+                    Err(_) => None,
+                };
             }
             // A call that times out would close a sound connection.
             if Instant::now() + 2 * LINKS_POLL > until {
