@@ -27,7 +27,7 @@ use super::counts::{CountWith, Counts};
 use super::lasting::LastingWarning;
 use super::message::{
     BlocksReader, CloseStore, Durable, Halt, IsHindered, Persist, ROLE_MAILBOX, ReadBlocks, ReadHead, Stop,
-    StoreMissing, StoreView,
+    StoreMissing, StoreView, UseLevelLimit,
 };
 use super::store_health::StoreHealth;
 use super::task::next_turn;
@@ -238,6 +238,17 @@ impl Handler<Persist> for PersistenceActor {
         if was_idle && expects_more {
             self.gather_more_records(ctx);
         } else {
+            self.start_next_job(ctx);
+        }
+    }
+}
+
+impl Handler<UseLevelLimit> for PersistenceActor {
+    type Result = ();
+
+    fn handle(&mut self, UseLevelLimit(limit): UseLevelLimit, ctx: &mut Context<Self>) {
+        if self.journal.set_level_limit(limit) {
+            self.next_write.waiters += 1;
             self.start_next_job(ctx);
         }
     }

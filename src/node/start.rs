@@ -23,6 +23,7 @@ use crate::actors::{
 use crate::ledger::effect::{Effect, Slot};
 use crate::ledger::{Bank, Fork, Home, HomeAction, LEVEL_NEWEST};
 use crate::paxos::handshake::{Link, NodeIdentity};
+use crate::paxos::level_limit::{LevelLimit, StoredLimit};
 use crate::paxos::liaison::Liaison;
 use crate::paxos::message::level_read_by;
 use crate::paxos::reconcile::Reconcile;
@@ -39,8 +40,8 @@ pub(crate) struct Start {
     pub(super) others: Others,
     pub(super) epoch: Epoch,
     pub(super) incarnation: Incarnation,
-    /// The format level to which the node may raise the chain by itself; see [`Node`](super::Node).
-    pub(super) rises_to: u8,
+    /// `None` at a limited site, which raises no format level (T2).
+    pub(super) level_limit: Option<LevelLimit>,
     /// False for a baby, whose new store was not admitted yet (R11), and for a node that does not belong to the bank.
     admitted: bool,
     promise: Option<Ballot>,
@@ -85,9 +86,16 @@ impl Start {
         // nodes.
         let mut strangers = others.linked(me, recovered.admitted);
         strangers.retain(|node| !bank.watermarks().contains_key(node));
-        // A new store may still lack the block that has introduced it, so this is checked again at each first use.
-        let is_founder = !bank.members().has_later_store(me);
-        let rises_to = if is_founder && !others.is_limited { made_for } else { 0 };
+
+        let stored_limit = StoredLimit {
+            limit: journal.level_limit(),
+            made_for,
+            is_admitted: admitted,
+            first_stores: bank.nodes().filter(|node| !bank.members().has_later_store(*node)).collect(),
+            met: known_peers.keys().copied().filter(|peer| config.genesis.nodes().contains(peer)).collect(),
+        };
+        let level_limit = (!others.is_limited).then(|| LevelLimit::new(me, stored_limit));
+        let rises_to = level_limit.as_ref().and_then(LevelLimit::limit).unwrap_or_default();
 
         let damaged = |seq| StoreError::Corrupt {
             key: format!("log entry {seq}"),
@@ -109,7 +117,7 @@ impl Start {
             others,
             epoch,
             incarnation,
-            rises_to,
+            level_limit,
             admitted,
             promise,
             slot,

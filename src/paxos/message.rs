@@ -30,7 +30,7 @@ pub const PROTOCOL_VERSION: u32 = 2;
 /// - 8: chains of format level 6, and the messages between shops and voters.
 /// - 9: the messages of release 0.7.0.
 /// - 12: chains of format level 8. A level has the same version in both protocols, and only clients have 10 and 11.
-/// - 13: chains of format level 9.
+/// - 13: chains of format level 9, and LEVEL_LIMIT.
 pub const PROTOCOL_NEWEST: u32 = 13;
 
 /// Returns the lowest protocol version that a node needs for a chain of this format level.

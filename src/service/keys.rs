@@ -49,7 +49,7 @@ impl Service {
     pub(super) async fn allow_keys(&self, legs: &mut [Leg]) -> Result<(), Failure> {
         // The index of release 0.6.0 takes the reference of any transfer for that of a payment. No node runs that release
         // if the chain has the next level, or if the bank began with programs that know it.
-        if self.ports.facts().level().max(self.ports.rises_to) <= LEVEL_WITH_KEYS {
+        if self.ports.facts().level().max(self.rises_to()) <= LEVEL_WITH_KEYS {
             legs.iter_mut().for_each(|leg| leg.omits_references_of_zeros = true);
         }
 

@@ -5,6 +5,7 @@
 //! `rises_to` is the highest one that the chain may reach without an operator.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::sync::oneshot;
@@ -88,10 +89,8 @@ impl Service {
     }
 
     /// Returns the level up to which this node raises the chain by itself, or 0 if only an operator raises it (L12).
-    ///
-    /// A new store looks like that of a founder until it has fetched the block that introduced it.
     pub(super) fn rises_to(&self) -> u8 {
-        if self.ports.facts().has_later_store(self.node) { 0 } else { self.ports.rises_to }
+        self.ports.level_limit.load(Ordering::Relaxed)
     }
 
     /// Raises the chain to a level for the first use of `what`, which is a change of the bank.
@@ -172,8 +171,8 @@ impl Service {
 
     /// Returns the needed level, or a higher one up to `most` that the bank began with and that all nodes read.
     ///
-    /// Nodes that join later do not know how the bank began, and never raise the level for an order. So the levels up
-    /// to 4 come together. A higher one comes only if it is needed, because clients of release 0.4.0 cannot read it.
+    /// Limited sites never raise the level for an order, so the levels up to 4 come together. A higher one comes only
+    /// if it is needed, because clients of release 0.4.0 cannot read it.
     async fn level_to_rise_to(&self, needed: u8, most: u8) -> Result<u8, Failure> {
         let nodes = self.nodes(&self.read_members().await?);
         let status = self.status().await?;

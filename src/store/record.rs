@@ -143,6 +143,18 @@ pub struct Peer {
     pub newest: u32,
 }
 
+/// The stored form of a [`Peer`].
+#[derive(Serialize, Deserialize)]
+pub(super) struct StoredPeer {
+    pub(super) incarnation: Incarnation,
+    #[serde(default, skip_serializing_if = "is_unknown")]
+    pub(super) newest: u32,
+    /// The format level up to which the chain may rise by itself (L12). It is kept here because older programs skip an
+    /// unknown key in this record, whereas they reject a further record, and compare the identity and the head bytewise.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) level_limit: Option<u8>,
+}
+
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks with a reference")]
 fn is_unknown(version: &u32) -> bool {
     *version == 0

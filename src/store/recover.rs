@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use super::horizons::Horizons;
 use super::journal::{Head, Journal, StoredVote, creation_write};
-use super::record::{self, Kind, LogBatch, Peer, RefusedBatch, StoreIdentity};
+use super::record::{self, Kind, LogBatch, Peer, RefusedBatch, StoreIdentity, StoredPeer};
 use super::replay::{ChainReplay, Replayed};
 use super::{Store, StoreError, Stream, field};
 use crate::ledger::effect::{Record, Slot};
@@ -82,7 +82,8 @@ pub fn recover(store: &mut dyn Store, start: &RecoverOptions) -> Result<Recovere
         store.write(&creation_write(&identity, &start.genesis, epoch))?;
         stored = store.fields()?;
     }
-    let StoredFields { identity, head, slot, peers, horizons } = StoredFields::load_with(&stored, horizons)?;
+    let StoredFields { identity, head, slot, peers, level_limit, horizons } =
+        StoredFields::load_with(&stored, horizons)?;
 
     let mut memory = horizons.to_memory(start.ids_remembered_max);
     let mut raised = BTreeMap::new();
@@ -91,7 +92,7 @@ pub fn recover(store: &mut dyn Store, start: &RecoverOptions) -> Result<Recovere
     load_refused(store, &head, &bank, &mut memory)?;
     let (log, extras) = load_log(store, &head)?;
 
-    let mut journal = Journal::resume(start.me, epoch, head, peers.clone(), horizons);
+    let mut journal = Journal::resume(start.me, epoch, head, peers.clone(), horizons).with_level_limit(level_limit);
     if !raised.is_empty() {
         // A smaller memory than before forgets more ids. Their horizons must be durable before any client sees them
         // (R10).
@@ -258,6 +259,7 @@ pub(super) struct StoredFields {
     pub(super) slot: Option<Slot>,
     peers: BTreeMap<NodeId, Peer>,
     pub(super) horizons: Horizons,
+    level_limit: Option<u8>,
 }
 
 impl StoredFields {
@@ -272,7 +274,7 @@ impl StoredFields {
         let head: Head = record::decode(field::HEAD, Kind::Head, get(field::HEAD)?)?;
         // A node has already checked the epoch when it took the store. An audit takes no epoch, so check it here.
         record::decode::<Epoch>(field::EPOCH, Kind::Epoch, get(field::EPOCH)?)?;
-        let mut fields = Self { identity, head, slot: None, peers: BTreeMap::new(), horizons };
+        let mut fields = Self { identity, head, slot: None, peers: BTreeMap::new(), level_limit: None, horizons };
         for (name, bytes) in stored {
             fields.decode_field(name, bytes)?;
         }
@@ -288,7 +290,9 @@ impl StoredFields {
             _ => {
                 if let Some(text) = name.strip_prefix(field::PEER) {
                     let node = text.parse().map_err(|_| unknown())?;
-                    self.peers.insert(node, record::decode(name, Kind::Peer, bytes)?);
+                    let StoredPeer { incarnation, newest, level_limit } = record::decode(name, Kind::Peer, bytes)?;
+                    self.peers.insert(node, Peer { incarnation, newest });
+                    self.level_limit = self.level_limit.or(level_limit);
                 } else if !self.horizons.decode_field(name, bytes)? {
                     return Err(unknown());
                 }

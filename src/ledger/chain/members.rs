@@ -279,7 +279,7 @@ impl Members {
     }
 
     /// Returns true if a block has introduced the present store of a node: by adding the node, by replacing its store,
-    /// or by restoring the bank. Such a store does not know with which program the bank began (L12).
+    /// or by restoring the bank. Such a store must ask its peers with which program the bank began (L12).
     pub(crate) fn has_later_store(&self, node: NodeId) -> bool {
         self.nodes.get(&node).is_some_and(|member| member.since > Height(0))
     }

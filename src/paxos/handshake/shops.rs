@@ -4,6 +4,7 @@
 use super::{Effects, Link, LinkAction, act};
 use crate::ledger::Addition;
 use crate::paxos::KnownOfYou;
+use crate::paxos::level_limit::LEVEL_LIMIT_PROTOCOL;
 use crate::paxos::liaison::{SHOP_PROTOCOL, ShopMessage};
 use crate::types::{Height, NodeId};
 
@@ -17,6 +18,7 @@ impl Link {
     /// HELLO.
     pub(crate) fn send_shop(&self, message: ShopMessage) -> Effects {
         match message {
+            ShopMessage::LevelLimit { .. } if self.is_limited || self.version < LEVEL_LIMIT_PROTOCOL => Vec::new(),
             message if self.is_up() && self.version >= SHOP_PROTOCOL => vec![act(LinkAction::SendShop(message))],
             ShopMessage::Pull(pull) if pull.giver == self.peer => self.pull(pull.lacks),
             _ => Vec::new(),
@@ -34,6 +36,7 @@ impl Link {
             | ShopMessage::Routine {}
             | ShopMessage::Pull(_)
             | ShopMessage::RosterRequest { .. }
+            | ShopMessage::LevelLimit { .. }
             | ShopMessage::Allowance(_) => true,
         };
         let mut effects = self.on_bytes();

@@ -33,6 +33,8 @@ pub enum ShopMessage {
     Roster(Roster),
     /// From a voter: the state of the limits that it enforces on this shop.
     Allowance(AllowanceNotice),
+    /// Between any two nodes: the format level up to which the chain may rise by itself, if the sender knows it (L12).
+    LevelLimit { limit: Option<u8>, is_answer: bool },
 }
 
 /// A number that a process counts up. No other process has the same one, not even on another store.

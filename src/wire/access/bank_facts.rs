@@ -25,8 +25,6 @@ pub struct BankFacts {
     level: Arc<AtomicU8>,
     /// The nodes that have left the bank.
     left: watch::Sender<BTreeSet<NodeId>>,
-    /// The nodes whose present stores a block has introduced.
-    with_later_stores: watch::Sender<BTreeSet<NodeId>>,
 }
 
 impl BankFacts {
@@ -39,12 +37,6 @@ impl BankFacts {
     #[cfg(feature = "node")]
     pub(crate) fn level(&self) -> u8 {
         self.level.load(Ordering::Relaxed)
-    }
-
-    /// Returns true if the bank did not begin with the present store of a node.
-    #[cfg(feature = "node")]
-    pub(crate) fn has_later_store(&self, node: NodeId) -> bool {
-        self.with_later_stores.borrow().contains(&node)
     }
 
     pub(super) fn has_left(&self, node: NodeId) -> bool {
@@ -67,10 +59,6 @@ impl BankFacts {
         let heirs = bank.members().heirs();
         if self.left.borrow().len() != heirs.len() {
             self.left.send_replace(heirs.keys().copied().collect());
-        }
-        let later = || bank.members().nodes().keys().copied().filter(|node| bank.members().has_later_store(*node));
-        if !later().eq(self.with_later_stores.borrow().iter().copied()) {
-            self.with_later_stores.send_replace(later().collect());
         }
 
         let accounts = bank.balances();

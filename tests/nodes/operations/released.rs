@@ -22,7 +22,7 @@ use paxos_banking::ledger::Wait;
 use paxos_banking::types::Amount;
 
 use crate::common::bank::{Bank, Stores, account};
-use crate::common::commands::succeeds;
+use crate::common::commands::{ends, succeeds};
 use crate::common::process::{NodeProcess, PATIENCE};
 use crate::common::redis::RedisServer;
 
@@ -237,4 +237,28 @@ async fn a_hold_of_0_8_0_is_refunded_by_its_reference_while_an_unrelated_site_is
 
     let refund = succeeds(&bank, "refund order-1 --till B --reference back-1").await;
     assert_eq!(refund["amount"], 20, "{refund}");
+}
+
+#[tokio::test]
+async fn l12_a_new_store_in_an_older_bank_rises_as_far_as_its_founders_and_renewals_need_an_upgrade() {
+    let mut bank = Bank::prepared(Stores::Redb, 100).await;
+    unpack("0.8.0-hold", &bank.store_directory(""));
+    for name in ["A", "B"] {
+        bank.run(name).await;
+    }
+    std::fs::remove_dir_all(bank.store_directory("C")).unwrap();
+    bank.run("C").await;
+    succeeds(&bank, "members replace C --yes --deadline 50s").await;
+    bank.all_ready().await;
+    for name in ["A", "B", "C"] {
+        bank.until(name, |status| status.levels.as_ref().is_some_and(|levels| levels.rises_to == 7)).await;
+    }
+
+    let rule = "expiry --for gift-* --rest-to B --after 5y";
+    succeeds(&bank, rule).await;
+    let rejected = ends(&bank, 2, &format!("{rule} --renew")).await;
+    assert!(rejected.to_string().contains("paxbank upgrade"), "{rejected}");
+
+    succeeds(&bank, "upgrade").await;
+    assert_eq!(succeeds(&bank, &format!("{rule} --renew")).await["rules"][0]["renew"], true);
 }

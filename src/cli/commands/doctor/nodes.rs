@@ -367,7 +367,7 @@ fn check_level(statuses: &[&Status], findings: &mut CheckResults) {
         return findings.warning(Fault::UpgradeUnfinished, "bank", message, advice);
     }
 
-    // Shops, and other nodes that joined later, never raise the level. That matters only to users of metadata.
+    // Limited shops never raise the level, nor do nodes that lack its limit. That matters only to users of metadata.
     let has_shops = statuses.iter().any(|status| status.homes.keys().any(|node| status.is_shop(*node)));
     if level < LEVEL_WITH_METADATA && (has_shops || levels().any(|levels| levels.rises_to < LEVEL_WITH_METADATA)) {
         let advice = "Before tills send metadata, run paxbank upgrade, and let every shop catch up.";

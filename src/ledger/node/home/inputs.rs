@@ -67,6 +67,11 @@ impl Home {
         self
     }
 
+    /// Sets the first level of [`Self::with_levels`], when the node learns it.
+    pub(crate) fn set_level_limit(&mut self, may_rise_to: u8) {
+        self.local.set_level_limit(may_rise_to);
+    }
+
     /// Sets the limits of the access file.
     pub(crate) fn set_site_limits(&mut self, by_site: &BTreeMap<NodeId, SiteLimits>) {
         self.limited.set_site_limits(&self.local, by_site);

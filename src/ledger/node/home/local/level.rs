@@ -30,10 +30,14 @@ impl LocalBank {
     /// A stored log shows only the lowest level that its entries need. The levels up to 4 are raised in one step, so a
     /// raise that is resumed after a restart aims at least as high as these two limits allow, up to level 4.
     pub(in crate::ledger::node::home) fn set_levels(&mut self, may_rise_to: u8, read_by_all: u8) {
-        self.raise.may_rise_to = may_rise_to;
+        self.set_level_limit(may_rise_to);
 
         let lowest_target = LEVEL_WITH_REFERENCES_ELSEWHERE.min(may_rise_to).min(read_by_all);
         self.raise.target = self.raise.target.map(|needed| needed.max(lowest_target));
+    }
+
+    pub(in crate::ledger::node::home) fn set_level_limit(&mut self, may_rise_to: u8) {
+        self.raise.may_rise_to = may_rise_to;
     }
 
     /// Begins to raise the chain to a level that all nodes can read. Entries may use the level at once.
@@ -87,8 +91,7 @@ impl LocalBank {
     /// If the level does not support the name, the request ends in a refusal, which is stored but enters no block.
     /// Storing the name is allowed unless the operator may still downgrade to a release that cannot read it.
     pub(in crate::ledger::node::home) fn can_cancel_or_reopen(&self, account: &AccountId) -> bool {
-        self.can_name(account)
-            || self.raise.may_rise_to >= LEVEL_WITH_EXTENDED_NAMES && !self.bank.members().has_later_store(self.me)
+        self.can_name(account) || self.raise.may_rise_to >= LEVEL_WITH_EXTENDED_NAMES
     }
 
     /// Returns true if the format level has room for both accounts of a request.
