@@ -90,6 +90,7 @@ pub(super) async fn set_rule(
     rule.zone = zone_name(zone)?.unwrap_or_default();
     rule.grace_ms = grace_ms.unwrap_or(rule.grace_ms);
     rule.renew = renew.unwrap_or_default();
+    rule.check_term().map_err(wrong("after"))?;
     caller.client().await?.set_expiry_rule(rule.clone(), timeout.within_ms.0).await.map_err(not_possible)?;
     Ok(web::Json(RuleList { rules: vec![RuleJson::from(&rule)], incomplete: None }))
 }

@@ -3,6 +3,9 @@
 //!
 //! It also exposes the JSON of `paxbank outcome` and `paxbank follow`, which the simulation compares with the chain.
 
+#[cfg(feature = "cli")]
+pub mod restore;
+
 use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;

@@ -20,9 +20,7 @@ impl Service {
         if !rule.zone.is_known() {
             return Err(bad_call(format!("Unknown time zone: {}. Use a name such as Europe/Berlin.", rule.zone)));
         }
-        if rule.renew && rule.after.is_none() {
-            return Err(bad_call("A rule that renews accounts needs a term. Add `after`, such as 5y.".to_owned()));
-        }
+        rule.check_term().map_err(bad_call)?;
 
         let until = Instant::now() + within;
         // The account for the rest may have been opened a moment ago.

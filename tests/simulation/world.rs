@@ -1,5 +1,8 @@
 //! A simulated cluster: nodes that can crash and restart, their disks, and the network between them.
 
+#[cfg(feature = "cli")]
+mod restored;
+
 use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -158,15 +161,15 @@ impl Handler<NodeEvent> for Watcher {
 impl World {
     /// Starts a cluster. All nodes run then, but they may not be ready yet.
     pub async fn start(setup: Setup) -> Self {
-        Self::start_nodes(setup, false).await
+        Self::new(setup, false).start_nodes().await
     }
 
     /// Like [`World::start`]. Each process also has an index, and accepts connections of the client library.
     pub async fn start_for_clients(setup: Setup) -> Self {
-        Self::start_nodes(setup, true).await
+        Self::new(setup, true).start_nodes().await
     }
 
-    async fn start_nodes(setup: Setup, has_listeners: bool) -> Self {
+    fn new(setup: Setup, has_listeners: bool) -> Self {
         let Setup { seed, size, opening, more_accounts, network_quality, timing, limits } = setup;
         let mut entropy = Entropy::from_seed(seed);
         let names: Vec<NodeId> = ["A", "B", "C", "D", "E"][..size].iter().map(|name| name.parse().unwrap()).collect();
@@ -178,7 +181,7 @@ impl World {
         let record = Rc::new(RefCell::new(Record::new(genesis.clone(), limits)));
         let ((died, dying), (outdated_sender, outdated)) = (mpsc::unbounded_channel(), mpsc::unbounded_channel());
         let disk = |node: &NodeId| (*node, SimDisk::new(*node, record.clone(), died.clone()));
-        let mut world = Self {
+        Self {
             network: SimNetwork::new(network_quality, entropy.split(), record.clone()).start(),
             disks: genesis.nodes().iter().map(disk).collect(),
             dying,
@@ -199,11 +202,14 @@ impl World {
             clocks: BTreeMap::new(),
             floats: BTreeMap::new(),
             shutdown_time: Rc::default(),
-        };
-        for node in world.nodes() {
-            world.revive(node).await;
         }
-        world
+    }
+
+    async fn start_nodes(mut self) -> Self {
+        for node in self.nodes() {
+            self.revive(node).await;
+        }
+        self
     }
 
     pub fn nodes(&self) -> Vec<NodeId> {

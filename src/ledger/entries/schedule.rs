@@ -55,6 +55,15 @@ impl ExpiryRule {
         if self.renew { self.end_of_new(time_ms)?.ms() } else { None }
     }
 
+    /// Checks that a rule that renews has a term.
+    #[cfg(feature = "node")]
+    pub(crate) fn check_term(&self) -> Result<(), &'static str> {
+        if self.renew && self.after.is_none() {
+            return Err("a rule that renews accounts needs a term, such as 5y");
+        }
+        Ok(())
+    }
+
     /// Returns the lowest level of a chain that may contain the rule.
     pub(crate) fn level(&self) -> u8 {
         if self.renew { LEVEL_WITH_RENEWALS } else { LEVEL_WITH_SCHEDULES }

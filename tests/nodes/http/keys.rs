@@ -68,7 +68,7 @@ async fn k1_one_key_serves_for_each_kind_of_request_once() {
     let file = directory.path().join("chain.jsonl");
     ends(&bank, 0, &format!("export {}", file.display())).await;
     let export = std::fs::read_to_string(&file).unwrap();
-    assert!(export.starts_with("{\"format\":14,") && !export.contains("\"amount\":0,"), "{export}");
+    assert!(export.starts_with("{\"format\":16,") && !export.contains("\"amount\":0,"), "{export}");
     ends(&bank, 0, &format!("import {} --compare", file.display())).await;
 }
 

@@ -3,6 +3,7 @@
 mod metadata;
 mod random;
 mod refills;
+mod renewals;
 
 use paxos_banking::types::TransferId;
 use serde_json::{Value, json};

@@ -3,6 +3,9 @@
 //! A run is a random sequence of episodes, between which voters crash. Each episode knows the exact balances that it
 //! must end with.
 
+#[cfg(feature = "cli")]
+mod renewals;
+
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -98,6 +101,10 @@ impl ChainOfShops {
     async fn total(&self, account: AccountId) -> u64 {
         settle_all(&self.shops.0).await;
         settle_all(&self.shops.0).await;
+        self.settled_total(account)
+    }
+
+    fn settled_total(&self, account: AccountId) -> u64 {
         let record = self.shops.0.record.borrow();
         let parts = record.chain.tip().balances().iter().filter(|(part, _)| part.whole() == account);
         parts.map(|(_, amount)| amount.units()).sum()
@@ -260,7 +267,8 @@ impl ChainOfShops {
     }
 }
 
-async fn run(seed: u64) -> Counts {
+/// Starts three voters and a limited shop, and runs some episodes there.
+async fn with_chain(seed: u64, episodes: impl AsyncFnOnce(ChainOfShops) -> Counts) -> Counts {
     start_clock();
     let mut plan = plan(seed);
     plan.limits.ids_remembered_max = HomeLimits::default().ids_remembered_max;
@@ -276,28 +284,35 @@ async fn run(seed: u64) -> Counts {
     let checked = async {
         let bank = client(&mut shops.0);
         let dice = Dice(shops.0.entropy.split());
-        let mut rule = ExpiryRule::new("card-gift-", at("rest", sites()[0]));
-        rule.grace_ms = GRACE_MS;
-        bank.set_expiry_rule(rule, WITHIN).await.unwrap();
-        let mut chain = ChainOfShops { shops, bank, dice, plan, context, opened: 0 };
-        let mut counts = Counts::default();
-        for _ in 0..3 {
-            let episode = chain.dice.pick(&EPISODES);
-            match episode {
-                "changed plans" => chain.change_a_plan().await,
-                "early sales" => chain.sell_before_the_refill().await,
-                "replaced cards" => chain.pay_a_replaced_card().await,
-                "sweeps at the shop" => chain.sweep_at_the_shop().await,
-                _ => chain.lose_a_store().await,
-            }
-            counts.add(episode);
-            if chain.dice.below(2) == 0 {
-                chain.crash_a_voter().await;
-            }
-        }
-        counts
+        episodes(ChainOfShops { shops, bank, dice, plan, context, opened: 0 }).await
     };
     machine.run(Box::pin(checked)).await
+}
+
+fn gift_rule() -> ExpiryRule {
+    let mut rule = ExpiryRule::new("card-gift-", at("rest", sites()[0]));
+    rule.grace_ms = GRACE_MS;
+    rule
+}
+
+async fn run(mut chain: ChainOfShops) -> Counts {
+    chain.bank.set_expiry_rule(gift_rule(), WITHIN).await.unwrap();
+    let mut counts = Counts::default();
+    for _ in 0..3 {
+        let episode = chain.dice.pick(&EPISODES);
+        match episode {
+            "changed plans" => chain.change_a_plan().await,
+            "early sales" => chain.sell_before_the_refill().await,
+            "replaced cards" => chain.pay_a_replaced_card().await,
+            "sweeps at the shop" => chain.sweep_at_the_shop().await,
+            _ => chain.lose_a_store().await,
+        }
+        counts.add(episode);
+        if chain.dice.below(2) == 0 {
+            chain.crash_a_voter().await;
+        }
+    }
+    counts
 }
 
 #[test]
@@ -305,7 +320,7 @@ async fn run(seed: u64) -> Counts {
 fn plans_and_sweeps_are_exact_through_changes_lost_stores_and_a_limited_shop() {
     let (mut seeds, mut counts) = (crate::seeds(250), Counts::default());
     seeds.truncate(seeds.len().div_ceil(10));
-    crate::campaign("plans_and_sweeps", &seeds, |seed| simulate(run(seed)), |run| counts.merge(&run));
+    crate::campaign("plans_and_sweeps", &seeds, |seed| simulate(with_chain(seed, run)), |run| counts.merge(&run));
     for what in EPISODES {
         println!("{what}: {} in {} runs", counts.get(what), seeds.len());
         assert!(!crate::has_enough_runs(&seeds, 20) || counts.get(what) > 0, "no {what}");

@@ -1,3 +1,4 @@
+mod renewal_tests;
 mod timing_tests;
 
 use std::collections::BTreeSet;
