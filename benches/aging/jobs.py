@@ -235,7 +235,7 @@ def page(bank: Bank) -> None:
         debts = [f"/v1/accounts/float@{shop}/debts?count=1&within_ms=4000" for shop in shops]
         pictures = [f"/v1/turnover?{day}&by=hour{chosen}", f"/v1/turnover?{month}&by=day{chosen}"]
         tabs = {
-            "Today": ["/", "/v1/rights", "/page/now.json", *floats, f"/v1/payments?{day}&count=9{chosen}", *pictures],
+            "Today": ["/", "/v1/rights", "/page/site.json", floats[1], f"/v1/payments?{day}&count=9{chosen}", *pictures],
             "Accounts": ["/v1/accounts?count=25"],
             "Accounts, search": ["/v1/accounts?" + urlencode({"contains": bank.facts["card"][5:41], "count": 25})],
             "an account": [f"/v1/accounts/{SALES}", f"/v1/accounts/{SALES}/statement?count=25&unsettled=true", f"/v1/accounts/{SALES}/holds"],

@@ -6,13 +6,14 @@ import { accountLink, count, digitsOf, el, lineUp, list, moment, put, sleep, sum
 import { drawer, taskForm } from './forms.js';
 import { holdsOf } from './holds.js';
 import { badge, downloadButton } from './list.js';
+import { readBalance } from './lookup.js';
 import { addressOf, paymentsCsv, purposeOf } from './payments.js';
 import { resultArea } from './result.js';
 import { isCashier, mayDebit, mayFreeze, maySchedule } from './rights.js';
 import { endForm, refillForm, scheduleText } from './schedule.js';
 import { till } from './till.js';
 import { uuidIn } from './uuid.js';
-import { notice, warn } from './warnings.js';
+import { isApproximate, notice, warn } from './warnings.js';
 
 /** How often the newest entries are read again. */
 const LOOK_MS = 2000;
@@ -24,7 +25,7 @@ export function account(root, visit) {
     const [balance, unsettled, entries] = [el('div', { role: 'status' }), el('tbody'), el('tbody')];
     const older = el('button', { hidden: true }, 'Older entries');
     const heads = ['When', 'Other account', 'Out', 'In', 'Balance', 'Details'];
-    const table = el('table', { class: 'statement', hidden: true }, el('caption', {}, 'Statement, newest first'),
+    const table = el('table', { class: 'statement', hidden: true }, el('caption', {}, 'Statement, last recorded first'),
         el('thead', {}, el('tr', {}, heads.map((head) => el('th', { scope: 'col' }, head)))), unsettled, entries);
     const [holds, state, said, warning] = [holdsOf(name, visit), el('div'), resultArea(), notice()];
     const actions = drawer({
@@ -88,7 +89,7 @@ export function account(root, visit) {
         older.focus();
     });
     const look = async () => {
-        const told = await ask(`${path}?within_ms=4000`);
+        const told = await readBalance(name, visit);
         put(balance, summary(told));
         showState(told);
         rest.hidden = false;
@@ -134,17 +135,18 @@ export function account(root, visit) {
 }
 
 /** The available funds of an account, followed by its total, holds and debts, and the money at each site. */
-function summary({ account: name, total_text: total, held_text: held, owed_text: owed = '0', available_text: available, incomplete, state, sites, replaced_by: successor, is_outdated: isOutdated, ...schedule }) {
+function summary(balance) {
+    const { account: name, total_text: total, held_text: held, owed_text: owed = '0', available_text: available, state, sites, replaced_by: successor } = balance;
     const site = (one) => `${sum(one.amount_text, name)} at ${one.site}`;
     const isPartial = sites.some((one) => 'as_of' in one);
-    return el('p', { class: 'balance' }, (isPartial || isOutdated || Boolean(incomplete)) && 'About ', el('strong', {}, sum(available, name)), ' available.',
+    return el('p', { class: 'balance' }, isApproximate(balance) && 'About ', el('strong', {}, sum(available, name)), ' available.',
         state && [' ', badge(state, 'bad')],
         successor && [' Its replacement is ', accountLink(successor), '.'],
         total !== available && ` It has ${sum(total, name)} in total.`,
         held !== '0' && ` ${sum(held, name)} of it is held.`,
         owed !== '0' && [' ', badge(`owes ${sum(owed, name)}`, 'waits'), ' for an advance, which is collected automatically.'],
         (sites.length > 1 || isPartial) && ` It has ${list(sites.map(site))}.`,
-        scheduleText(name, schedule));
+        scheduleText(name, balance));
 }
 
 /** Returns true for an advance that the account has got or repaid, and false for one that it has made as a float. */

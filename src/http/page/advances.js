@@ -5,6 +5,7 @@ import { ask, keepTrying } from './ask.js';
 import { accountLink, count, el, put, sum } from './dom.js';
 import { choice } from './forms.js';
 import { pagedList, readPage, ROWS, table, tile } from './list.js';
+import { nameAndHome } from './rights.js';
 import { warningsOf } from './warnings.js';
 
 /** @type {(float: string, parameters: Record<string, string>) => Promise<Debts>} */
@@ -14,10 +15,11 @@ export const debtsTo = (float, parameters) => ask(`/v1/accounts/${encodeURICompo
  * Returns the floats that the reader may read, first those of this site. A site that does not answer cannot name its
  * floats, so accounts with the usual name count, too.
  * @param {string} site
+ * @param {Record<string, NodeStatus>} nodes
  */
-export async function findFloats(site) {
-    /** @type {[{ nodes: Record<string, NodeStatus> }, Page<ListedAccount>]} */
-    const [{ nodes }, { rows }] = await Promise.all([ask('/v1/status'), readPage('accounts', { prefix: 'float' }, {}, 1000)]);
+export async function findFloats(site, nodes) {
+    /** @type {Page<ListedAccount>} */
+    const { rows } = await readPage('accounts', { prefix: 'float' }, {}, 1000);
     const all = [...Object.values(nodes).flatMap((node) => node.floats ?? []).map((one) => one.float),
         ...rows.map((one) => one.account).filter((account) => account.startsWith('float@'))];
     const own = all.filter((float) => float.endsWith(`@${site}`));
@@ -32,7 +34,7 @@ export async function openAdvances(floats) {
     const results = await Promise.allSettled(floats.map((float) => debtsTo(float, { count: '1' })));
     const answers = results.filter((result) => result.status === 'fulfilled').map(({ value }) => value);
     const tiles = answers.map(({ float, owed_text: owed, debtors }) => tile('Open advances', sum(owed, float),
-        el('a', { href: `#/advances?${new URLSearchParams({ float })}` }, count(debtors, 'customer'))));
+        el('a', { href: `#/advances?${new URLSearchParams({ float })}` }, `${count(debtors, 'customer')} at ${nameAndHome(float)[1]}`)));
     return { tiles, answers };
 }
 
@@ -71,7 +73,7 @@ export function advances(root, { query, site }) {
     root.append(el('h1', {}, 'Advances'), el('p', { class: 'hint' },
         'An offline site can lend a customer what she has at other sites, out of its float. It collects the debt automatically when it reconnects.'), content);
     keepTrying(content, async () => {
-        const { all: floats } = await findFloats(site);
+        const { all: floats } = await findFloats(site, (await ask('/v1/status')).nodes);
         put(content, floats.length ? debtList(floats, query)
             : el('p', { class: 'empty' }, 'There is no float that you may read. An operator can set one up with ', el('code', {}, `--advance float@${site}=20.00`), '.'));
     });

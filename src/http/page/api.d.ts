@@ -23,6 +23,8 @@ interface Visit {
     demo: boolean;
     /** The node that serves the page. */
     site: string;
+    /** All sites, in the views with sales figures. */
+    sites: string[];
     /** The address after the page's name, and its parameters. */
     rest: string;
     query: URLSearchParams;
@@ -56,6 +58,7 @@ interface Reason {
     payable_text?: string;
     total_text?: string;
     enough?: boolean;
+    ids_from_ms?: number;
     obstacle?: string;
     waiting?: string[];
     not_heard?: string[];
@@ -91,6 +94,7 @@ interface OrderBody {
     amount?: string;
     at?: string;
     open?: boolean;
+    reference?: string;
     of?: string;
     refund_of?: string;
     until_ms?: number;
@@ -100,6 +104,8 @@ interface OrderBody {
 interface Outcome {
     id: string;
     outcome: string;
+    origin?: string;
+    time_ms?: number;
     height?: number;
     reason?: Reason;
     from?: string;
@@ -137,6 +143,8 @@ interface AccountSchedule {
     expired?: boolean;
     refill?: { total_text: string; from: string; every: string; next_ms: number };
 }
+
+interface Balance extends Answer, AccountSchedule { available_text: string; total_text: string }
 
 interface ListedAccount extends AccountSchedule { account: string; state: string; total_text: string; held_text: string; owed_text: string }
 

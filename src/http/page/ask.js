@@ -1,7 +1,9 @@
 // Requests to the node that serves this page.
 
-import { learnOffset, nowMs } from './days.js';
-import { el, put, sentence, sleep } from './dom.js';
+import { classify, isDenial, isFromNode } from './answers.js';
+import { learnTime, nowMs } from './days.js';
+import { el, pause, put, sentence } from './dom.js';
+import { openWords, plainWords, withoutCommands, withoutFields } from './wording.js';
 
 /**
  * Returns the key under which the browser stores a value. A proxy may serve the consoles of several sites under one
@@ -20,7 +22,7 @@ export const token = {
     set: (value) => (value ? sessionStorage.setItem(TOKEN, value) : sessionStorage.removeItem(TOKEN)),
 };
 
-/** Why there is no answer. `status` is 0 where nobody was reached. A refusal has its `code`. */
+/** Why there is no answer. `status` is 0 if the node was not reached. A refusal has its `code`. */
 export class Failed extends Error {
     constructor(status, message, code = '') {
         super(message);
@@ -28,7 +30,7 @@ export class Failed extends Error {
         this.status = status;
     }
 
-    /** True if the same request may succeed later, and may also have been executed. */
+    /** True if the same read may succeed later. */
     get isTemporary() {
         return this.status === 0 || this.status >= 500;
     }
@@ -52,31 +54,13 @@ export class Question extends Failed {
 /** The fields of a node's status that may advise an operator to run a command. */
 const STATUS_TEXTS = ['reason', 'text', 'trouble'];
 
-const COMMAND = /\bpaxbank [a-z]|(^|[ `(])--[a-z]/;
+const isCashier = () => 'cashier' in document.body.dataset;
 
-/** A field of the API or a key of the access file, as the node's messages write them. */
-const FIELD = /`[a-z_]+`|\[site\.NAME]| (up_to|to_at)\.$/;
-
-/** Returns a sentence without its clause about a field, or '' if that is its main clause. */
-function withoutField(text) {
-    const [main, ...rest] = text.replace(/`([a-z]+)` permission/, '$1 permission').split(', ');
-    if (FIELD.test(main)) return '';
-    const kept = rest.filter((clause) => !FIELD.test(clause));
-    return kept.length === rest.length ? [main, ...rest].join(', ') : sentence([main, ...kept].join(', '));
-}
-
-/**
- * Removes the advice for the command line from the messages in an answer. For a cashier, it also cleans the status,
- * and removes the names of fields.
- */
-function withoutCommands(key, value) {
-    const isCashier = 'cashier' in document.body.dataset;
-    const applies = key === 'message' || (STATUS_TEXTS.includes(key) && isCashier);
-    if (!applies || typeof value !== 'string') return value;
-
-    const clauses = value.replace(/ \(--[a-z-]+\)/g, '').split(/(?<=[.;]) /).filter((clause) => !COMMAND.test(clause));
-    const kept = isCashier ? clauses.map(withoutField).filter(Boolean) : clauses;
-    return kept.join(' ').replace(/;$/, '') || 'Ask your manager for help';
+/** Removes the advice for the command line from the messages in an answer. For a cashier, it also cleans the status. */
+function cleaned(key, value) {
+    if (typeof value !== 'string') return value;
+    if (key === 'message') return withoutCommands(value);
+    return STATUS_TEXTS.includes(key) && isCashier() ? withoutFields(withoutCommands(value)) : value;
 }
 
 /** The longest that an answer may take: more than any question here gives the bank. */
@@ -84,22 +68,56 @@ const PATIENCE_MS = 15_000;
 
 const authorization = () => (token.get() ? { Authorization: `Bearer ${token.get()}` } : {});
 
-/** Asks, or sends `body`. A payment that is refused is an answer too. */
-export async function ask(path, body, patience_ms = PATIENCE_MS, moreHeaders = {}) {
-    const headers = { ...authorization(), ...moreHeaders };
-    if (body !== undefined) headers['Content-Type'] = 'application/json';
-    let response, told;
-    try {
-        const method = body === undefined ? 'GET' : 'POST';
-        response = await fetch(relative(path), { method, headers, body: JSON.stringify(body), signal: AbortSignal.timeout(patience_ms) });
-        told = JSON.parse(await response.text(), withoutCommands);
-    } catch {
-        throw new Failed(0, 'The node is not responding.');
-    }
-    learnOffset(response.headers);
-    if (told.error) throw new Failed(response.status, sentence(told.error.message), told.error.code);
+const NO_ANSWER = 'The node is not responding.';
+
+/** Sends a request. The status is 0 without a response, and `told` is null without JSON. */
+async function exchange(path, body, patience_ms, moreHeaders) {
+    const headers = { ...authorization(), ...moreHeaders, ...(body !== undefined && { 'Content-Type': 'application/json' }) };
+    const request = { method: body === undefined ? 'GET' : 'POST', headers, body: JSON.stringify(body), redirect: 'manual' };
+    const response = await fetch(relative(path), { ...request, signal: AbortSignal.timeout(patience_ms) }).catch(() => null);
+    if (!response) return { status: 0, told: null };
+    learnTime(response.headers);
+
+    const told = await response.text().then((text) => JSON.parse(text, cleaned)).catch(() => null);
+    // The browser hides the status of a redirect.
+    return { status: response.type === 'opaqueredirect' ? 302 : response.status, told, response };
+}
+
+/** Returns the failure for a response that is not the wanted one. A proxy's error counts as no response. */
+function failureOf(status, told) {
+    if (!isFromNode(told) || !told.error) return new Failed(0, NO_ANSWER);
+    const { message, code } = told.error;
+    return new Failed(status, isCashier() && status !== 401 ? plainWords({ message }) : sentence(message), code);
+}
+
+/** Reads, or sends a `body` that is no order. The outcome of a payment that was looked up is an answer, whatever it is. */
+export async function ask(path, body, patience_ms = PATIENCE_MS, headers = {}) {
+    const { status, told, response } = await exchange(path, body, patience_ms, headers);
+    if (!(told instanceof Object) || told.error || !(response.ok || isFromNode(told))) throw failureOf(status, told);
     if (response.headers.has('Paxbank-Incomplete')) told.is_outdated = true;
     return told;
+}
+
+/**
+ * Sends one attempt of an order or of a change of an account, and returns what its answer proves. `outcome` has a
+ * reason in a cashier's words, unless it is an approval. Throws only if the user is not allowed to send the request.
+ * @param {string} path
+ * @param {object} body
+ * @param {boolean} isInDoubt True if an earlier attempt may have been made.
+ * @returns {Promise<import('./answers.js').Reading & { outcome: Outcome }>}
+ */
+export async function attempt(path, body, isInDoubt, headers = {}) {
+    const { status, told } = await exchange(path, body, PATIENCE_MS, { ...headers, 'Paxbank-Sent': nowMs() });
+    if (isDenial(status, told, isInDoubt)) throw new Failed(status, plainWords(told.error), 'denied');
+
+    const reading = classify(status, told, isInDoubt);
+    if (reading.verdict === 'paid') return { ...reading, outcome: told };
+    if (!isFromNode(told)) return { ...reading, outcome: { reason: { message: NO_ANSWER } } };
+
+    // The node's text for an open result may say that nothing was paid, which is true only of this attempt.
+    const reason = told.error ?? told.reason ?? {};
+    const message = reading.verdict === 'open' ? openWords(reason, reading.nextStep) : plainWords(reason);
+    return { ...reading, outcome: { ...told, reason: { ...reason, message } } };
 }
 
 /** The pause before a view asks again after a temporary failure. */
@@ -118,7 +136,7 @@ export async function keepTrying(element, load) {
             put(element, failure(error));
             if (!error.isTemporary) break;
         }
-        await sleep(RETRY_MS);
+        await pause(RETRY_MS);
     } while (element.isConnected);
     return undefined;
 }
@@ -131,23 +149,15 @@ export async function download(path, name) {
     let response, content;
     try {
         response = await fetch(relative(path), { headers: authorization() });
-        content = await (response.ok ? response.blob() : response.json());
+        content = response.ok ? await response.blob() : JSON.parse(await response.text(), cleaned);
     } catch {
         throw new Failed(0, 'The download was interrupted, so nothing was saved. Try again.');
     }
-    if (!response.ok) throw new Failed(response.status, sentence(withoutCommands('message', content.error.message)));
+    if (!response.ok) throw failureOf(response.status, content);
     const href = URL.createObjectURL(content);
     Object.assign(document.createElement('a'), { href, download: name }).click();
     setTimeout(() => URL.revokeObjectURL(href), 60_000);
     return response.headers.has('Paxbank-Incomplete') ? 'Entries may be missing from the file, because a site is unreachable or behind.' : '';
-}
-
-let ahead_ms = 0;
-
-/** Learns by which clock ids are drawn: those of this machine may be wrong. */
-export function learnClock(nodes) {
-    const clock = Object.values(nodes).find((node) => node.clock_ms)?.clock_ms;
-    if (clock) ahead_ms = clock - nowMs();
 }
 
 const letters = '0123456789ABCDEFGHJKMNPQRSTVWXYZ';
@@ -156,8 +166,8 @@ const letters = '0123456789ABCDEFGHJKMNPQRSTVWXYZ';
 export const timeOf = (id) => [...id.slice(0, 10)].reduce((time, letter) => time * 32 + letters.indexOf(letter), 0);
 
 /** A new id for a payment, a ULID: with it, the payment is made once, however often it is sent. */
-export function newId() {
-    let time = Math.floor(nowMs() + ahead_ms);
+export function newId(earliest_ms = 0) {
+    let time = Math.max(nowMs(), earliest_ms);
     let id = '';
     for (let at = 0; at < 10; at += 1) {
         id = letters[time % 32] + id;

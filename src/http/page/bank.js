@@ -1,6 +1,6 @@
-// The state of the bank, as of the last request. The first page reads it again and again.
+// The state of the bank, as of the last request. Watch reads it again and again.
 
-import { ask, learnClock } from './ask.js';
+import { ask } from './ask.js';
 import { sum } from './dom.js';
 import { votersOf } from './sites.js';
 
@@ -64,7 +64,6 @@ export class Bank {
         const before = { height: this.height, voters: votersOf(this.nodes) };
         this.nodes = Object.fromEntries(Object.entries(now.nodes).sort());
         if (this.height > before.height && before.voters.length) this.#earlierVoters = before.voters;
-        learnClock(now.nodes);
         for (const [name, log] of Object.entries(now.logs ?? {})) this.#logs.set(name, log);
         this.#balances = now.balances ?? {};
         this.blocks = now.blocks ?? this.blocks;

@@ -1,18 +1,21 @@
 // @ts-check
-// The work at a shop's counter: a sale, its refund, a new card, a top-up, a pay-out, and a card that was lost.
+// The work at a shop's counter: a sale, its refund, a balance, a new card, a top-up, a pay-out, and a card that was lost.
 
-import { ask, Failed, newId, Question } from './ask.js';
+import { Failed, newId, Question } from './ask.js';
 import { startOf } from './days.js';
 import { accountLink, el, list, moment, put, sleep, smallest, sum, typed, unitName, wholeOf } from './dom.js';
-import { accountField, amountField, drawer, field, namesIn, reasonField, taskForm } from './forms.js';
-import { accountOf } from './lookup.js';
+import { accountField, amountField, checkbox, drawer, field, namesIn, reasonField, taskForm } from './forms.js';
+import { accountOf, readBalance } from './lookup.js';
 import { isId, readPayments } from './payments.js';
 import { payablePart } from './refusal.js';
+import { Result } from './result.js';
 import { nameAndHome } from './rights.js';
-import { offlineWarnings } from './sites.js';
+import { endText } from './schedule.js';
+import { offlineWarnings, readOwnSite } from './sites.js';
 import { REFUND, refundResult, standing } from './task.js';
 import { till } from './till.js';
-import { fundsAfter, notice, warn } from './warnings.js';
+import { fundsAfter, isApproximate, notice, warn } from './warnings.js';
+import { plainWords } from './wording.js';
 
 const PAY = '/v1/transfers?within_ms=6000';
 
@@ -52,7 +55,11 @@ function moneyFields(label, role, isRequired = true) {
  * Returns a typed amount for a request. The node rejects it if the payer counts in another unit than the field named.
  * @type {(text: string, account: string) => { amount: string, unit: string }}
  */
-const money = (text, account) => ({ amount: smallest(text, account), unit: unitName(account) });
+function money(text, account) {
+    const amount = smallest(text, account);
+    if (amount === '0') throw new Failed(400, 'The amount must be more than 0.');
+    return { amount, unit: unitName(account) };
+}
 
 /** @type {(text: string, site: string, shop: string) => Promise<string[]>} */
 const cardsIn = (text, site, shop) => Promise.all(namesIn(text).map((name) => accountOf(name, site, { prefixes: till.prefixes(), unit: unitName(shop) })));
@@ -61,8 +68,7 @@ const orderField = () => field('Order number (optional)', 'order', { maxlength: 
 
 /** @param {Visit} visit */
 const saleForm = ({ site }) => taskForm('Charge the card',
-    [accountField('Card', 'card', { placeholder: '1004, 1005' }), moneyFields('Paid to', 'sales'), orderField(),
-        el('label', { class: 'check' }, el('input', { name: 'available', type: 'checkbox' }), 'Take what is available')],
+    [accountField('Card', 'card', { placeholder: '1004, 1005' }), moneyFields('Paid to', 'sales'), orderField(), checkbox('Take what is available', 'available')],
     async ({ card, amount, shop: payee, order: reference, available }, _, task) => {
         const to = await accountOf(payee, site);
         const from = await cardsIn(card, site, to);
@@ -128,9 +134,22 @@ function orderRefundForm({ site }) {
     return taskForm('Refund', fields, async ({ of, card, amount: text, reason }, step) => {
         const payment = await paymentToRefund(of, await cardsIn(card, site, account));
         const refund = { ...payment, reference: `refund ${newId()}`, note: reason, at: site, to_at: site, ...(text && money(text, account)) };
-        return refundResult(text ? 'Refunded' : 'Voided', await step(REFUND, refund));
+        return refundResult(text ? 'Refunded' : 'Voided', await step(REFUND, refund), of);
     });
 }
+
+/** @param {Visit} visit */
+const balanceForm = (visit) => taskForm('Show the balance', [accountField('Card', 'card', { placeholder: '1004' })], async (values) => {
+    const card = await accountOf(values.card, visit.site, { prefixes: till.prefixes() });
+    const balance = await readBalance(card, visit).catch((error) => {
+        throw error.status === 400 ? new Failed(400, plainWords(error)) : error;
+    });
+
+    const { available_text: available, total_text: total, expires_ms: end, expired } = balance;
+    return new Result('inquiry', `${isApproximate(balance) ? 'About ' : ''}${sum(available, card)} available`, [
+        'This is the balance of ', accountLink(card), '.', total !== available && ` It has ${sum(total, card)} in total.`,
+        end !== undefined && ` It ${expired ? 'was' : 'is'} valid through ${endText(end)}.`, notice(balance)]);
+});
 
 /**
  * Returns the payment that loads a card. Out of an account of this site, that works while the site is offline, and the
@@ -169,7 +188,7 @@ export const newCardForm = ({ site, rights }) => taskForm('Open the card',
         if (!payment || values.day) await step(OPEN, { account: card, ...(values.day && { expires_ms: startOf(values.day, 1) }) });
         if (!payment) return [accountLink(card), ' is open.'];
 
-        const order = { path: PAY, body: { ...payment, open: !values.day, reference: values.order || `card ${payment.id}` } };
+        const order = { path: PAY, isLoad: true, body: { ...payment, open: !values.day, reference: values.order || `card ${payment.id}` } };
         const paid = await task.sendOrder(order);
         till.remember('cash', payment.from);
         return task.saleResult(order, paid, [accountLink(card), ` is open, and has ${fundsAfter(paid, card) || sum(payment.amount, card)}.`]);
@@ -178,7 +197,7 @@ export const newCardForm = ({ site, rights }) => taskForm('Open the card',
 /** @type {(card: string, visit: Visit) => HTMLElement} */
 export const topUpForm = (card, { site }) => taskForm('Load the card', [moneyFields('Paid from', 'cash'), reasonField()],
     async (values, _, task) => {
-        const order = { path: PAY, body: await topUp(card, values, site) };
+        const order = { path: PAY, isLoad: true, body: await topUp(card, values, site) };
         const paid = await task.sendOrder(order);
         till.remember('cash', order.body.from);
         return task.saleResult(order, paid, `${sum(order.body.amount, card)} was loaded.${standing(paid, card)}`);
@@ -223,6 +242,7 @@ export const counterForms = (visit) => ({
     'Take a payment': visit.rights.debit.length > 0 && (() => saleForm(visit)),
     'Refund an order': till.mayPayFrom('sales') && (() => orderRefundForm(visit)),
     'New card': visit.rights.open.length > 0 && (() => newCardForm(visit)),
+    'Check a balance': visit.rights.debit.length > 0 && (() => balanceForm(visit)),
 });
 
 /**
@@ -231,7 +251,7 @@ export const counterForms = (visit) => ({
  */
 async function watchSite(warning, site) {
     for (; warning.isConnected; await sleep(LOOK_MS)) {
-        if (!document.hidden) warn(warning, ...await ask('/page/now.json').then(({ nodes }) => offlineWarnings(site, nodes), (error) => [error.message]));
+        if (!document.hidden) warn(warning, ...await readOwnSite().then((nodes) => offlineWarnings(site, nodes), (error) => [error.message]));
     }
 }
 

@@ -39,6 +39,8 @@ async function setAll(accounts, state, step) {
     }));
     const failures = results.flatMap((result, number) => (result.status === 'rejected' ? `${accounts[number].account}: ${result.reason.message}` : []));
     const done = `${count(accounts.length - failures.length, 'account is', 'accounts are')} ${state}.`;
+    const isOpen = results.some((result) => result.status === 'rejected' && result.reason.code === 'unknown');
+    if (isOpen) throw new Failed(504, `${done} Not confirmed: ${failures.join(' ')}`, 'unknown');
     if (failures.length) throw new Failed(409, `${done} Not changed: ${failures.join(' ')}`);
     return done;
 }

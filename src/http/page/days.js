@@ -1,18 +1,17 @@
 // @ts-check
 // Days in the reader's time zone, written as in a field for dates: 2026-11-30.
 
-let offset_ms = 0;
+/** The site's time when this page was loaded. Until the node has answered, that of this device. */
+let origin_ms = Date.now() - performance.now();
 
-/**
- * Learns how far the test clock of a demo is ahead. Real nodes report no offset.
- * @param {Headers} headers
- */
-export function learnOffset(headers) {
-    offset_ms = Number(headers.get('Paxbank-Clock-Offset')) || 0;
+/** @param {Headers} headers */
+export function learnTime(headers) {
+    const time_ms = Number(headers.get('Paxbank-Time'));
+    if (time_ms) origin_ms = time_ms - performance.now();
 }
 
-/** Returns the time of this machine, plus the offset of a demo's test clock. */
-export const nowMs = () => Date.now() + offset_ms;
+/** Returns the site's time. The clock of this device is not used, because it may be wrong, or be corrected at any moment. */
+export const nowMs = () => Math.floor(origin_ms + performance.now());
 
 /** @param {number} ms */
 export const dayOf = (ms) => new Date(ms).toLocaleDateString('sv');

@@ -179,3 +179,8 @@ export const accountLink = (account) => el('a', {
 }, accountText(account));
 
 export const sleep = (ms) => new Promise((done) => setTimeout(done, ms));
+
+/** Waits between two polls, and for as long as the tab is hidden. */
+export async function pause(ms) {
+    do await sleep(ms); while (document.hidden);
+}

@@ -14,6 +14,9 @@ export const field = (label, name, attributes = {}) => el('label', {}, label,
 export const choice = (label, name, options) => el('label', {}, label,
     el('select', { name }, Object.entries(options).map(([value, text]) => el('option', { value }, text))));
 
+/** @type {(label: string, name: string) => HTMLLabelElement} */
+export const checkbox = (label, name) => el('label', { class: 'check' }, el('input', { name, type: 'checkbox' }), label);
+
 /**
  * Returns a field for an amount in the unit of an account.
  * @type {(value: string, account: string) => HTMLLabelElement}
@@ -70,9 +73,9 @@ function questionResult(form, { message, text, answers, fields }) {
 
 /**
  * Prepares a form for the next customer. After a failure, the typed values stay, so that they can be corrected.
- * @type {(form: HTMLFormElement, result: Result) => void}
+ * @type {(form: HTMLFormElement, said: HTMLElement, result: Result) => void}
  */
-function reset(form, { kind }) {
+function reset(form, said, { kind }) {
     if (kind === 'question') return;
     const isOver = kind !== 'no' && kind !== 'unknown';
     for (const input of form.querySelectorAll('input')) {
@@ -81,7 +84,7 @@ function reset(form, { kind }) {
     }
 
     // A barcode scanner types into the field that has the focus.
-    if (isOver && form.contains(document.activeElement)) form.querySelector('input')?.focus({ preventScroll: true });
+    if (isOver && [form, said].some((part) => part.contains(document.activeElement))) form.querySelector('input')?.focus({ preventScroll: true });
 }
 
 /**
@@ -95,12 +98,16 @@ export function taskForm(button, fields, run, shared) {
     const said = shared ?? resultArea();
     const submit = (/** @type {Event} */ event) => {
         event.preventDefault();
+        // On a phone, the counter shows its result above the form. Tab would not follow if only the style did that.
+        if (form.closest('.counter')) form.insertAdjacentElement(matchMedia('(max-width: 40rem)').matches ? 'beforebegin' : 'afterend', said);
         task.submit(() => run(valuesOf(form), task.step, task).catch((error) => (error instanceof Question ? questionResult(form, error) : Promise.reject(error))));
     };
 
     /** @type {HTMLFormElement} */
     const form = el('form', { class: 'task', submit, input: () => markAsPast(said) }, fields.flat(), el('button', { class: 'main' }, button));
-    const task = new Task(said, form, (result) => reset(form, result));
+    // Folded fields are rarely needed, so they follow the button.
+    form.append(...form.querySelectorAll('details'));
+    const task = new Task(said, form, (result) => reset(form, said, result));
     return el('div', {}, form, !shared && said);
 }
 

@@ -3,7 +3,7 @@
 
 import { ask, download, Failed, failure, RETRY_MS } from './ask.js';
 import { dayOf, monthsUpTo, nowMs, periodName } from './days.js';
-import { el, grouped, lineUp, put } from './dom.js';
+import { el, grouped, lineUp, pause, put } from './dom.js';
 import { valuesOf } from './forms.js';
 import { notice, warn, warningsOf } from './warnings.js';
 
@@ -75,7 +75,7 @@ function filterForm(fields, query, changed) {
         history.replaceState(null, '', `${address}${String(chosen) && `?${chosen}`}`);
         changed();
     };
-    const form = el('form', { class: 'filters', role: 'search',
+    const form = el('form', { class: 'filters', role: 'search', 'aria-label': 'Filters',
         input: () => {
             clearTimeout(timer);
             timer = setTimeout(apply, TYPING_MS);
@@ -163,7 +163,7 @@ export function pagedList({ filters, query, read, show, empty, csv }) {
             put(place);
             put(rows, failure(page));
             warn(warning);
-            if (page instanceof Failed && page.isTemporary) setTimeout(() => mine === turns && rows.isConnected && turn(to), RETRY_MS);
+            if (page instanceof Failed && page.isTemporary) pause(RETRY_MS).then(() => mine === turns && rows.isConnected && turn(to));
             return;
         }
         positions[to + 1] = page.next ?? {};

@@ -34,6 +34,16 @@ const unlessTemporary = (absent) => (/** @type {Failed} */ error) => ([400, 403,
 export const ifOpen = (account) => ask(`/v1/accounts/${encodeURIComponent(account)}?within_ms=2000`).then((found) => [found.account], unlessTemporary([]));
 
 /**
+ * Reads a balance as a till of this site, so that the site's own entries count even if the account's home cannot reach it.
+ * @type {(account: string, visit: Visit) => Promise<Balance>}
+ */
+export function readBalance(account, { rights, site }) {
+    // For a till, a name without a site would mean another account.
+    const headers = rights.till || !account.includes('@') ? {} : { 'Paxbank-Till': site };
+    return ask(`/v1/accounts/${encodeURIComponent(account)}?within_ms=4000`, undefined, undefined, headers);
+}
+
+/**
  * Returns all accounts that a text can mean, those of this site first. With the prefix `card-`, 1004 can mean `card-1004`.
  * @type {(text: string, site: string, prefixes?: string[]) => Promise<{ accounts: string[], warnings: string[] }>}
  */

@@ -1,16 +1,16 @@
 // @ts-check
 // Sends an order, which is a request that moves money, until its result is certain.
 //
-// All attempts have the same id and body. The tab stores the order until the node has approved or refused it, so that
-// neither a reload nor another view loses an order whose result is unknown.
+// All attempts have the same body, and the same id unless the node asks for a new one. The tab stores the order until
+// its result is certain, so that neither a reload nor another view loses it.
 
-import { ask, Failed, storageKey } from './ask.js';
+import { attempt, Failed, newId, storageKey } from './ask.js';
 import { list, sleep, sum } from './dom.js';
 import { Result, showProgress, showResult } from './result.js';
 
 /**
- * An order has a `price` if it asks for only a part of the sale.
- * @typedef {{ path: string, body: OrderBody, price?: string, isGivenUp?: boolean }} Order
+ * An order has a `price` if it asks for only a part of the sale. `isLoad` marks a payment to a card.
+ * @typedef {{ path: string, body: OrderBody, price?: string, isLoad?: boolean, isGivenUp?: boolean }} Order
  */
 
 const STORED = storageKey('order-');
@@ -19,77 +19,75 @@ const STORED = storageKey('order-');
 const PAUSES_MS = [300, 1000];
 const RETRY_WITHIN_MS = 8000;
 
-/** The reasons for not sending an order that apply to all its attempts. */
-const FINAL_REASONS = ['conflict', 'several', 'hidden_payers'];
-
 /** @param {string} path */
 export const isOrder = (path) => /^\/v1\/(transfers|refunds|holds|holds\/\w+\/charge)\?/.test(path);
 
 /** @returns {Order[]} */
 export const unresolvedOrders = () => Object.keys(sessionStorage).filter((key) => key.startsWith(STORED)).sort().map((key) => JSON.parse(sessionStorage[key]));
 
+/** @typedef {Awaited<ReturnType<typeof attempt>>} Attempt */
+
+/** @param {Order} order */
+const keyOf = (order) => STORED + order.body.id;
+
+/** @param {Order} order */
+const store = (order) => sessionStorage.setItem(keyOf(order), JSON.stringify(order));
+
 /**
- * Returns the final answer to an order. While that is unknown, `area` asks the cashier how to go on.
- * @param {Order} order Gets `isGivenUp` if the cashier gives up.
+ * Returns the attempt that proves an order paid or not paid. Until then, `area` asks the cashier how to go on.
+ * @param {Order} order May get a new id, and gets `isGivenUp` if the cashier gives up.
  * @param {HTMLElement} area
- * @returns {Promise<Outcome>}
+ * @returns {Promise<Attempt>}
  */
 export async function resolveOrder(order, area) {
-    const key = STORED + order.body.id;
-    let isInDoubt = key in sessionStorage;
-    let trouble = '';
     try {
-        for (;;) {
-            if (isInDoubt) await askCashier(order, area, trouble);
-            sessionStorage.setItem(key, JSON.stringify(order));
-            showProgress(area);
-
-            const answer = await sendWithRetries(order, isInDoubt);
-            if (typeof answer !== 'string') return answer;
-            isInDoubt = true;
-            trouble = answer;
+        let last = keyOf(order) in sessionStorage ? undefined : await sendWithRetries(order, area, true);
+        while (!last || last.verdict === 'open') {
+            await askCashier(order, area, last);
+            last = await sendWithRetries(order, area, false);
         }
+        return last;
     } finally {
-        sessionStorage.removeItem(key);
+        sessionStorage.removeItem(keyOf(order));
     }
 }
 
-/** @type {(order: Order, isInDoubt: boolean) => Promise<Outcome | string>} */
-async function sendWithRetries(order, isInDoubt) {
+/** @type {(order: Order, area: HTMLElement, isNew: boolean) => Promise<Attempt>} */
+async function sendWithRetries(order, area, isNew) {
+    store(order);
+    showProgress(area);
+
     const until = performance.now() + RETRY_WITHIN_MS;
-    let answer = await attempt(order, isInDoubt);
+    let last = await send(order, !isNew);
     for (const pause of PAUSES_MS) {
-        if (typeof answer !== 'string' || performance.now() > until) break;
+        // Another view or tab may show an older order too, and would call it refused although its new id has paid.
+        const renews = last.nextStep === 'new_id' && isNew && area.isConnected;
+        const repeats = last.nextStep === 'repeat' && last.verdict === 'open' && performance.now() < until;
+        if (!renews && !repeats) break;
+
+        if (renews) {
+            sessionStorage.removeItem(keyOf(order));
+            order.body.id = newId(last.outcome.reason?.ids_from_ms);
+            store(order);
+        }
         await sleep(pause);
-        answer = await attempt(order, true);
+        last = await send(order, repeats);
     }
-    return answer;
+    return last;
 }
 
-/**
- * Returns a final answer, or a text that says why there is none. Throws if the node rejects the first attempt. If an
- * earlier attempt is in doubt, a rejection proves nothing: the token may have been revoked after the payment.
- * @type {(order: Order, isInDoubt: boolean) => Promise<Outcome | string>}
- */
-async function attempt({ path, body, isGivenUp }, isInDoubt) {
+/** @type {(order: Order, isInDoubt: boolean) => Promise<Attempt>} */
+function send({ path, body, isGivenUp }, isInDoubt) {
     // As a till, the console cannot take back a card whose price is in the drawer of another site.
     const headers = body.of ? { 'Paxbank-Till': body.at } : {};
-    try {
-        /** @type {Outcome} */
-        const answer = await ask(isGivenUp ? `${path}&give_up=true` : path, body, undefined, headers);
-        const provesNothing = answer.outcome === 'not_sent' && isInDoubt && !FINAL_REASONS.includes(answer.reason?.code ?? '');
-        return answer.outcome === 'unknown' || provesNothing ? 'The site has not decided in time.' : answer;
-    } catch (error) {
-        if (error instanceof Failed && error.code !== 'conflict' && (error.isTemporary || isInDoubt)) return error.message;
-        throw error;
-    }
+    return attempt(isGivenUp ? `${path}&give_up=true` : path, body, isInDoubt, headers);
 }
 
 /**
  * Shows an unknown result, and waits until the cashier wants another attempt.
- * @type {(order: Order, area: HTMLElement, trouble: string) => Promise<void>}
+ * @type {(order: Order, area: HTMLElement, last?: Attempt) => Promise<void>}
  */
-const askCashier = (order, area, trouble) => new Promise((resolve, reject) => {
+const askCashier = (order, area, last) => new Promise((resolve, reject) => {
     const doubt = `${describe(order)} may have been made.`;
     const giveUp = () => {
         order.isGivenUp = true;
@@ -102,8 +100,12 @@ const askCashier = (order, area, trouble) => new Promise((resolve, reject) => {
 
     const advice = order.isGivenUp ? 'It is not cancelled yet.' : 'Hand nothing over, and do not enter it again.';
     /** @type {Result['actions']} */
-    const actions = order.isGivenUp ? { 'Try to cancel again': giveUp, 'Stop checking': dismiss } : { 'Check again': () => resolve(), 'Cancel the order': giveUp };
-    showResult(area, new Result('unknown', 'Result unknown', `${doubt} ${advice} ${trouble}`, actions));
+    const actions = order.isGivenUp ? { 'Try to cancel again': giveUp } : { 'Check again': () => resolve(), 'Cancel the order': giveUp };
+    const needsPerson = last?.nextStep === 'person';
+    if (order.isGivenUp || needsPerson) actions['Stop checking'] = dismiss;
+
+    const sentences = [doubt, advice, last?.outcome.reason?.message, needsPerson && 'Ask your manager.'];
+    showResult(area, new Result('unknown', 'Result unknown', sentences.filter(Boolean).join(' '), actions));
 });
 
 /**

@@ -1,8 +1,9 @@
 // @ts-check
 // A story for the visitors of a demo: a shop goes offline, a visitor pays there, and the shop gets its money back.
 
-import { ask, Failed, newId } from './ask.js';
-import { accountLink, el, put, sentence, sleep, sum } from './dom.js';
+import { ask, attempt, Failed, newId } from './ask.js';
+import { consoleOf } from './demo.js';
+import { accountLink, el, put, sleep, sum } from './dom.js';
 import { refusal } from './refusal.js';
 
 const [SHOP, OTHERS, PRICE] = ['C', ['A', 'B'], '5'];
@@ -22,9 +23,10 @@ async function until(what, holds) {
 
 /** @type {(path: string, body: Record<string, unknown>) => Promise<Outcome>} */
 async function approve(path, body) {
-    const told = await ask(path, { id: newId(), ...body });
-    if (told.outcome === 'approved') return told;
-    throw new Failed(409, body.from ? refusal(/** @type {{ from: string }} */ (body), told.reason) : sentence(told.reason?.message));
+    const { verdict, outcome } = await attempt(path, { id: newId(), ...body }, false);
+    if (verdict === 'paid') return outcome;
+    if (verdict === 'open') throw new Failed(504, 'The result of this step is unknown. Are all nodes running?');
+    throw new Failed(409, body.from ? refusal(/** @type {{ from: string }} */ (body), outcome.reason) : outcome.reason?.message);
 }
 
 /** Returns the story: one button for the next step, and what has happened so far. */
@@ -52,7 +54,7 @@ export function outage() {
         [`Let the visitor pay at ${SHOP}`, async () => {
             await approve('/v1/transfers', { from: stranger, to: SHOP, amount: PRICE, at: SHOP, alone: true });
             return [el('strong', {}, 'Paid while offline.'), ` ${SHOP} knows the card from the chain, and has advanced the money out of its float. The card `,
-                el('a', { href: `#/advances?float=float@${SHOP}` }, `owes ${sum(await owed(), stranger)}`), '.'];
+                el('a', { href: consoleOf(SHOP, 'advances') }, `owes ${sum(await owed(), stranger)}`), '.'];
         }],
         [`Reconnect shop ${SHOP}`, async () => {
             await setLines('heal');

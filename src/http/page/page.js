@@ -4,9 +4,10 @@
 import { account } from './account.js';
 import { accounts } from './accounts.js';
 import { advances } from './advances.js';
-import { ask, keepTrying, learnClock, storageKey, token } from './ask.js';
+import { ask, keepTrying, storageKey, token } from './ask.js';
 import { counter } from './counter.js';
 import { customer } from './customer.js';
+import { consoleLinks } from './demo.js';
 import { countIn, el, put, sleep } from './dom.js';
 import { unresolvedOrders } from './orders.js';
 import { payment } from './payment.js';
@@ -15,6 +16,7 @@ import { report } from './report.js';
 import { isCashier } from './rights.js';
 import { search } from './search.js';
 import { shops } from './shops.js';
+import { readOwnSite } from './sites.js';
 import { resumeOrders } from './task.js';
 import { configureTill, till } from './till.js';
 import { today } from './today.js';
@@ -35,6 +37,9 @@ const searchForm = document.getElementById('search');
 const menu = document.getElementById('menu');
 let close = () => {};
 
+/** The names of all sites. */
+let sites = [site];
+
 async function show() {
     close();
     close = () => {};
@@ -44,6 +49,7 @@ async function show() {
     put(document.getElementById('main'), root);
     put(document.getElementById('unresolved'));
     document.getElementById('trouble').hidden = true;
+    if (demo) put(document.getElementById('who'), consoleLinks(site, named));
 
     // The tour needs no rights, and its own bank counts in whole numbers.
     if (named === 'tour') countIn(null);
@@ -55,7 +61,7 @@ async function show() {
     for (const link of document.querySelectorAll('nav a')) link.ariaCurrent = link.hash === `#/${name}` ? 'page' : null;
     const page = (name === 'accounts' && isUuid(rest) && customer) || (rest && DETAILS.get(name)) || PAGES.get(name);
     document.title = `${document.querySelector('nav [aria-current]')?.textContent ?? 'Search'} · PAXOS-Banking`;
-    close = page(root, { rights, demo, site, rest: decoded(rest), query: new URLSearchParams(query) }) ?? close;
+    close = page(root, { rights, demo, site, sites, rest: decoded(rest), query: new URLSearchParams(query) }) ?? close;
 }
 
 /** Returns the view for an address that names none. A demo without a shop has nothing to show on Today. */
@@ -93,16 +99,21 @@ async function signedIn(root, named) {
         put(root, signIn(token.get() && error.message));
         return null;
     });
-    put(document.getElementById('who'), rights?.client && [`${rights.client} `, el('button', { click: signOut }, 'Sign out')]);
+    if (!demo) put(document.getElementById('who'), rights?.client && [`${rights.client} `, el('button', { click: signOut }, 'Sign out')]);
     for (const control of [searchForm, document.querySelector('nav')]) control.hidden = !rights;
     document.body.toggleAttribute('data-cashier', Boolean(rights && isCashier(rights)));
     if (!rights) return null;
     document.querySelector('nav [href="#/counter"]').hidden = !rights.debit.length;
     countIn(rights);
-    ask('/page/now.json').then(({ nodes }) => learnClock(nodes), () => {});
+
+    const learn = async () => {
+        // Only the views with sales figures need the names.
+        if (!named || ['today', 'shops', 'report'].includes(named)) sites = Object.keys(await readOwnSite());
+        await configureTill(rights, site);
+    };
     // Watch must also work while no node of the demo is running, because it has the buttons that restart them.
-    if (demo && !named) await Promise.race([configureTill(rights, site).catch(() => {}), sleep(DEMO_PATIENCE_MS)]);
-    else if (named !== 'watch') await configureTill(rights, site);
+    if (demo && !named) await Promise.race([learn().catch(() => {}), sleep(DEMO_PATIENCE_MS)]);
+    else if (named !== 'watch') await learn();
     put(root);
     return rights;
 }
@@ -145,9 +156,10 @@ searchForm.addEventListener('submit', (event) => {
 
 addEventListener('hashchange', async () => {
     await show();
-    // Users of a keyboard or a screen reader continue at the heading.
+    // Users of a keyboard or a screen reader continue at the heading, and at the counter in its first field.
     const title = document.querySelector('main h1');
     scrollTo(0, 0);
+    if (document.activeElement.matches('.counter input')) return;
     if (title) title.tabIndex = -1;
     title?.focus({ preventScroll: true });
 });

@@ -1,18 +1,20 @@
 // A form for a payment, which shows its way from the click to the block.
 
-import { ask, newId, storageKey } from './ask.js';
-import { count, el, put, sentence, sleep, smallest, sum, unitName } from './dom.js';
+import { ask, Failed, newId, storageKey } from './ask.js';
+import { count, el, pause, put, smallest, sum, unitName } from './dom.js';
 import { amountField } from './forms.js';
+import { resolveOrder } from './orders.js';
 import { refusal } from './refusal.js';
+import { resultArea } from './result.js';
 import { notice } from './warnings.js';
 
-const KEPT = storageKey('payment');
+const KEPT = storageKey('approved-payment');
 
 /** How often a payment is looked at until a block has it. */
 const LOOK_MS = 500;
 
 /**
- * A form to pay. `names` are accounts to choose from, and `sites` where they can be spent. What became of the last payment is shown again
+ * A form to pay. `names` are accounts to choose from, and `sites` where they can be spent. The last approved payment is shown again
  * after a reload. One click pays in a demo; where money is real, somebody says how much.
  */
 export function payForm(names, sites, demo) {
@@ -37,68 +39,49 @@ export function payForm(names, sites, demo) {
     sites.length > 1 && el('label', {}, 'At', el('select', { name: 'at' }, el('option', { value: '' }, 'its home site'), sites.map((value) => el('option', { value }, `site ${value}`)))),
     el('datalist', { id: 'accounts' }, names.map((value) => el('option', { value }))), el('button', {}, 'Pay'));
     const kept = JSON.parse(sessionStorage.getItem(KEPT));
-    if (kept) look(kept, way);
+    if (kept) follow(kept.payment, way, kept.told);
     return el('section', { class: 'try' }, el('h2', {}, 'Pay'), form, way);
 }
 
 const tell = ({ from, to, amount, at }, way, ...lines) => put(way, el('li', {}, `${from} → ${to} ${sum(amount, from)}${at ? ` at ${at}` : ''}`), lines);
 
-/** Sends it, and says false if it is decided that it is not paid. With its id it is paid once, however often it is sent. */
+/** Sends a payment until its result is certain, and returns false if it is not paid. The form stays free for others. */
 async function send(payment, way) {
-    sessionStorage.setItem(KEPT, JSON.stringify(payment));
-    tell(payment, way, el('li', { class: 'now' }, payment.at ? `Site ${payment.at} decides.` : 'The home site decides.'));
+    const order = { path: '/v1/transfers?within_ms=4000', body: payment };
+    const area = resultArea();
     const began = performance.now();
+    sessionStorage.removeItem(KEPT);
+    put(way);
+    way.after(area);
+
     try {
-        const told = await ask('/v1/transfers?within_ms=4000', payment);
-        follow(payment, way, told, ` in ${count(Math.max(1, Math.round(performance.now() - began)), 'ms', 'ms')}`);
-        return told.outcome !== 'refused';
-    } catch (error) {
-        if (error.status === 0) unsure(payment, way, 'The node did not respond, so the payment may have been made.', 'Ask again');
-        else if (error.status === 503) unsure(payment, way, `${payment.at ? `Site ${payment.at}` : `The home site of ${payment.from}`} is unreachable, so nothing was paid.`, 'Try again');
-        else {
-            sessionStorage.removeItem(KEPT);
-            tell(payment, way, el('li', { class: 'no' }, `Not paid. ${error.message}`));
+        const { verdict, outcome: told } = await resolveOrder(order, area).finally(() => sessionStorage.removeItem(KEPT));
+        if (verdict === 'not_paid') {
+            tell(payment, way, el('li', { class: 'no' }, order.isGivenUp ? 'Cancelled, and not paid.' : refusal(payment, told.reason), notice(told)));
+            return false;
         }
-        // In these cases the button retries the payment, and the form is free for another one.
-        return error.status === 0 || error.status === 503;
+        sessionStorage.setItem(KEPT, JSON.stringify({ payment, told }));
+        follow(payment, way, told, order.isGivenUp ? ' before it could be cancelled' : ` in ${count(Math.max(1, Math.round(performance.now() - began)), 'ms', 'ms')}`);
+    } catch (error) {
+        if (!(error instanceof Failed)) throw error;
+        tell(payment, way, el('li', { class: 'now' }, error.message));
+    } finally {
+        area.remove();
     }
+    return true;
 }
 
 /** Where the site that decides about a payment tells its outcome. The other sites are not needed for that. */
 const outcomeOf = ({ id, from, at }) => `/v1/transfers/${id}?from=${encodeURIComponent(from)}&at=${encodeURIComponent(at ?? from.split('@').pop())}`;
 
-/** Asks what became of it, and sends nothing: that is for the reader to do, who may be another one by now. */
-async function look(payment, way) {
-    try {
-        follow(payment, way, await ask(`${outcomeOf(payment)}&within_ms=2000`));
-    } catch (error) {
-        unsure(payment, way, error.message, 'Ask again');
-    }
-}
-
-function unsure(payment, way, why, what) {
-    tell(payment, way, el('li', { class: 'no' }, `${why} `, el('button', { click: () => send(payment, way) }, what)));
-}
-
-/** Tells what its home decided, and waits for its block. */
+/** Shows an approval, and waits for its block. */
 async function follow(payment, way, told, took = '') {
     const { id, to } = payment;
-    const reason = told.reason?.message ?? '';
-    if (told.outcome === 'refused') {
-        sessionStorage.removeItem(KEPT);
-        tell(payment, way, el('li', { class: 'no' }, refusal(payment, told.reason ?? {}), notice(told)));
-        return;
-    }
-    if (told.outcome !== 'approved') {
-        if (told.reason?.code === 'not_seen') unsure(payment, way, 'It was not paid.', 'Pay it now');
-        else unsure(payment, way, `The outcome is not known yet. ${sentence(reason)}`, 'Ask again');
-        return;
-    }
     const approved = el('li', { class: 'yes' }, `Site ${told.origin} approved it${took}, as entry ${told.seq} of its log. `, el('strong', {}, 'It is paid.'), notice(told));
     tell(payment, way, approved, el('li', { class: 'now' }, 'It waits for the next block.'));
     const isLast = () => way.isConnected && sessionStorage.getItem(KEPT)?.includes(id);
     while (told.height == null) {
-        await sleep(LOOK_MS);
+        await pause(LOOK_MS);
         if (!isLast()) return;
         told = await ask(outcomeOf(payment)).catch(() => told);
         // A newer payment may have been made during that request, and its result must stay visible.

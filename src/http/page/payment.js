@@ -1,11 +1,15 @@
 // The page with the outcome of a payment, by its id or its reference, and its refund.
 
+import { classify } from './answers.js';
 import { ask, Failed, keepTrying, timeOf } from './ask.js';
 import { accountLink, accountText, count, el, isolated, lineUp, moment, put, sentence, sum, unbroken } from './dom.js';
 import { isId, metadataOf, refundedOrder, wholePayments } from './payments.js';
 import { refundForm, refundList, refundsOf } from './refund.js';
 import { resultArea } from './result.js';
 import { notice } from './warnings.js';
+
+/** Whoever sent a payment that is looked up may still have an attempt on its way. */
+const readingOf = (outcome) => classify(200, outcome, true);
 
 export function payment(root, { rest: name, query, rights, site }) {
     const [found, said] = [el('div', { role: 'status' }, el('p', {}, 'Searching…')), resultArea()];
@@ -20,7 +24,7 @@ export function payment(root, { rest: name, query, rights, site }) {
         }
         const one = await ask(`/v1/transfers/${name}?${query}`);
         // The site that knows the outcome may come back.
-        if (one.outcome === 'unknown' && !['not_seen', 'several', 'expired'].includes(one.reason?.code)) throw new Failed(504, outcome(one));
+        if (readingOf(one).verdict === 'open' && readingOf(one).nextStep === 'repeat' && one.reason?.code !== 'not_seen') throw new Failed(504, outcome(one));
         return { payments: [one, ...(one.others ?? [])] };
     };
     const withRefund = (one, made = []) => {
@@ -84,9 +88,11 @@ function outcome({ from, outcome: told, height, origin, reason, open, hold, stat
     const verb = open ? 'opened' : hold ? 'held' : hold === 0 || state ? 'done' : 'paid';
     const held = { open: 'The money is held', charged: `${charged_text && sum(charged_text, from)} of it was paid`, ended: 'The hold has ended' };
     const done = open ? 'It is open' : hold ? held[hold_state] ?? 'The hold was made' : `It is ${verb}`;
-    if (told === 'refused') return `Not ${verb}. ${sentence(reason?.message)}`;
-    if (reason?.code === 'not_seen') return 'There is no payment with this id.';
-    if (told === 'unknown' || told === 'not_sent') return `The outcome is not known yet. ${sentence(reason?.message)}`;
+    // A row of a list has no outcome, because only approved payments are listed.
+    const { verdict } = readingOf({ outcome: told ?? 'approved' });
+    if (verdict === 'not_paid') return `Not ${verb}. ${sentence(reason?.message)}`;
+    if (reason?.code === 'not_seen') return 'No payment with this id has arrived so far.';
+    if (verdict === 'open') return `The outcome is not known yet. ${sentence(reason?.message)}`;
     const where = height ? `, and settled in block ${height}.` : `. It was approved by ${origin ?? 'its home site'}, and is not settled yet.`;
     return `${done}${where}${back ? ` ${sum(back, from)} of it was refunded.` : ''}`;
 }

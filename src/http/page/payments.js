@@ -101,15 +101,16 @@ export function refundedOrder({ refund_of: id = '', to }) {
  */
 export const metadataOf = ({ metadata = {} }) => Object.entries(metadata).map(([key, value]) => el('span', { class: 'pair' }, `${key}=`, isolated(value)));
 
+/** Returns true for the reference that the console makes up for a refund, or for a card that is sold without an order number. */
+export const isGeneratedReference = (reference = '') => isId(/^(?:refund|card) (.+)/.exec(reference)?.[1] ?? '');
+
 /**
  * Returns the site, the order number, the note and the metadata of a payment, for a row of a list.
  * @param {{ at?: string, reference?: string, note?: string, metadata?: Record<string, string>, refund_of?: string, to: string }} payment
  */
 export function purposeOf(payment) {
     const { at, reference, note, refund_of: refunded } = payment;
-    // The console makes up such a reference for each refund, and for a card that it sells without an order number.
-    const isGenerated = isId(/^(?:refund|card) (.+)/.exec(reference ?? '')?.[1] ?? '');
-    const parts = [at && `at ${at}`, refunded && el('span', {}, 'refund of ', refundedOrder(payment)), !isGenerated && isolated(reference), isolated(note), payment.metadata && el('span', {}, metadataOf(payment))];
+    const parts = [at && `at ${at}`, refunded && el('span', {}, 'refund of ', refundedOrder(payment)), !isGeneratedReference(reference) && isolated(reference), isolated(note), payment.metadata && el('span', {}, metadataOf(payment))];
     return parts.filter(Boolean).flatMap((part) => [' · ', part]).slice(1);
 }
 
@@ -132,7 +133,7 @@ export const isId = (text) => /^[0-7][0-9A-HJKMNP-TV-Z]{25}$/i.test(text);
  * Returns all accounts that a text can mean, such as the `sales` of each site. A list shows them together.
  * @type {(text: string, site: string) => Promise<string[]>}
  */
-export async function accountsMeant(text, site) {
+async function accountsMeant(text, site) {
     if (/^\D.*@/.test(text)) return [text];
     const { accounts } = await findAccounts(text, site, till.prefixes());
     if (!accounts.length) throw new Failed(404, `Unknown account: ${text}.`);
@@ -177,5 +178,6 @@ export function payments(root, { query, site }) {
         const { reference } = valuesOf(form);
         if (isId(reference)) location.hash = `#/payments/${reference}`;
     });
+    form.after(el('p', { class: 'hint' }, 'Unsettled payments come first, and then those that were settled last. A site that was offline settles late, so times can be out of order.'));
     root.append(el('h1', {}, 'Payments'), element);
 }

@@ -6,6 +6,7 @@ import { certain, digitsOf, el, isolated, smallest, sum, unitName, wholeOf } fro
 import { amountField, field, reasonField, taskForm } from './forms.js';
 import { table } from './list.js';
 import { addressOf, metadataOf, wholePayments } from './payments.js';
+import { refundReceiptAction } from './receipt.js';
 import { Result } from './result.js';
 import { mayDebit, nameAndHome } from './rights.js';
 import { till } from './till.js';
@@ -51,8 +52,8 @@ export function refundForm(payment, { rights, site: here }, said, done) {
         field('To a replacement card', 'card', { placeholder: 'optional', pattern: '.+@.+', title: 'such as card-1002@A' })];
     return el('details', {}, el('summary', {}, 'Refund this payment'), taskForm('Refund', fields, async ({ amount, card, reason }, step) => {
         const refund = { from, to: card || payers, amount: smallest(amount, payment.to), unit: unitName(payment.to), refund_of: payment.id, note: reason, ...site };
-        const { id } = await step('/v1/transfers?within_ms=8000', refund);
-        done({ ...refund, id, amount_text: refund.amount, time_ms: nowMs() });
-        return new Result('voided', 'Refunded', `${sum(refund.amount, payment.to)} was refunded.`);
+        const made = await step('/v1/transfers?within_ms=8000', refund);
+        done({ ...refund, id: made.id, amount_text: refund.amount, time_ms: nowMs() });
+        return new Result('voided', 'Refunded', `${sum(refund.amount, payment.to)} was refunded.`, refundReceiptAction(made, payment.reference));
     }, said));
 }

@@ -6,8 +6,8 @@ import { dayOf, monthOf, nowMs, period, periodName, when } from './days.js';
 import { accountLink, count, digitsOf, el, list, put, sum } from './dom.js';
 import { choice, field, taskForm, valuesOf } from './forms.js';
 import { csvDialect, pagedList, periodButtons, slice, table, tile } from './list.js';
-import { nameAndHome, readsAll } from './rights.js';
-import { salesShown } from './till.js';
+import { readsAll } from './rights.js';
+import { SalesChoice } from './sales.js';
 import { charts, daysOf, hoursOf, readTurnover, turnoverTiles } from './turnover.js';
 import { warningsOf } from './warnings.js';
 
@@ -40,14 +40,16 @@ function lineTable(lines) {
 
 /**
  * Returns the sales of the period as figures, and as charts of a day and its month, or of several days.
- * @type {(values: Record<string, string>, account: string) => Promise<HTMLElement[]>}
+ * @type {(values: Record<string, string>, sales: import('./sales.js').Sales) => Promise<HTMLElement[]>}
  */
-async function picturesOf({ first, last }, account) {
-    const [whose, isOneDay] = [account.includes('@') ? `Sales of ${account}` : account ? 'Sales at all sites' : 'All payments', !last || last === first];
+async function picturesOf({ first, last }, sales) {
+    const what = sales.name ? 'Net sales' : 'Net payments';
+    const isOneDay = !last || last === first;
     const [from, to] = isOneDay ? monthOf(first) : [first, last];
-    const [byHour, byDay] = await Promise.all([isOneDay && readTurnover(first, first, 'hour', account), readTurnover(from, to, 'day', account)]);
-    return [el('div', { class: 'tiles' }, turnoverTiles((byHour || byDay).totals, account)),
-        el('div', { class: 'charts' }, byHour && charts(`${whose} by hour`, hoursOf(first), byHour), charts(`${whose} by day`, daysOf(from, to), byDay))];
+    const [byHour, byDay] = await Promise.all([isOneDay && readTurnover(period(first, first), 'hour', sales.whose), readTurnover(period(from, to), 'day', sales.whose)]);
+
+    return [el('div', { class: 'tiles' }, turnoverTiles((byHour || byDay).totals, sales)), el('div', { class: 'charts' },
+        byHour && charts(`${what} by hour`, hoursOf(first), byHour, sales), charts(isOneDay ? 'The whole month' : `${what} by day`, daysOf(from, to), byDay, sales))];
 }
 
 /**
@@ -85,23 +87,27 @@ function journalForm(filters) {
  * @param {HTMLElement} root
  * @param {Visit} visit
  */
-export function report(root, { query, rights }) {
+export function report(root, visit) {
+    const { query, rights } = visit;
+    const whose = new SalesChoice(visit);
+    // The address may name a site that the selector does not offer to this user.
+    whose.site = query.get('site') ?? whose.site;
+    query.delete('site');
+
     const [totals, pictures, off] = [el('div', { class: 'tiles' }), el('div'), el('p', { class: 'hint' })];
     /** @type {{ path: string, answer: Promise<PeriodReport> } | undefined} All pages of the list use one answer. */
     let last;
     /** The pictures do not wait for the lines. They are left out where they would have other accounts than these. */
     const draw = (/** @type {Record<string, string>} */ values) => {
-        const sales = salesShown();
-        const account = sales && values.site ? `${nameAndHome(sales)[0]}@${values.site}` : sales;
-        const fits = !values.search && (account || (readsAll(rights) && !values.site));
+        const sales = whose.sales(values.site);
         const drawn = el('div');
         put(pictures, drawn);
-        if (fits) keepTrying(drawn, async () => put(drawn, await picturesOf(values, account)));
+        if (sales.canSum && !values.search) keepTrying(drawn, async () => put(drawn, await picturesOf(values, sales)));
     };
     const { form, element } = pagedList({
         query,
         filters: [field('Day', 'first', { type: 'date', required: true, value: dayOf(nowMs()) }), field('Until (optional)', 'last', { type: 'date' }), periodButtons(),
-            choice('Rows', 'by', { '': 'with turnover', account: 'all accounts', site: 'by site' }), field('Shop', 'site', { placeholder: 'all' }),
+            choice('Rows', 'by', { '': 'with turnover', account: 'all accounts', site: 'by site' }), whose.siteField(),
             field('Search', 'search', { type: 'search' })],
         read: async (values, position) => {
             const path = `/v1/report?${new URLSearchParams({ ...parameters(values), within_ms: '60000' })}`;
@@ -124,10 +130,10 @@ export function report(root, { query, rights }) {
             return { ...slice(told.lines, position), warnings: warningsOf(told) };
         },
         show: lineTable,
-        empty: ({ search, site }) => (search || site ? 'No row was found.' : 'No money moved in this period.'),
+        empty: ({ search }) => (search ? 'No row was found.' : 'No money moved in this period.'),
         csv: { list: 'report', parameters: async (values) => parameters(values) },
     });
     form.after(element.querySelector('.notice'), pictures, totals, off);
     root.append(el('h1', {}, 'Report'), element);
-    if (readsAll(rights)) root.append(el('h2', {}, 'Journal'), journalForm(form));
+    if (readsAll(rights)) root.append(el('h2', {}, 'Journal ', el('small', {}, 'of all sites')), journalForm(form));
 }

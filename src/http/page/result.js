@@ -4,8 +4,9 @@
 import { el, put, unbroken } from './dom.js';
 
 /**
- * Each kind has its own colour and symbol. `yes` is paid or done, `no` is refused or failed, and `question` needs an answer.
- * @typedef {'yes' | 'partial' | 'no' | 'voided' | 'unknown' | 'question'} Kind
+ * Each kind has its own colour and symbol. `yes` is paid or done, `no` is refused or failed, `inquiry` has changed
+ * nothing, and `question` needs an answer.
+ * @typedef {'yes' | 'partial' | 'no' | 'voided' | 'inquiry' | 'unknown' | 'question'} Kind
  */
 
 export class Result {
@@ -31,7 +32,7 @@ export const resultArea = () => el('div', { class: 'said', role: 'status' });
  * @param {Element} area
  */
 export function markAsPast(area) {
-    if (area.matches('.yes, .partial, .no, .voided')) area.classList.add('past');
+    if (area.matches('.yes, .partial, .no, .voided, .inquiry')) area.classList.add('past');
 }
 
 /** @param {HTMLElement} area */

@@ -19,6 +19,9 @@ function covers(patterns, account) {
 }
 
 /** @type {(rights: Rights, account: string) => boolean} */
+export const mayRead = (rights, account) => covers([...rights.read, ...rights.debit], account) && !covers(rights.except, account);
+
+/** @type {(rights: Rights, account: string) => boolean} */
 export const mayDebit = (rights, account) => covers(rights.debit, account) && !covers(rights.except, account);
 
 /** @type {(rights: Rights, account: string) => boolean} */

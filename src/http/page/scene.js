@@ -102,7 +102,7 @@ export class Scene {
         const line = (name) => svg('line', { x1, y1, x2, y2, class: name });
         const state = cut ? 'cut' : up ? 'up' : 'down';
         if (!toggle) return svg('g', { class: `link ${state}` }, line('wire'));
-        const label = `${cut ? 'Heal' : 'Cut'} the link between ${ends[0]} and ${ends[1]} (${LINK_STATES[state]})`;
+        const label = `${cut ? 'Heal' : 'Cut'} the link between ${ends[0]} and ${ends[1]}, which is ${LINK_STATES[state]}`;
         const press = (event) => {
             if (event.type === 'click' || event.key === 'Enter' || event.key === ' ') {
                 event.preventDefault();
@@ -212,7 +212,7 @@ function home({ name, up, state, says, log, waiting, moving = [], actions = [] }
     const more = waiting - log.length;
     const entries = (all) => all.map((entry) => el('li', { class: 'entry', 'data-entry': `${entry.origin}:${entry.seq}` }, entryText(entry)));
     return el('article', { class: up ? 'home' : 'home off', 'data-node': name },
-        el('h3', {}, name, ' ', el('small', {}, state)),
+        el('h2', {}, name, ' ', el('small', {}, state)),
         el('p', {}, says),
         moving.length > 0 && el('ul', { class: 'log moving' }, el('li', {}, 'Went into the block:'), entries(moving)),
         el('ul', { class: 'log', 'aria-label': `In the log of ${name}, and in no block yet` }, moving.length > 0 && log.length > 0 && el('li', {}, 'Wait for the next:'), entries(log),

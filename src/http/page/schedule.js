@@ -1,10 +1,10 @@
 // @ts-check
 // The expiry date and the refill of an account, and the expiry rules.
 
-import { ask, keepTrying } from './ask.js';
+import { ask, Failed, keepTrying } from './ask.js';
 import { dayOf, startOf } from './days.js';
 import { accountLink, el, moment, put, smallest, sum } from './dom.js';
-import { accountField, amountField, choice, field, taskForm } from './forms.js';
+import { accountField, amountField, checkbox, choice, field, taskForm } from './forms.js';
 import { badge } from './list.js';
 import { accountOf } from './lookup.js';
 import { notice } from './warnings.js';
@@ -49,15 +49,17 @@ export const refillForm = (account, { site }) => el('div', {},
 export function rulesPanel({ rights, site }) {
     const rules = el('div');
     const show = async () => {
-        /** @type {Answer & { rules: { accounts: string, rest_to: string, after?: string }[] }} */
+        /** @type {Answer & { rules: { accounts: string, rest_to: string, after?: string, renew?: boolean }[] }} */
         const told = await ask('/v1/expiry');
-        put(rules, notice(told), told.rules.map(({ accounts, rest_to: to, after }) => el('p', {}, `${accounts} ${after ? `expire after ${after}` : 'can expire'}, and unspent funds go to `, accountLink(to), '.')),
+        put(rules, notice(told), told.rules.map(({ accounts, rest_to: to, after, renew }) => el('p', {}, `${accounts} ${renew ? `expire ${after} after their last top-up` : after ? `expire after ${after}` : 'can expire'}, and unspent funds go to `, accountLink(to), '.')),
             !told.rules.length && el('p', {}, 'No account can expire, because there is no rule.'));
     };
     keepTrying(rules, show);
     return el('div', {}, rules, rights.members && taskForm('Set the rule', [field('Accounts', 'accounts', { required: true, placeholder: 'gift-*' }),
-        field('Expire after (optional)', 'after', { placeholder: '3 years' }), accountField('Unspent funds go to', 'rest')], async ({ accounts, after, rest }) => {
-        await ask('/v1/expiry', { accounts, after: after || null, rest_to: await accountOf(rest, site), zone: ZONE });
+        field('Expire after (optional)', 'after', { placeholder: '3 years' }), accountField('Unspent funds go to', 'rest'),
+        checkbox('Each top-up renews the card', 'renew')], async ({ accounts, after, rest, renew }) => {
+        if (renew && !after) throw new Failed(400, 'Enter the time after which a card expires.');
+        await ask('/v1/expiry', { accounts, after: after || null, renew: Boolean(renew), rest_to: await accountOf(rest, site), zone: ZONE });
         await show();
         return 'The rule is set. Funds are swept one day after an account expires.';
     }));

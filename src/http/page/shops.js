@@ -3,13 +3,13 @@
 
 import { debtsTo, findFloats } from './advances.js';
 import { ask, Failed } from './ask.js';
-import { dayOf, nowMs, startOf, when } from './days.js';
+import { dayOf, nowMs, period, startOf, when } from './days.js';
 import { count, el, isolated, put, released, sleep, sum } from './dom.js';
 import { field } from './forms.js';
 import { badge, table, tile } from './list.js';
 import { isCashier, nameAndHome, readsAll } from './rights.js';
+import { SalesChoice } from './sales.js';
 import { byNumber, isCutOff, STATES, votersOf } from './sites.js';
-import { salesForm, salesShown } from './till.js';
 import { readTurnover, turnoverTiles } from './turnover.js';
 import { notice, warn } from './warnings.js';
 
@@ -72,12 +72,19 @@ const forCashier = (nodes, concerns) => ({
     concerns: concerns.filter((one) => one.is_problem),
 });
 
+/**
+ * Returns the first column, with a link to the report of each site whose sales the user may read.
+ * @type {(readable: string[]) => Column<Shop>}
+ */
+const nameColumn = (readable) => ({ head: 'Site', role: 'title', cell: ({ name, votes }) => [
+    readable.includes(name) ? el('a', { id: `site-${name}`, class: 'unbroken', href: `#/report?${new URLSearchParams({ site: name })}` }, name) : el('span', { class: 'unbroken' }, name),
+    votes && ' ', votes && el('small', { class: 'unbroken' }, 'voter')] });
+
 /** @type {Column<Shop>[]} */
 const COLUMNS = [
-    { head: 'Site', role: 'title', cell: ({ name, votes }) => [el('a', { id: `site-${name}`, class: 'unbroken', href: `#/report?${new URLSearchParams({ site: name })}` }, name), votes && ' ', votes && el('small', { class: 'unbroken' }, 'voter')] },
     { head: 'State', cell: ({ text, kind, why, concerns }) => [badge(text, kind), why && el('small', {}, why), ...concerns.map((one) => el('div', {}, el('small', {}, isolated(one.text))))] },
     { head: 'Last seen', role: 'figure', cell: ({ heard }) => heard },
-    { head: 'Today', role: 'sum', cell: ({ turnover }) => turnover.map((line) => el('div', {}, sum(line.amount_text, line))) },
+    { head: 'Sales today', role: 'sum', cell: ({ turnover }) => turnover.map((line) => el('div', {}, sum(line.amount_text, line))) },
     { head: 'Open advances', role: 'figure', cell: ({ floats }) => floats.filter(({ debtors }) => debtors > 0)
         .map(({ float, owed_text: owed }) => el('div', {}, el('a', { id: `owed-${float}`, href: `#/advances?${new URLSearchParams({ float })}` }, sum(owed, float)))) },
     { head: 'Float', role: 'figure', cell: ({ floats }) => floats.map(({ float, balance_text: left }) => el('div', {}, sum(left, float))) },
@@ -106,7 +113,9 @@ const BOX = { head: 'Server', cell: ({ report }) => report && box(report) };
  * @param {HTMLElement} root
  * @param {Visit} visit
  */
-export function shops(root, { rights, site }) {
+export function shops(root, visit) {
+    const { rights, site } = visit;
+    const choice = new SalesChoice(visit);
     const [warning, tiles, rows, hint] = [notice(), el('div', { class: 'tiles' }), el('div', { class: 'rows shops' }), el('p', { class: 'hint' })];
     /** @type {{ nodes: Record<string, NodeStatus>, concerns: Concern[], turnover?: Turnover, debts: Map<string, Debts>, search: string }} */
     const known = { nodes: {}, concerns: [], debts: new Map(), search: '' };
@@ -116,18 +125,19 @@ export function shops(root, { rights, site }) {
         if (!all.length) return;
         const number = (/** @type {string} */ wanted) => all.filter(({ kind }) => kind === wanted).length;
         put(tiles, tile('Need attention', `${number('bad') + number('waits')} of ${all.length}`, `${all.filter(({ text }) => text === 'online').length} online, ${number('closed')} closed`),
-            known.turnover && turnoverTiles(known.turnover.totals, salesShown()));
+            known.turnover && turnoverTiles(known.turnover.totals, choice.sales('')));
         const found = all.filter(({ name }) => name.toLowerCase().includes(known.search));
-        const columns = [...COLUMNS, ...(all.some(({ allowance }) => allowance) ? [ALLOWANCE] : []), ...(!isCashier(rights) && all.some(({ report }) => report) ? [BOX] : [])];
+        const columns = [nameColumn(readsAll(rights) ? Object.keys(known.nodes) : choice.sites), ...COLUMNS, ...(all.some(({ allowance }) => allowance) ? [ALLOWANCE] : []), ...(!isCashier(rights) && all.some(({ report }) => report) ? [BOX] : [])];
         put(rows, found.length ? table(columns, found) : el('p', { class: 'empty' }, 'No site was found.'));
     };
     const readSites = async () => {
-        const [today, [name]] = [dayOf(nowMs()), nameAndHome(salesShown())];
-        put(hint, name ? `Today counts the payments to the account “${name}” of each site.` : 'Enter the name of the sales account to count only sales.');
+        const today = dayOf(nowMs());
+        const { name, where, canSum } = choice.sales('');
+        put(hint, name && canSum ? `These are today’s payments to the account “${name}” ${where}.` : 'Enter the name of the sales account to count only sales.');
         try {
             const { nodes, concerns = [] } = await ask('/v1/status');
             Object.assign(known, isCashier(rights) ? forCashier(nodes, concerns) : { nodes, concerns });
-            known.turnover = name || readsAll(rights) ? await readTurnover(today, today, 'site', name) : undefined;
+            known.turnover = canSum ? await readTurnover(period(today, today), 'site', name) : undefined;
             warn(warning, known.turnover);
         } catch (error) {
             if (!(error instanceof Failed)) throw error;
@@ -136,9 +146,9 @@ export function shops(root, { rights, site }) {
         await draw();
     };
     const readFloats = async () => {
-        const { all: waiting } = await findFloats(site).catch(() => ({ all: [] }));
+        const { all: waiting } = await findFloats(site, known.nodes).catch(() => ({ all: [] }));
         await Promise.all(Array.from({ length: FLOATS_AT_ONCE }, async () => {
-            for (let float = waiting.shift(); float && root.isConnected; float = waiting.shift()) {
+            for (let float = waiting.shift(); float && root.isConnected && !document.hidden; float = waiting.shift()) {
                 const debts = await debtsTo(float, { count: '1' }).catch(() => null);
                 if (debts) known.debts.set(float, debts);
                 else known.debts.delete(float);
@@ -151,7 +161,7 @@ export function shops(root, { rights, site }) {
         known.search = target.value.trim().toLowerCase();
         draw();
     } });
-    root.append(el('div', { class: 'heading' }, el('h1', {}, 'Shops'), salesForm(readSites)), warning, tiles, hint, el('div', { class: 'filters', role: 'search' }, search), rows);
+    root.append(el('div', { class: 'heading' }, el('h1', {}, 'Shops'), choice.form(readSites)), warning, tiles, hint, el('div', { class: 'filters', role: 'search', 'aria-label': 'Filters' }, search), rows);
     [readSites, readFloats].forEach(async (read) => {
         for (; root.isConnected; await sleep(LOOK_MS)) if (!document.hidden) await read();
     });

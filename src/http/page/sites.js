@@ -1,6 +1,7 @@
 // @ts-check
 // The state of all sites in little space: the voters one by one, and the others as a row of names.
 
+import { ask, Failed } from './ask.js';
 import { count, el } from './dom.js';
 import { tile } from './list.js';
 
@@ -11,6 +12,21 @@ export const STATES = { ready: 'ready', zombie: 'catching up', baby: 'new', stop
 
 /** @type {(one: string, other: string) => number} */
 export const byNumber = new Intl.Collator('en', { numeric: true }).compare;
+
+/**
+ * Returns all sites as this console's node knows them. No other site is asked, so one with a link is only `connected`.
+ * @returns {Promise<Nodes>}
+ */
+export async function readOwnSite() {
+    /** @type {{ node: string, status: NodeStatus, sites_off: Record<string, NodeStatus['off']> }} */
+    const { node, status, sites_off: unlinked } = await ask('/page/site.json');
+    if (!status) throw new Failed(0, 'The node is not responding.');
+    return Object.fromEntries([
+        [node, status],
+        ...(status.peers_up ?? []).map((name) => [name, { state: 'connected' }]),
+        ...Object.entries(unlinked).map(([name, off]) => [name, { state: 'unreachable', off }]),
+    ]);
+}
 
 /**
  * Returns the nodes that vote, as the one with the longest chain knows them. All vote unless voters were named.
@@ -40,6 +56,7 @@ export const offlineWarnings = (site, nodes) => (isCutOff(site, nodes) ? ['This 
 function condition(name, nodes) {
     const { state, reason, off } = nodes[name];
     if (state === 'unreachable') return { text: off?.settled ? 'closed with everything settled' : 'unreachable', kind: 'off' };
+    if (state === 'connected') return { text: state, kind: 'good' };
     if (state !== 'ready') return { text: STATES[state] ?? state, kind: state === 'stopped' ? 'bad' : 'waits' };
     if (isCutOff(name, nodes)) return { text: 'offline', kind: 'waits' };
     return reason ? { text: reason, kind: 'waits' } : { text: 'ready', kind: 'good' };
@@ -53,18 +70,26 @@ export function otherSites(nodes) {
     const voters = votersOf(nodes);
     const names = Object.keys(nodes).filter((name) => !voters.includes(name)).sort(byNumber);
     const off = names.filter((name) => nodes[name].state === 'unreachable').length;
+    // A site that is offline itself cannot know whether the others are.
+    const absent = Object.keys(nodes).some((name) => nodes[name].peers_up && !isCutOff(name, nodes)) ? 'offline' : 'unreachable';
     return names.length > 0 && el('section', {},
-        el('h2', {}, 'Sites without a vote ', el('small', {}, `${names.length - off} online, ${off} offline`)),
+        el('h2', {}, 'Sites without a vote ', el('small', {}, `${names.length - off} online, ${off} ${absent}`)),
         el('ul', { class: 'chips' }, names.map((name) => {
             const { text, kind } = condition(name, nodes);
-            return el('li', { class: kind, title: text }, name, kind !== 'good' && el('small', {}, ` ${kind === 'off' ? 'offline' : text}`));
+            return el('li', { class: kind, title: text }, name, kind !== 'good' && el('small', {}, ` ${kind === 'off' ? absent : text}`));
         })));
 }
 
-/** @param {Nodes} nodes */
-export function sitesTile(nodes) {
+/**
+ * Counts the sites that can settle, as far as `site` can tell.
+ * @type {(nodes: Nodes, site: string) => HTMLElement}
+ */
+export function sitesTile(nodes, site) {
     const [names, voters] = [Object.keys(nodes), votersOf(nodes)];
-    const ready = (/** @type {string[]} */ some) => `${some.filter((name) => nodes[name].state === 'ready').length} of ${some.length}`;
+    if (isCutOff(site, nodes)) return tile('Sites ready', `0 of ${names.length}`, 'as far as this offline site knows');
+
+    const isReady = (/** @type {string} */ name) => ['ready', 'connected'].includes(nodes[name].state) && !isCutOff(name, nodes);
+    const ready = (/** @type {string[]} */ some) => `${some.filter(isReady).length} of ${some.length}`;
     return tile('Sites ready', ready(names), voters.length < names.length && `${ready(voters)} voters`);
 }
 

@@ -1,9 +1,10 @@
 // @ts-check
 // Runs the requests of a form, and turns their answers into a result.
 
-import { ask, Failed, newId } from './ask.js';
+import { attempt, Failed, newId } from './ask.js';
 import { list, sentence, sum, wholeOf } from './dom.js';
 import { describe, isOrder, resolveOrder, unresolvedOrders } from './orders.js';
+import { receiptAction, refundReceiptAction } from './receipt.js';
 import { refusal } from './refusal.js';
 import { Result, resultArea, showProgress, showResult } from './result.js';
 import { fundsAfter, notice } from './warnings.js';
@@ -28,11 +29,11 @@ class Ended extends Error {
  */
 export const standing = (outcome, card) => fundsAfter(outcome, card) && ` ${card} has ${fundsAfter(outcome, card)}.`;
 
-/** @type {(title: string, refund: Outcome) => Result} */
-export function refundResult(title, refund) {
+/** @type {(title: string, refund: Outcome, reference?: string) => Result} */
+export function refundResult(title, refund, reference) {
     const payers = (refund.parts ?? [refund]).map((part) => wholeOf(part.to ?? ''));
     const funds = payers.map((payer) => standing(refund, payer)).join('');
-    return new Result('voided', title, `${sum(refund.amount_text, payers[0])} was refunded to ${list(payers)}.${funds}`);
+    return new Result('voided', title, `${sum(refund.amount_text, payers[0])} was refunded to ${list(payers)}.${funds}`, refundReceiptAction(refund, reference));
 }
 
 /**
@@ -42,6 +43,9 @@ export function refundResult(title, refund) {
 export class Task {
     /** @type {Map<string, string>} */
     #ids = new Map();
+
+    /** @type {Set<string>} The changes of accounts that an earlier attempt may have made. */
+    #inDoubt = new Set();
 
     /** @type {Outcome[]} The answers of the current run, whose warnings are shown with its result. */
     #answers = [];
@@ -101,9 +105,9 @@ export class Task {
      * @param {(reason: Reason) => Result['actions']} [offers] Returns the buttons below a refusal.
      */
     async sendOrder(order, offers) {
-        const answer = await resolveOrder(order, this.#area);
+        const { verdict, outcome: answer } = await resolveOrder(order, this.#area);
         this.#answers.push(answer);
-        if (answer.outcome !== 'approved') throw new Ended(refusedResult(order, answer.reason ?? {}, offers));
+        if (verdict === 'not_paid') throw new Ended(refusedResult(order, answer.reason ?? {}, offers));
 
         // The cashier has cancelled a sale that was paid meanwhile. A payment under another id is not hers to cancel.
         if (order.isGivenUp && isSale(order) && !isEarlier(order, answer) && answer.kept_text !== '0') throw new Ended(await this.#void(order, answer));
@@ -118,15 +122,18 @@ export class Task {
      * @param {unknown} text Describes a payment that was made now.
      */
     saleResult(order, paid, text) {
-        const { amount = '0', to, open } = order.body;
+        const { amount = '0', to, open, reference } = order.body;
         const kept = paid.kept_text;
         if (kept === '0') return new Result('voided', 'Voided earlier', 'This order was refunded, and nothing was charged now. Use a new order number.');
         if (!kept) return new Result('unknown', 'Result unknown', 'This order was paid, but may have been refunded since. Look it up before you hand anything over.');
 
         const click = () => confirm(`Void the payment of ${sum(kept, to)}?`) && this.run(() => this.#void(order, paid));
+        const title = `${order.isLoad ? 'Card loaded' : 'Receipt'}${isEarlier(order, paid) ? ' (copy)' : ''}`;
         /** @type {Result['actions']} */
-        const actions = isEarlier(order, paid) ? {} : { 'Void this sale': click };
-        const cards = [(open ? to : order.body.from) ?? []].flat();
+        const actions = receiptAction({ title, approval: paid, side: order.isLoad ? 'to' : 'from', total: ['Paid', kept], reference });
+        if (!isEarlier(order, paid)) actions['Void this sale'] = click;
+
+        const cards = [(order.isLoad ? to : order.body.from) ?? []].flat();
         const details = isEarlier(order, paid) ? `This order was paid earlier, so nothing was charged now.${cards.map((card) => standing(paid, card)).join('')}` : text;
 
         const due = BigInt(order.price ?? amount) - BigInt(kept);
@@ -138,33 +145,34 @@ export class Task {
      * Voids a payment by its id, which cannot match another customer's order.
      * @type {(order: Order, paid: Outcome) => Promise<Result>}
      */
-    async #void({ body: { at = document.body.dataset.site, from } }, paid) {
+    async #void({ body: { at = document.body.dataset.site, from, reference } }, paid) {
         this.#answers = [];
         try {
-            return refundResult('Voided', await this.step(REFUND, { of: paid.id, from, reference: `refund ${paid.id}`, at, to_at: at }));
+            return refundResult('Voided', await this.step(REFUND, { of: paid.id, from, reference: `refund ${paid.id}`, at, to_at: at }), reference);
         } catch (error) {
             const failure = failureResult(error);
-            return failure.kind === 'no' ? new Result('no', 'Not voided', `The payment was made, and could not be voided. ${failure.text}`) : failure;
+            return failure.kind === 'no' || (error instanceof Failed && error.code === 'denied') ? new Result('no', 'Not voided', `The payment was made, and could not be voided. ${failure.text}`) : failure;
         }
     }
 
     /** @type {Step} */
     async #sendChange(path, body) {
-        const key = JSON.stringify([path, body]);
+        const key = JSON.stringify([path, { ...body, id: undefined }]);
         const id = this.#ids.get(key) ?? newId();
         this.#ids.set(key, id);
 
-        const unsure = 'The request may have succeeded. Press the button again, which is safe because nothing is done twice.';
-        /** @type {Outcome} */
-        const answer = await ask(path, { id, ...body }).catch((error) => {
-            throw error.isTemporary ? new Failed(error.status, `${error.message} ${unsure}`, 'unknown') : error;
-        });
-        this.#answers.push(answer);
-        if (answer.outcome === 'approved') return answer;
-        if (answer.outcome === 'unknown') throw new Failed(504, unsure, 'unknown');
+        const { verdict, nextStep, outcome } = await attempt(path, { id, ...body }, this.#inDoubt.has(key));
+        this.#answers.push(outcome);
+        if (verdict === 'not_paid' || nextStep === 'new_id') this.#ids.delete(key);
+        if (verdict === 'open') {
+            if (nextStep !== 'new_id') this.#inDoubt.add(key);
+            const advice = nextStep === 'person' ? 'Ask your manager.' : 'Press the button again, which is safe because nothing is done twice.';
+            throw new Failed(504, `${outcome.reason?.message} The request may have succeeded. ${advice}`, 'unknown');
+        }
 
-        this.#ids.delete(key);
-        throw new Failed(409, sentence(answer.reason?.message), answer.reason?.code);
+        this.#inDoubt.delete(key);
+        if (verdict === 'not_paid') throw new Failed(409, outcome.reason?.message, outcome.reason?.code);
+        return outcome;
     }
 }
 
@@ -188,6 +196,7 @@ function refusedResult(order, reason, offers) {
 function failureResult(error) {
     if (error instanceof Ended) return error.result;
     if (!(error instanceof Failed)) throw error;
+    if (error.code === 'denied') return new Result('unknown', 'Ask your manager', error.message);
     return error.code === 'unknown' ? new Result('unknown', 'Result unknown', error.message) : new Result('no', 'Not done', error.message);
 }
 
@@ -197,7 +206,9 @@ export const resumeOrders = () => unresolvedOrders().map((order) => {
     const task = new Task(area);
     task.run(async () => {
         const made = await task.sendOrder(order);
-        const text = `${describe({ ...order, body: { ...order.body, amount: made.amount_text ?? order.body.amount } })} was made.`;
+        if (order.body.of || order.body.refund_of) return refundResult('Refunded', made, order.body.of);
+
+        const text = `${describe({ ...order, body: { ...order.body, amount: made.amount_text ?? order.body.amount } })} was made.${order.isLoad ? standing(made, order.body.to ?? '') : ''}`;
         return isSale(order) ? task.saleResult(order, made, text) : text;
     });
     return area;

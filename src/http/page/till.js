@@ -2,10 +2,9 @@
 // The accounts that the counter uses. They follow from the permissions of the till's token, so that nobody types them.
 
 import { Question, storageKey } from './ask.js';
-import { el, put, unitName } from './dom.js';
-import { accountField, valuesOf } from './forms.js';
+import { unitName } from './dom.js';
 import { accountsNamed, ifOpen } from './lookup.js';
-import { mayDebit, mayOpen, nameAndHome, readsAll } from './rights.js';
+import { mayDebit, mayOpen, nameAndHome } from './rights.js';
 
 /** @typedef {'sales' | 'cash'} Role `sales` receives payments, and `cash` loads and pays out cards. */
 
@@ -37,6 +36,9 @@ export const till = {
         return localStorage.getItem(storageKey(role)) || (known.existing[role].includes(usual) ? usual : '');
     },
 
+    /** Returns the accounts with the name `sales` that the user may read. */
+    usualSalesAccounts: () => known.existing.sales,
+
     /** @type {(role: Role, account: string) => void} */
     remember: (role, account) => localStorage.setItem(storageKey(role), account),
 
@@ -53,6 +55,9 @@ export const till = {
         const named = prefixesIn([...cards, ...debit, ...open, ...read]);
         return named.length ? named : ['card-'];
     },
+
+    /** @type {(account: string) => boolean} */
+    isCard: (account) => till.prefixes().some((prefix) => account.startsWith(prefix)),
 
     /**
      * Returns the account for a new card. A number gets the prefix that tills accept, so 1004 becomes `card-1004@north`
@@ -78,30 +83,6 @@ export const till = {
      * @param {{ from: string, to: string }} payment
      */
     isLoadedElsewhere({ from, to }) {
-        const isCard = (/** @type {string} */ account) => till.prefixes().some((prefix) => account.startsWith(prefix));
-        return known.existing.cash.includes(`cash@${known.site}`) && isCard(to) && !isCard(from) && nameAndHome(from)[1] !== known.site;
+        return known.existing.cash.includes(`cash@${known.site}`) && till.isCard(to) && !till.isCard(from) && nameAndHome(from)[1] !== known.site;
     },
 };
-
-/** Returns whose sales are shown: an account, a name that stands for that account at each site, or '' if unknown. */
-export const salesShown = () => localStorage.getItem(storageKey('shown')) || till.account('sales') || (known.existing.sales.length ? 'sales' : '');
-
-/**
- * Returns the form that chooses whose sales are shown. It is hidden from a till that can read only its own.
- * @param {() => void} changed
- */
-export function salesForm(changed) {
-    const choose = (/** @type {Event} */ event) => {
-        event.preventDefault();
-        localStorage.setItem(storageKey('shown'), valuesOf(form).shop);
-        put(scope, scopeText());
-        changed();
-    };
-    const scopeText = () => (/^[^@]+$/.test(salesShown()) ? 'at all sites' : '');
-    const scope = el('small', {}, scopeText());
-    const { rights, existing } = known;
-    const hidden = rights && !readsAll(rights) && existing.sales.length === 1 && existing.sales[0] === salesShown();
-    const form = el('form', { class: 'whose', hidden, submit: choose, change: choose },
-        accountField('Sales of', 'shop', { required: false, value: salesShown(), placeholder: 'your sales account' }), scope);
-    return form;
-}

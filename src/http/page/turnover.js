@@ -2,35 +2,52 @@
 // Turnover from the sums of the node: as figures, and as a picture by hour or by day.
 
 import { ask } from './ask.js';
-import { dayOf, period, startOf } from './days.js';
+import { dayOf, startOf } from './days.js';
 import { count, el, sum } from './dom.js';
 import { tile } from './list.js';
+
+/** @typedef {import('./sales.js').Sales} Sales */
+/** @typedef {{ amount: bigint, unit?: Unit }} Figure */
 
 const HOUR_MS = 3_600_000;
 
 /**
- * Reads the turnover from the first day to the last, with the unsettled sales of this site. `whose` is an account,
+ * Reads the turnover of a period, with the unsettled sales of this site. `whose` is an account,
  * a name that stands for that account at each site, or '' for all payments.
- * @type {(first: string, last: string, by: 'hour' | 'day' | 'site', whose: string) => Promise<Turnover>}
+ * @type {(period: Record<string, string>, by: 'hour' | 'day' | 'site', whose: string) => Promise<Turnover>}
  */
-export function readTurnover(first, last, by, whose) {
+export function readTurnover(period, by, whose) {
     const zone = new Intl.DateTimeFormat().resolvedOptions().timeZone;
     const chosen = { ...(whose && { [whose.includes('@') ? 'account' : 'name']: whose }), ...(by === 'day' && { zone }) };
-    return ask(`/v1/turnover?${new URLSearchParams({ ...period(first, last), by, ...chosen, unsettled: 'true' })}`);
+    return ask(`/v1/turnover?${new URLSearchParams({ ...period, by, ...chosen, unsettled: 'true' })}`);
+}
+
+/** @type {(line: TurnoverLine) => Figure} */
+export const netOf = (line) => ({ amount: BigInt(line.amount_text) - BigInt(line.refunded_text), unit: line.unit });
+
+/**
+ * Returns a sum such as `4.00 EUR + 20 PTS`. A sum of nothing is in the unit of `account`.
+ * @type {(figures: Figure[], account: string) => string}
+ */
+export function sumByUnit(figures, account) {
+    /** @type {Map<string | undefined, Figure>} */
+    const totals = new Map();
+    for (const { amount, unit } of figures) totals.set(unit?.name, { amount: amount + (totals.get(unit?.name)?.amount ?? 0n), unit });
+    return [...totals.values()].filter(({ amount }) => amount !== 0n).map((total) => sum(total.amount, total)).join(' + ') || sum(0, account);
 }
 
 /**
  * Returns the sums. A bank cannot tell shops from customers, so only the payments to a named account are sales.
- * @type {(totals: TurnoverLine[], account: string) => HTMLElement[]}
+ * @type {(totals: TurnoverLine[], sales: Sales) => HTMLElement[]}
  */
-export function turnoverTiles(totals, account) {
+export function turnoverTiles(totals, { name: account, where }) {
     /** @param {'payments' | 'refunds' | 'unsettled'} name */
     const number = (name) => totals.reduce((all, line) => all + line[name], 0);
     /** @param {(line: TurnoverLine) => bigint} amount */
-    const money = (amount) => totals.filter((line) => amount(line) !== 0n).map((line) => sum(amount(line), line)).join(' + ') || sum(0, account);
+    const money = (amount) => sumByUnit(totals.map((line) => ({ amount: amount(line), unit: line.unit })), account);
     const waiting = number('unsettled') ? `, ${number('unsettled')} unsettled` : '';
     return [
-        tile(account ? 'Net sales' : 'Net payments', money((line) => BigInt(line.amount_text) - BigInt(line.refunded_text)), 'after refunds'),
+        tile(account ? 'Net sales' : 'Net payments', sumByUnit(totals.map(netOf), account), `${where}, after refunds`),
         tile(account ? 'Sales' : 'All payments', money((line) => BigInt(line.amount_text)), `${count(number('payments'), 'payment')}${waiting}`),
         tile('Refunds', money((line) => -BigInt(line.refunded_text)), count(number('refunds'), 'refund')),
     ];
@@ -58,27 +75,39 @@ export const daysOf = (first, last) => Array.from({ length: Math.round((startOf(
 });
 
 /**
- * Returns a bar chart for each unit that has payments.
- * @type {(title: string, bars: Bar[], turnover: Turnover) => HTMLElement[]}
+ * Returns a bar chart of the net sales in each unit that has payments or refunds.
+ * @type {(title: string, bars: Bar[], turnover: Turnover, sales: Sales) => HTMLElement[]}
  */
-export const charts = (title, bars, { lines, totals }) => totals.filter((total) => total.payments > 0)
-    .map((total) => chart(title, bars, lines.filter((line) => line.unit?.name === total.unit?.name), total));
+export const charts = (title, bars, { lines, totals }, { where }) => totals
+    .map((total) => chart(`${title}, ${where}`, bars, lines.filter((line) => line.unit?.name === total.unit?.name), total));
+
+/** @param {TurnoverLine} line */
+const figuresOf = (line) => `${sum(netOf(line).amount, line)} net, ${count(line.payments, 'payment')}${line.refunds ? `, ${count(line.refunds, 'refund')}` : ''}`;
 
 /** @type {(title: string, bars: Bar[], lines: TurnoverLine[], total: TurnoverLine) => HTMLElement} */
 function chart(title, bars, lines, total) {
-    const highest = lines.reduce((one, other) => (BigInt(other.amount_text) > BigInt(one.amount_text) ? other : one));
-    const figures = (/** @type {TurnoverLine} */ line) => `${sum(line.amount_text, line)}, ${count(line.payments, 'payment')}`;
-    const reading = el('small', {}, figures(total));
+    const amounts = lines.map((line) => netOf(line).amount);
+    const highest = amounts.reduce((most, amount) => (amount > most ? amount : most), 0n);
+    const lowest = amounts.reduce((least, amount) => (amount < least ? amount : least), 0n);
+    const share = (/** @type {bigint} */ amount) => `${100 * Math.abs(Number(amount)) / (Number(highest - lowest) || 1)}%`;
+
+    const reading = el('small', {}, figuresOf(total));
     const read = (/** @type {string} */ text) => () => { reading.textContent = text; };
-    const columns = bars.map(({ from_ms: start, name, tick, href }, number) => {
-        const line = lines.find((one) => one.from_ms === start && one.payments > 0);
+    const columns = el('ol', {}, bars.map(({ from_ms: start, name, tick, href }, number) => {
+        const line = lines.find((one) => one.from_ms === start);
         const label = number % Math.ceil(bars.length / 8) === 0 && el('small', { 'aria-hidden': 'true' }, tick);
         if (!line) return el('li', { 'aria-hidden': 'true' }, label);
-        const [text, bar] = [`${name}: ${figures(line)}`, el('i')];
-        bar.style.height = `${(100 * Number(line.amount_text)) / Number(highest.amount_text)}%`;
+
+        const { amount } = netOf(line);
+        const bar = el('i', { class: amount < 0n && 'negative' });
+        bar.style.height = share(amount);
+        const text = `${name}: ${figuresOf(line)}`;
         const kind = href ? { href } : { role: 'img', tabindex: 0 };
         return el('li', {}, el('a', { ...kind, id: `bar-${bars.length}-${start}-${total.unit?.name ?? ''}`, 'aria-label': text, pointerenter: read(text), focus: read(text) }, bar), label);
-    });
-    return el('figure', { class: 'chart', mouseleave: read(figures(total)) }, el('figcaption', {}, el('strong', {}, title), reading),
-        el('small', { 'aria-hidden': 'true' }, sum(highest.amount_text, highest)), el('ol', {}, columns));
+    }));
+    columns.style.setProperty('--zero', share(lowest));
+
+    const scale = `${lowest < 0n ? `${sum(lowest, total)} to ` : ''}${sum(highest, total)}`;
+    return el('figure', { class: 'chart', mouseleave: read(figuresOf(total)) }, el('figcaption', {}, el('strong', {}, title), reading),
+        el('small', { 'aria-hidden': 'true' }, scale), columns);
 }

@@ -121,3 +121,9 @@ export function fundsAfter({ accounts = [] }, card) {
     const validity = row.valid_through && !row.expired ? `, valid through ${row.valid_through}` : '';
     return `${row.incomplete ? 'about ' : ''}${sum(row.available_text, card)} available${validity}`;
 }
+
+/**
+ * Returns true if a balance may lack what has happened at another site.
+ * @param {Answer} balance
+ */
+export const isApproximate = ({ sites = [], incomplete, is_outdated: isOutdated }) => Boolean(isOutdated || incomplete) || sites.some((site) => 'as_of' in site);

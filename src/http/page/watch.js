@@ -2,6 +2,7 @@
 
 import { ask, Failed } from './ask.js';
 import { Bank } from './bank.js';
+import { consoleOf, FIRST_SITE } from './demo.js';
 import { count, el, list, put, released, sleep } from './dom.js';
 import { outage } from './outage.js';
 import { letThemPay, payForm } from './pay.js';
@@ -24,7 +25,7 @@ function doing(name, node, nodes) {
 }
 
 /** Opens the page in `root`, and returns what closes it. */
-export function watch(root, { rights, demo }) {
+export function watch(root, { rights, demo, site }) {
     const [bank, scene, pace] = [new Bank(), new Scene(), new Pace()];
     const others = el('div');
     // `explained` is the last block that was explained, and `subject` the one that is being explained.
@@ -33,6 +34,8 @@ export function watch(root, { rights, demo }) {
     const look = async () => {
         const answers = await troubled(async () => {
             if (demo) standing = await ask('/demo');
+            // The console of a killed site can show nothing, not even the button that brings the site back.
+            if (demo && site !== FIRST_SITE && !standing.running.includes(site)) location.replace(consoleOf(FIRST_SITE, 'watch'));
             await bank.look(standing);
         }, demo && 'The demo has ended. Start it again, and open the address that it prints.');
         // Without an answer, the page is outdated and its buttons would do nothing.
@@ -57,7 +60,7 @@ export function watch(root, { rights, demo }) {
                 ? { id: `power-${name}`, text: `Kill ${name}`, act: order(`/demo/nodes/${name}/kill`) }
                 : { id: `power-${name}`, text: `Bring ${name} back`, act: order(`/demo/nodes/${name}/revive`) }] : [];
             return {
-                name, up, actions, moving, state: STATES[node.state],
+                name, up, actions, moving, state: node.state === 'ready' && isCutOff(name, bank.nodes) ? 'offline' : STATES[node.state],
                 says: bank.canSpend(name) + doing(name, node, bank.nodes),
                 log: bank.log(name).slice(0, SHOWN_MAX), waiting: node.log ?? 0,
             };

@@ -33,8 +33,8 @@ export async function demo(test, ...flags) {
     const ended = new Promise((done) => { child.once('exit', done); });
     const end = () => { child.stdin.end(); return ended; };
     test.after(end);
-    const { http: at, nodes } = JSON.parse(await firstLine(child.stdout));
-    return { at, nodes, end };
+    const { http: at, nodes, consoles } = JSON.parse(await firstLine(child.stdout));
+    return { at, nodes, consoles, end };
 }
 
 /** A directory that is gone after the test. */
@@ -50,19 +50,24 @@ export async function node(test, ...words) {
     const child = spawn(PAXBANK, ['node', '--log-format', 'json', ...listens, ...words], { env: { ...process.env, ...test.env }, stdio: ['ignore', 'ignore', 'pipe'] });
     const ended = new Promise((done) => { child.once('exit', done); });
     test.after(() => { child.kill('SIGKILL'); return ended; });
+    const log = [];
+    createInterface({ input: child.stderr }).on('line', (text) => log.push(text));
     const logged = async (text) => JSON.parse(await firstLine(child.stderr, (one) => one.includes(text)));
     const [{ message }, { peers, clients }] = await Promise.all([logged('HTTP is served at'), logged('"message":"listening"')]);
-    return { at: message.split(' ').pop(), peers, clients, stop: (signal) => child.kill(signal) && ended };
+    return { at: message.split(' ').pop(), peers, clients, log, stop: (signal) => child.kill(signal) && ended };
 }
 
-/** A line to a port that is named later. It can be cut, and ends with the test. */
+/** A line to a port that is named later. It counts its traffic, can be cut, and ends with the test. */
 export async function line(test) {
     const [state, sockets] = [{ to: 0, isCut: false }, new Set()];
+    const traffic = { connections: 0, bytes: 0 };
     const server = createServer((one) => {
+        traffic.connections += 1;
         if (state.isCut || !state.to) return one.destroy();
         const other = connect(state.to, '127.0.0.1');
         for (const [from, to] of [[one, other], [other, one]]) {
             sockets.add(from.setNoDelay());
+            from.on('data', ({ length }) => { traffic.bytes += length; });
             from.on('error', () => {}).on('close', () => sockets.delete(from) && to.destroy()).pipe(to);
         }
     });
@@ -72,13 +77,13 @@ export async function line(test) {
         sockets.forEach((socket) => socket.destroy());
     };
     test.after(() => set({ isCut: true }) ?? server.close());
-    return { address: `127.0.0.1:${server.address().port}`, set };
+    return { address: `127.0.0.1:${server.address().port}`, set, traffic };
 }
 
 let browser;
 
 /** A page in a browser of its own, which fails the test where a script does, or asks another server. */
-export async function open(test, url, options = {}) {
+export async function open(test, url, options = {}, otherOrigins = []) {
     browser ??= await chromium.launch({
         executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium',
         args: ['--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync'],
@@ -88,7 +93,7 @@ export async function open(test, url, options = {}) {
     const wrong = [];
     page.on('pageerror', (error) => wrong.push(error.stack));
     page.on('console', (message) => message.text().includes('Content Security Policy') && wrong.push(message.text()));
-    page.on('request', (request) => new URL(request.url()).origin !== new URL(url).origin && !request.url().startsWith('data:') && wrong.push(request.url()));
+    page.on('request', (request) => ![new URL(url).origin, ...otherOrigins].includes(new URL(request.url()).origin) && !request.url().startsWith('data:') && wrong.push(request.url()));
     test.after(async () => {
         await context.close();
         if (wrong.length) throw new Error(wrong.join('\n'));

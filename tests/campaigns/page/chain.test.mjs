@@ -79,9 +79,9 @@ test('head office of a chain', async (test) => {
 
     await test.test('a bar of the month leads to the report of its day', async () => {
         await visit(page, 'Today');
-        await says(page.locator('.chart'), /Today by hour36\.50\sEUR, 25 payments/);
-        await page.getByRole('link', { name: /36\.50\sEUR, 25 payments/ }).click();
-        await says(page.locator('.chart'), /Sales at all sites by hour36\.50/);
+        await says(page.locator('.chart'), /Today by hour, at all sites27\.50\sEUR net, 25 payments/);
+        await page.getByRole('link', { name: /27\.50\sEUR net, 25 payments/ }).click();
+        await says(page.locator('.chart'), /Net sales by hour, at all sites27\.50/);
     });
 
     await test.test('a shop that has gone silent comes before one that has closed', async () => {
@@ -140,7 +140,7 @@ test('a till sees its own sales and report, and is told what it could not freeze
     await press(page, 'Take a payment');
     await fill(page.locator('.panel'), { Card: CARD, Amount: '3' });
     await press(page, 'Charge the card');
-    await says(page.locator('.chart'), /by hour3\.00\sEUR, 1 payment/);
+    await says(page.locator('.chart'), /by hour, at hq3\.00\sEUR net, 1 payment/);
     await visit(page, 'Shops');
     await says(rows(page), /^hqonlinenow3\.00/);
     await visit(page, 'Report');

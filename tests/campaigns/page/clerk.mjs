@@ -4,6 +4,8 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 
+import axe from 'axe-core';
+
 import { shoot } from './bank.mjs';
 
 export const [WIDE, PHONE] = [{ width: 1280, height: 900 }, { width: 360, height: 740 }];
@@ -46,4 +48,11 @@ export async function look(page, name) {
         await shoot(page, `office-${name}-${size}`);
     }
     await page.setViewportSize(before);
+}
+
+/** Checks the accessibility of the page as it is now. */
+export async function audit(page) {
+    if (!await page.evaluate(() => 'axe' in window)) await page.evaluate(axe.source);
+    const violations = await page.evaluate(async () => (await window.axe.run({ resultTypes: ['violations'], preload: false })).violations);
+    assert.deepEqual(violations.flatMap(({ id, nodes }) => nodes.map(({ html }) => `${page.url()} ${id}: ${html}`)), []);
 }

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 
-import { close, demo, directory, get, line, node, open, post, says } from './bank.mjs';
+import { close, directory, get, line, node, open, post, says } from './bank.mjs';
 import { csv, fill, hasRows, look, PHONE, press, rows, tile, timezoneId, until, visit } from './clerk.mjs';
 
 after(close);
@@ -64,12 +64,12 @@ test('the lists and the report of a bank with 3,000 cards', async (test) => {
 
     await test.test('it opens on the sales of today and the state of the sites', async () => {
         await says(tile(page, 'All payments'), /77\.70\sEUR60 payments/);
-        await page.getByLabel('Sales of').fill('shop@C');
+        await page.getByLabel('Sales account').fill('shop@C');
         await page.keyboard.press('Enter');
         await says(tile(page, 'Sales'), /47\.80\sEUR40 payments/);
         await post(at, '/v1/transfers?wait=settled', { from: card(5), to: 'shop@C', amount: 220 });
         await says(tile(page, 'Sales'), /50\.00\sEUR41 payments$/);
-        await says(page.locator('.sites'), 'AreadyBreadyC this siteready');
+        await says(page.locator('.sites'), 'AconnectedBconnectedC this siteready');
         await look(page, 'today');
     });
 
@@ -126,6 +126,9 @@ test('the lists and the report of a bank with 3,000 cards', async (test) => {
 
     await test.test('the report of a day has the accounts that moved', async () => {
         await visit(page, 'Report');
+        await says(tile(page, 'Net sales'), '50.00 EURat C');
+        await page.getByLabel('Site', { exact: true }).selectOption('');
+        await says(tile(page, 'Net sales'), '79.90 EURat all sites');
         await says(tile(page, 'All credits'), /79\.90\sEUR62 accounts/);
         await look(page, 'report');
         assert.equal((await csv(page)).length, 1 + 62);
@@ -206,8 +209,9 @@ test('a clerk with a phone serves customers', async (test) => {
         await press(page, 'Take a payment');
         await sell(card(0), '12', 'order 1');
         await says(said, /card-0000@A has paid 12\.00/);
+        await page.getByLabel('Site', { exact: true }).selectOption('C');
         await says(tile(page, 'Sales'), /12\.00\sEUR1 payment, 1 unsettled/);
-        await says(tile(page, 'Sites ready'), '1 of 3');
+        await says(tile(page, 'Sites ready'), '0 of 3');
         await says(tile(page, 'Open advances'), /12\.00\sEUR1 customer/);
         await sell(card(0), '12', 'order 1');
         await says(said, 'This order was paid earlier');
@@ -282,11 +286,17 @@ test('three voters are told from 61 other sites, most of which are off', async (
     const at = await readyNode(test);
     const page = await open(test, at, { timezoneId });
     // The states of the other nodes are made up from that of the real one.
+    const names = Array.from({ length: 61 }, (_, number) => `shop-${number + 1}`);
+    const [on, off] = [[...NAMES, ...names.slice(0, 20)], names.slice(20)];
+    await page.route('**/page/site.json', async (route) => {
+        const own = await (await route.fetch()).json();
+        Object.assign(own.status, { voters: NAMES, peers_up: on.slice(1) });
+        await route.fulfill({ json: { ...own, sites_off: Object.fromEntries(off.map((name) => [name, {}])) } });
+    });
     await page.route('**/page/now.json', async (route) => {
         const now = await (await route.fetch()).json();
-        const on = [...NAMES, ...Array.from({ length: 20 }, (_, number) => `shop-${number + 1}`)];
         const { A: real } = now.nodes;
-        for (let number = 21; number <= 61; number += 1) now.nodes[`shop-${number}`] = { state: 'unreachable' };
+        for (const name of off) now.nodes[name] = { state: 'unreachable' };
         for (const name of on) now.nodes[name] = { ...real, voters: NAMES, peers_up: on.filter((other) => other !== name) };
         await route.fulfill({ json: now });
     });
@@ -339,13 +349,4 @@ test('a clerk sets a rule, the end of a card, and a refill', async (test) => {
 
     await page.goto(`${page.url().split('#')[0]}#/accounts?before=2099-04-01`);
     await says(page.locator('.rows'), `${card(2)}Mar 31, 2099`);
-});
-
-test('the retail demo opens on its sales, and its counter takes a sample card', async (test) => {
-    const page = await open(test, (await demo(test, '--retail')).at);
-    await tile(page, 'Net sales').waitFor();
-    await visit(page, 'Counter');
-    await fill(page.locator('.panel'), { Card: '1004', Amount: '2' });
-    await press(page, 'Charge the card');
-    await says(page.locator('.said.yes'), 'card-1004@A has paid 2.00');
 });

@@ -53,8 +53,6 @@ test('a double click pays once, and so does a payment whose answer was lost', as
         await route.abort();
     }, { times: 1 });
     await pay(page, 'A', 'B', 10);
-    await page.getByText('the payment may have been made').waitFor();
-    await page.getByRole('button', { name: 'Ask again' }).click();
     await page.getByText('It is paid.').waitFor();
     assert.equal((await get(at, '/v1/accounts/A')).spendable, 83);
 });
@@ -79,7 +77,7 @@ test('a site that is cut off pays alone, and what it paid is settled once the ne
     const { at } = await demo(test);
     const page = await open(test, at);
     for (const other of ['A', 'B']) await page.getByRole('button', { name: `Cut the link between ${other} and C` }).click();
-    await says(home(page, 'C'), 'It cannot reach A and B');
+    await says(home(page, 'C'), /^C offline.*It cannot reach A and B/);
     await pay(page, 'C', 'A', 40);
     await page.getByText('It is paid.').waitFor();
     await pay(page, 'C', 'A', 70);

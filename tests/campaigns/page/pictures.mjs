@@ -15,7 +15,7 @@ const FLOATS = { harbour: 500, north: 500, station: 12, west: 500 };
 test('two sites settle a block while the third is offline', async (test) => {
     const { at } = await demo(test, '--retail');
     for (const other of ['A', 'B']) await fetch(`${at}/demo/links/${other}/C/cut`, { method: 'POST' });
-    const page = await open(test, `${at}/#/watch`, { timezoneId: 'UTC', locale: 'en-GB', viewport: { width: 1140, height: 575 } });
+    const page = await open(test, `${at}/#/watch`, { timezoneId: 'UTC', locale: 'en-GB', viewport: { width: 1200, height: 595 } });
     await page.getByRole('button', { name: 'Pause' }).waitFor();
     await post(at, '/v1/transfers', { from: 'card-1001@A', to: 'sales@C', amount: 500, at: 'C', alone: true, reference: 'order-1' });
     const { height } = await post(at, '/v1/transfers?wait=settled', { from: 'card-1002@A', to: 'sales@A', amount: 380, reference: 'order-2' });
@@ -27,10 +27,8 @@ test('the retail demo opens on the sales of the day', async (test) => {
     const evening = Date.UTC(new Date().getUTCFullYear() + 1, 2, 15, 18, 40);
     test.env = { ...FAKETIME, TZ: 'UTC', FAKETIME: `+${Math.round((evening - Date.now()) / 1000)}` };
     const { at } = await demo(test, '--retail');
-    const page = await open(test, at, { timezoneId: 'UTC', locale: 'en-GB', viewport: { width: 1140, height: 535 } });
-    await page.clock.setFixedTime(evening);
-    await page.reload();
-    await says(page.locator('.chart'), 'This month by day');
+    const page = await open(test, at, { timezoneId: 'UTC', locale: 'en-GB', viewport: { width: 1200, height: 555 } });
+    await says(page.locator('.chart'), 'Last 30 days');
     await shoot(page, 'today', false);
 });
 

@@ -5,7 +5,7 @@ import { appendFileSync, readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 
 import { close, directory, line, node, open, paxbank, says, shoot } from './bank.mjs';
-import { fill, hasRows, look, PHONE, press, rows, tile, timezoneId, until, visit } from './clerk.mjs';
+import { audit, fill, hasRows, look, PHONE, press, rows, tile, timezoneId, until, visit } from './clerk.mjs';
 
 after(close);
 
@@ -17,7 +17,9 @@ async function invitedShops(test) {
     await paxbank('certs', 'new', keys, 'hq=127.0.0.1', '--client', 'admin');
     const { token, fingerprint } = JSON.parse(await paxbank('certs', 'token', '--output', 'json'));
     appendFileSync('access.toml', `tokens = ["${fingerprint}"]\ndebit = ["*@*"]\n`);
-    const hq = { token, ...await node(test, '--id', 'hq', '--opening', '2000000', '--identity', 'hq.pem', '--access', 'access.toml') };
+    const door = await line(test);
+    const hq = { token, door, ...await node(test, '--id', 'hq', '--opening', '2000000', '--identity', 'hq.pem', '--access', 'access.toml', '--client-advertise', door.address) };
+    door.set({ to: Number(hq.clients.split(':')[1]) });
     const admin = (command) => paxbank(...command.split(' '), '--nodes', hq.clients, '--identity', 'admin.pem');
     await admin('members voters hq --deadline 60s');
     await admin('unit EUR:2 --yes');
@@ -77,19 +79,82 @@ test('the console of invited shops', async (test) => {
         await page.getByRole('heading', { name: `Account ${account}` }).waitFor();
     };
 
+    await test.test('the counter and Today ask no other site, and their polls are not audited', async () => {
+        // Calls reach head office through its client port, and other shops through a new connection on their link.
+        const traffic = () => [hq.door.traffic.bytes, ...[hq.door, north.link, south.link].map((one) => one.traffic.connections)];
+        const before = traffic();
+        await page.reload();
+        await page.getByRole('heading', { name: 'Counter' }).waitFor();
+        await page.waitForResponse('**/page/site.json');
+        await visit(page, 'Today');
+        await says(tile(page, 'Sites ready'), '3 of 3');
+        await page.getByText('2 online, 0 offline').waitFor();
+        await visit(page, 'Counter');
+        await page.waitForResponse('**/page/site.json');
+
+        const audited = () => north.log.filter((text) => text.includes('audit')).length;
+        const poll = (token) => page.request.get(`${north.at}/page/site.json`, { headers: { Authorization: `Bearer ${token}` } });
+        const reject = async (number) => {
+            assert.equal((await poll('wrong')).status(), 401);
+            await until(() => north.log.filter((text) => text.includes('site.json')).length === number);
+            return audited();
+        };
+        const lines = await reject(1);
+        for (let count = 0; count < 20; count += 1) assert.ok((await (await poll(north.token)).body()).length < 2000);
+        assert.deepEqual([await reject(2), traffic()], [lines + 1, before]);
+    });
+
+    await test.test('polls of all sites reuse their connections, and a hidden tab sends none', async () => {
+        const poll = (path) => page.request.get(south.at + path, { headers: { Authorization: `Bearer ${south.token}` } });
+        await poll('/v1/status');
+        const before = hq.door.traffic.connections;
+        for (const path of ['/v1/status', '/page/now.json', '/v1/status']) assert.equal((await (await poll(path)).json()).nodes.north.state, 'ready');
+        assert.equal(hq.door.traffic.connections, before);
+
+        hq.door.set({});
+        assert.equal((await (await poll('/v1/status')).json()).nodes.north.state, 'ready', 'a broken connection is replaced');
+
+        const tab = await signIn(test, south);
+        await tab.clock.install();
+        for (const [view, content] of [['Shops', '.list'], ['Watch', '.home']]) {
+            await visit(tab, view);
+            await tab.locator(content).first().waitFor();
+            await tab.evaluate(() => {
+                Object.defineProperty(document, 'hidden', { value: true });
+                const { fetch } = window;
+                window.polls = 0;
+                window.fetch = (path, options) => {
+                    window.polls += /status|now\.json/.test(path);
+                    return fetch(path, options);
+                };
+            });
+            await tab.clock.runFor(10_000);
+            assert.equal(await tab.evaluate(() => window.polls), 0, view);
+            await tab.reload();
+            await tab.locator(content).first().waitFor();
+        }
+        await tab.close();
+    });
+
     await test.test('a cashier types only numbers, and sees only controls that the till may use', async () => {
         await visit(page, 'Today');
         await newCard('1004');
-        assert.equal(await page.getByLabel(/Valid through|Sales of|Paid from/).filter({ visible: true }).count(), 0);
+        assert.equal(await page.getByLabel(/Valid through|Sales account|Paid from/).filter({ visible: true }).count(), 0);
         await press(page, 'Take a payment');
         await charge('1004', '4', 'N-1');
-        await says(said, /^Paid 4\.00\sEURcard-1004@north has paid 4\.00\sEUR, and has 26\.00\sEUR available\. Void this sale$/);
+        await says(said, /^Paid 4\.00\sEURcard-1004@north has paid 4\.00\sEUR, and has 26\.00\sEUR available\. Print receiptVoid this sale$/);
         await says(tile(page, 'Sales'), /4\.00\sEUR1 payment/);
         await look(page, 'till-sale');
         await charge('1004', '27', 'N-2');
         await says(said, /^RefusedInsufficient funds: card-1004@north has 26\.00\sEUR available\.Take the available 26\.00\sEUR$/);
         await charge('9999', '1', 'N-2');
         await says(said, 'Unknown account: 9999.');
+    });
+
+    await test.test('a till starts at its own site, and is offered no other', async () => {
+        const selector = page.getByLabel('Site', { exact: true });
+        assert.deepEqual([await selector.inputValue(), await selector.locator('option').allTextContents()], ['north', ['All permitted sites', 'north']]);
+        await says(tile(page, 'Net sales'), 'at north');
     });
 
     await test.test('the console asks if two sites have a card with the number', async () => {
@@ -225,7 +290,7 @@ test('the console of invited shops', async (test) => {
     await test.test('a download and a report show their warnings', async () => {
         await downloaded(page);
         await says(page.getByRole('alert'), 'Entries may be missing from the file');
-        await fill(page, { Shop: 'nort' });
+        await fill(page, { Search: 'nothing' });
         await says(page.locator('.notice'), 'matches the filter');
     });
 
@@ -305,6 +370,7 @@ test('the counter on a phone', async (test) => {
         colours.set(kind, await result.evaluate((element) => getComputedStyle(element).borderColor));
         await shoot(page, `counter-${kind}`, false);
         await look(page, `counter-${kind}`);
+        await audit(page);
     };
 
     /** Waits until a shop has the block that opens a card. Head office reports a settlement before the shops have it. */
@@ -444,6 +510,12 @@ test('the counter on a phone', async (test) => {
         await page.route(TRANSFERS, (route) => route.fulfill({ status: 409, json: { outcome: 'refused', reason: { code: 'closed', message } } }), { times: 1 });
         await charge('9', '1', 'N-8');
         await shows('no', /card-9@north is closed\. Reopen it\.$/);
+    });
+
+    await test.test('a missing permission is left to the manager, and does not lock the form', async () => {
+        await charge('cash@south', '1', 'N-8');
+        await shows('unknown', /^Ask your managerYou may not take money from cash@south\.$/);
+        assert.equal(await page.locator('form[inert]').count(), 0);
     });
 
     await test.test('the counter shows an outage before a sale, and offers what the float can advance', async () => {

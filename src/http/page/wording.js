@@ -1,0 +1,80 @@
+// @ts-check
+// Rewrites the node's messages, which are written for programmers and operators, for the people at a form.
+
+import { sentence, wholeOf } from './dom.js';
+
+/** @type {Record<string, string>} The messages that are replaced as a whole, by their codes. */
+const BY_CODE = {
+    conflict: 'This order number was already used for a different order. Check it, or use a new number.',
+    several: 'Several payments have this order number. Enter only the number, and choose the payment.',
+    hidden_payers: 'This order was partly paid with a card that this till may not see. Enter the amount to refund.',
+    other_unit: 'These accounts count in different units, so one cannot pay the other.',
+    expired: 'The site no longer remembers orders of that time.',
+    unauthorized: 'You are no longer signed in. Reload the page, and sign in again.',
+};
+
+/** @type {[RegExp, string][]} Messages that have no code of their own. */
+const BY_TEXT = [
+    [/^the amount must be at least.*/i, 'The amount must be more than 0.'],
+    [/^the amount .* is larger than.*/i, 'The amount is too large.'],
+    [/^the reference is \d+ bytes.*/i, 'The order number is too long.'],
+    [/^the note is \d+ bytes.*/i, 'The reason is too long.'],
+    [/^the reference has .*/i, 'The order number has a character that cannot be read. Type it again.'],
+    [/^the note has .*/i, 'The reason has a character that cannot be read. Type it again.'],
+    [/^the list has (\S+) twice.*/i, 'The card $1 was entered twice.'],
+    [/^a list has 1 to (\d+) accounts.*/i, 'Enter 1 to $1 cards.'],
+    [/^the name (".*?") .*/i, '$1 is not a valid number or name. Check it.'],
+    [/^no payment with this reference.*/i, 'No payment with this order number was found. Check the number and the card.'],
+    [/.*Permission denied: \S+ may not debit (\S+?)\. .*/, 'You may not take money from $1.'],
+    [/.*Permission denied: \S+ (.*?)(\.( .*)?)?$/, 'You $1.'],
+    [/.*\(in `\w+_ms`\)$/, 'The date is not valid.'],
+    [/ \(in `[^`]+`\)$/, ''],
+];
+
+const COMMAND = /\bpaxbank [a-z]|(^|[ `(])--[a-z]/;
+
+/** A field of the API or a key of the access file, as the node's messages write them. */
+const FIELD = /`[a-z_]+`|\[site\.NAME]| (up_to|to_at)\.$|idempotency.key|omit the id/i;
+
+/** @param {string} text */
+const clausesOf = (text) => text.split(/(?<=[.;]) /);
+
+/** @param {string[]} clauses */
+const joined = (clauses) => clauses.filter(Boolean).join(' ').replace(/;$/, '') || 'Ask your manager for help';
+
+/** @param {string} text */
+export const withoutCommands = (text) => joined(clausesOf(text.replace(/ \(--[a-z-]+\)/g, '')).filter((clause) => !COMMAND.test(clause)));
+
+/**
+ * Returns a sentence without its clause about a field, or '' if that is its main clause.
+ * @param {string} text
+ */
+function withoutField(text) {
+    const [main, ...rest] = text.replace(/`([a-z]+)` permission/, '$1 permission').split(', ');
+    if (FIELD.test(main)) return '';
+    const kept = rest.filter((clause) => !FIELD.test(clause));
+    return kept.length === rest.length ? [main, ...rest].join(', ') : sentence([main, ...kept].join(', '));
+}
+
+/** @param {string} text */
+export const withoutFields = (text) => joined(clausesOf(text).map(withoutField));
+
+/**
+ * Returns the reason of a refusal or an error in a cashier's words.
+ * @param {Reason} reason
+ */
+export function plainWords({ code = '', message = '' }) {
+    if (Object.hasOwn(BY_CODE, code)) return BY_CODE[code];
+    const rule = BY_TEXT.find(([pattern]) => pattern.test(message));
+    const text = (rule ? message.replace(...rule) : message).replace(/[\w:-]+\.\.[\w-]+@[\w-]+/g, wholeOf);
+    return sentence(withoutFields(text)).replace(/^(the|this|an?) /, (word) => word[0].toUpperCase() + word.slice(1));
+}
+
+/**
+ * Returns the reason why a result is still open.
+ * @type {(reason: Reason, nextStep: string) => string}
+ */
+export function openWords({ code = '' }, nextStep) {
+    if (nextStep !== 'person') return 'The site has not decided yet.';
+    return ['unauthorized', 'expired'].includes(code) ? BY_CODE[code] : 'The site cannot tell this till the result.';
+}
