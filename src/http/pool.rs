@@ -4,6 +4,9 @@
 //! questions of a connection one after the other. But nodes take few connections. So beyond some number, reads wait for
 //! their turn, and orders use the shared client.
 //!
+//! A client never serves two tokens, but it moves between these two uses while no request has it. So hundreds of tokens
+//! that take turns need one client each, and no request pays for new TLS handshakes.
+//!
 //! An *order* moves money or changes an account. A *sale* is a single payment or a new hold, but no refund or charge,
 //! whose id is new or recent.
 
@@ -18,12 +21,20 @@ use tokio::time::{Instant, timeout};
 
 use super::answer::Problem;
 use crate::client::{Client, ClientOptions, OwnNode, StalledSites, locked};
+use crate::platform::process::files_max;
+use crate::service::listener::CLIENTS_MAX;
 use crate::types::NodeId;
 use crate::types::entropy::Entropy;
 use crate::wire::access::Credentials;
 
 /// Maximum number of requests with a client of their own, and of idle clients. Orders leave half of them to reads.
 pub(crate) const OWN_CLIENTS_MAX: usize = 128;
+
+/// Number of tokens that can keep a client for all their requests, besides the idle clients. Sales always keep one.
+const TOKENS_KEPT_MAX: usize = CLIENTS_MAX - OWN_CLIENTS_MAX;
+
+/// Number of files that the process must be allowed for each of these tokens, whose client may connect to many sites.
+const FILES_PER_TOKEN: u64 = 32;
 
 /// Time after which an idle client is not used any more.
 const IDLE_MAX: Duration = Duration::from_secs(60);
@@ -42,10 +53,7 @@ pub(super) enum Sharing {
 pub(super) struct ClientPool {
     nodes_at: Vec<String>,
     own_node: OwnNode,
-    /// The last one was returned last.
-    idle: Mutex<VecDeque<PooledClient>>,
-    /// At most one for each login.
-    shared: Mutex<Vec<PooledClient>>,
+    kept: Mutex<KeptClients>,
     permits: Arc<Semaphore>,
     /// Greatest height that any client has seen. All clients share it, so that a caller can read a payment that it has
     /// just made.
@@ -59,6 +67,78 @@ struct PooledClient {
     last_use: Instant,
     login: Login,
     client: Client,
+    /// Each order that shares the client has a clone.
+    shares: Arc<()>,
+}
+
+impl PooledClient {
+    fn new(login: Login, client: Client) -> Self {
+        Self { last_use: Instant::now(), login, client, shares: Arc::default() }
+    }
+
+    /// Returns true if no order uses the client, and its node is not busy with an abandoned call.
+    fn is_unused(&self) -> bool {
+        Arc::strong_count(&self.shares) == 1 && !self.client.is_behind()
+    }
+}
+
+/// The clients that no request has for itself.
+struct KeptClients {
+    /// The last one was returned last.
+    idle: VecDeque<PooledClient>,
+    /// At most one for each login.
+    shared: Vec<PooledClient>,
+    tokens_max: usize,
+}
+
+impl KeptClients {
+    fn new(files_max: Option<u64>) -> Self {
+        let affordable = files_max.and_then(|files| usize::try_from(files / FILES_PER_TOKEN).ok());
+        let tokens_max = affordable.map_or(TOKENS_KEPT_MAX, |tokens| tokens.min(TOKENS_KEPT_MAX));
+        Self { idle: VecDeque::new(), shared: Vec::new(), tokens_max }
+    }
+
+    fn drop_expired(&mut self, now: Instant) {
+        self.shared.retain(|pooled| now - pooled.last_use < IDLE_MAX);
+        while self.idle.front().is_some_and(|oldest| now - oldest.last_use >= IDLE_MAX) {
+            self.idle.pop_front();
+        }
+    }
+
+    fn find_shared(&self, login: &Login) -> Option<usize> {
+        self.shared.iter().position(|pooled| pooled.login == *login)
+    }
+
+    /// Takes the most recently used idle client of a login. Drops those that have an abandoned call.
+    fn take_idle(&mut self, login: &Login) -> Option<PooledClient> {
+        loop {
+            let position = self.idle.iter().rposition(|pooled| pooled.login == *login)?;
+            if let Some(pooled) = self.idle.remove(position).filter(PooledClient::is_unused) {
+                return Some(pooled);
+            }
+        }
+    }
+
+    /// Takes the shared client of a login, unless it is in use, or the sales would not get it back.
+    fn take_unused_shared(&mut self, login: &Login) -> Option<PooledClient> {
+        let position = self.find_shared(login)?;
+        let is_free = self.shared.len() <= self.tokens_max && self.shared[position].is_unused();
+        is_free.then(|| self.shared.swap_remove(position))
+    }
+
+    /// Keeps a client that a request has returned. If too many are idle, the oldest one is dropped, unless its login
+    /// has no shared client yet.
+    fn put_back(&mut self, pooled: PooledClient) {
+        self.idle.push_back(pooled);
+
+        if self.idle.len() > OWN_CLIENTS_MAX
+            && let Some(oldest) = self.idle.pop_front().filter(PooledClient::is_unused)
+            && self.shared.len() < self.tokens_max
+            && self.find_shared(&oldest.login).is_none()
+        {
+            self.shared.push(oldest);
+        }
+    }
 }
 
 /// The caller's token, and the credentials of the node, which decide whom the client trusts and may be replaced. `None`
@@ -81,8 +161,7 @@ impl ClientPool {
         Arc::new(Self {
             nodes_at,
             own_node,
-            idle: Mutex::default(),
-            shared: Mutex::default(),
+            kept: Mutex::new(KeptClients::new(files_max())),
             permits: Semaphore::new(OWN_CLIENTS_MAX).into(),
             seen,
             entropy: Mutex::new(entropy),
@@ -98,10 +177,17 @@ impl ClientPool {
         permit.ok_or_else(busy)
     }
 
-    /// Lends the most recently used idle client with this login, or a new one.
+    /// Lends a client with this login that no other request uses.
     pub(super) fn lend(self: &Arc<Self>, login: Login, permit: OwnedSemaphorePermit) -> Result<Borrowed, Problem> {
-        let client = self.take_idle(&login).map_or_else(|| self.connect(&login), Ok)?;
-        Ok(Borrowed { client: client.parsing_apart(), loan: Some(Loan { pool: self.clone(), login, _permit: permit }) })
+        let mut kept = locked(&self.kept);
+        kept.drop_expired(Instant::now());
+        let client = match kept.take_idle(&login).or_else(|| kept.take_unused_shared(&login)) {
+            Some(pooled) => pooled.client,
+            None => self.connect(&login)?,
+        };
+
+        let loan = Loan::Own { pool: self.clone(), login, _permit: permit };
+        Ok(Borrowed { client: client.parsing_apart(), loan })
     }
 
     /// Lends a client for an order, without waiting.
@@ -112,29 +198,23 @@ impl ClientPool {
         {
             return self.lend(login, permit);
         }
-        let mut shared = locked(&self.shared);
-        let now = Instant::now();
-        shared.retain(|pooled| now - pooled.last_use < IDLE_MAX);
-        let client = match shared.iter().position(|pooled| pooled.login == login) {
-            Some(position) => shared.swap_remove(position).client,
-            None => self.connect(&login)?,
-        };
-        shared.push(PooledClient { last_use: now, login, client: client.clone() });
-        Ok(Borrowed { client: client.parsing_apart(), loan: None })
-    }
 
-    /// Also drops the clients that were idle for too long, or whose node may still be busy with an abandoned call.
-    fn take_idle(&self, login: &Login) -> Option<Client> {
-        let mut idle = locked(&self.idle);
-        while idle.front().is_some_and(|oldest| oldest.last_use.elapsed() >= IDLE_MAX) {
-            idle.pop_front();
-        }
-        loop {
-            let position = idle.iter().rposition(|pooled| pooled.login == *login)?;
-            if let Some(pooled) = idle.remove(position).filter(|pooled| !pooled.client.is_behind()) {
-                return Some(pooled.client);
+        let mut kept = locked(&self.kept);
+        let now = Instant::now();
+        kept.drop_expired(now);
+        let position = match kept.find_shared(&login) {
+            Some(position) => position,
+            None => {
+                let client = kept.take_idle(&login).map_or_else(|| self.connect(&login), |idle| Ok(idle.client))?;
+                kept.shared.push(PooledClient::new(login, client));
+                kept.shared.len() - 1
             }
-        }
+        };
+
+        let pooled = &mut kept.shared[position];
+        pooled.last_use = now;
+        let loan = Loan::Shared { _share: pooled.shares.clone() };
+        Ok(Borrowed { client: pooled.client.clone().parsing_apart(), loan })
     }
 
     fn connect(&self, Login(login): &Login) -> Result<Client, Problem> {
@@ -149,14 +229,12 @@ impl ClientPool {
 /// A client that a request has borrowed. Dropping it returns the client.
 pub(super) struct Borrowed {
     client: Client,
-    /// `None` if the client is shared.
-    loan: Option<Loan>,
+    loan: Loan,
 }
 
-struct Loan {
-    pool: Arc<ClientPool>,
-    login: Login,
-    _permit: OwnedSemaphorePermit,
+enum Loan {
+    Own { pool: Arc<ClientPool>, login: Login, _permit: OwnedSemaphorePermit },
+    Shared { _share: Arc<()> },
 }
 
 impl Borrowed {
@@ -177,11 +255,10 @@ impl Deref for Borrowed {
 
 impl Drop for Borrowed {
     fn drop(&mut self) {
-        let Some(Loan { pool, login, _permit }) = self.loan.take().filter(|_| !self.client.is_behind()) else { return };
-        let mut idle = locked(&pool.idle);
-        idle.push_back(PooledClient { last_use: Instant::now(), login, client: self.client.clone() });
-        if idle.len() > OWN_CLIENTS_MAX {
-            idle.pop_front();
+        if let Loan::Own { pool, login, .. } = &self.loan
+            && !self.client.is_behind()
+        {
+            locked(&pool.kept).put_back(PooledClient::new(login.clone(), self.client.clone()));
         }
     }
 }
