@@ -178,7 +178,7 @@ fn total(refunds: &RefundsByPayment, payment: RefundedPayment) -> Option<Amount>
 }
 
 impl LogResults {
-    fn new(LogExcerpt { height, log_first, entries }: LogExcerpt, search: Option<&ReferenceSearch>) -> Self {
+    fn new(LogExcerpt { height, log_first, entries, .. }: LogExcerpt, search: Option<&ReferenceSearch>) -> Self {
         let mut results = Self { height, log_first, found: Vec::new(), refunds: RefundsByPayment::new() };
         for ShownEntry { seq, operation, time_ms, details } in entries {
             let Some(details) = details else { continue };

@@ -94,7 +94,7 @@ impl Service {
         let mut unsettled = BTreeSet::<AccountId>::new();
         let visit = |_, operation: Operation, _, _: Option<&Details>| unsettled.extend(operation.action.accounts());
         // The chain may have grown too far to tell which entries were unsettled. All lines are always right.
-        if call.unsettled && call.moved && self.visit_own_entries(height, Seq(0)..Seq(u64::MAX), visit).await.is_err() {
+        if call.unsettled && call.moved && !call.by_site && self.visit_own_entries(height, visit).await.is_err() {
             return IdleAccounts::Listed;
         }
         IdleAccounts::of(call, self.ports.facts().units().clone(), unsettled)
@@ -108,26 +108,11 @@ impl Service {
         first: Seq,
         reads: &Reads,
     ) -> Result<ReportPage, Failure> {
-        // The entries of a page are consecutive, and each has two lines at most.
-        let mut entries = BTreeMap::new();
-        let mut next = ReportCursor { height, ..ReportCursor::default() };
-        let count = REPORT_PAGE_MAX / 2;
-        let visit = |seq, operation: Operation, time_ms, details: Option<&Details>| {
-            let booking = call.booking(Booking::special(details), Booking::Unsettled);
-            entries.insert(seq, (operation.action, time_ms, booking));
-            if entries.len() > count {
-                // The page is full. The next one begins with the lowest seq that does not fit.
-                if let Some((seq, _)) = entries.pop_last() {
-                    next.log = Some(next.log.map_or(seq, |later| later.min(seq)));
-                }
-            }
-        };
-        self.visit_own_entries(height, first..Seq(u64::MAX), visit).await?;
-
         let mut lines = BTreeMap::<_, PeriodSums>::new();
         let mut has_advances = false;
-        for (action, time_ms, booking) in entries.into_values() {
-            let Action::Transfer { from, to, amount } = action else { continue };
+        let visit = |_, operation: Operation, time_ms, details: Option<&Details>| {
+            let Action::Transfer { from, to, amount } = operation.action else { return };
+            let booking = call.booking(Booking::special(details), Booking::Unsettled);
             let [payer, payee] = [from, to].map(|part| self.ports.facts().whole_of(part));
             let amount = i128::from(amount.units());
             has_advances |= booking == Booking::Debt;
@@ -136,7 +121,11 @@ impl Service {
                     lines.entry(whole).or_default().book(&(call.from_ms..call.to_ms), time_ms, amount, booking);
                 }
             }
-        }
+        };
+
+        // Each entry has two lines at most.
+        let log = self.visit_own_page(height, first, REPORT_PAGE_MAX / 2, visit).await?;
+        let next = ReportCursor { height, log, ..ReportCursor::default() };
 
         Ok(ReportPage {
             height,
@@ -175,6 +164,6 @@ impl Service {
                 );
             }
         };
-        self.visit_own_entries(height, Seq(0)..Seq(u64::MAX), visit).await
+        self.visit_own_entries(height, visit).await
     }
 }

@@ -2,9 +2,14 @@
 //!
 //! A list is about one height: it has the chain up to there, and the later entries of this node. Blocks may settle some
 //! of these between two pages. They are read from their blocks then, so that the pages skip and repeat nothing.
+//!
+//! The log can have a whole day of sales. So a page reads only its own range of the log and of the blocks, and yields
+//! the node's thread between two reads.
 
 use std::collections::BTreeMap;
-use std::ops::Range;
+use std::ops::{ControlFlow, Range};
+
+use tokio::task::yield_now;
 
 use super::caller::Reads;
 use super::questions::Answerer;
@@ -32,6 +37,12 @@ struct LogWindow {
     height: Height,
     /// The page has only earlier entries.
     before: Seq,
+    count: usize,
+}
+
+/// The entries that a page still has to visit.
+struct PageRest {
+    first: Seq,
     count: usize,
 }
 
@@ -139,7 +150,7 @@ impl Service {
 
         // The log is read from its end, in growing pages, because `pick` accepts most entries of most lists.
         let mut read_len = count.max(1);
-        let end = loop {
+        let mut end = loop {
             let query = LogQuery { keys: keys.clone(), before, count: read_len, with_refunds: false };
             let log = self.search_log(query).await?;
             check_distance(height, log.height)?;
@@ -152,63 +163,114 @@ impl Service {
             }
             match log.entries.first() {
                 Some(oldest) if log.entries.len() == read_len => before = oldest.seq,
-                _ => break log.height,
+                _ => break log.last_block.unwrap_or(log.height),
             }
             read_len = LOG_PAGE_MAX.min(2 * read_len);
+            yield_now().await;
         };
 
-        // The blocks up to `end` have exactly the entries that had left the log when it was last read.
-        let visitor =
-            |seq, operation, time_ms, details: Option<&Details>| add(&mut found, seq, operation, time_ms, details);
-        self.visit_blocks(height, end, self.as_shown(Seq(0)..before, visitor)).await?;
+        // The blocks up to `end` have all wanted entries that had left the log when it was last read. They are also
+        // read from the end, in growing ranges.
+        let mut blocks_len = 1;
+        while end > height && found.len() < count {
+            let passed = height.max(Height(end.0.saturating_sub(blocks_len)));
+            let visitor =
+                |seq, operation, time_ms, details: Option<&Details>| add(&mut found, seq, operation, time_ms, details);
+            let mut visit = self.as_shown(Seq(0)..before, visitor);
+            self.visit_blocks(passed, end, |entry, time_ms, details| {
+                visit(entry, time_ms, details);
+                ControlFlow::Continue(())
+            })
+            .await?;
+
+            end = passed;
+            blocks_len *= 2;
+        }
         Ok(found)
     }
 
-    /// Visits once each of these entries of this node that the chain lacks at `height`, with its time and details.
+    /// Visits each entry of this node that the chain lacks at `height` once, in order, with its time and details.
     pub(super) async fn visit_own_entries(
         &self,
         height: Height,
-        wanted: Range<Seq>,
         visitor: impl FnMut(Seq, Operation, u64, Option<&Details>),
     ) -> Result<(), Failure> {
-        let mut visit = self.as_shown(wanted.clone(), visitor);
-
-        // The log is read first. An entry that leaves it in the meantime is in one of the blocks.
-        let mut from = wanted.start;
-        let mut in_log = Vec::new();
-        while from < wanted.end {
-            let (entries, extras) = self.log_page(from).await?;
-            let Some(last) = entries.last() else { break };
-            from = last.seq.next();
-            in_log.push(entries[0].seq..from);
-            for (entry, time_ms) in entries.iter().zip(extras.times_ms()) {
-                visit(*entry, time_ms, extras.details(entry.seq));
-            }
-        }
-
-        let end = self.chain_height().await?;
-        check_distance(height, end)?;
-        let visit_new = |entry: Entry, time_ms, details: Option<&Details>| {
-            if !in_log.iter().any(|page| page.contains(&entry.seq)) {
-                visit(entry, time_ms, details);
-            }
-        };
-        self.visit_blocks(height, end, visit_new).await
+        self.visit_own_page(height, Seq(0), usize::MAX, visitor).await.map(drop)
     }
 
-    /// Visits the entries of the blocks after `passed`, up to `end`.
+    /// Like [`Self::visit_own_entries`], for up to `count` entries from `first` on. Returns the first entry of the next
+    /// page, unless this page is known to be the last.
+    pub(super) async fn visit_own_page(
+        &self,
+        height: Height,
+        first: Seq,
+        count: usize,
+        visitor: impl FnMut(Seq, Operation, u64, Option<&Details>),
+    ) -> Result<Option<Seq>, Failure> {
+        let mut show = self.as_shown(first..Seq(u64::MAX), visitor);
+        let mut visit = |rest: &mut PageRest, entry: Entry, time_ms, details: Option<&Details>| {
+            if rest.count > 0 && entry.origin == self.node && entry.seq >= rest.first {
+                *rest = PageRest { first: entry.seq.next(), count: rest.count - 1 };
+                show(entry, time_ms, details);
+            }
+            if rest.count == 0 { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        };
+
+        let mut rest = PageRest { first, count };
+        loop {
+            // The log is read first, so that the entries which it lacks are in blocks by now.
+            let (entries, extras) = self.log_page(rest.first).await?;
+            if entries.first().is_none_or(|entry| entry.seq != rest.first) {
+                let (passed, end) = self.blocks_from(rest.first, height).await?;
+                self.visit_blocks(passed, end, |entry, time_ms, details| visit(&mut rest, entry, time_ms, details))
+                    .await?;
+            }
+
+            for (entry, time_ms) in entries.iter().zip(extras.times_ms()) {
+                if visit(&mut rest, *entry, time_ms, extras.details(entry.seq)).is_break() {
+                    break;
+                }
+            }
+
+            // A short read has reached the end of the log. Waiting for an empty one could take for ever at a busy site.
+            if rest.count == 0 || entries.len() < LOG_PAGE_MAX {
+                return Ok((rest.count == 0).then_some(rest.first));
+            }
+            yield_now().await;
+        }
+    }
+
+    /// Finds the blocks above `height` that may have this node's entries from `first` on. Returns the height before
+    /// them, and that of the last one.
+    async fn blocks_from(&self, first: Seq, height: Height) -> Result<(Height, Height), Failure> {
+        let before = Seq(first.0.saturating_add(1));
+        let log = self.search_log(LogQuery { keys: None, before, count: 0, with_refunds: false }).await?;
+        check_distance(height, log.height)?;
+
+        let passed = match log.last_block {
+            Some(block) => height.max(Height(block.0 - 1)),
+            None if first >= log.log_first => log.height,
+            None => height,
+        };
+        Ok((passed, log.height))
+    }
+
+    /// Visits the entries of the blocks after `passed`, up to `end` or until `visit` breaks.
     async fn visit_blocks(
         &self,
         mut passed: Height,
         end: Height,
-        mut visit: impl FnMut(Entry, Option<u64>, Option<&Details>),
+        mut visit: impl FnMut(Entry, Option<u64>, Option<&Details>) -> ControlFlow<()>,
     ) -> Result<(), Failure> {
         while passed < end {
             let blocks = self.blocks(passed.next(), end).await?;
             passed = blocks.last().map_or(end, |block| block.height());
             for (entry, time_ms, details) in blocks.iter().flat_map(|block| block.entries()) {
-                visit(entry, time_ms, details);
+                if visit(entry, time_ms, details).is_break() {
+                    return Ok(());
+                }
             }
+            yield_now().await;
         }
         Ok(())
     }

@@ -56,6 +56,8 @@ impl LogQuery {
 pub(crate) struct LogExcerpt {
     pub(crate) height: Height,
     pub(crate) log_first: Seq,
+    /// The block with the last entry before [`LogQuery::before`], if that entry is settled and the home remembers where.
+    pub(crate) last_block: Option<Height>,
     /// The entries that were found, the oldest first.
     pub(crate) entries: Vec<ShownEntry>,
 }

@@ -113,7 +113,7 @@ impl Home {
 
     /// Finds unsettled entries by their keys.
     pub(crate) fn search_log(&self, query: &LogQuery) -> LogExcerpt {
-        self.local.search_log(query)
+        self.local.search_log(query, &self.settled_at)
     }
 
     /// Returns true if the account of this part has a balance at more than one site.

@@ -13,6 +13,7 @@ use std::sync::{Mutex, PoisonError};
 use foldhash::fast::FixedState;
 
 use crate::ledger::node::home::LocalBank;
+use crate::ledger::node::settled_at::SettledAt;
 use crate::ledger::requests::log_search::{LogExcerpt, LogKey, LogQuery, ShownEntry};
 use crate::ledger::requests::payment_parts::RefundRelabeler;
 use crate::ledger::{Action, Details, Operation};
@@ -59,7 +60,7 @@ impl KeyTable {
 
 impl LocalBank {
     /// Answers a question about the log.
-    pub(in crate::ledger::node::home) fn search_log(&self, query: &LogQuery) -> LogExcerpt {
+    pub(in crate::ledger::node::home) fn search_log(&self, query: &LogQuery, settled_at: &SettledAt) -> LogExcerpt {
         let range = self.unsettled_range(query.before);
         let mut seqs = BTreeSet::new();
         if query.keys.is_none() {
@@ -88,7 +89,8 @@ impl LocalBank {
             Some(ShownEntry { seq, operation, time_ms, details: details.map(Cow::into_owned) })
         };
         let entries = seqs.into_iter().filter_map(shown).collect();
-        LogExcerpt { height: self.bank.height(), log_first: self.log_first(), entries }
+        let last_block = settled_at.height_of(Seq(query.before.0.saturating_sub(1)));
+        LogExcerpt { height: self.bank.height(), log_first: self.log_first(), last_block, entries }
     }
 
     /// Returns the unsettled entries with a key, the oldest first.
