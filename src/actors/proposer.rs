@@ -15,6 +15,7 @@
 //! The core upholds rules R2 to R6 and R9 of `docs/internals/protocol.md`.
 
 mod patience;
+mod silent_peers;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -34,6 +35,7 @@ use crate::paxos::{Message, Proposer, ProposerAction, ProposerTimer};
 use crate::types::entropy::Entropy;
 use crate::types::{Ballot, CollectionNumber};
 use patience::RefusalDelay;
+use silent_peers::SilentPeers;
 
 /// Timeouts of a proposer. They are longer if peers are measured to be far away.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -74,6 +76,7 @@ pub struct ProposerActor {
     timers: BTreeMap<TimerKind, SpawnHandle>,
     /// The measured response times of the peers, which lengthen the timeouts.
     distances: Distances,
+    silent_peers: SilentPeers,
     /// The source of the jitter that keeps competing proposers apart.
     entropy: Entropy,
 }
@@ -107,6 +110,7 @@ impl ProposerActor {
             timing,
             timers: BTreeMap::new(),
             distances,
+            silent_peers: SilentPeers::default(),
             entropy,
         }
     }
@@ -160,14 +164,21 @@ impl ProposerActor {
     /// Logs a message on its way to the core, and records the times that the core cannot measure.
     fn observe(&mut self, message: &ToProposer) {
         match message {
-            ToProposer::Distance(distance) => self.distances.learn(*distance),
+            ToProposer::Distance(distance) => {
+                self.distances.learn(*distance);
+                self.silent_peers.hear(distance.peer);
+            }
+            ToProposer::Promise(from, _) => self.silent_peers.hear(*from),
             ToProposer::Settle(last_request) => {
                 self.refusal_delay.on_settlement_request(last_request.unwrap_or(NO_REQUEST));
             }
             ToProposer::Composed(_, Composition { value: Value::Adopted(block), .. }) => {
                 info!(height = %block.height(), "finishing a block that another proposer left");
             }
-            ToProposer::Nack(from, nack) => debug!(%from, kind = ?nack.kind, "NACK"),
+            ToProposer::Nack(from, nack) => {
+                debug!(%from, kind = ?nack.kind, "NACK");
+                self.silent_peers.hear(*from);
+            }
             _ => {}
         }
     }
@@ -253,6 +264,7 @@ impl ProposerActor {
         // Look for missing logs first, because the core stops waiting for them when it handles the timer.
         if timer == ProposerTimer::Grace && !self.core.awaited().is_empty() {
             self.refusal_delay.mark_incomplete();
+            self.silent_peers.miss_grace();
         }
 
         let actions = self.core.on_timer(timer);
@@ -283,13 +295,10 @@ impl ProposerActor {
     }
 
     /// Returns the time to wait for the remaining logs after a majority has promised.
-    fn grace_period(&self, grace_min: Duration) -> Duration {
-        if !self.core.has_waiting_requests() {
-            return grace_min;
-        }
-
+    fn grace_period(&mut self, grace_min: Duration) -> Duration {
         // Any missing log may contain the funds that a request needs, so even the slowest peer gets its usual time.
-        let missing_peers = self.core.awaited();
+        let needed_peers = if self.core.has_waiting_requests() { self.core.awaited() } else { Vec::new() };
+        let missing_peers = self.silent_peers.begin_grace(needed_peers);
         let response_times = missing_peers.iter().map(|peer| self.distances.of(*peer).unwrap_or(DEFAULT_ROUND_TRIP));
         response_times.fold(grace_min, Duration::max)
     }

@@ -196,6 +196,21 @@ async fn r9_a_node_that_lacks_money_waits_for_the_round_trip_of_a_far_peer() {
 }
 
 #[actix_rt::test]
+async fn s5_a_far_peer_that_hangs_gets_its_whole_time_only_in_every_third_collection() {
+    let recorder = Recorder::new(tokio::time::pause);
+    let [short, whole] = [200, 900].map(Duration::from_millis);
+    let proposer = proposer_with(&recorder, ProposerTiming { grace: Some(short), ..TIMING }, 1);
+    proposer.tell(Distance { peer: node("B"), answers_within: Some(Duration::ZERO) });
+    proposer.tell(Distance { peer: node("C"), answers_within: Some(whole) });
+    for (number, grace) in (1..).zip([whole, short, short, whole]) {
+        assert_eq!(collects_without_c(&recorder, &proposer, number, grace).await, without_c(0));
+    }
+
+    proposer.receive("C", promise(prepare(1, 4)));
+    assert_eq!(collects_without_c(&recorder, &proposer, 5, whole).await, without_c(0), "C was only slow");
+}
+
+#[actix_rt::test]
 async fn whoever_has_not_answered_is_asked_again_during_the_grace_as_well() {
     let recorder = Recorder::new(tokio::time::pause);
     let proposer = proposer_with(&recorder, ProposerTiming { grace: Some(REPEAT * 2), ..TIMING }, 1);

@@ -41,7 +41,8 @@ struct Sent {
     entries: Entries,
 }
 
-struct Reply(Option<oneshot::Sender<Answers>>);
+/// Passes on the first answers that it gets.
+pub struct Reply(pub Option<oneshot::Sender<Answers>>);
 
 impl Actor for Reply {
     type Context = Context<Self>;

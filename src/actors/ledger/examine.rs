@@ -66,6 +66,13 @@ impl Examiner {
 impl LedgerActor {
     /// Answers the acceptor when the state that the answer reveals is durable.
     pub(super) fn examine(&mut self, examine: Examine) {
+        // A shop gets no PROMISEs. A PREPARE is its voter's response to SETTLE (A2).
+        if self.settlements.is_shop
+            && let Examine::Prepare(voter, _) = examine
+        {
+            self.core.note_response(voter);
+        }
+
         if self.outbox.held().views >= VIEWS_MAX {
             return;
         }

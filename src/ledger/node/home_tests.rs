@@ -383,6 +383,31 @@ fn a_home_settles_once_its_log_has_grown_to_the_limit() {
 }
 
 #[test]
+fn r4_a_home_settles_again_at_once_only_after_a_full_block_with_its_own_entries() {
+    let settles_again = |own: usize, others: usize| {
+        let block_bytes_max = 8 * crate::ledger::entry::OPERATION_BYTES_MAX;
+        let mut home = home_with(HomeLimits { block_bytes_max, settle_at_entries: Some(2), ..HomeLimits::default() });
+        for id in 1..=9 {
+            submit(&mut home, request(id, "B", 1));
+        }
+
+        let mut runs = vec![
+            Run { origin: node("A"), first: Seq(1), operations: home.log().copied().take(own).collect() },
+            Run { origin: node("B"), first: Seq(1), operations: vec![from_b(99, "C", 1); others] },
+        ];
+        runs.retain(|run| !run.operations.is_empty());
+        let block = Block::new(Height(1), home.bank().tip(), home.bank().state(), runs).unwrap();
+        drop(home.apply(&block.into()));
+
+        let settles = home.collection_done(0, None) == [Effect::Act(HomeAction::Settle(None))];
+        assert_eq!(home.collection_done(0, None), [], "a settlement without a block is not repeated");
+        settles
+    };
+    assert_eq!([settles_again(8, 0), settles_again(1, 7)], [true; 2]);
+    assert_eq!([settles_again(0, 8), settles_again(2, 0), settles_again(9, 0)], [false; 3]);
+}
+
+#[test]
 fn a_covered_pending_request_stays_pending_while_the_log_is_full() {
     let mut home = home_with(HomeLimits { log_entries_max: 1, settle_at_entries: None, ..HomeLimits::default() });
     submit(&mut home, request(1, "C", 130));

@@ -162,6 +162,13 @@ impl Leg {
         LeastPaid::of(self.price, self.manner, &self.payment.details)
     }
 
+    /// Returns true for a payment or a hold that any of several payers may pay (L15). The end of a hold and a refund
+    /// have no such choice.
+    pub(crate) fn has_choice_of_payers(&self) -> bool {
+        let details = &self.payment.details;
+        !self.others.is_empty() && details.from_hold.is_none() && details.refund_of.is_none()
+    }
+
     /// Returns true for a refund to several payers (L16).
     pub(crate) fn is_split_refund(&self) -> bool {
         self.payment.details.refund_of.is_some() && !self.others.is_empty()

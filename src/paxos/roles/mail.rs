@@ -88,6 +88,8 @@ pub enum ToProposer {
 #[rtype(result = "()")]
 pub enum ToLedger {
     Examine(Examine),
+    /// The named node has sent a PROMISE, which goes to the Proposer.
+    PromiseFrom(NodeId),
     Compose(CollectionNumber, Logs),
     CollectionDone(CollectionOutcome),
     Apply(Arc<Block>, Urgency),

@@ -156,7 +156,10 @@ fn route_delivered(from: NodeId, message: Message, mut post: impl FnMut(Mail)) {
             post(Acceptor(ToAcceptor::Request(Examine::Prepare(from, prepare))));
             post(Liaison(ToLiaison::Prepare(from)));
         }
-        Message::Promise(promise) => post(Proposer(ToProposer::Promise(from, promise))),
+        Message::Promise(promise) => {
+            post(Proposer(ToProposer::Promise(from, promise)));
+            post(Ledger(ToLedger::PromiseFrom(from)));
+        }
         Message::Accept(accept) => post(Acceptor(ToAcceptor::Request(Examine::Accept(from, accept)))),
         Message::Accepted(vote) => post(Learner(ToLearner::Accepted(from, vote))),
         Message::Commit(commit) => post(Learner(ToLearner::Commit(from, commit))),

@@ -8,10 +8,11 @@
 use std::collections::BTreeSet;
 
 use super::parts::FundsSearch;
+use super::paying::attempt::PlannedEntry;
 use super::{Home, HomeAction, LACKS_MAX, Lack, Step, TransferAccounts, parts};
 use crate::ledger::node::effect::Effect;
-use crate::ledger::{Answer, Deadline, Request, Ticket};
-use crate::types::{AccountId, Amount, NodeId};
+use crate::ledger::{Answer, Deadline, Leg, Request, Ticket};
+use crate::types::{AccountId, Amount, NodeId, sum};
 
 /// Requests to other sites.
 impl Home {
@@ -47,6 +48,25 @@ impl Home {
         }
     }
 
+    /// Asks all sites for the money of the orders that have waited for a third of their patience, because the site that
+    /// was asked first may hang (S5).
+    pub(super) fn hedge_funds_requests(&mut self, step: &mut Step) {
+        let mut short = BTreeSet::new();
+        while let Some(number) = self.pending.start_next_hedge(self.clock.now()) {
+            if self.may_request_funds() {
+                // The attempt adds the later payers of a list to the needs of the order.
+                self.attempt_again(step, number, None);
+                short.extend(self.pending.accounts_needed_by(number));
+            }
+        }
+
+        for account in short {
+            if self.local.is_shared(account) {
+                self.request_funds_for(step, account);
+            }
+        }
+    }
+
     /// Asks for what the waiting payments of `to` lack. Returns true if a part at this home sent money at once.
     fn request_funds_for(&mut self, step: &mut Step, to: AccountId) -> bool {
         FundsSearch::for_payments(&self.local, &self.pending, to).is_some_and(|search| self.search_funds(step, search))
@@ -67,9 +87,37 @@ impl Home {
     /// Asks for money ahead of need, if little is left after a payment (S8).
     #[inline]
     pub(super) fn request_reserve(&self, step: &mut Step, paid: &Request, accounts: TransferAccounts) {
-        if accounts.from.is_some_and(|from| self.local.book.is_shared(from))
-            && !self.is_draining()
-            && let Some(lack) = parts::reserve_request_after(&self.local, paid)
+        if accounts.from.is_some_and(|from| self.local.book.is_shared(from)) {
+            self.request_reserve_for_price(step, paid, paid.amount);
+        }
+    }
+
+    /// Asks for money ahead of need for each payer of a list, because any of them may have to pay the whole price while
+    /// this site is offline (S8). The parts that the order has just `opened` ask for nothing.
+    pub(super) fn request_reserves_for_list(
+        &self,
+        step: &mut Step,
+        leg: &Leg,
+        entries: &[PlannedEntry],
+        opened: &[AccountId],
+    ) {
+        let price = sum(entries.iter().map(|entry| entry.request.amount));
+
+        for request in leg.payers().map(|payer| &payer.request) {
+            let payer = request.from;
+            let is_shared = self.local.is_shared(payer) || payer.is_remote_part() && self.local.book.is_opening(payer);
+            let can_pay = || self.local.state_of(payer).is_open() && !self.local.has_expired(payer);
+            if is_shared && !opened.contains(&payer) && can_pay() {
+                let own = entries.iter().find(|entry| entry.request.from == payer);
+                let amount = own.map_or(Amount::ZERO, |entry| entry.request.amount);
+                self.request_reserve_for_price(step, &Request { amount, ..*request }, price);
+            }
+        }
+    }
+
+    fn request_reserve_for_price(&self, step: &mut Step, paid: &Request, price: Amount) {
+        if !self.is_draining()
+            && let Some(lack) = parts::reserve_request_after(&self.local, paid, price)
         {
             step.funds_requests.insert(self.local.bank.home_of(lack.from), lack);
         }

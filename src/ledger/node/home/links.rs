@@ -3,9 +3,9 @@
 //! A *collection* gets the unsettled logs of all nodes for the next block. It cannot hear a peer without a link, nor a
 //! limited site whose entries wait because its daily limits are used up.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::LocalBank;
+use super::{ArrivalNumber, LocalBank};
 use crate::types::NodeId;
 
 /// The peers that no collection of this node can hear. All others count as linked.
@@ -17,6 +17,8 @@ pub(super) struct Links {
     waiting: BTreeSet<NodeId>,
     /// The union of `unlinked` and `waiting`.
     unheard: BTreeSet<NodeId>,
+    /// For each peer, the last order that had arrived before its last response in a collection.
+    responses: BTreeMap<NodeId, ArrivalNumber>,
 }
 
 impl Links {
@@ -41,6 +43,15 @@ impl Links {
             self.unheard = &self.unlinked | &self.waiting;
         }
         has_changed
+    }
+
+    pub(super) fn note_response(&mut self, peer: NodeId, last_order: ArrivalNumber) {
+        self.responses.insert(peer, last_order);
+    }
+
+    /// Returns true if a peer has responded after this order had arrived, and can still be heard.
+    pub(super) fn has_responded_since(&self, peer: NodeId, order: ArrivalNumber) -> bool {
+        !self.unheard.contains(&peer) && self.responses.get(&peer).is_some_and(|last_order| *last_order >= order)
     }
 
     /// Returns true if this node cannot reach a majority of the voters, so that it cannot complete a settlement.

@@ -36,9 +36,22 @@ pub(super) struct FundsSearch {
     id: TransferId,
     /// The amount to ask for, including the debts of `to` (A6).
     lacks: Amount,
-    /// True if the amount is divided among the givers. Otherwise each giver is asked for all of it.
-    is_split: bool,
+    /// The portion of `lacks` that the givers so far do not have.
+    uncovered: Amount,
+    spread: Spread,
     givers: std::vec::IntoIter<(AccountId, Place)>,
+}
+
+/// The way in which a search spreads the missing amount over the givers (S5).
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Spread {
+    /// Each giver is asked for what the earlier ones do not have.
+    Split,
+    /// Each giver is asked for all of it, because one of the first may hang. Those that a split would not have reached
+    /// add no reserve, so that a slow answer does not move half of every part.
+    Hedged,
+    /// Each giver is asked for all of it.
+    Full,
 }
 
 impl FundsSearch {
@@ -49,15 +62,24 @@ impl FundsSearch {
         let (id, _) = *waiting.first()?;
         let has = local.spendable(to).unwrap_or_default();
         let lacks = sum(waiting.iter().map(|(_, amount)| *amount)).checked_sub(has)?;
+        let lacks = sum([lacks, local.owed_by(to)]);
+
+        let spread = if pending.has_failed_rebalance(to) {
+            // The richest home may run an old release that never gives.
+            Spread::Full
+        } else if pending.has_hedging_order(to) {
+            Spread::Hedged
+        } else {
+            Spread::Split
+        };
 
         Some(Self {
             to,
             has: if pending.needs_only_for_other_shop(to) { lack::NEEDS_NO_RESERVE } else { has },
             id,
-            lacks: sum([lacks, local.owed_by(to)]),
-            // The richest home may run an old release that never gives. So after one failure, every home is asked for
-            // the full amount.
-            is_split: !pending.has_failed_rebalance(to),
+            lacks,
+            uncovered: lacks,
+            spread,
             givers: givers_of(local, to),
         })
     }
@@ -70,21 +92,23 @@ impl FundsSearch {
 
     /// Returns the search that asks each other part for an amount.
     pub(super) fn for_amount(local: &LocalBank, to: AccountId, lacks: Amount, id: TransferId) -> Self {
-        Self { to, has: Amount::ZERO, id, lacks, is_split: false, givers: givers_of(local, to) }
+        Self { to, has: Amount::ZERO, id, lacks, uncovered: lacks, spread: Spread::Full, givers: givers_of(local, to) }
     }
 
     /// Returns the request to the next part that has money.
     pub(super) fn next_lack(&mut self, local: &LocalBank) -> Option<Lack> {
         for (from, at) in self.givers.by_ref() {
-            let lacks = self.lacks.min(local.part_spendable(from, at));
+            let wanted = if self.spread == Spread::Split { self.uncovered } else { self.lacks };
+            let lacks = wanted.min(local.part_spendable(from, at));
             if lacks == Amount::ZERO {
                 continue;
             }
-            if self.is_split {
-                self.lacks = self.lacks.saturating_sub(lacks);
-            }
 
-            let lack = Lack { to: self.to, from, has: self.has, lacks, id: self.id };
+            let is_fallback = self.spread == Spread::Hedged && self.uncovered == Amount::ZERO;
+            let has = if is_fallback { lack::NEEDS_NO_RESERVE } else { self.has };
+            self.uncovered = self.uncovered.saturating_sub(lacks);
+
+            let lack = Lack { to: self.to, from, has, lacks, id: self.id };
             let is_emptying = !local.state_of(self.to).is_open();
             return Some(if is_emptying { lack.for_whole_part() } else { lack });
         }
@@ -108,7 +132,9 @@ fn waiting_payments(local: &LocalBank, pending: &PendingOrders, account: Account
 }
 
 /// Returns a request to the richest other site if little is left after a payment, unless that site has much less (S8).
-pub(super) fn reserve_request_after(local: &LocalBank, paid: &Request) -> Option<Lack> {
+///
+/// `paid` has the share of one payer, which may be 0, and `price` is the sum for its whole list.
+pub(super) fn reserve_request_after(local: &LocalBank, paid: &Request, price: Amount) -> Option<Lack> {
     let payer = paid.from;
     // Money that a client moves to another part of the account must not come back.
     if local.bank.whole_of(payer) == local.bank.whole_of(paid.to) {
@@ -116,14 +142,19 @@ pub(super) fn reserve_request_after(local: &LocalBank, paid: &Request) -> Option
     }
 
     let has = local.spendable(payer).unwrap_or_default();
-    if has.units() / PAYMENTS_IN_RESERVE >= paid.amount.units() {
+    let is_low_for = |amount: Amount| has.units() / PAYMENTS_IN_RESERVE < amount.units();
+    if !is_low_for(price) {
         return None;
     }
 
     let others = local.bank.parts_of(payer).filter(|(part, _)| !local.is_home_of(*part));
     let (most, richest) = others.map(|(part, at)| (local.part_spendable(part, at), part)).max()?;
+
+    // Money that this site does not spend yet comes only from a site with more than twice as much. That site keeps
+    // enough not to ask for it back, so an idle balance comes to rest.
+    let threshold = if is_low_for(paid.amount) { has.units() / 2 } else { has.units().saturating_mul(2) };
     // The other site gives half of its money, so it must have at least 2.
-    (most.units() > (has.units() / 2).max(1)).then(|| Lack::reserve_request(payer, richest, has, paid.id))
+    (most.units() > threshold.max(1)).then(|| Lack::reserve_request(payer, richest, has, paid.id))
 }
 
 /// Returns the transfer with which this home answers a request of the site `by`, or `None` if there is nothing to give.

@@ -12,12 +12,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::limited::AllowedLogs;
-use super::{Home, Mode};
+use super::{Home, Mode, Step};
 use crate::ledger::chain::compose::{compose, compose_offered};
 use crate::ledger::entries::entry::OPERATION_BYTES_MAX;
 use crate::ledger::ignored_in_eq::IgnoredInEq;
 use crate::ledger::{
-    Block, BlockFault, Candidate, Change, Composition, Delta, LogOffer, Logs, Removal, Replacement, Value,
+    Block, BlockFault, Candidate, Change, Composition, Delta, LogOffer, Logs, Removal, Replacement, Run, Value,
 };
 use crate::types::{Hash, NodeId};
 
@@ -43,6 +43,26 @@ impl Home {
         }
 
         self.local.book.offer(self.local.log_first(), (self.limits.block_bytes_max / OPERATION_BYTES_MAX).max(1))
+    }
+
+    /// Asks for the next settlement at once if a full block has taken only some entries of this home (R4).
+    ///
+    /// A block that has taken none starts no settlement, because the entries may wait for this site's limits (T3).
+    fn settle_rest_after(&mut self, step: &mut Step, block: &Block) {
+        let settles_by_size = self.limits.settle_at_entries.is_some() && self.is_ready();
+        let has_rest = block.run_of(self.local.me).is_some() && self.local.book.len() > 0;
+        let has_overflow = settles_by_size && has_rest && self.is_full(block);
+
+        // If a settlement is in progress, the next one starts at its end.
+        self.pending.set_overflow(has_overflow);
+        step.settle |= has_overflow;
+    }
+
+    /// Returns true if a block uses most of its room. Some room may stay unused, because a group is never split (L6).
+    fn is_full(&self, block: &Block) -> bool {
+        let capacity = self.limits.block_bytes_max / OPERATION_BYTES_MAX;
+        let room_of = |run: &Run| block.extras_of(run.origin).room(run.first, run.operations.len());
+        block.runs().iter().map(room_of).sum::<usize>() >= capacity - capacity / 4
     }
 
     /// Checks a proposed block against this node's state, before the Acceptor votes for it.

@@ -15,7 +15,7 @@ pub const LACKS_MAX: usize = 1_000;
 /// The value of [`Lack::lacks`] with which a site empties a frozen account (L18). No other request gets frozen money.
 const WHOLE_PART: Amount = Amount::new(u64::MAX);
 
-/// The value of [`Lack::has`] in a request for the missing amount, and for no more (C6).
+/// The value of [`Lack::has`] in a request for the missing amount, and for no more (S5, C6).
 pub(super) const NEEDS_NO_RESERVE: Amount = Amount::new(u64::MAX);
 
 /// A request for money from another part of the same account. It reveals nothing that must be durable first.

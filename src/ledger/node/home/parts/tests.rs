@@ -84,6 +84,21 @@ fn s5_a_payment_that_arrives_during_a_settlement_does_not_wait_for_its_end_to_re
 }
 
 #[test]
+fn s5_after_a_third_of_the_patience_the_other_sites_are_asked_for_only_the_missing_amount() {
+    let mut home = home_with(&[("alice@A", 1), ("alice..A@B", 200), ("alice..A@C", 100), ("shop@A", 0)]);
+    let pull = |site: &str, has| {
+        let from = account(&format!("alice..A@{site}"));
+        Effect::Act(HomeAction::Pull(node(site), vec![Lack { to: account("alice@A"), from, ..lack(has, 9, 1) }]))
+    };
+    assert_eq!(pay(&mut home, 1, "alice@A", 10), [pull("B", 1), Effect::Act(HomeAction::Settle(Some(1)))]);
+
+    assert_eq!(home.next_deadline(), Some(Deadline(500)));
+    home.set_now(Deadline(500));
+    assert_eq!(home.pass_deadlines(), [pull("B", 1), pull("C", u64::MAX)]);
+    assert_eq!(home.next_deadline(), None);
+}
+
+#[test]
 fn s8_a_site_with_little_left_asks_the_richest_other_one_unless_that_has_much_less() {
     let asks = |here, there, amount| {
         let mut home = home_with(&[("alice@A", here), ("alice..A@B", there), ("alice..A@C", 0), ("shop@A", 0)]);

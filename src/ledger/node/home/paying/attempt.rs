@@ -37,6 +37,8 @@ pub(in crate::ledger::node::home) struct Waited<'a> {
     pub(in crate::ledger::node::home) not_heard: Option<&'a BTreeSet<NodeId>>,
     /// Like `not_heard`, for the last such collection, whenever it ended.
     pub(super) last_not_heard: Option<&'a BTreeSet<NodeId>>,
+    /// True if the order has waited so long that a site which was asked for its money may hang (S5).
+    pub(super) is_hedging: bool,
     /// True if the order waits no longer for other sites, because its patience has ended or this site is offline.
     pub(in crate::ledger::node::home) is_impatient: bool,
     /// True if other sites were asked for the money so often that it will not come. A site with an old release or a
@@ -232,7 +234,11 @@ impl Judge<'_> {
         if !is_cut_off && silent.is_none() && !waited.has_asked_enough {
             let wanted = [Some(anywhere), reached.as_ref()].into_iter().flatten();
             let wanted = wanted.filter(|division| division.short.is_none() && missing.is_none());
-            return Attempt::Waits(largest_needs(wanted));
+            let mut needs: Vec<_> = wanted.flat_map(Division::needs).collect();
+            if waited.is_hedging && here.is_partial && !needs.is_empty() {
+                needs.extend(self.needs_for_whole_prices(bills));
+            }
+            return Attempt::Waits(largest_needs(needs));
         }
 
         // 5. Refuse, for a missing account or for lack of money.
@@ -240,7 +246,10 @@ impl Judge<'_> {
         let leg = missing.map(|(leg, _)| leg).or(short.short).unwrap_or_default();
         let refusal = match missing {
             Some((_, account)) => Refusal::UnknownAccount { account: *account },
-            None if is_cut_off => self.cut_off(&bills[leg], short.total(leg), silent),
+            None if is_cut_off => {
+                let not_heard = silent.cloned().unwrap_or_else(|| self.unresponsive_sites(divided, waited));
+                self.cut_off(&bills[leg], short.total(leg), not_heard)
+            }
             None => self.insufficient_funds(divided, short.total(leg), waited.not_heard, silent.is_none()),
         };
         let grounds = self.local.grounds(bills[leg].leg.payment.request.from, refusal);
@@ -291,6 +300,18 @@ impl Judge<'_> {
     fn reachable(&self, bills: &[Bill<'_>], payer: AccountId, not_heard: &BTreeSet<NodeId>) -> Amount {
         let has = self.local.whole_spendable(payer, not_heard).max(self.local.spendable(payer).unwrap_or_default());
         pay_out::cap_after_debts(self.local, bills, payer, has, not_heard)
+    }
+
+    /// Returns what each payer needs here to pay its bills without the other payers, whose money may be at a site that
+    /// hangs (S5).
+    fn needs_for_whole_prices(&self, bills: &[Bill<'_>]) -> Vec<Need> {
+        let lists = bills.iter().filter(|bill| bill.leg.has_choice_of_payers());
+        let mut needs = BTreeMap::new();
+        for Request { id, from, amount, .. } in lists.flat_map(|bill| &bill.parts).map(|part| part.request) {
+            let need = needs.entry(from).or_insert(Need { account: from, id, amount: Amount::ZERO });
+            need.amount = sum([need.amount, amount]).min(self.reachable(bills, from, &BTreeSet::new()));
+        }
+        needs.into_values().filter(|need| need.amount > Amount::ZERO).collect()
     }
 
     /// Returns the first payer that does not exist at any site, or else the first payee that does not exist.
@@ -376,11 +397,27 @@ impl Judge<'_> {
         Refusal::InsufficientFunds { spendable, not_heard }
     }
 
-    /// Returns the refusal by a site that has not heard all others (A2). `not_heard` is the result of a
-    /// collection, if one has ended.
-    fn cut_off(&self, bill: &Bill<'_>, spendable: Amount, not_heard: Option<&BTreeSet<NodeId>>) -> Refusal {
-        let others = || self.local.bank.nodes().filter(|node| *node != self.local.me).collect();
-        let not_heard = not_heard.cloned().unwrap_or_else(others);
+    /// Returns the sites that have not responded while an order has waited, for a refusal without a collection (A2).
+    fn unresponsive_sites(&self, divided: &DividedOrder<'_>, waited: Waited<'_>) -> BTreeSet<NodeId> {
+        let others = self.local.bank.nodes().filter(|site| *site != self.local.me);
+        let Some(order) = waited.number else { return others.collect() };
+        let (responsive, mut silent): (BTreeSet<_>, BTreeSet<_>) =
+            others.partition(|site| self.links.has_responded_since(*site, order));
+
+        // The PROMISEs for a shop go to its voter. So the shop knows only which sites are off, and which have kept the
+        // money that it has asked for. It has asked for none if all sites together have too little.
+        if self.local.is_shop() && !responsive.is_empty() {
+            let mut asked = BTreeSet::new();
+            if divided.anywhere.short.is_none() {
+                asked.extend(divided.payers().flat_map(|payer| self.local.other_sites_with_money(payer)));
+            }
+            silent.retain(|site| asked.contains(site) || self.links.is_out_of_reach(self.local, *site));
+        }
+        silent
+    }
+
+    /// Returns the refusal by a site that has not heard all others (A2).
+    fn cut_off(&self, bill: &Bill<'_>, spendable: Amount, not_heard: BTreeSet<NodeId>) -> Refusal {
         let payers: BTreeSet<_> = bill.parts.iter().map(|part| part.request.from).collect();
         let total = sum(payers.into_iter().map(|payer| self.local.whole_spendable(payer, &BTreeSet::new())));
         Refusal::CutOff { spendable, total, not_heard }
@@ -392,10 +429,8 @@ fn find_over_limit(DividedOrder { bills, anywhere, .. }: &DividedOrder<'_>) -> O
     (0..bills.len()).find(|leg| bills[*leg].leg.allowance.most.is_some_and(|most| anywhere.total(*leg) > most))
 }
 
-/// Returns the largest amount that any of these divisions needs of each account. Later payers need more if the money of
-/// earlier ones is out of reach.
-fn largest_needs<'a>(divisions: impl Iterator<Item = &'a Division>) -> Vec<Need> {
-    let mut needs: Vec<_> = divisions.flat_map(Division::needs).collect();
+/// Keeps the largest need of each account. Later payers need more if the money of earlier ones is out of reach.
+fn largest_needs(mut needs: Vec<Need>) -> Vec<Need> {
     needs.sort_by_key(|need| (need.account, std::cmp::Reverse(need.amount)));
     needs.dedup_by_key(|need| need.account);
     needs

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 
 use super::attempt::{Attempt, Plan, PlannedEntry, PlannedLeg, Waited};
 use super::bill::Need;
-use super::pending::PendingOrder;
+use super::pending::{PendingOrder, TimeLimits};
 use super::{AdmittedOrder, Waiter};
 use crate::ledger::node::home::advances::DebtCover;
 use crate::ledger::node::home::{ArrivalNumber, Home, Step};
@@ -48,8 +48,8 @@ impl Home {
                 step.actions.reply_all(waiters, &Answer::Busy);
             }
             Attempt::Waits(needs) => {
-                let (deadline, patience) = self.time_limits(&order);
-                let number = self.pending.insert(order.into_owned(), deadline, patience);
+                let limits = self.time_limits(&order);
+                let number = self.pending.insert(order.into_owned(), limits);
                 waiters.iter().for_each(|waiter| self.pending.add_waiter(number, *waiter));
 
                 self.wait_for(step, number, &needs);
@@ -60,19 +60,25 @@ impl Home {
         }
     }
 
-    /// Returns the deadline of an order, and the end of its patience. The patience takes at most half of the remaining
-    /// time, so that the answer arrives before the deadline.
-    fn time_limits(&self, order: &AdmittedOrder<'_>) -> (Deadline, Deadline) {
+    /// Returns the time limits of an order. The patience takes at most half of the remaining time, so that the answer
+    /// arrives before the deadline.
+    fn time_limits(&self, order: &AdmittedOrder<'_>) -> TimeLimits {
         let deadline = order.legs.iter().map(|leg| leg.payment.until).min().unwrap_or(Deadline::NEVER);
-        let patience_ms = match &order.legs {
-            legs if legs.iter().any(|leg| !leg.price.is_fixed()) => LONG_PATIENCE_MS,
-            _ if order.refunds_for_other_shop() => LONG_PATIENCE_MS,
-            legs if order.is_alone() || !legs.iter().all(Leg::is_simple) => PATIENCE_MS,
-            _ => return (deadline, Deadline::NEVER),
-        };
-
         let now = self.clock.now().0;
-        (deadline, Deadline(now.saturating_add(patience_ms.min(deadline.0.saturating_sub(now) / 2))))
+        let after = |ms| Deadline(now.saturating_add(ms));
+
+        let waits_long = order.legs.iter().any(|leg| !leg.price.is_fixed()) || order.refunds_for_other_shop();
+        let patience_ms = if waits_long { LONG_PATIENCE_MS } else { PATIENCE_MS };
+        let patience_ms = patience_ms.min(deadline.0.saturating_sub(now) / 2);
+
+        let can_stop_waiting = waits_long || order.is_alone() || !order.legs.iter().all(Leg::is_simple);
+        let mut payers = order.parts().map(|(_, part)| part.request.from);
+        let has_givers = payers.any(|payer| payer.is_remote_part() || self.local.is_shared(payer));
+        TimeLimits {
+            deadline,
+            patience: if can_stop_waiting { after(patience_ms) } else { Deadline::NEVER },
+            hedge_at: if has_givers { after(patience_ms / 3) } else { Deadline::NEVER },
+        }
     }
 
     /// Records the money that a pending order needs, and opens the remote parts that are to get it (S4).
@@ -83,7 +89,15 @@ impl Home {
         // If the needs are not known yet, open the first payer's part, because the collection may reveal money for it.
         let Request { id, from, .. } = pending.order.legs[0].payment.request;
         let first = needs.is_empty().then_some((id, from));
-        for (id, account) in needs.iter().map(|need| (need.id, need.account)).chain(first) {
+
+        // The same block opens the parts of all payers of a list, so that they can get money next (S5, S8).
+        let mut listed = Vec::new();
+        if !needs.is_empty() {
+            let lists = pending.order.legs.iter().filter(|leg| leg.has_choice_of_payers());
+            listed.extend(lists.flat_map(Leg::payers).map(|payer| (payer.request.id, payer.request.from)));
+        }
+
+        for (id, account) in needs.iter().map(|need| (need.id, need.account)).chain(first).chain(listed) {
             if self.local.is_unopened_part(account) {
                 self.open_part(step, id, account);
                 self.pending.note_new_part(number);
@@ -121,7 +135,7 @@ impl Home {
     }
 
     /// Attempts a pending order again. `not_heard` is the result of a collection that counts for it.
-    pub(super) fn attempt_again(
+    pub(in crate::ledger::node::home) fn attempt_again(
         &mut self,
         step: &mut Step,
         number: ArrivalNumber,
@@ -137,6 +151,7 @@ impl Home {
             number: Some(number),
             not_heard,
             last_not_heard: not_heard.or(pending.last_not_heard.as_ref()),
+            is_hedging: pending.is_hedging,
             is_impatient: pending.patience <= self.clock.now()
                 || pending.order.is_alone() && self.links.is_cut_off(&self.local),
             has_asked_enough: not_heard.is_some() && pending.failed_rebalances > 2 * self.local.bank.nodes().count(),
@@ -256,9 +271,11 @@ impl Home {
         let entries = || plan.legs.iter().flat_map(|leg| &leg.entries);
 
         // Open the payers' parts in advance, because no opening may come between the entries of a group (L6).
+        let mut opened = Vec::new();
         for PlannedEntry { request, .. } in entries() {
             if self.local.spendable(request.from).is_none() {
                 self.open_part(step, request.id, request.from);
+                opened.push(request.from);
             }
         }
 
@@ -271,15 +288,21 @@ impl Home {
 
         let mut firsts = Vec::with_capacity(plan.legs.len());
         for (leg, planned) in order.legs.iter().zip(&plan.legs) {
+            // An account that is emptied asks for no more money (S8).
+            let wants_reserve = wants_reserve && leg.price != Price::All;
+
             firsts.push(self.local.last_seq().next());
             for PlannedEntry { request, action, details } in &planned.entries {
                 let details = Details { together: together.take().unwrap_or_default(), ..details.clone() };
                 let accounts = self.local.find_accounts(request.from, request.to);
                 self.approve_as(step, request, *action, Some(&details).filter(|one| !one.is_empty()), accounts);
-                // An account that is emptied asks for no more money (S8).
-                if wants_reserve && leg.price != Price::All {
+                if wants_reserve && !leg.has_choice_of_payers() {
                     self.request_reserve(step, request, accounts);
                 }
+            }
+
+            if wants_reserve && leg.has_choice_of_payers() {
+                self.request_reserves_for_list(step, leg, &planned.entries, &opened);
             }
         }
         firsts

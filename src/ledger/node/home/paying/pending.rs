@@ -23,6 +23,14 @@ use crate::ledger::requests::past::Described;
 use crate::ledger::requests::request::{Answer, Request, Ticket};
 use crate::types::{AccountId, Amount, NodeId, Seq, TransferId};
 
+/// The times at which a pending order changes its behaviour. [`PendingOrder`] explains each of them.
+#[derive(Clone, Copy)]
+pub(super) struct TimeLimits {
+    pub(super) deadline: Deadline,
+    pub(super) patience: Deadline,
+    pub(super) hedge_at: Deadline,
+}
+
 /// An order that is neither approved nor refused yet.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub(in crate::ledger::node::home) struct PendingOrder {
@@ -33,6 +41,9 @@ pub(in crate::ledger::node::home) struct PendingOrder {
     pub(super) deadline: Deadline,
     /// The time at which the order stops waiting for other sites, and is decided with the money at this site.
     pub(super) patience: Deadline,
+    /// The time from which the order asks all sites for its money, and no longer only the richest ones (S5).
+    hedge_at: Deadline,
+    pub(super) is_hedging: bool,
     /// The money that the order must have at this site before it can be approved.
     needs: Vec<Need>,
     /// The nodes that the last collection for this order has missed.
@@ -55,6 +66,8 @@ pub(in crate::ledger::node::home) struct PendingOrders {
     by_deadline: BTreeSet<(Deadline, ArrivalNumber)>,
     /// Orders whose patience will end.
     by_patience: BTreeSet<(Deadline, ArrivalNumber)>,
+    /// Orders that will start to hedge.
+    by_hedge: BTreeSet<(Deadline, ArrivalNumber)>,
     /// References and refunds of pending orders, so that no other order uses them.
     reserved: Reserved,
     last_number: ArrivalNumber,
@@ -66,16 +79,14 @@ pub(in crate::ledger::node::home) struct PendingOrders {
     collection_waiters: BTreeMap<ArrivalNumber, Ticket>,
     /// True while a settlement that this node asked for is in progress.
     is_settling: bool,
+    /// True if the last block was too small for this node's log, and no settlement has started since.
+    has_overflow: bool,
 }
 
 impl PendingOrders {
     /// Adds an order, and reserves its ids, references and refunds.
-    pub(in crate::ledger::node::home) fn insert(
-        &mut self,
-        order: AdmittedOrder<'static>,
-        deadline: Deadline,
-        patience: Deadline,
-    ) -> ArrivalNumber {
+    pub(super) fn insert(&mut self, order: AdmittedOrder<'static>, limits: TimeLimits) -> ArrivalNumber {
+        let TimeLimits { deadline, patience, hedge_at } = limits;
         self.last_number += 1;
         let number = self.last_number;
 
@@ -84,12 +95,15 @@ impl PendingOrders {
             self.reserved.reserve(part);
         }
         self.by_patience.extend((patience < Deadline::NEVER).then_some((patience, number)));
+        self.by_hedge.extend((hedge_at < Deadline::NEVER).then_some((hedge_at, number)));
 
         let pending = PendingOrder {
             order,
             waiters: Vec::new(),
             deadline: Deadline::NEVER,
             patience,
+            hedge_at,
+            is_hedging: false,
             needs: Vec::new(),
             last_not_heard: None,
             failed_rebalances: 0,
@@ -103,6 +117,10 @@ impl PendingOrders {
     /// Allocates an arrival number without an order. Only collections that begin after this call will cover the number.
     pub(in crate::ledger::node::home) fn allocate_number(&mut self) -> ArrivalNumber {
         self.last_number += 1;
+        self.last_number
+    }
+
+    pub(super) fn last_number(&self) -> ArrivalNumber {
         self.last_number
     }
 
@@ -161,6 +179,7 @@ impl PendingOrders {
         }
         self.by_deadline.remove(&(pending.deadline, number));
         self.by_patience.remove(&(pending.patience, number));
+        self.by_hedge.remove(&(pending.hedge_at, number));
         pending.waiters.iter().for_each(|waiter| self.unanswered.remove_decided(waiter.ticket));
         Some(pending)
     }
@@ -183,6 +202,14 @@ impl PendingOrders {
     pub(super) fn pop_impatient(&mut self, now: Deadline) -> Option<ArrivalNumber> {
         self.by_patience.first().filter(|(patience, _)| *patience <= now)?;
         self.by_patience.pop_first().map(|(_, number)| number)
+    }
+
+    /// Marks the next order whose time to hedge has come, and returns it.
+    pub(in crate::ledger::node::home) fn start_next_hedge(&mut self, now: Deadline) -> Option<ArrivalNumber> {
+        self.by_hedge.first().filter(|(hedge_at, _)| *hedge_at <= now)?;
+        let (_, number) = self.by_hedge.pop_first()?;
+        self.orders.get_mut(&number)?.is_hedging = true;
+        Some(number)
     }
 
     /// Returns the order that has this id for a payer, and the position of its leg.
@@ -238,21 +265,37 @@ impl PendingOrders {
         accounts.filter(move |account| last.replace(*account) != Some(*account))
     }
 
+    /// Returns the accounts of which an order needs money, if it is pending.
+    pub(in crate::ledger::node::home) fn accounts_needed_by(
+        &self,
+        number: ArrivalNumber,
+    ) -> impl Iterator<Item = AccountId> {
+        self.orders.get(&number).into_iter().flat_map(|pending| &pending.needs).map(|need| need.account)
+    }
+
     /// Returns true if the money for an order of this account was missing after a collection.
     pub(in crate::ledger::node::home) fn has_failed_rebalance(&self, account: AccountId) -> bool {
-        let mut orders = self.by_need.range(all_ids_of(account)).filter_map(|(_, (number, _))| self.orders.get(number));
-        orders.any(|pending| pending.failed_rebalances > 0)
+        self.orders_that_need(account).any(|pending| pending.failed_rebalances > 0)
+    }
+
+    /// Returns true if an order asks all sites for money of this account.
+    pub(in crate::ledger::node::home) fn has_hedging_order(&self, account: AccountId) -> bool {
+        self.orders_that_need(account).any(|pending| pending.is_hedging)
     }
 
     /// Returns true if only refunds of another shop's sales need money of this account (C6).
     pub(in crate::ledger::node::home) fn needs_only_for_other_shop(&self, account: AccountId) -> bool {
-        let mut orders = self.by_need.range(all_ids_of(account)).filter_map(|(_, (number, _))| self.orders.get(number));
-        orders.all(|pending| pending.order.refunds_for_other_shop())
+        self.orders_that_need(account).all(|pending| pending.order.refunds_for_other_shop())
     }
 
-    /// Returns the next deadline, or end of an order's patience.
+    fn orders_that_need(&self, account: AccountId) -> impl Iterator<Item = &PendingOrder> {
+        self.by_need.range(all_ids_of(account)).filter_map(|(_, (number, _))| self.orders.get(number))
+    }
+
+    /// Returns the next of all [`TimeLimits`].
     pub(in crate::ledger::node::home) fn next_deadline(&self) -> Option<Deadline> {
-        self.by_deadline.first().into_iter().chain(self.by_patience.first()).map(|(time, _)| *time).min()
+        let firsts = [self.by_deadline.first(), self.by_patience.first(), self.by_hedge.first()];
+        firsts.into_iter().flatten().map(|(time, _)| *time).min()
     }
 
     /// Returns the references and refunds that pending orders will use.
@@ -363,6 +406,7 @@ impl PendingOrders {
         if std::mem::replace(&mut self.is_settling, true) {
             return None;
         }
+        self.has_overflow = false;
         let all_nodes = all_nodes || !self.orders.is_empty() || !self.collection_waiters.is_empty();
         Some(HomeAction::Settle(all_nodes.then_some(self.last_number)))
     }
@@ -375,9 +419,16 @@ impl PendingOrders {
         self.is_settling = false;
     }
 
-    /// Returns true if a request or a client waits for another settlement.
+    pub(in crate::ledger::node::home) fn set_overflow(&mut self, has_overflow: bool) {
+        self.has_overflow = has_overflow;
+    }
+
+    /// Returns true if a request, a client or the rest of a long log waits for another settlement.
     pub(super) fn needs_settlement(&self) -> bool {
-        !self.orders.is_empty() || self.settlement_waiters_len() > 0 || !self.collection_waiters.is_empty()
+        self.has_overflow
+            || !self.orders.is_empty()
+            || self.settlement_waiters_len() > 0
+            || !self.collection_waiters.is_empty()
     }
 }
 

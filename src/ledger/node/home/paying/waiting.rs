@@ -150,6 +150,7 @@ impl Home {
                 }
             }
 
+            self.hedge_funds_requests(&mut step);
             self.request_owed_funds(&mut step);
             self.take_due_turn(&mut step);
         }
@@ -163,6 +164,13 @@ impl Home {
             self.decide_pending(&mut step, None);
         }
         self.finish(step)
+    }
+
+    /// Records that a peer has responded while the present orders wait, so that their refusals do not name it (A2).
+    pub(crate) fn note_response(&mut self, peer: NodeId) {
+        if peer != self.local.me {
+            self.links.note_response(peer, self.pending.last_number());
+        }
     }
 
     /// Shortens the deadline of a pending request to that of a retry, if it is earlier. The retry itself is not

@@ -147,6 +147,8 @@ impl Home {
         // Orders at this site use the money first. Sites that asked before this block get what is left.
         self.decide_pending(&mut step, None);
         self.decide_early_lacks(&mut step);
+
+        self.settle_rest_after(&mut step, block);
         step
     }
 
