@@ -1,7 +1,7 @@
 //! Credits follow their customer to the site where she calls (S8), and a site that hangs declines no sale that another
 //! one can fund (S5, A2).
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 use std::time::Duration;
 
@@ -16,6 +16,8 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::advances::{now_ms, start_clock};
 use crate::credits::Reply;
 use crate::limited::{balance, sells};
+use crate::lines::{Line, Lines};
+use crate::network::Set;
 use crate::orders::order;
 use crate::shops::chain_of;
 use crate::sites::{PATIENCE, Shops, node};
@@ -34,10 +36,27 @@ fn at_voter_and_shop(test: &str, scenario: impl AsyncFn(&mut Shops, NodeId) + Sy
         for site in bank.0.nodes() {
             bank.0.set_clock(site, now_ms);
         }
+        reconnect_in_order(&bank).await;
         scenario(&mut bank, node(if seed.is_multiple_of(2) { "B" } else { "north" })).await;
         bank.0.assert_no_violation();
     };
     crate::campaign(test, &seeds, |seed| simulate(run(seed)), drop);
+}
+
+/// Replaces all connections by ones that keep their order, as TCP does. This also measures the distances anew,
+/// because a probe that was lost in a restart makes its peer seem more than a second away.
+async fn reconnect_in_order(bank: &Shops) {
+    let line = Line { delay: Duration::from_millis(3), lost_percent: 0, bytes_per_second: 100_000_000 };
+    let mut lines = BTreeMap::new();
+    for from in bank.0.nodes() {
+        lines.extend(bank.0.nodes().into_iter().filter(|to| *to != from).map(|to| ((from, to), line)));
+    }
+
+    bank.0.set(Set::Cut(lines.keys().copied().collect())).await;
+    bank.0.set(Set::Lines(Lines::new(lines))).await;
+    sleep(SETTLED_WITHIN).await;
+    bank.0.set(Set::Cut(BTreeSet::new())).await;
+    sleep(SETTLED_WITHIN).await;
 }
 
 /// Opens an account with these funds at each site. The first site is its home.
