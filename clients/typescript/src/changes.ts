@@ -143,10 +143,9 @@ class Change {
         outcomes.forEach((outcome, index) => this.#sent[index]?.onOutcome(outcome, call.nodes.clock));
         this.#planRetry();
 
-        // A site's decision on a payment is never retried elsewhere.
         const row = this.rows[0] as Row;
         const outcome = outcomes[0] as Outcome;
-        if (this.#kept || (!this.#mayPay && row.isFinal && stepOf(outcome) === 'other_node')) {
+        if (this.#kept || (row.isFinal && this.#needsOtherNode(row, outcome))) {
             this.#compare(row, readResult(outcome, false));
         } else if (this.#sent.some(({ awaitsSite }) => awaitsSite)) {
             // A node may answer although it cannot reach the deciding site, while another node can.
@@ -156,6 +155,11 @@ class Change {
         }
     }
 
+    #needsOtherNode({ intent }: Row, outcome: Outcome): boolean {
+        // A site's decision on a payment is never retried elsewhere.
+        return !this.#mayPay && (stepOf(outcome) === 'other_node' || intent.missesHome(outcome));
+    }
+
     /** Keeps the best result of an account change, and asks the next node unless that result is final. */
     #compare(row: Row, answer: Result): void {
         const { route } = this.call;
@@ -163,7 +167,7 @@ class Change {
         if (rank(answer) > rank(this.#kept)) {
             this.#kept = row.result;
             route.remember();
-            if (answer.status !== 'unknown' && stepOf(answer.raw) !== 'other_node') {
+            if (answer.status !== 'unknown' && !this.#needsOtherNode(row, answer.raw)) {
                 // The row goes on as usual, because it may still wait for its settlement.
                 this.#kept = undefined;
                 return this.call.dropKeptError();
@@ -183,6 +187,7 @@ class Change {
 
         const isFinal = !call.failOver(failure, Boolean(this.#kept));
         const isCutShort = error.code === 'timed_out' && !error.status && this.#timeoutMs < call.fullTimeoutMs;
+        if (isCutShort) call.nextPauseMs = 0;
         for (const row of this.#sent) row.onFailure(failure, { isFinal, isCutShort });
         this.#planRetry();
     }

@@ -1,6 +1,6 @@
 // Ids of requests. An id is a ULID, whose time must be close to that of the node.
 
-import { randomBytes } from 'node:crypto';
+import { randomInt } from 'node:crypto';
 
 const DIGITS = '0123456789ABCDEFGHJKMNPQRSTVWXYZ';
 /** How far the two local clocks may drift apart before the node's time is read again. */
@@ -11,14 +11,22 @@ function monotonicMs(): number {
     return process.uptime() * 1000;
 }
 
-function encode(bits: bigint): string {
-    return bits.toString(32).padStart(26, '0').replace(/[a-v]/g, (digit) => DIGITS.charAt(parseInt(digit, 32)));
+function encode(value: number, digits: number): string {
+    let text = '';
+    for (let rest = value; text.length < digits; rest = Math.floor(rest / 32)) text = DIGITS.charAt(rest % 32) + text;
+    return text;
+}
+
+/** Returns the ULID with 48 bits of time, and twice 40 further bits. */
+function ulid(timeMs: number, high: number, low: number): string {
+    return encode(timeMs, 10) + encode(high, 8) + encode(low, 8);
 }
 
 /** Returns a ULID or a UUID in the form in which the node repeats it. */
 export function canonical(id: string): string {
     const hex = id.replaceAll('-', '');
-    return /^[\da-f]{32}$/i.test(hex) ? encode(BigInt(`0x${hex}`)) : id.toUpperCase();
+    const bits = (start: number, end: number) => parseInt(hex.slice(start, end), 16);
+    return /^[\da-f]{32}$/i.test(hex) ? ulid(bits(0, 12), bits(12, 22), bits(22, 32)) : id.toUpperCase();
 }
 
 /** The site's time, from the headers of its last response, because the till's own clock may be wrong. */
@@ -61,6 +69,6 @@ export class NodeClock {
     }
 
     newId(earliestMs = 0): string {
-        return encode(BigInt(Math.max(this.nowMs(), earliestMs)) << 80n | BigInt(`0x${randomBytes(10).toString('hex')}`));
+        return ulid(Math.max(this.nowMs(), earliestMs), randomInt(2 ** 40), randomInt(2 ** 40));
     }
 }

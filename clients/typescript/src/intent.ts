@@ -31,7 +31,8 @@ export class Intent {
 
     /** Returns a text that is the same for all requests that can share an id. A site compares no metadata or note. */
     key(): string {
-        return JSON.stringify([this.route, Object.entries(this.fields).filter(([name]) => name !== 'metadata' && name !== 'note').sort()]);
+        const names = Object.keys(this.fields).filter((name) => name !== 'metadata' && name !== 'note').sort();
+        return JSON.stringify([this.route, names, names.map((name) => this.fields[name as keyof Fields])]);
     }
 
     /** Returns the kind, the payers and the reference, which the attempts of an order have in common. */
@@ -58,6 +59,12 @@ export class Intent {
 
     canGiveUp(): boolean {
         return ROUTES_TO_GIVE_UP.test(this.route);
+    }
+
+    /** Returns true if a connected node has frozen an account without its home site, which still accepts it. */
+    missesHome({ state, height, not_heard = [] }: Outcome): boolean {
+        const home = decodeURIComponent(this.route.split('/')[1] ?? '').replace(/.*@/, '');
+        return state === 'frozen' && Boolean(height) && not_heard.includes(home);
     }
 
     isAnsweredBy(outcome: Outcome | undefined, sentId?: string): boolean {

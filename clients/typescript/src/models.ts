@@ -135,7 +135,10 @@ export interface Outcome extends Sides {
     outcome: string;
     next_step?: string;
     height?: number;
-    reason?: { code: string; message?: string; enough?: boolean; ids?: string[]; left?: bigint; ids_from_ms?: number; id_ahead?: boolean; not_heard?: string[] };
+    reason?: {
+        code: string; message?: string; enough?: boolean; ids?: string[]; left?: bigint; spendable?: bigint;
+        ids_from_ms?: number; id_ahead?: boolean; not_heard?: string[];
+    };
     account?: string;
     open?: string;
     origin?: string;

@@ -322,7 +322,8 @@ export class Row {
     #mayBeLate({ code, next_step, raw }: Refused): boolean {
         if (code !== 'too_late') return false;
         // Failing over must not make a payer without funds wait for a second limit.
-        const hasWaitedForFunds = raw.next_step === 'final' && !raw.id_known;
+        const hasFunds = (raw.reason?.spendable ?? 0n) >= (raw.amount || 1n);
+        const hasWaitedForFunds = raw.next_step === 'final' && !raw.id_known && !hasFunds;
         const lost = [...this.order.openAttempts].filter(({ isLost }) => isLost);
         return next_step === 'new_id' || lost.some(({ isCutShort }) => !(isCutShort && hasWaitedForFunds));
     }
@@ -383,6 +384,7 @@ export class Row {
     }
 
     #rivals(): Row[] {
+        if (this.order.namesakes.size === 1 && this.order.rows.size === 0) return [];
         return [...this.order.namesakes].flatMap(({ rows }) => [...rows]).filter((row) => row !== this);
     }
 }

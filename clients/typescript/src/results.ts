@@ -105,17 +105,22 @@ export function isApproved(result?: Result): result is Paid | Refunded | Done {
 export function readResult(raw: Outcome, isPayment: boolean): Result {
     const { id, accounts = [], amount = 0n, refunded = 0n, rest = 0n } = raw;
     if (raw.outcome === 'approved') {
-        const approval = { id, repeated: Boolean(raw.paid_before), settled: Boolean(raw.height), rest, accounts, raw };
+        // The fields are listed, because spreading objects is slow enough to show in the cost of a payment.
+        const repeated = Boolean(raw.paid_before);
+        const settled = Boolean(raw.height);
         if (!isPayment) {
             const { hold_state, state, still_frozen = false, not_heard = [] } = raw;
-            return { status: 'done', amount, hold_state, state, still_frozen, not_heard, ...approval };
+            return { status: 'done', amount, hold_state, state, still_frozen, not_heard, id, repeated, settled, rest, accounts, raw };
         }
-        if (refunded > 0n && refunded >= amount) return { status: 'refunded', refunded, ...approval };
+        if (refunded > 0n && refunded >= amount) return { status: 'refunded', refunded, id, repeated, settled, rest, accounts, raw };
+
         const { other_payments = [], balance, balance_incomplete = false, kept_may_be_outdated = false } = raw;
         const parts = (raw.parts ?? []).map((part) =>
             serializable({ from: accountOf(part, 'from'), to: accountOf(part, 'to'), amount: part.amount ?? 0n, balance: part.balance }));
-        const amounts = { amount: amount - refunded, refunded, kept_may_be_outdated, balance, balance_incomplete, parts };
-        return { status: 'paid', ...amounts, other_payments, ...approval };
+        return {
+            status: 'paid', amount: amount - refunded, refunded, kept_may_be_outdated, balance, balance_incomplete, parts,
+            other_payments, id, repeated, settled, rest, accounts, raw,
+        };
     }
 
     const { code = 'unknown', message = code, enough, ids = [] } = raw.reason ?? {};

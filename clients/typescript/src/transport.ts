@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 
 import { UnavailableError } from './errors.js';
 import { type Failure, readException } from './failures.js';
+import { globalFetch } from './fetch.js';
 import { fetchTrusting } from './https.js';
 import { type Node, Nodes } from './nodes.js';
 
@@ -78,6 +79,15 @@ async function within<T>(timeoutMs: number, signal: AbortSignal | undefined, wor
     }
 }
 
+function withQuery(path: string, query: Query): string {
+    const start = path.indexOf('?');
+    const parameters = new URLSearchParams(start < 0 ? undefined : path.slice(start));
+    for (const name of Object.keys(query)) {
+        if (query[name] !== undefined) parameters.set(name, String(query[name]));
+    }
+    return parameters.size > 0 ? `${start < 0 ? path : path.slice(0, start)}?${parameters}` : path;
+}
+
 /** A semaphore, which keeps a burst of calls from opening a connection for each. */
 class Slots {
     #free = ATTEMPTS_AT_ONCE;
@@ -131,7 +141,7 @@ export class Transport {
         this.nodes = new Nodes(settings.url || env.PAXBANK_URL || '', headers);
 
         const ca = settings.ca || env.PAXBANK_CA;
-        this.fetch = settings.fetch ?? (ca ? fetchTrusting(readFileSync(ca)) : (url, init) => fetch(url, init));
+        this.fetch = settings.fetch ?? (ca ? fetchTrusting(readFileSync(ca)) : globalFetch());
     }
 
     async exchange(node: Node, exchange: Exchange, signal?: AbortSignal): Promise<Reply | Failure> {
@@ -151,11 +161,7 @@ export class Transport {
 
     async #send(node: Node, { method, path, query = {}, body, sentMs }: Exchange, signal: AbortSignal): Promise<Reply> {
         const { fetch } = this;
-        const url = new URL(node.url.href + path);
-        for (const [name, value] of Object.entries(query)) {
-            if (value !== undefined) url.searchParams.set(name, String(value));
-        }
-
+        const url = new URL(node.url.href + withQuery(path, query));
         const headers = sentMs ? { ...node.headers, 'Paxbank-Sent': String(sentMs) } : node.headers;
         const response = await fetch(url, { method, headers, body, signal, redirect: 'manual', cache: 'no-store' });
         return { status: response.status, headers: response.headers, text: await response.text() };

@@ -32,6 +32,7 @@ class Change(Call):
         self._path = request.path
         self._limits = Limits(deadline, nodes.timeout)
         self._timeout = 0.0
+        self._left_at_sending = 0.0
         self._needs_clock = False
         self._kept: Result | None = None
         """The result from a node that is cut off, which stands unless another node has a better one."""
@@ -103,6 +104,7 @@ class Change(Call):
         """Sets the timeout of the next attempt, and returns its query."""
         is_approved = all(isinstance(row.result, Approval) for row in self._sent)
         self._timeout = self._share()
+        self._left_at_sending = self.left()
         if (self._may_pay or self._is_release) and not (gives_up or is_approved):
             limit = self._limits.begin_payment()
             self._timeout = self._limits.stretch(self._timeout)
@@ -129,7 +131,7 @@ class Change(Call):
                 row.on_result(result, self._nodes.clock)
             self._plan_retry()
 
-            if self._kept is not None or self._is_from_cut_off_node(results[0]):
+            if self._kept is not None or (self.rows[0].is_final and self._needs_other_node(results[0])):
                 self._compare(results[0])
             elif any(row.awaits_site for row in self._sent):
                 # A node may answer although it cannot reach the deciding site, while another node can.
@@ -138,9 +140,11 @@ class Change(Call):
                 self._route.remember()
             self._end_attempt()
 
-    def _is_from_cut_off_node(self, result: Result) -> bool:
+    def _needs_other_node(self, result: Result) -> bool:
         # A site's decision on a payment is never retried elsewhere.
-        return not self._may_pay and self.rows[0].is_final and step_of(result.raw) == "other_node"
+        return not self._may_pay and (
+            step_of(result.raw) == "other_node" or self.rows[0].intent.misses_home(result.raw)
+        )
 
     def _compare(self, answer: Result) -> None:
         """Keeps the best result of an account change, and asks the next node unless that result is final."""
@@ -150,7 +154,7 @@ class Change(Call):
         if rank(answer) > rank(self._kept):
             self._kept = row.result
             self._route.remember()
-            if step_of(answer.raw) != "other_node" and not isinstance(answer, Unknown):
+            if not (isinstance(answer, Unknown) or self._needs_other_node(answer)):
                 # The row goes on as usual, because it may still wait for its settlement.
                 self._kept = None
                 self._drop_kept_error()
@@ -168,7 +172,11 @@ class Change(Call):
             self._kept = Unknown(code=error.code, message=error.message, raw={})
 
         is_final = not self._fail_over(failure, has_answer=self._kept is not None)
-        is_cut_short = error.code == "timed_out" and not error.status and self._timeout < self._limits.full_timeout
+        has_timed_out = error.code == "timed_out" and self._left_at_sending - self.left() > self._timeout / 2
+        is_cut_short = has_timed_out and not error.status and self._timeout < self._limits.full_timeout
+        if is_cut_short:
+            self._next_pause = 0
+
         with LOCK:
             for row in self._sent:
                 row.on_failure(failure, is_final, is_cut_short)

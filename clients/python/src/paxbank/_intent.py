@@ -47,6 +47,12 @@ class Intent:
     def can_give_up(self) -> bool:
         return bool(ROUTES_TO_GIVE_UP.fullmatch(self.route))
 
+    def misses_home(self, outcome: Json) -> bool:
+        """Returns true if a connected node has frozen an account without its home site, which still accepts it."""
+        is_frozen = outcome.get("state") == "frozen" and bool(outcome.get("height"))
+        account = unquote(self.route.removeprefix("accounts/").partition("/")[0])
+        return is_frozen and account.rpartition("@")[2] in (outcome.get("not_heard") or ())
+
     def is_answered_by(self, outcome: Json, sent_id: str | None) -> bool:
         if sent_id and outcome.get("id", sent_id) == sent_id:
             return True

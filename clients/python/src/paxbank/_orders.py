@@ -287,7 +287,9 @@ class Row:
         if refusal.code != "too_late":
             return False
         # Failing over must not make a payer without funds wait for a second limit.
-        has_waited_for_funds = refusal.raw.get("next_step") == "final" and not refusal.raw.get("id_known")
+        raw = refusal.raw
+        has_funds = (raw["reason"].get("spendable") or 0) >= (raw.get("amount") or 1)
+        has_waited_for_funds = raw.get("next_step") == "final" and not (raw.get("id_known") or has_funds)
         lost = [attempt for attempt in self.order.open_attempts if attempt.is_lost]
         return refusal.next_step == "new_id" or any(not (one.is_cut_short and has_waited_for_funds) for one in lost)
 
