@@ -1,7 +1,9 @@
+import subprocess
 from collections.abc import Iterator
 
 import pytest
 from cluster import Cluster
+from drivers import DRIVERS, start
 
 
 @pytest.fixture(scope="session")
@@ -12,3 +14,9 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
         yield nodes
     finally:
         nodes.stop()
+
+
+@pytest.fixture(scope="module", params=DRIVERS)
+def driver(request: pytest.FixtureRequest) -> Iterator[subprocess.Popen[str]]:
+    with start(DRIVERS[request.param]) as process:
+        yield process

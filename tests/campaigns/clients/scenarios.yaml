@@ -206,6 +206,8 @@ an offline site keeps selling, and says what it cannot know:
     expect: {status: paid, settled: false}
   - freeze: {account: card-$n, reference: $n-4}
     settings: {timeout: 2}
+    urls: [north, proxy]  # A till takes the answer of its own site.
+    requests: 0
     expect: {status: done, settled: false, not_heard: [hq, south]}
   - sell_card: {card: card-new$n, amount: 1, reference: $n-5}
   - {freeze: &offline-freeze {account: card-new$n, reference: $n-6, wait: local}, expect: {status: done}}

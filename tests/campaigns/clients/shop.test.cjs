@@ -1,5 +1,5 @@
 // Uses the TypeScript client as a CommonJS application does, under Jest with its default settings.
-/* global expect, test */
+/* global expect, jest, test */
 
 // eslint-disable-next-line @typescript-eslint/no-require-imports
 const { Client, prepare } = require('paxbank');
@@ -55,4 +55,31 @@ test('the password of a URL is sent, and is in no message', async () => {
     for (const url of ['ann:secret@localhost', 'http://ann:secret/1@localhost', 'http://ann:secret@']) {
         expect(() => new Client({ url })).toThrow(/or set PAXBANK_URL\.$/);
     }
+});
+
+test('fake timers make no id from the future', async () => {
+    // A demo would be asked for its time before each id.
+    const siteMs = Date.now();
+    const fetch = async () => new Response('ready', { headers: { 'Paxbank-Time': String(siteMs) } });
+    jest.useFakeTimers({ doNotFake: ['nextTick', 'queueMicrotask'] });
+    try {
+        const bank = new Client({ fetch });
+        await bank.newId();
+        jest.advanceTimersByTime(86_400_000);
+        expect(await bank.now() - siteMs).toBeLessThan(3_600_000);
+    } finally {
+        jest.useRealTimers();
+    }
+});
+
+test('no request may be cached, and the signal of Next.js for that is passed on', async () => {
+    const spy = jest.spyOn(globalThis, 'fetch');
+    const bank = new Client();
+    for (const reference of ['uncached 1', 'uncached 2']) await bank.pay(sale(reference));
+    await bank.balance('A');
+    expect(new Set(spy.mock.calls.map(([, { cache }]) => cache))).toEqual(new Set(['no-store']));
+
+    spy.mockRejectedValue({ digest: 'DYNAMIC_SERVER_USAGE' });
+    await expect(bank.balance('A')).rejects.toEqual({ digest: 'DYNAMIC_SERVER_USAGE' });
+    spy.mockRestore();
 });

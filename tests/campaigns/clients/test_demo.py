@@ -11,7 +11,9 @@ from typing import Any
 import httpx
 import pytest
 from cluster import PATIENCE, PAXBANK
+from drivers import call
 from paxbank import Done, Paid
+from paxbank._ids import NodeClock
 from paxbank.testing import Demo
 
 
@@ -98,10 +100,34 @@ def test_ids_and_holds_follow_the_test_clock_however_it_is_moved() -> None:
             return float(hold.raw["until_ms"] / 1000 - till.now().timestamp()) / 86_400
 
         # Neither the helper nor the client knows of these moves, as with one at the prompt.
-        for by in "31d", "3d":
+        for by in "3d", "31d":
             httpx.post(f"{demo.url}/v1/demo/advance", json={"by": by}, timeout=PATIENCE).raise_for_status()
             assert 6.9 < days_held() < 8.1
 
         demo.advance("31d")
         assert 6.9 < days_held(id=till.new_id()) < 8.1
         assert (till.now() - began).days == 65
+
+
+def test_a_client_in_another_process_sees_the_first_jump_and_renews_a_card(driver: subprocess.Popen[str]) -> None:
+    with Demo() as demo:
+        settings = {"url": demo.url, "site": "A", "timeout": PATIENCE, "deadline": PATIENCE}
+        rule = {"accounts": "gift-*", "rest_to": "A", "after": "30d", "renew": True}
+        call(driver, settings, "post", {"path": "expiry", "body": rule})
+        demo.settle()
+        card = {"card": "gift-1", "amount": 5, "source": "A"}
+        sold = call(driver, settings, "sell_card", card | {"reference": "1"})
+
+        moved_ms = int(demo.advance("3d").now.timestamp() * 1000)
+        assert call(driver, settings, "new_id", {})["id"] > NodeClock().new_id(moved_ms - 86_400_000)
+
+        loaded = call(driver, settings, "load_card", card | {"reference": "2"})
+        before, after = (result["accounts"][-1]["valid_through"] for result in (sold, loaded))
+        assert before < after == call(driver, settings, "balance", {"account": "gift-1"})["valid_through"]
+
+
+def test_the_node_helper_obeys_its_variable_in_a_webpack_bundle() -> None:
+    Path("app/packed.mjs").write_text("import { Demo } from 'paxbank/testing'; await (await Demo.start()).close();")
+    bundle = "require('webpack')({ entry: './packed.mjs', target: 'node', mode: 'none', output: { filename: 'packed.cjs' } }, () => {})"
+    subprocess.run(["node", "--input-type=commonjs", "--eval", bundle], cwd="app", check=True, timeout=3 * PATIENCE)
+    subprocess.run(["node", "app/dist/packed.cjs"], check=True, timeout=3 * PATIENCE)

@@ -1,19 +1,26 @@
 """Uses the Python clients as servers and jobs do: from processes, threads, tasks and several event loops."""
 
 import asyncio
+import contextlib
+import contextvars
+import gc
 import json
 import multiprocessing
+import socket
+import ssl
+import threading
 import time
 import traceback
 import uuid
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from typing import Any
 
 import freezegun
 import httpx
 import pytest
 from cluster import PATIENCE, Cluster
-from paxbank import AsyncClient, Client, Done, Paid, Refused, Request, Unknown, prepare
+from paxbank import AsyncClient, CertificateError, Client, Done, Paid, Refused, Request, UnavailableError, Unknown, prepare
 
 
 @pytest.fixture(scope="module")
@@ -181,3 +188,75 @@ def test_any_failure_is_unknown_and_hides_the_password(url: str) -> None:
         with pytest.raises(ValueError) as raised:
             Client(invalid)
         assert "secret" not in "".join(traceback.format_exception(raised.value))
+
+
+@pytest.mark.parametrize("closes", [False, True])
+def test_one_thread_makes_all_attempts_in_the_callers_context_and_ends_with_its_client(closes: bool) -> None:
+    trace = contextvars.ContextVar[int]("trace")
+    seen = []
+
+    def respond(request: httpx.Request) -> httpx.Response:
+        seen.append((threading.current_thread(), trace.get()))
+        return httpx.Response(502 if len(seen) == 2 else 200, json={})
+
+    bank = Client("http://127.0.0.1", transport=httpx.MockTransport(respond))
+    for number in range(3):
+        trace.set(number)
+        bank.get("status")
+    worker = seen[0][0]
+    assert seen == [(worker, number) for number in (0, 1, 1, 2)]
+
+    if closes:
+        bank.close()
+    else:
+        del bank
+        gc.collect()
+        worker.join(PATIENCE)
+    assert not worker.is_alive()
+
+
+def test_a_body_that_trickles_in_is_dropped_at_the_deadline() -> None:
+    with socket.create_server(("127.0.0.1", 0)) as server, ThreadPoolExecutor() as threads:
+        server.settimeout(PATIENCE)
+        call = threads.submit(Client(f"http://127.0.0.1:{server.getsockname()[1]}").get, "status", deadline=1)
+        with server.accept()[0] as connection, pytest.raises(ConnectionError):
+            connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 1000000\r\n\r\n")
+            for _ in range(10 * PATIENCE):
+                connection.sendall(b" ")
+                time.sleep(0.1)
+        assert isinstance(call.exception(), UnavailableError)
+
+
+def test_certificates_are_loaded_once_and_only_for_tls(url: str, cluster: Cluster, monkeypatch: pytest.MonkeyPatch) -> None:
+    loads = []
+    load = ssl.SSLContext.load_verify_locations
+
+    def count_load(*args: Any, **named: Any) -> None:
+        loads.append(args)
+        load(*args, **named)
+
+    monkeypatch.setattr(ssl.SSLContext, "load_verify_locations", count_load)
+    north = cluster.settings("north")
+    assert isinstance(Client([url, north["url"]]).send(sale()), Paid)
+    assert not loads
+
+    urls = [f"http://127.0.0.1:{cluster.unused_port}", north["url"]]
+    monkeypatch.setenv("SSL_CERT_FILE", cluster.ca)
+    assert Client(urls, token=north["token"]).balance("sales").account == "sales@north"
+    assert len(loads) == 1
+
+    monkeypatch.setenv("SSL_CERT_FILE", "missing.pem")
+    with pytest.raises(CertificateError):
+        Client(north["url"]).balance("sales")
+
+
+def test_the_second_address_of_a_name_is_reached(url: str, monkeypatch: pytest.MonkeyPatch) -> None:
+    with contextlib.ExitStack() as sockets:
+        # A listener with a full queue ignores new connections, like a machine that is switched off.
+        silent = sockets.enter_context(socket.create_server(("127.0.0.1", 0), backlog=0)).getsockname()
+        sockets.enter_context(socket.create_connection(silent))
+
+        addresses = [silent, ("127.0.0.1", httpx.URL(url).port)]
+        found = [(socket.AF_INET, socket.SOCK_STREAM, 0, "", address) for address in addresses]
+        monkeypatch.setattr(socket, "getaddrinfo", lambda *_: found)
+        assert isinstance(Client(url.replace("127.0.0.1", "localhost")).send(sale()), Paid)

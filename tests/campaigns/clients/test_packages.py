@@ -10,7 +10,6 @@ import subprocess
 import sys
 import typing
 from collections.abc import Iterator, Mapping, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from http.client import parse_headers
 from pathlib import Path
 from typing import Any
@@ -128,20 +127,6 @@ def test_pytest_imports_the_client_only_for_the_fixture(tmp_path: Path) -> None:
     test = "import sys\ndef test(request): assert 'pytest_paxbank' in sys.modules and 'paxbank' not in sys.modules"
     (tmp_path / "test_other.py").write_text(test)
     run("pytest", "test_other.py", cwd=tmp_path)
-
-
-def test_a_web_server_passes_over_a_node_that_is_down_and_one_that_hangs(demo: str) -> None:
-    with socket.socket() as down, socket.create_server(("127.0.0.1", 0)) as hangs, ThreadPoolExecutor() as threads:
-        down.bind(("127.0.0.1", 0))
-        urls = [f"http://127.0.0.1:{node.getsockname()[1]}" for node in (down, hangs)] + [demo]
-        for language, file in ("python", "online.py"), ("typescript", "app/online.ts"):
-            code, count = re.subn(r"\[.http://10\.0\.0\.1.*\]", repr(urls), blocks("docs/guides/online.md", language))
-            assert count == 1
-            Path(file).write_text(code)
-
-        python = threads.submit(run, sys.executable, "online.py")
-        run(*TSC, "--types", "node", "online.ts", cwd="app")
-        assert run("node", "app/online.js") == python.result() == blocks("docs/guides/online.md", "text")
 
 
 @pytest.mark.usefixtures("installed")

@@ -3,8 +3,6 @@
 import json
 import re
 import subprocess
-import sys
-from collections.abc import Iterator
 from datetime import UTC, datetime, timedelta
 from itertools import count
 from pathlib import Path
@@ -14,48 +12,18 @@ from typing import Any
 import pytest
 import yaml
 from cluster import PATIENCE, Cluster
+from drivers import call, like
 from proxy import Proxy
 
 HERE = Path(__file__).parent
 SCENARIOS = yaml.safe_load((HERE / "scenarios.yaml").read_text())
-DRIVERS = {
-    "python": [sys.executable, str(HERE / "driver.py"), "sync"],
-    "asyncio": [sys.executable, str(HERE / "driver.py"), "asyncio"],
-    "typescript": ["node", "app/driver.mjs"],
-}
 STEP_OPTIONS = ("expect", "at", "settings", "save", "requests", "faults", "ids", "clock_lead", "site_time", "urls")
 runs = count(100)
-
-
-@pytest.fixture(scope="module", params=DRIVERS)
-def driver(request: pytest.FixtureRequest) -> Iterator[subprocess.Popen[str]]:
-    with subprocess.Popen(DRIVERS[request.param], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
-        yield process
-        process.kill()
 
 
 @pytest.fixture(scope="module")
 def proxy(cluster: Cluster) -> Proxy:
     return Proxy(cluster)
-
-
-def call(driver: subprocess.Popen[str], settings: dict[str, Any], name: str, args: dict[str, Any]) -> Any:
-    def amount_as_text(fields: dict[str, Any]) -> dict[str, Any]:
-        return fields | {"amount": str(fields["amount"])} if type(fields.get("amount")) is int else fields
-
-    assert driver.stdin and driver.stdout
-    args = json.loads(json.dumps(args), object_hook=amount_as_text)
-    print(json.dumps({"settings": settings, "name": name, "args": args}), file=driver.stdin, flush=True)
-    return json.loads(driver.stdout.readline())
-
-
-def like(expected: Any, actual: Any) -> Any:
-    """Returns `actual` without the fields that `expected` does not mention."""
-    if isinstance(expected, dict) and isinstance(actual, dict):
-        return {name: like(value, actual.get(name)) for name, value in expected.items()}
-    if isinstance(expected, list) and isinstance(actual, list) and len(expected) == len(actual):
-        return list(map(like, expected, actual))
-    return actual
 
 
 @pytest.mark.parametrize("scenario", SCENARIOS)

@@ -1,0 +1,84 @@
+"""Runs web servers against three voters with TLS, as docs/guides/online.md describes."""
+
+import contextlib
+import re
+import shutil
+import signal
+import socket
+import ssl
+import sys
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import httpx
+import pytest
+from cluster import PATIENCE, PAXBANK, reserve_port
+from drivers import start
+from paxbank import Client, Paid
+from test_packages import TSC, blocks, run
+
+PAGE = "docs/guides/online.md"
+
+
+class Voters:
+    def __init__(self, folder: Path, running: contextlib.ExitStack) -> None:
+        run(PAXBANK, "certs", "new", "keys", *(f"{name}=127.0.0.1" for name in "ABC"), cwd=folder)
+        made = run("sh", "-c", '"$0" certs token 2>&1', PAXBANK)
+        self.token = re.findall(r"pxb_\S+", made)[0]
+        self.ca = folder / "keys/bank.pem"
+        (folder / "access.toml").write_text('[client.shop]\ndebit = ["A"]\n' + re.findall(r"tokens = .*", made)[0])
+
+        peer, client, self.http = ({name: f"127.0.0.1:{reserve_port(running)}" for name in "ABC"} for _ in range(3))
+        self.nodes = {}
+        for name in "ABC":
+            flags = (
+                f"--id {name} --store redb:{folder}/{name} --opening 1000 "
+                f"--identity {folder}/keys/{name}.pem --access {folder}/access.toml "
+                f"--peer-listen {peer[name]} --client-listen {client[name]} --http-listen {self.http[name]}"
+            )
+            peers = [f"--peer={other}={peer[other]}" for other in "ABC" if other != name]
+            self.nodes[name] = running.enter_context(start([PAXBANK, "node", *flags.split(), *peers]))
+
+
+@pytest.fixture(scope="module")
+def voters(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Voters]:
+    with contextlib.ExitStack() as running:
+        voters = Voters(tmp_path_factory.mktemp("voters"), running)
+        for name, address in voters.http.items():
+            with Client(f"https://{address}", ca=voters.ca, token=voters.token) as bank:
+                assert isinstance(bank.pay("A", "B", 1, reference=f"{name} is ready"), Paid)
+        yield voters
+
+
+def test_the_samples_pass_over_a_node_that_is_down_and_one_that_hangs(voters: Voters) -> None:
+    with socket.socket() as down, socket.create_server(("127.0.0.1", 0)) as hangs, ThreadPoolExecutor() as threads:
+        down.bind(("127.0.0.1", 0))
+        addresses = [f"127.0.0.1:{node.getsockname()[1]}" for node in (down, hangs)] + [voters.http["C"]]
+        for language, file in ("python", "online.py"), ("typescript", "app/online.ts"):
+            code, count = re.subn(r"10\.0\.0\.(\d):8080", lambda at: addresses[int(at[1]) - 1], blocks(PAGE, language))
+            assert count == 3
+            Path(file).write_text(code)
+        shutil.copy(voters.ca, "bank.pem")
+
+        python = threads.submit(run, sys.executable, "online.py", SHOP_TOKEN=voters.token)
+        run(*TSC, "--exactOptionalPropertyTypes", "--types", "node", "online.ts", cwd="app")
+        assert run("node", "app/online.js", SHOP_TOKEN=voters.token) == python.result() == blocks(PAGE, "text")
+
+
+@pytest.mark.parametrize("order", ["ABC", "BAC"])
+def test_a_home_that_stalls_beyond_the_limit_declines_nobody(voters: Voters, order: str) -> None:
+    home = voters.nodes["A"]
+    signals = [signal.SIGSTOP, signal.SIGSTOP, signal.SIGCONT]
+
+    def stall_for_two_attempts(request: httpx.Request) -> httpx.Response:
+        if request.method == "POST" and signals:
+            home.send_signal(signals.pop(0))
+        return network.send(request)
+
+    urls = [f"https://{voters.http[name]}" for name in order]
+    with httpx.Client(verify=ssl.create_default_context(cafile=voters.ca), trust_env=False) as network:
+        bank = Client(urls, token=voters.token, timeout=1, transport=httpx.MockTransport(stall_for_two_attempts))
+        before = bank.balance("A").available
+        assert isinstance(bank.pay("A", "B", 7, reference=order, deadline=PATIENCE), Paid)
+        assert not signals and bank.balance("A").available == before - 7
