@@ -47,7 +47,7 @@ fn terminal_width() -> Option<usize> {
 }
 
 fn wrap(text: &str, width: usize) -> String {
-    let is_prose = |line: &str| !line.is_empty() && !line.starts_with(' ');
+    let is_prose = |line: &str| !line.is_empty() && !line.contains("  ");
     let mut wrapped = Vec::new();
     let mut lines = text.lines().peekable();
     while let Some(mut line) = lines.next() {
@@ -68,7 +68,7 @@ fn wrap(text: &str, width: usize) -> String {
     wrapped.join("\n")
 }
 
-/// Wraps an indented line, which may have a description after two or more spaces.
+/// Wraps a row of a list, which may have a description after two or more spaces.
 fn wrap_row(row: &str, width: usize) -> String {
     if columns(row) <= width {
         return row.to_owned();

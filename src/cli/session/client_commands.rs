@@ -86,7 +86,7 @@ impl ClientCommands {
     /// Returns the paragraph about these commands that follows the help of the short forms.
     pub(super) fn overview(&self) -> String {
         let names: Vec<_> = self.names().collect();
-        let rows: String = names.chunks(12).map(|row| format!("\n  {}", row.join(" "))).collect();
+        let rows: String = names.chunks(8).map(|row| format!("\n  {}", row.join(" "))).collect();
         let heading = "\nAll client commands also work with their usual flags (see COMMAND --help):";
         if names.is_empty() { String::new() } else { format!("{heading}{rows}") }
     }

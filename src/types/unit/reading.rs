@@ -131,7 +131,8 @@ impl Unit {
                 // The mark stands between thousands. The digits could still count cents, as 1250 could. In a more
                 // precise unit, nobody writes smallest parts with marks.
                 let counts_units = number.counts_units || self.is_extended();
-                if !counts_units && self.decimals > 0 && self.value_of(&number).is_err() && mark.is_none() {
+                let is_too_precise = self.decimals > 0 && self.value_of(&number).is_err();
+                if is_too_precise && !counts_units && DecimalMark::spoken().is_none() {
                     // Neither reading of 5.001 is accepted, and a digit too many is the likelier mistake.
                     return Err(self.mark_doubt(text));
                 }

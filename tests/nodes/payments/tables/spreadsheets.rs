@@ -39,6 +39,7 @@ async fn a_title_or_a_flag_says_what_the_amounts_count() {
         ("Card,Amount\na,25", "--unit EUR", "--amounts-in EUR, or the title amount (EUR)"),
         // Payment providers write cents beside a currency.
         ("Card,Amount,Currency\na,2500,EUR", "--unit EUR", "could mean 2500.00 or 25.00"),
+        ("Card,Amount\na,5.001", "--unit EUR", "has more decimals than EUR"),
         ("Card,Amount,Currency\na,25.00,USD", "--unit EUR", "the currency is \"USD\", not \"EUR\""),
         ("Card,Amount (USD)\na,25.00", "--unit EUR", "the amounts are in USD, and this account counts in EUR"),
         ("Card,Amount (EUR)\na,25", "", "the bank has no unit"),
