@@ -29,7 +29,7 @@ pub(in crate::cli) fn confirm_hidden_cells() -> Result<(), CommandFailure> {
 
 /// Discards the input from before a question, because its author had not read that question.
 fn discard_early_input() {
-    if let Some(discarded) = typed_ahead::discarded_text(typed_ahead::discard()) {
+    if let Some(discarded) = typed_ahead::discarded_text(typed_ahead::discard_until_pause()) {
         remark(format_args!("{discarded}, because you must type the answer to this question."));
     }
 }

@@ -7,7 +7,8 @@ use std::path::PathBuf;
 
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
-use nix::sys::termios::{FlushArg, SetArg, Termios, tcflush, tcgetattr, tcsetattr};
+use nix::sys::termios::{LocalFlags, SetArg, SpecialCharacterIndices, Termios, tcgetattr, tcsetattr};
+use nix::unistd::dup2_stdout;
 use rustix::fs::{FileType, fstat};
 
 /// Number of bytes that a pipe with any room takes at once.
@@ -63,22 +64,55 @@ fn unlocked(stream: impl OutputStream + Write + Send + 'static) -> Box<dyn Write
     }
 }
 
-/// Reads the whole lines that wait at the terminal of stdin, without waiting for more.
-pub(crate) fn read_waiting_input() -> Vec<u8> {
-    let stdin = io::stdin();
-    let mut input = Vec::new();
-    let mut line = [0; 4_096];
-    while poll(&mut [PollFd::new(stdin.as_fd(), PollFlags::POLLIN)], PollTimeout::ZERO) == Ok(1) {
-        let Ok(length @ 1..) = rustix::io::read(&stdin, &mut line[..]) else { break };
-        input.extend(&line[..length]);
-    }
-    input
+/// The longest pause within a paste, in tenths of a second. A terminal sends a long paste in pieces.
+const PASTE_PAUSE_TENTHS: u8 = 2;
+
+/// Makes reads of the terminal return nothing if there is no input: at once, or after a pause if it `expects_more`.
+///
+/// This takes the place of `poll`, which macOS does not support for all terminals.
+pub(crate) fn limit_input_wait(expects_more: bool) -> io::Result<()> {
+    let mut settings = tcgetattr(io::stdin())?;
+    settings.local_flags.remove(LocalFlags::ICANON | LocalFlags::ECHO);
+    settings.control_chars[SpecialCharacterIndices::VMIN as usize] = 0;
+    settings.control_chars[SpecialCharacterIndices::VTIME as usize] = if expects_more { PASTE_PAUSE_TENTHS } else { 0 };
+    Ok(tcsetattr(io::stdin(), SetArg::TCSANOW, &settings)?)
 }
 
-/// Discards the input that waits at the terminal of stdin, including an unfinished line.
-pub(crate) fn discard_waiting_input() {
+/// Runs `read` after [`limit_input_wait`], and then restores the terminal.
+fn with_limited_wait<T>(expects_more: bool, read: impl FnOnce() -> T) -> io::Result<T> {
+    let saved = tcgetattr(io::stdin())?;
+    limit_input_wait(expects_more)?;
+    let result = read();
+    tcsetattr(io::stdin(), SetArg::TCSANOW, &saved)?;
+    Ok(result)
+}
+
+/// Reads the input that waits at the terminal of stdin, and all that follows it without a pause.
+pub(crate) fn read_waiting_input(expects_more: bool) -> Vec<u8> {
+    let read = || {
+        let mut input = Vec::new();
+        let mut piece = [0; 4_096];
+        while let Ok(length @ 1..) = rustix::io::retry_on_intr(|| rustix::io::read(io::stdin(), &mut piece[..])) {
+            input.extend(&piece[..length]);
+            limit_input_wait(true).ok();
+        }
+        input
+    };
+
     // This fails only if the terminal is gone, and its input with it.
-    tcflush(io::stdin(), FlushArg::TCIFLUSH).ok();
+    with_limited_wait(expects_more, read).unwrap_or_default()
+}
+
+/// Runs `read` while the terminal shows neither its input nor stdout.
+pub(crate) fn read_invisibly<E: From<io::Error>>(read: impl FnOnce() -> Result<String, E>) -> Result<String, E> {
+    // The lock keeps the output of other threads for later.
+    let stdout = io::stdout().lock();
+    let screen = stdout.as_fd().try_clone_to_owned()?;
+
+    dup2_stdout(File::options().write(true).open("/dev/null")?).map_err(io::Error::from)?;
+    let result = with_limited_wait(false, read);
+    dup2_stdout(screen).map_err(io::Error::from)?;
+    result?
 }
 
 /// Makes a terminal stop marking pasted text, which the prompt has asked for.

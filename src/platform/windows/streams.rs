@@ -15,11 +15,18 @@ pub(crate) fn stays_full(_stream: &impl OutputStream, _timeout_ms: u8) -> bool {
 }
 
 /// A console cannot be polled for whole lines, so its input stays there for the next prompt.
-pub(crate) fn read_waiting_input() -> Vec<u8> {
+pub(crate) fn read_waiting_input(_expects_more: bool) -> Vec<u8> {
     Vec::new()
 }
 
-pub(crate) fn discard_waiting_input() {}
+pub(crate) fn limit_input_wait(_expects_more: bool) -> io::Result<()> {
+    Ok(())
+}
+
+/// Reads nothing, because the line editor takes only one key at a time from a console.
+pub(crate) fn read_invisibly<E>(_read: impl FnOnce() -> Result<String, E>) -> Result<String, E> {
+    Ok(String::new())
+}
 
 pub(crate) fn is_stdout_closed() -> bool {
     false

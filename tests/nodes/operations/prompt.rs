@@ -100,3 +100,53 @@ async fn an_interrupted_line_discards_the_rest_of_a_paste() {
     shell.shows("1 pasted line was discarded").await;
     assert_eq!(succeeds(&bank, "balance A").await["available"], 100);
 }
+
+#[tokio::test]
+async fn all_lines_of_a_long_unmarked_paste_run_whole_and_in_order() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    let mut shell = Shell::start(&bank, "");
+    for end in ["\n", "\r", "\r\n"] {
+        // The paste exceeds the buffers of the editor and of the terminal, and has a stray Ctrl-D.
+        let comment = "für C A 1 ".repeat(25);
+        let paste: String = (2..20).map(|amount| format!("A\tB {amount} # {comment}{end}")).collect();
+        shell.shows(MARKS_ON).await;
+        shell.press(&format!("A B 1{end}\x04{paste}A B 2"));
+        for amount in 1..20 {
+            shell.shows(&format!("A→B {amount}  approved")).await;
+        }
+
+        shell.shows("paxbank> A B 2").await;
+        shell.press("0\r");
+        shell.shows("A→B 20  approved").await;
+    }
+    assert_eq!(succeeds(&bank, "balance A").await["available"], 1_000 - 3 * 210);
+}
+
+#[tokio::test]
+async fn an_unmarked_paste_ends_at_a_failure_and_never_confirms() {
+    let bank = Bank::start(Stores::Redb, 100).await;
+    let mut shell = Shell::start(&bank, "");
+    shell.shows(MARKS_ON).await;
+    shell.press(&format!("A B 1\nblance A\n{}ann@", "A B 2\n".repeat(300)));
+    shell.shows("301 pasted lines were discarded").await;
+
+    // The rest of the paste arrives late, and begins within a line.
+    shell.shows(MARKS_ON).await;
+    shell.press("A B 4\nA B 8\n");
+    shell.shows("1 pasted line was discarded").await;
+
+    shell.shows(MARKS_ON).await;
+    shell.press(&format!("unit EUR:2\n{}", "yes\n".repeat(400)));
+    shell.shows("Type yes:").await;
+    shell.press("no\r");
+    shell.shows("Nothing was changed.").await;
+    shell.shows("400 pasted lines were discarded").await;
+
+    shell.shows(MARKS_ON).await;
+    shell.press("follow\nA B 16\n");
+    shell.shows(MARKS_OFF).await;
+    shell.shows("paxbank> follow\r\n").await;
+    crate::common::signal::send("INT", shell.process.id().unwrap());
+    shell.shows("1 pasted line was discarded").await;
+    assert_eq!(succeeds(&bank, "balance A").await["available"], 99);
+}
