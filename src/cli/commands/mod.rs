@@ -310,6 +310,7 @@ impl From<OrderError> for CommandFailure {
             OrderError::RefundedElsewhere(..) | OrderError::HiddenPayers => 2,
             OrderError::SeveralPayments(_) | OrderError::WholeBatch(_) | OrderError::SeveralHolds => 2,
             OrderError::NotAllHeard(_) => 3,
+            OrderError::MayBeLost => 4,
             OrderError::NoReference => {
                 return Self::usage(format!(
                     "{error} Add --reference with a new one, such as the number of the return."

@@ -266,8 +266,16 @@ fn r10_every_retry_has_the_same_description_wherever_its_approval_is_found() {
 fn r19_every_order_that_a_lost_store_may_have_approved_is_unknown_and_expired_at_once() {
     for is_removed in [false, true] {
         play(async |scene| {
+            let funds = json!({ "from": "B", "to": "card@A", "to_at": "B", "amount": 50 });
+            assert_eq!(scene.post("transfers?wait=settled", &funds).await["outcome"], "approved");
+            settle_all(scene.nemesis.world).await;
             scene.cut_home_off().await;
             scene.approve_all_kinds().await;
+
+            // The retry of this charge goes to A, which has never had the hold, and refuses.
+            let at_site = sale(&json!({ "from": "card@A", "at": "B", "alone": true }));
+            let hold = scene.approve("hold at a site", "holds", at_site).await;
+            scene.approve("charge at a site", "transfers", sale(&json!({ "from": "card@A", "from_hold": hold }))).await;
             let rows = [scene.with_id(sale(&json!({}))), sale(&json!({ "reference": "without an id" }))];
             scene.approve("group with one id", "batches", json!({ "transfers": rows, "together": true })).await;
 
