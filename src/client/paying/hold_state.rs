@@ -38,8 +38,10 @@ impl Client {
             let is_hold =
                 |first: &&&Found| matches!(first.action(), Action::Hold { amount, .. } if amount > Amount::ZERO);
             let site = self.directory.serving_node(entries.first().filter(is_hold)?.from.home());
+            let id = entries[0].id;
+            let holders: Vec<_> = entries.iter().map(|entry| entry.from).collect();
 
-            match self.ask_for_state(site, &entries, within).await {
+            match self.ask_for_state(site, id, &holders, within).await {
                 Ok(state) => return state,
                 Err(error) if is_too_old(&error) => {
                     let mut states = Vec::new();
@@ -55,7 +57,7 @@ impl Client {
 
             // Any other node knows an end that is settled.
             for node in self.directory.central_nodes().into_iter().filter(|node| *node != site) {
-                if let Ok(state) = self.ask_for_state(node, &entries, within).await {
+                if let Ok(state) = self.ask_for_state(node, id, &holders, within).await {
                     return state;
                 }
             }
@@ -66,15 +68,16 @@ impl Client {
     async fn ask_for_state(
         &self,
         node: NodeId,
-        entries: &[&Found],
+        id: TransferId,
+        holders: &[AccountId],
         within: Duration,
     ) -> Result<Option<HoldState>, ClientError> {
-        let question = CallBody::TraceHold { id: entries[0].id, in_chain: true, state: true };
+        let question = CallBody::TraceHold { id, in_chain: true, state: true };
         let ReplyBody::Traces { traces, .. } = self.ask_one(node, question, within).await? else {
             return Err(self.unexpected_response(node, "traces"));
         };
-        let state_of = |entry: &&Found| traces.iter().find(|found| found.from == entry.from)?.hold_state;
-        Ok(joint_state(entries.iter().map(state_of).collect()))
+        let state_of = |part: &AccountId| traces.iter().find(|found| found.from == *part)?.hold_state;
+        Ok(joint_state(holders.iter().map(state_of).collect()))
     }
 
     /// Adds what has become of a repeated hold, as far as any node can tell.
@@ -85,12 +88,11 @@ impl Client {
             holders.push(receipt.payer.unwrap_or(leg.payment.from));
         }
         let part = holders[0];
+        let site = self.directory.serving_node(part.home());
 
         // The site knows whether the hold is open, and its end, which a retry may have named differently. It is asked even
         // after a long search for the id, or no retry would ever get a state.
-        if receipt.hold_state != Some(HoldState::Ended)
-            && !self.is_unresponsive(self.directory.serving_node(part.home()))
-        {
+        if receipt.hold_state != Some(HoldState::Ended) && !self.is_unresponsive(site) {
             let client = if receipt.hold_state.is_none() { &self.without_time_limit() } else { self };
             if let Ok(until_ms) = client.end_if_open(id, &holders, leg.payment.to).await {
                 let listed = if until_ms.is_some() { HoldState::Open } else { HoldState::Ended };
@@ -102,15 +104,23 @@ impl Client {
             return;
         }
 
-        // Only a search finds the charge. If the site has not answered, another node may have the end in a block.
-        let site = receipt.hold_state.is_some().then_some(part.home());
-        if let Ok(all) = self.search_hold(site, id, Payer::Part(part), WITHIN).await
-            && let Some(hold) = all.of(part)
-            && let Some(state) = self.state_of_whole_hold(&all, hold, WITHIN).await
+        // Only a search finds the charge. If the site cannot answer, another node may have the end in a block.
+        let state = if !self.is_unresponsive(site)
+            && let Ok(state) = self.ask_for_state(site, id, &holders, WITHIN).await
         {
-            receipt.hold_state = Some(state);
+            state
+        } else {
+            self.state_at_any_node(id, part).await
+        };
+        if state.is_some() {
+            receipt.hold_state = state;
             receipt.may_be_charged = false;
         }
+    }
+
+    async fn state_at_any_node(&self, id: TransferId, part: AccountId) -> Option<HoldState> {
+        let all = self.search_hold(None, id, Payer::Part(part), WITHIN).await.ok()?;
+        self.state_of_whole_hold(&all, all.of(part)?, WITHIN).await
     }
 
     /// Asks the site of a hold for its end time. Returns `None` if it is no longer open for any of its `holders`.

@@ -112,6 +112,18 @@ impl ChainIndex {
         let Some(Cursor { account, mut at }) = self.newest_of(payer) else { return Ok(rows) };
 
         for _ in 0..PAGE_READS {
+            // The fast path: the first two rows of an entry show that it has another source, so its texts are not read.
+            if !at.number.is_multiple_of(SPAN)
+                && let [Row::Transfer { height, sides: [debit, _], .. }, Row::Details(row)] =
+                    self.rows_at(at.position, 2)?[..]
+                && debit.account == account
+                && height >= hold.from_height
+                && ![Source::Hold(id), Source::Unrecorded].contains(&row.source)
+            {
+                at = EntryLocation { number: at.number - 1, position: debit.previous };
+                continue;
+            }
+
             let found = if at.number > 0 { Some(self.find(account, at)?) } else { None };
             let Some(FoundEntry { entry, previous, spans }) = found.filter(|one| one.entry.height >= hold.from_height)
             else {
