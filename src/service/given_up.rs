@@ -50,7 +50,7 @@ impl GivenUpOrders {
     }
 
     /// Ends the deadline of each leg that was given up since the order arrived, at which time the count was `seen`.
-    /// Returns true if there is such a leg.
+    /// Returns true if such a leg had time left, so not for an order that only finds its own record.
     pub(super) fn end_legs(&self, order: &mut Order, seen: u64) -> bool {
         let Order::Legs { legs, .. } = order else { return false };
         if self.count() == seen {
@@ -62,8 +62,8 @@ impl GivenUpOrders {
         let is_given_up = |reference| *recent.last_number.get(&reference).unwrap_or(&recent.forgotten_up_to) > seen;
         let mut has_ended = false;
         for leg in legs.iter_mut().filter(|leg| references(leg).any(is_given_up)) {
+            has_ended |= leg.payment.until != Deadline::PASSED;
             leg.parts_mut().for_each(|part| part.until = Deadline::PASSED);
-            has_ended = true;
         }
         has_ended
     }
