@@ -150,7 +150,7 @@ pub(super) struct StoredPeer {
     #[serde(default, skip_serializing_if = "is_unknown")]
     pub(super) newest: u32,
     /// The format level up to which the chain may rise by itself (L12). It is kept here because older programs skip an
-    /// unknown key in this record, whereas they reject a further record, and compare the identity and the head bytewise.
+    /// unknown key in this record, whereas they reject a further record, and compare identity and head bytewise.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) level_limit: Option<u8>,
 }

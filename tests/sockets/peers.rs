@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use paxos_banking::codec;
 use paxos_banking::ledger::{Genesis, Wait};
+use paxos_banking::paxos::liaison::ShopMessage;
 use paxos_banking::paxos::message::{PROTOCOL_NEWEST, PROTOCOL_VERSION};
 use paxos_banking::paxos::{Hello, KnownOfYou, Message, ReconcileRequest};
 use paxos_banking::types::{Amount, Epoch, Hash, Height, Incarnation};
@@ -28,12 +29,16 @@ impl Stranger {
         drop(self.0.write_all(&frame_of(message)).await);
     }
 
+    /// Returns the next message. Leaves a question for the limit of the format level unanswered (L12).
     pub async fn receive(&mut self) -> Option<Message> {
         let limits = FrameLimits { bytes_max: 32 << 20, idle: PATIENCE, finish: PATIENCE };
-        match read_frame(&mut self.0, &limits).await {
-            Ok(frame) => Some(codec::decode(&frame).unwrap()),
-            Err(FrameError::Closed | FrameError::Io(_)) => None,
-            Err(error) => panic!("{error}"),
+        loop {
+            match read_frame(&mut self.0, &limits).await {
+                Ok(frame) if matches!(codec::decode(&frame), Ok(ShopMessage::LevelLimit { .. })) => {}
+                Ok(frame) => return Some(codec::decode(&frame).unwrap()),
+                Err(FrameError::Closed | FrameError::Io(_)) => return None,
+                Err(error) => panic!("{error}"),
+            }
         }
     }
 

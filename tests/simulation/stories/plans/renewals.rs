@@ -1,4 +1,4 @@
-//! Top-ups renew cards at sites that are offline, are limited, or lose their stores, and in a bank that is then restored
+//! Top-ups renew cards at sites that are offline, are limited, or lose their stores, and in a bank that is restored
 //! (G1 to G4). No card that was loaded in time is swept, and every other one is.
 
 use paxos_banking::ledger::{Change, Removal, Term};
