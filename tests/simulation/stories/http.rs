@@ -109,8 +109,16 @@ async fn run(seed: u64) -> RunSummary {
 async fn close_and_judge(world: &mut World, courier: Courier, forgets_ids: bool, began_ms: u64) -> Counts {
     let dice = Dice(world.entropy.split());
     let node = world.any_node();
-    let mut closing =
-        Closing { world, courier, dice, node, began_ms, counts: Counts::default(), violations: Vec::new() };
+    let mut closing = Closing {
+        world,
+        courier,
+        dice,
+        node,
+        forgets_ids,
+        began_ms,
+        counts: Counts::default(),
+        violations: Vec::new(),
+    };
     closing.close().await;
 
     let facts = closing.facts();

@@ -25,6 +25,8 @@ pub struct Closing<'a> {
     pub dice: Dice,
     /// The node that gets the requests which name no site.
     pub node: NodeId,
+    /// True if the sites soon forget ids.
+    pub forgets_ids: bool,
     /// The time before the first fault.
     pub began_ms: u64,
     pub counts: Counts,

@@ -109,6 +109,11 @@ impl Closing<'_> {
 
     /// Gives up on a sale that another process then sends. The steps must not lead that process to a payment.
     pub async fn send_a_sale_that_is_given_up(&mut self) {
+        // A site that has forgotten an id cannot know that it was given up.
+        if self.forgets_ids {
+            return;
+        }
+
         let site = self.dice.pick(&sites());
         let (name, sale) = self.good_sale(site, now_ms());
         self.follow_steps(sale.clone(), true).await;
