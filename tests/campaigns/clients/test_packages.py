@@ -160,6 +160,8 @@ def test_the_python_types_match_openapi(demo: str) -> None:
         parts = schema.get("oneOf") or schema.get("allOf")
         return [leaf for part in parts for leaf in resolve(part)] if parts else [schema]
 
+    assert set(schemas["NextStep"]["enum"]) == set(typing.get_args(paxbank.NextStep))
+
     json_types = {int: "integer", str: "string", bool: "boolean", Sequence: "array", Mapping: "object"}
     derived = {"raw", "repeated", "settled", "insufficient_funds"}
     for model, name, own_fields in [
@@ -172,7 +174,7 @@ def test_the_python_types_match_openapi(demo: str) -> None:
         (paxbank.Paid, "Outcome", set()),
         (paxbank.Refunded, "Outcome", set()),
         (paxbank.Done, "Outcome", set()),
-        (paxbank.Refused, "Reason", {"accounts"}),
+        (paxbank.Refused, "Reason", {"accounts", "next_step"}),
     ]:
         properties = {key: value for part in resolve(schemas[name]) for key, value in part["properties"].items()}
         for field in dataclasses.fields(model):
