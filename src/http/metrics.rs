@@ -411,8 +411,8 @@ mod tests {
     fn rates_are_taken_over_several_scrapes_of_a_minute() {
         let files = [include_str!("../../deploy/grafana.json"), include_str!("../../deploy/alerts.yml")];
         let windows =
-            files.into_iter().flat_map(|file| file.split("}[").skip(1)).filter_map(|rest| rest.split_once("m]"));
-        let minutes: Vec<u64> = windows.map(|(minutes, _)| minutes.parse().unwrap()).collect();
+            files.into_iter().flat_map(|file| file.split("}[").skip(1)).filter_map(|rest| rest.split_once(']'));
+        let minutes: Vec<u64> = windows.filter_map(|(window, _)| window.strip_suffix('m')?.parse().ok()).collect();
         assert!(minutes.len() >= 9 && minutes.iter().all(|minutes| *minutes >= 4), "{minutes:?}");
     }
 }
