@@ -20,7 +20,18 @@ import freezegun
 import httpx
 import pytest
 from cluster import PATIENCE, Cluster
-from paxbank import AsyncClient, CertificateError, Client, Done, Paid, Refused, Request, UnavailableError, Unknown, prepare
+from paxbank import (
+    AsyncClient,
+    CertificateError,
+    Client,
+    Done,
+    Paid,
+    Refused,
+    Request,
+    UnavailableError,
+    Unknown,
+    prepare,
+)
 
 
 @pytest.fixture(scope="module")
