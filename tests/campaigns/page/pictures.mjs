@@ -15,6 +15,8 @@ const FLOATS = { harbour: 500, north: 500, station: 12, west: 500 };
 test('two sites settle a block while the third is offline', async (test) => {
     const { at } = await demo(test, '--retail');
     for (const other of ['A', 'B']) await fetch(`${at}/demo/links/${other}/C/cut`, { method: 'POST' });
+    // The replay of the first block would include ballots from before the partition.
+    await post(at, '/v1/transfers?wait=settled', { from: 'B', to: 'A', amount: 1 });
     const page = await open(test, `${at}/#/watch`, { timezoneId: 'UTC', locale: 'en-GB', viewport: { width: 1200, height: 595 } });
     await page.getByRole('button', { name: 'Pause' }).waitFor();
     await post(at, '/v1/transfers', { from: 'card-1001@A', to: 'sales@C', amount: 500, at: 'C', alone: true, reference: 'order-1' });
