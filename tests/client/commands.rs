@@ -43,7 +43,7 @@ async fn wrong_use_is_status_2_and_json_where_json_was_asked_for() {
         (&["transfer", "A", "B", "5"], "Pass --nodes 127.0.0.1:8001"),
         (&["transfer", "A", "B", "5", "--nodes", "localhost"], "Use HOST:PORT"),
         (&["status", "--nodes", "a:1 b:2"], "Use HOST:PORT, such as 127.0.0.1:8001"),
-        (&["status", "--nodes", "http://a:1"], "Use HOST:PORT, such as 127.0.0.1:8001"),
+        (&["status", "--nodes", "http://a:1"], "Use the HOST:PORT of --client-listen"),
         (&["transfer", "A", "B", "-5", "--nodes", "localhost:1"], "is negative"),
         (&["transfer", "A", "B", "1.5.2", "--nodes", "localhost:1"], "whole number"),
         (&["transfer", "A", "B"], "<AMOUNT>"),

@@ -60,12 +60,13 @@ async fn orders_that_wait_for_funds_or_other_sites_say_so() {
     bank.kill("C").await;
 
     let pay = async |query: &str, sale: Value| http.post(&format!("/v1/transfers?{query}"), &sale).await;
-    tokio::join!(
+    futures_util::future::join4(
         pay("within_ms=3000", sale("A", 500, "too-much")),
         pay("within_ms=3000", sale("B", 1, "decided-by-b")),
         pay("within_ms=6000&wait=settled", sale("A", 1, "no-quorum")),
         bank.paxbank(&["transfer", "A", "C", "500", "--reference=by-socket", "--deadline=6s"]),
-    );
+    )
+    .await;
     line_of(&bank, "too-much", "funds").await;
     line_of(&bank, "decided-by-b", "site B").await;
     line_of(&bank, "no-quorum", "settlement").await;

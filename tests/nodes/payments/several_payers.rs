@@ -211,8 +211,9 @@ async fn r10_a_retry_by_id_has_the_refunds_alone_in_a_batch_and_in_a_run() {
     assert_eq!(refunded, [Some(4), None, Some(10)]);
     let single = http.post("/v1/transfers", &body["transfers"][2]).await.1;
     assert_eq!(json!(["amount", "refunded", "balance"].map(|field| &single[field])), json!([10, 10, 84]));
-    let typed = ends(&bank, 0, &format!("transfer line@A shop@B 10 --reference R-1 --id {referred}")).await;
-    assert_eq!(typed, single, "the command line and HTTP have the same fields");
+    let mut typed = ends(&bank, 0, &format!("transfer line@A shop@B 10 --reference R-1 --id {referred}")).await;
+    typed["next_step"] = json!("final");
+    assert_eq!(typed, single, "HTTP has the fields of the command line, and a step");
     let order = Order::pay(account("line@A"), account("shop@B"), Amount::new(10)).id(plain);
     let receipt = bank.client().send(&order).await.unwrap();
     assert!(matches!(receipt.outcome, Outcome::Approved(_)) && receipt.refunded == Some(Amount::new(4)), "{receipt:?}");

@@ -41,7 +41,7 @@ async fn a_till_keeps_selling_over_https_while_the_authority_is_replaced() {
                 sell().await;
             }
         };
-        tokio::join!(wait, keep_selling);
+        futures_util::future::join(wait, keep_selling).await;
     };
 
     for step in 1..=3 {
