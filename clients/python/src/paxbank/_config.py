@@ -138,6 +138,8 @@ class Config:
         ca = settings.get("ca") or os.environ.get("PAXBANK_CA")
         self.transport = settings.get("transport")
         self._trusted = ssl.create_default_context(cadata=Path(ca).read_text()) if ca else None
+        # A forked process can deadlock in OpenSSL if it makes a context, so plain connections share this one.
+        self._without_trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         self._loading: dict[int, threading.Lock] = {}
         self._loopback_hosts = {address.host for address in addresses if is_loopback(address.host)}
         self._has_remote_node = any(not is_loopback(address.host) for address in addresses)
@@ -159,7 +161,7 @@ class Config:
             # Each process has its own lock, because a fork can copy one that is held.
             with self._loading.setdefault(os.getpid(), threading.Lock()), contextlib.suppress(OSError):
                 self._trusted = self._trusted or httpx.create_ssl_context()
-        return self._trusted or ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        return self._trusted or self._without_trust
 
     def deadline(self, seconds: float | None) -> Deadline:
         """Starts the deadline of a call."""
