@@ -163,6 +163,11 @@ impl Client {
                     match self.absence(&search, from) {
                         // The entries of a leg share a block, so a lost store cannot have had the later ones alone.
                         Absence::Never | Absence::Lost if index > 0 => break,
+                        Absence::Shadowed
+                            if search.as_ref().is_ok_and(|findings| has_only_refusals_of(leg, findings)) =>
+                        {
+                            return Fate::Absent(Absence::Never);
+                        }
                         absence => return Fate::Absent(absence),
                     }
                 }
@@ -355,6 +360,15 @@ fn is_same_kind(asked: &Details, entry: &Found) -> bool {
     let is_related =
         entry.time_ms.is_none() || fits(asked.refund_of, made.refund_of) && fits(asked.from_hold, made.from_hold);
     is_related && entry.is_hold == asked.is_hold(entry.amount)
+}
+
+/// Returns true if a search has found nothing but refusals of this leg. Each payer of a list forgets ids at its own pace,
+/// so one may still remember the refusal of an id that has expired for another.
+fn has_only_refusals_of(leg: &CheckedLeg, findings: &Findings) -> bool {
+    findings.found.iter().all(|found| {
+        let is_of_leg = leg.payers().any(|payer| payer.whole() == found.from.whole());
+        is_of_leg && matches!(found.verdict, Verdict::Refused(_))
+    })
 }
 
 /// Returns the approvals of an id for the debit accounts of a payment, in their order. Another site than the named one
