@@ -123,7 +123,12 @@ fn d10_the_sales_of_slow_shops_share_blocks() {
         let shops = ["east", "mall", "north", "south"].map(node);
         let mut bank = limited_chain(&shops, 0, 1).await;
         let cards = join_all(shops.map(|shop| card_of(&bank, shop, 0))).await;
+
+        // A restarted shop asks the voter of its last promise, and only one voter can put all sales into one block.
+        sleep(Duration::from_secs(3)).await;
+        bank.0.node(node("A")).unwrap().collect().await.unwrap();
         restart_slow(&mut bank, &shops).await;
+
         let before = bank.0.record.borrow().chain.tip().clone();
         for (shop, card) in shops.into_iter().zip(cards) {
             sell(&bank, shop, card).await;

@@ -28,11 +28,17 @@ const PEER_OF_0_9_0: u32 = 9;
 fn play(address: String, own: Hello, proposed: mpsc::UnboundedSender<Change>) -> JoinHandle<()> {
     actix_rt::spawn(async move {
         let mut link = Stranger::at(address).await;
-        link.send(&Message::from(own.clone())).await;
+
+        // Like a real founder, the node begins as a baby, from which its peers learn the limit of the level (L12).
+        let mut as_baby = Some(Hello { votes: false, ..own.clone() });
+        link.send(&Message::from(as_baby.clone().unwrap())).await;
         while let Some(message) = link.receive().await {
             match message {
                 Message::Hello(theirs) => {
                     let known = KnownOfYou { incarnation: Some(theirs.incarnation), ..KnownOfYou::default() };
+                    if let Some(baby) = as_baby.take() {
+                        link.send(&Message::from(Hello { known: known.clone(), ..baby })).await;
+                    }
                     link.send(&Message::from(Hello { known, ..own.clone() })).await;
                 }
                 Message::ReconcileRequest(_) => {
@@ -175,7 +181,7 @@ async fn r21_metadata_is_rejected_while_any_node_could_not_read_it() {
     let sale = client::Order::pay(account("A"), account("C"), Amount::new(5)).metadata("model", "large");
     let error = client.send(&sale.within(PATIENCE)).await.unwrap_err();
     assert_eq!(error.code(), "version");
-    assert!(error.to_string().contains("B runs an old version"), "{error}");
+    assert!(error.to_string().contains("Once all nodes run paxbank 0.10.0"), "{error}");
 
     let status = bank.client("A", OF_0_4_0).await.status().await;
     assert_eq!((status.height, status.log), (Height(0), Some(0)), "nothing is paid, and no level is raised");

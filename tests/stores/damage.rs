@@ -250,11 +250,11 @@ fn a_record_of_a_newer_format_is_refused_by_name() {
         for key in fill(fixture) {
             let intact = fixture.get(&key).unwrap();
             let mut rest = intact[16..].to_vec();
-            rest[0] = 9;
+            rest[0] = 99;
             let sum = Hasher::new("paxos-banking record").text(&key).bytes(&rest).finish();
             fixture.put(&key, Some([&sum.as_bytes()[..16], &rest].concat()));
             match load(fixture) {
-                Err(StoreError::NewerFormat { key: named, found: 9, .. }) => assert_eq!(named, key),
+                Err(StoreError::NewerFormat { key: named, found: 99, .. }) => assert_eq!(named, key),
                 other => panic!("{key}: {other:?}"),
             }
             fixture.put(&key, Some(intact));
