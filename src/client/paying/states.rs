@@ -107,10 +107,10 @@ impl Client {
             };
 
             // A retry gets the first approval, although the account's state may have changed since.
-            if let Outcome::Approved(Approval { origin, .. }) = receipt.outcome
+            if let Outcome::Approved(approval) = receipt.outcome
                 && (may_repeat_id || receipt.id.is_some_and(|first| first != id))
             {
-                receipt.state = self.present_state(account.whole(), origin).await;
+                receipt.state = self.present_state(account.whole(), approval).await;
             }
             Ok(receipt)
         })
@@ -336,14 +336,16 @@ impl Client {
         (!balance.state.is_open()).then_some(Cause::Frozen)
     }
 
-    /// Returns the state of an account as `node` knows it, or another site if that does not respond.
-    async fn present_state(&self, account: AccountId, node: NodeId) -> Option<AccountState> {
-        let seen = self.seen();
+    /// Returns the state of an account as the site of an approval knows it, or another site if that does not respond.
+    async fn present_state(&self, account: AccountId, approval: Approval) -> Option<AccountState> {
+        // Only its own site knows an unsettled change. A node with a longer chain would report it as undone.
+        let is_settled = approval.height.is_some();
+        let seen = if is_settled { self.seen() } else { Height(0) };
 
         // Only a local read finds an account whose opening is not settled yet.
         for read in [ReadLevel::Settled, ReadLevel::Local] {
             let ask = |within| CallBody::Balance { account, read, seen, within_ms: millis(within) };
-            match self.ask(Some(node), true, SITE_WITHIN, ask).await {
+            match self.ask(Some(approval.origin), is_settled, SITE_WITHIN, ask).await {
                 Ok((_, ReplyBody::Balance(balance))) => return Some(balance.state),
                 Err(error) if error.code() == "unknown_account" => {}
                 _ => break,

@@ -133,6 +133,21 @@ async fn an_offline_node_sends_everybody_but_its_own_tills_to_another_node() {
 }
 
 #[tokio::test]
+async fn a_freeze_at_an_offline_site_is_not_reported_as_undone_by_a_longer_chain() {
+    let bank = bank(100, &["C"]).await;
+    let http = Http::of(&bank, "C").await;
+    ends(&bank, 0, "transfer C card@C 10 --open --reference sold --wait settled").await;
+    bank.settled().await;
+
+    // The server of C still reaches the client port of A, and so sees the next block.
+    bank.set_around("C", Way::Cut);
+    assert_eq!(http.post("/v1/transfers?wait=settled", &payment("A", "B", 1, "ahead")).await.0, 200);
+    let freeze = with_id(&bank, json!({ "state": "frozen", "at": "C" }));
+    let frozen = http.post("/v1/accounts/card@C/state?wait=local", &freeze).await;
+    assert_has(&frozen, 200, &json!({ "state": "frozen" }));
+}
+
+#[tokio::test]
 async fn the_failure_of_one_row_stops_only_a_group() {
     let mut bank = bank(100, &["A"]).await;
     let http = Http::of(&bank, "A").await;
