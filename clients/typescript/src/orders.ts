@@ -321,8 +321,12 @@ export class Row {
     /** Returns true if a refusal may be due to a stall or to a lost attempt, so that a new try may pay. */
     #mayBeLate({ code, next_step, raw }: Refused): boolean {
         if (code !== 'too_late') return false;
-        // Failing over must not make a payer without funds wait for a second limit.
+
+        // A node that forwards to a stalled home loses an attempt of its own, and then gets the remembered refusal.
         const hasFunds = (raw.reason?.spendable ?? 0n) >= (raw.amount || 1n);
+        if (hasFunds && raw.id_known && raw.next_step) return true;
+
+        // Failing over must not make a payer without funds wait for a second limit.
         const hasWaitedForFunds = raw.next_step === 'final' && !raw.id_known && !hasFunds;
         const lost = [...this.order.openAttempts].filter(({ isLost }) => isLost);
         return next_step === 'new_id' || lost.some(({ isCutShort }) => !(isCutShort && hasWaitedForFunds));

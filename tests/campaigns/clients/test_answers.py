@@ -148,6 +148,11 @@ def test_failing_over_does_not_make_a_payer_without_funds_wait_twice(stage: Stag
     assert (stage.call("pay", SALE, deadline=6)["status"], stage.ids()) == ("paid", 2)
 
 
+def test_an_own_id_is_renewed_after_a_stall_behind_a_forwarding_node(stage: Stage) -> None:
+    stage.set([outcome("refused", "final", amount=5, id_known=True, reason={"code": "too_late", "spendable": 5}), PAID])
+    assert (stage.call("pay", SALE)["status"], stage.ids()) == ("paid", 2)
+
+
 @pytest.mark.parametrize(
     ("answers", "expected", "requests"),
     [

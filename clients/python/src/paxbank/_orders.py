@@ -286,9 +286,14 @@ class Row:
         """Returns true if a refusal may be due to a stall or to a lost attempt, so that a new try may pay."""
         if refusal.code != "too_late":
             return False
-        # Failing over must not make a payer without funds wait for a second limit.
+
+        # A node that forwards to a stalled home loses an attempt of its own, and then gets the remembered refusal.
         raw = refusal.raw
         has_funds = (raw["reason"].get("spendable") or 0) >= (raw.get("amount") or 1)
+        if has_funds and raw.get("id_known") and raw.get("next_step"):
+            return True
+
+        # Failing over must not make a payer without funds wait for a second limit.
         has_waited_for_funds = raw.get("next_step") == "final" and not (raw.get("id_known") or has_funds)
         lost = [attempt for attempt in self.order.open_attempts if attempt.is_lost]
         return refusal.next_step == "new_id" or any(not (one.is_cut_short and has_waited_for_funds) for one in lost)
