@@ -23,7 +23,7 @@ pub const LATENCIES_MS: [u64; 14] = [1, 2, 5, 10, 20, 50, 100, 200, 500, 1_000, 
 pub(crate) const SYNCS_US: Buckets =
     [100, 250, 500, 1_000, 2_500, 5_000, 10_000, 25_000, 50_000, 100_000, 250_000, 1_000_000, 2_500_000, 10_000_000];
 
-/// One number for each bucket of a histogram.
+/// A number for each bucket of a histogram.
 pub(crate) type Buckets = [u64; LATENCIES_MS.len()];
 
 /// The count in each bucket, the count above the last bound, and the sum in seconds.

@@ -46,7 +46,7 @@ pub(super) struct FailureBody {
     code: &'static str,
     /// Description and advice, for people.
     message: String,
-    /// The same step as beside `error`, for callers that keep only this object.
+    /// A copy of the step beside `error`, for callers that keep only this object.
     next_step: NextStep,
     /// Present if the site has not accepted the request's id, because the time in it is too far ahead of the site's clock.
     #[serde(skip_serializing_if = "std::ops::Not::not")]

@@ -27,7 +27,7 @@ pub(crate) struct StoredLimit {
     pub(crate) met: BTreeSet<NodeId>,
 }
 
-/// One node's knowledge of the limit.
+/// A node's knowledge of the limit.
 pub(crate) struct LevelLimit {
     me: NodeId,
     store: StoredLimit,

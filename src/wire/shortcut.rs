@@ -68,7 +68,7 @@ pub(crate) struct DirectReply {
     pub(crate) failure: Option<Failure>,
     /// All further units of the bank, because replies may be read in any order.
     pub(crate) further_units: Vec<FurtherUnit>,
-    /// What the order has waited for at the node.
+    /// The causes of the order's delay at the node.
     pub(crate) delays: Delays,
 }
 

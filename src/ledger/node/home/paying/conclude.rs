@@ -90,7 +90,7 @@ impl Home {
         let Request { id, from, .. } = pending.order.legs[0].payment.request;
         let first = needs.is_empty().then_some((id, from));
 
-        // The same block opens the parts of all payers of a list, so that they can get money next (S5, S8).
+        // Open the parts of all payers of a list in one block, so that they can get money next (S5, S8).
         let mut listed = Vec::new();
         if !needs.is_empty() {
             let lists = pending.order.legs.iter().filter(|leg| leg.has_choice_of_payers());
