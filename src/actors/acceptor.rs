@@ -208,5 +208,4 @@ impl AcceptorActor {
 }
 
 #[cfg(test)]
-#[path = "acceptor_tests.rs"]
 mod tests;

@@ -372,5 +372,4 @@ impl Handler<Applied> for IndexActor {
 }
 
 #[cfg(test)]
-#[path = "index_tests.rs"]
 mod tests;

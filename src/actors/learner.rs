@@ -69,5 +69,4 @@ impl Handler<Stop> for LearnerActor {
 }
 
 #[cfg(test)]
-#[path = "learner_tests.rs"]
 mod tests;

@@ -85,5 +85,4 @@ impl<A> Outbox<A> {
 }
 
 #[cfg(test)]
-#[path = "outbox_tests.rs"]
 mod tests;

@@ -461,5 +461,4 @@ impl PeerLinkActor {
 }
 
 #[cfg(test)]
-#[path = "peer_link_tests.rs"]
 mod tests;

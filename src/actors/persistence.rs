@@ -666,5 +666,4 @@ fn missing_store_message(cause: &str, has_only_copy: bool) -> String {
 }
 
 #[cfg(test)]
-#[path = "persistence_tests.rs"]
 mod tests;

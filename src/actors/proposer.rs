@@ -332,5 +332,4 @@ fn log_action(action: &ProposerAction) {
 }
 
 #[cfg(test)]
-#[path = "proposer_tests.rs"]
 mod tests;

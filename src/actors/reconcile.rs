@@ -369,5 +369,4 @@ impl ReconcileActor {
 }
 
 #[cfg(test)]
-#[path = "reconcile_tests.rs"]
 mod tests;

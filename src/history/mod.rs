@@ -20,7 +20,6 @@ mod violation;
 mod witness;
 
 #[cfg(test)]
-#[path = "tests.rs"]
 mod tests;
 
 use std::collections::BTreeMap;

@@ -370,5 +370,4 @@ fn check_permissions(path: &Path) -> Result<(), AccessFileError> {
 }
 
 #[cfg(test)]
-#[path = "access_file_tests.rs"]
 mod tests;

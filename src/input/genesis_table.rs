@@ -239,5 +239,4 @@ impl From<TextError> for TableError {
 }
 
 #[cfg(test)]
-#[path = "genesis_table_tests.rs"]
 mod tests;

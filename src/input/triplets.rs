@@ -400,5 +400,4 @@ fn no_transfer(row: &str, parts: &[&str]) -> TripletFault {
 }
 
 #[cfg(test)]
-#[path = "triplets_tests.rs"]
 mod tests;

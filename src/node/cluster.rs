@@ -404,5 +404,4 @@ impl Handler<Forget> for EventBoard {
 }
 
 #[cfg(test)]
-#[path = "cluster_tests.rs"]
 mod tests;

@@ -362,5 +362,4 @@ fn show(ballot: Option<Ballot>) -> String {
 }
 
 #[cfg(test)]
-#[path = "acceptor_tests.rs"]
 mod tests;

@@ -517,5 +517,4 @@ impl Link {
 }
 
 #[cfg(test)]
-#[path = "handshake_tests.rs"]
 mod tests;

@@ -626,5 +626,4 @@ fn blocks_after(known: Height, response: &BlocksResponse) -> Vec<Arc<Block>> {
 }
 
 #[cfg(test)]
-#[path = "reconcile_tests.rs"]
 mod tests;

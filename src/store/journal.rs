@@ -467,5 +467,4 @@ pub(super) fn peer_field(node: NodeId) -> String {
 }
 
 #[cfg(test)]
-#[path = "journal_tests.rs"]
 mod tests;

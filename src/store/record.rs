@@ -410,5 +410,4 @@ fn checksum(key: &str, rest: &[u8]) -> [u8; CHECKSUM_BYTES] {
 }
 
 #[cfg(test)]
-#[path = "record_tests.rs"]
 mod tests;

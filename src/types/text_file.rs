@@ -343,5 +343,4 @@ fn comment_start(line: &[u8]) -> Option<usize> {
 }
 
 #[cfg(test)]
-#[path = "text_file_tests.rs"]
 mod tests;

@@ -215,5 +215,4 @@ impl fmt::Display for Sum {
 }
 
 #[cfg(test)]
-#[path = "unit_tests.rs"]
 mod tests;

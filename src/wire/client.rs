@@ -186,5 +186,4 @@ pub enum ReadLevel {
 }
 
 #[cfg(test)]
-#[path = "client_tests.rs"]
 mod tests;

@@ -95,5 +95,4 @@ impl LedgerActor {
 }
 
 #[cfg(test)]
-#[path = "examine_tests.rs"]
 mod tests;

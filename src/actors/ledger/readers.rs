@@ -342,5 +342,4 @@ impl Handler<ReadMembers> for LedgerActor {
 }
 
 #[cfg(test)]
-#[path = "readers_tests.rs"]
 mod tests;

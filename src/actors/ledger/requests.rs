@@ -259,5 +259,4 @@ impl Handler<StopWaiting> for LedgerActor {
 }
 
 #[cfg(test)]
-#[path = "requests_tests.rs"]
 mod tests;

@@ -83,5 +83,4 @@ impl LedgerActor {
 }
 
 #[cfg(test)]
-#[path = "units_tests.rs"]
 mod tests;

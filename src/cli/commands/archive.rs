@@ -380,5 +380,4 @@ fn reason(error: &serde_json::Error) -> String {
 }
 
 #[cfg(test)]
-#[path = "archive_tests.rs"]
 mod tests;

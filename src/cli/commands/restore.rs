@@ -383,5 +383,4 @@ fn report(longest: &RestoreSource, restored: &Restored, genesis: &Genesis, file:
 }
 
 #[cfg(test)]
-#[path = "restore_tests.rs"]
 mod tests;

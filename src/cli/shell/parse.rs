@@ -249,5 +249,4 @@ pub(crate) fn nearest(word: &str, grammar: Grammar) -> Option<&'static str> {
 }
 
 #[cfg(test)]
-#[path = "parse_tests.rs"]
 mod tests;

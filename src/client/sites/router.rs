@@ -468,5 +468,4 @@ fn may_be_contradicted(receipt: &Receipt, kind: SiteRequestKind, part: AccountId
 }
 
 #[cfg(test)]
-#[path = "router_tests.rs"]
 mod tests;

@@ -386,5 +386,4 @@ impl<V: fmt::Debug> fmt::Debug for Accounts<V> {
 }
 
 #[cfg(test)]
-#[path = "accounts_tests.rs"]
 mod tests;

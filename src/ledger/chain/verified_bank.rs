@@ -114,5 +114,4 @@ impl VerifiedBank {
 }
 
 #[cfg(test)]
-#[path = "verified_bank_tests.rs"]
 mod tests;

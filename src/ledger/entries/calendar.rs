@@ -194,5 +194,4 @@ impl fmt::Display for ZoneName {
 }
 
 #[cfg(test)]
-#[path = "calendar_tests.rs"]
 mod tests;

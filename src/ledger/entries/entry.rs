@@ -389,5 +389,4 @@ impl Details {
 }
 
 #[cfg(test)]
-#[path = "entry_tests.rs"]
 mod tests;

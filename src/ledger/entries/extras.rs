@@ -360,5 +360,4 @@ fn room_of(details: &Details) -> usize {
 }
 
 #[cfg(test)]
-#[path = "extras_tests.rs"]
 mod tests;

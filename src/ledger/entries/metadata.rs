@@ -245,5 +245,4 @@ impl FromStr for MetadataKeys {
 }
 
 #[cfg(test)]
-#[path = "metadata_tests.rs"]
 mod tests;

@@ -311,5 +311,4 @@ impl DueMark {
 }
 
 #[cfg(test)]
-#[path = "schedule_tests.rs"]
 mod tests;

@@ -295,5 +295,4 @@ impl Checkpoint {
 }
 
 #[cfg(test)]
-#[path = "checkpoint_tests.rs"]
 mod tests;

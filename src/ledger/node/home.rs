@@ -63,9 +63,6 @@ mod links;
 mod local;
 mod members;
 mod mode;
-#[cfg(test)]
-#[path = "home/names_tests.rs"]
-mod names;
 mod open;
 mod own_entry;
 mod parts;
@@ -76,9 +73,6 @@ mod released;
 mod repeating;
 mod schedules;
 mod settling;
-#[cfg(test)]
-#[path = "home/sites_tests.rs"]
-mod sites;
 mod step;
 mod successors;
 #[cfg(feature = "cli")]
@@ -406,5 +400,4 @@ impl Home {
 }
 
 #[cfg(test)]
-#[path = "home_tests.rs"]
 mod tests;

@@ -614,5 +614,4 @@ fn credit_account(operation: &Operation) -> AccountId {
 }
 
 #[cfg(test)]
-#[path = "memory_tests.rs"]
 mod tests;

@@ -201,5 +201,4 @@ impl OrderHistory<'_> {
 }
 
 #[cfg(test)]
-#[path = "order_history_tests.rs"]
 mod tests;

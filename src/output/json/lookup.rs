@@ -198,5 +198,4 @@ impl OutcomeJson {
 }
 
 #[cfg(test)]
-#[path = "lookup_tests.rs"]
 mod tests;

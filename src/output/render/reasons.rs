@@ -256,5 +256,4 @@ fn time_text(unix_seconds: u64) -> String {
 }
 
 #[cfg(test)]
-#[path = "reasons_tests.rs"]
 mod tests;

@@ -313,5 +313,4 @@ impl OpenSettle {
 }
 
 #[cfg(test)]
-#[path = "shop_tests.rs"]
 mod tests;

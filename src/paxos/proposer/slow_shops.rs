@@ -194,5 +194,4 @@ impl Proposer {
 }
 
 #[cfg(test)]
-#[path = "slow_shops_tests.rs"]
 mod tests;

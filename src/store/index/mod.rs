@@ -21,8 +21,6 @@ mod entries;
 mod filter;
 mod key_table;
 mod keys;
-#[cfg(test)]
-mod lists_tests;
 mod names;
 mod new_references;
 mod past;
@@ -35,8 +33,6 @@ mod rows;
 mod sales;
 mod side_files;
 mod snapshot;
-#[cfg(test)]
-mod start_tests;
 mod sums;
 #[cfg(test)]
 pub(crate) mod tests;

@@ -1,5 +1,8 @@
 //! Compares the index with a simple model of its blocks, also after cuts and restarts.
 
+mod lists;
+mod start;
+
 use std::collections::BTreeMap;
 use std::path::Path;
 use std::sync::Arc;

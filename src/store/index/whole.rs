@@ -123,5 +123,4 @@ fn is_internal(entry: &StatementEntry, part: AccountId, parts: &[AccountId]) -> 
 }
 
 #[cfg(test)]
-#[path = "whole_tests.rs"]
 mod tests;

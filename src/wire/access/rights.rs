@@ -285,5 +285,4 @@ impl Rights {
 }
 
 #[cfg(test)]
-#[path = "rights_tests.rs"]
 mod tests;

@@ -359,5 +359,4 @@ impl Clock {
 }
 
 #[cfg(test)]
-#[path = "clock_tests.rs"]
 mod tests;

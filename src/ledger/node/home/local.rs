@@ -18,7 +18,7 @@ mod places;
 mod schedules;
 mod search;
 #[cfg(test)]
-mod start_tests;
+mod tests;
 
 use super::Mode;
 use super::book::Book;

@@ -248,7 +248,4 @@ impl Home {
 }
 
 #[cfg(test)]
-#[path = "open/new_accounts_tests.rs"]
-mod new_accounts;
-#[cfg(test)]
 mod tests;

@@ -363,5 +363,4 @@ impl Shelf {
 }
 
 #[cfg(test)]
-#[path = "shelf_tests.rs"]
 mod tests;

@@ -252,5 +252,4 @@ impl SurvivingLog {
 }
 
 #[cfg(test)]
-#[path = "continuation_tests.rs"]
 mod tests;

@@ -134,5 +134,4 @@ impl HoldList {
 }
 
 #[cfg(test)]
-#[path = "lists_tests.rs"]
 mod tests;

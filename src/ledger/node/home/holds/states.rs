@@ -80,5 +80,4 @@ pub(in crate::ledger::node::home) fn grounds_against_state(
 }
 
 #[cfg(test)]
-#[path = "states_tests.rs"]
 mod tests;

@@ -224,7 +224,7 @@ mod tests {
 
     #[test]
     fn e7_only_a_sweep_that_is_due_and_goes_to_the_account_of_a_present_or_replaced_rule_is_free() {
-        use crate::ledger::node::home::sites::{Sites, account};
+        use crate::ledger::node::home::tests::sites::{Sites, account};
         use crate::ledger::{AccountOrder, Change, End, ExpiryRule, LEVEL_WITH_SCHEDULES, Order, Schedule, Wait};
 
         const END_MS: u64 = 1_800_000_000_000;

@@ -117,5 +117,4 @@ impl LocalBank {
 }
 
 #[cfg(test)]
-#[path = "level_tests.rs"]
 mod tests;

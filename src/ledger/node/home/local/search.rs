@@ -229,5 +229,4 @@ fn hash_of(key: &LogKey<'_>) -> u32 {
 }
 
 #[cfg(test)]
-#[path = "search_tests.rs"]
 mod tests;

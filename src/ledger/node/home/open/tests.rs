@@ -1,3 +1,5 @@
+mod new_accounts;
+
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 

@@ -437,5 +437,4 @@ fn largest_needs(mut needs: Vec<Need>) -> Vec<Need> {
 }
 
 #[cfg(test)]
-#[path = "attempt_tests.rs"]
 mod tests;

@@ -346,5 +346,4 @@ fn is_passed_over(leg: &Leg, grounds: &Grounds) -> bool {
 }
 
 #[cfg(test)]
-#[path = "bill_tests.rs"]
 mod tests;

@@ -216,5 +216,4 @@ fn missing_accounts(request: &Request, accounts: TransferAccounts) -> impl Itera
 }
 
 #[cfg(test)]
-#[path = "rules_tests.rs"]
 mod tests;

@@ -147,5 +147,4 @@ impl Tracer<'_> {
 }
 
 #[cfg(test)]
-#[path = "tracing_tests.rs"]
 mod tests;

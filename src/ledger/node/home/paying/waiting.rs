@@ -209,11 +209,4 @@ impl Home {
 }
 
 #[cfg(test)]
-#[path = "due_tests.rs"]
-mod due;
-#[cfg(test)]
-#[path = "waiting_tests.rs"]
 mod tests;
-#[cfg(test)]
-#[path = "units_tests.rs"]
-mod units;

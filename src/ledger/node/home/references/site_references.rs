@@ -137,5 +137,4 @@ impl References {
 }
 
 #[cfg(test)]
-#[path = "site_references_tests.rs"]
 mod tests;

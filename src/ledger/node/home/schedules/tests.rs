@@ -1,11 +1,11 @@
-mod renewal_tests;
-mod timing_tests;
+mod renewal;
+mod timing;
 
 use std::collections::BTreeSet;
 
 use crate::ledger::entries::calendar::DAY_MS;
 use crate::ledger::node::effect::Effect;
-use crate::ledger::node::home::sites::{Sites, account, outcomes, payment};
+use crate::ledger::node::home::tests::sites::{Sites, account, outcomes, payment};
 use crate::ledger::node::home::tests::{node, ticket};
 use crate::ledger::node::home::{Home, HomeAction};
 use crate::ledger::{

@@ -184,5 +184,4 @@ impl Checkpoints {
 }
 
 #[cfg(test)]
-#[path = "saving_tests.rs"]
 mod tests;
