@@ -19,11 +19,11 @@ use std::time::Duration;
 use actix::{Actor, ActorContext, AsyncContext, Context, Handler, Recipient, SpawnHandle};
 use tracing::{debug, info_span};
 
-use super::distance::Distances;
-use super::lasting::LastingWarning;
 use super::message::{Durable, Examine, ROLE_MAILBOX, RoleMessage, Stop};
-use super::neighbours::Neighbours;
-use super::outbox::Outbox;
+use super::shared::distance::Distances;
+use super::shared::lasting::LastingWarning;
+use super::shared::neighbours::Neighbours;
+use super::shared::outbox::Outbox;
 use crate::ledger::Voters;
 use crate::ledger::effect::Effect;
 use crate::paxos::proposer::NO_REQUEST;

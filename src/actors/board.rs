@@ -25,7 +25,7 @@ pub(crate) use time::{TimeKeeper, TimeKnown};
 
 use super::index::IndexHealth;
 use super::message::Applied;
-use super::time_left::BlockProgress;
+use super::shared::time_left::BlockProgress;
 use crate::ledger::Totals;
 use crate::ledger::effect::HaltReason;
 use crate::paxos::liaison::SiteState;

@@ -19,9 +19,9 @@ use tokio::sync::{oneshot, watch};
 use tokio::time::Instant;
 use tracing::{info, warn};
 
-use super::counts::{CountWith, Counts};
 use super::message::{Applied, BlocksRead, BlocksReader, ReadBlocks, ReadHead};
-use super::time_left::BlockProgress;
+use super::shared::counts::{CountWith, Counts};
+use super::shared::time_left::BlockProgress;
 use crate::ledger::{Block, Genesis};
 use crate::paxos::BlocksRequest;
 use crate::store::index::{IndexThread, Question, Reached, ReferenceFilter};

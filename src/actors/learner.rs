@@ -18,7 +18,7 @@ use actix::{Actor, ActorContext, Context, Handler};
 use tracing::debug;
 
 use super::message::{ROLE_MAILBOX, Stop};
-use super::neighbours::Neighbours;
+use super::shared::neighbours::Neighbours;
 use crate::paxos::roles::ToLearner;
 use crate::paxos::{Learner, LearnerAction};
 

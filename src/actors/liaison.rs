@@ -10,10 +10,10 @@ use std::time::Duration;
 
 use actix::{Actor, ActorContext, AsyncContext, Context, Handler, Message as ActixMessage, Recipient, SpawnHandle};
 
-use super::distance::Distances;
-use super::links::LinkPort;
 use super::message::{ROLE_MAILBOX, Stop};
-use super::neighbours::Neighbours;
+use super::shared::distance::Distances;
+use super::shared::links::LinkPort;
+use super::shared::neighbours::Neighbours;
 use crate::ledger::Voters;
 use crate::paxos::liaison::{BEAT, Liaison, LiaisonTimer, RelayedSite, ShopMessage};
 use crate::paxos::roles::{RoleStep, ToLiaison};

@@ -6,6 +6,7 @@
 //! - [`TcpNetwork`], [`Board`]: the sockets of peers, and the node's status. Clients are served by `src/service`.
 //! - [`message`]: what can be sent to them. [`crate::node`] starts them all, and [`crate::node::testing`] a single
 //!   role.
+//! - `shared`: the helpers that several actors use.
 //!
 //! Each role except Persistence passes its messages to its *core*, a state machine without I/O, which returns records
 //! to write and actions to perform. In the roles that write, `enqueue` puts these effects into the [`outbox`], and
@@ -16,40 +17,25 @@
 //! other only through messages. The actors that serve clients and sockets also share some state, such as the counters
 //! of the metrics, the rights of clients, the health of the index, and when each connection was last active.
 
-pub(crate) mod accept;
 pub mod acceptor;
-pub(crate) mod advice;
 #[doc(hidden)]
 pub mod board;
-pub(crate) mod counts;
-#[doc(hidden)]
-pub mod distance;
 pub(crate) mod index;
-pub(crate) mod lasting;
 pub mod learner;
 pub mod ledger;
 #[doc(hidden)]
 pub mod liaison;
-#[doc(hidden)]
-pub mod links;
 pub mod message;
 #[doc(hidden)]
 pub mod narration;
-pub(crate) mod neighbours;
 #[doc(hidden)]
 pub mod network;
-#[doc(hidden)]
-pub mod outbox;
 pub mod peer_link;
 pub mod persistence;
 pub mod proposer;
 pub mod reconcile;
 mod released;
-#[doc(hidden)]
-pub mod steady;
-pub(crate) mod store_health;
-pub(crate) mod task;
-mod time_left;
+pub(crate) mod shared;
 
 pub use acceptor::AcceptorActor;
 pub use board::Board;
@@ -63,3 +49,5 @@ pub use reconcile::ReconcileActor;
 pub use released::ListenerActor;
 #[doc(hidden)]
 pub use released::{client_connection, listener};
+#[doc(hidden)]
+pub use shared::{distance, links, outbox, steady};

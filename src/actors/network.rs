@@ -28,12 +28,12 @@ use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{Semaphore, oneshot, watch};
 use tracing::debug;
 
-use super::accept::{AcceptedStream, ForwardedClient, LogLimiter};
 use super::board::{PeerTrouble, Relayed, SiteClosed, SiteEvent, StoreShown};
 use super::liaison::{IncomingShop, ToShopNetwork};
 use super::message::Outgoing;
-use super::task::Task;
-use crate::actors::links::LinkPort;
+use super::shared::accept::{AcceptedStream, ForwardedClient, LogLimiter};
+use super::shared::task::Task;
+use crate::actors::shared::links::LinkPort;
 use crate::ledger::voters::NODES_MAX;
 use crate::types::entropy::Entropy;
 use crate::types::{Epoch, Incarnation, NodeId};

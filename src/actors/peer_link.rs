@@ -23,17 +23,17 @@ use actix::{Actor, ActorContext, AsyncContext, Context, Handler, Message as Acti
 use tokio::time::Instant;
 use tracing::{info, warn};
 
-use super::accept::LogLimiter;
-use super::distance::{Arriving, Distance, ROUND_TRIP_MAX, RoundTripTimer};
 use super::liaison::{IncomingShop, ToShopNetwork};
 use super::message::{
     Connected, Durable, HelloHeard, Incoming, Introduce, Introduced, Introduction, LinkChanged, Outgoing, ROLE_MAILBOX,
     RoleMessage, Stop,
 };
 use super::narration::LinkNarrator;
-use super::neighbours::Neighbours;
-use super::outbox::Outbox;
-use crate::actors::advice::link_refusal_text;
+use super::shared::accept::LogLimiter;
+use super::shared::distance::{Arriving, Distance, ROUND_TRIP_MAX, RoundTripTimer};
+use super::shared::neighbours::Neighbours;
+use super::shared::outbox::Outbox;
+use crate::actors::shared::advice::link_refusal_text;
 use crate::ledger::effect::Effect;
 use crate::paxos::handshake::{Link, LinkAction, LinkRefusal};
 use crate::paxos::liaison::{Serial, ShopMessage};

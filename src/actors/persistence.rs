@@ -22,15 +22,15 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tracing::{debug, error, info};
 
-use super::advice::store_error_text;
-use super::counts::{CountWith, Counts};
-use super::lasting::LastingWarning;
 use super::message::{
     BlocksReader, CloseStore, Durable, Halt, IsHindered, Persist, ROLE_MAILBOX, ReadBlocks, ReadHead, Stop,
     StoreMissing, StoreView, UseLevelLimit,
 };
-use super::store_health::StoreHealth;
-use super::task::next_turn;
+use super::shared::advice::store_error_text;
+use super::shared::counts::{CountWith, Counts};
+use super::shared::lasting::LastingWarning;
+use super::shared::store_health::StoreHealth;
+use super::shared::task::next_turn;
 use crate::ledger::effect::{HaltReason, Record, Urgency};
 use crate::store::{DamagedBlocks, Head, Journal, Plan, StoreError, StoreFuture, StoreHost};
 use crate::types::Height;

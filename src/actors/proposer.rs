@@ -24,10 +24,10 @@ use std::time::Duration;
 use actix::{Actor, ActorContext, AsyncContext, Context, Handler, SpawnHandle};
 use tracing::{debug, info, info_span};
 
-use super::counts::{CountWith, Counts};
-use super::distance::Distances;
 use super::message::{ROLE_MAILBOX, Stop};
-use super::neighbours::Neighbours;
+use super::shared::counts::{CountWith, Counts};
+use super::shared::distance::Distances;
+use super::shared::neighbours::Neighbours;
 use crate::ledger::{Composition, Value};
 use crate::paxos::proposer::{NO_REQUEST, SLOW_SHOPS_TICK};
 use crate::paxos::roles::{RoleStep, ToProposer};

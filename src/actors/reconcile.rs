@@ -27,12 +27,12 @@ use tracing::{info, warn};
 
 use self::repair::{BlockRepair, REPAIR_INTERVAL};
 use self::request_size::RequestSize;
-use super::distance::Distances;
-use super::lasting::LastingWarning;
 use super::message::{BlocksReader, Durable, LinkChanged, ROLE_MAILBOX, ReadBlocks, RoleMessage, Stop, StoredRead};
-use super::neighbours::Neighbours;
-use super::outbox::Outbox;
-use crate::actors::advice::store_error_text;
+use super::shared::distance::Distances;
+use super::shared::lasting::LastingWarning;
+use super::shared::neighbours::Neighbours;
+use super::shared::outbox::Outbox;
+use crate::actors::shared::advice::store_error_text;
 use crate::ledger::effect::Effect;
 use crate::paxos::reconcile::{Reconcile, ReconcileAction, ReconcileTimer, Standing};
 use crate::paxos::roles::{ReconcileTask, RoleStep, ToReconcile};

@@ -3,7 +3,7 @@
 pub(super) mod orders;
 pub(super) mod role_messages;
 
-use super::outbox::Outbox;
+use super::shared::outbox::Outbox;
 pub use crate::service as client_connection;
 pub use crate::service::listener::{self, ListenerActor};
 

@@ -7,7 +7,7 @@ use clap::Args;
 use serde_json::json;
 
 use super::{CommandFailure, RedisLogin, Report};
-use crate::actors::advice::{store_error_lines, store_error_text};
+use crate::actors::shared::advice::{store_error_lines, store_error_text};
 use crate::input::genesis_file::{self, GenesisFileError};
 use crate::ledger::Genesis;
 use crate::output::render::set_balances;

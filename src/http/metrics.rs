@@ -22,7 +22,7 @@ use super::ServerState;
 use super::Watched;
 use super::answer::{Problem, Problems};
 use super::clients::HttpCaller;
-use crate::actors::counts::{Buckets, ENDS, HistogramValues, LATENCIES_MS, SYNCS_US};
+use crate::actors::shared::counts::{Buckets, ENDS, HistogramValues, LATENCIES_MS, SYNCS_US};
 use crate::ledger::{DebtsPage, LimitUse, SiteAllowance};
 use crate::node::monitor::{Hindrance, Monitor, NO_INDEX};
 use crate::store::room::free_bytes;

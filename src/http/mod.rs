@@ -78,7 +78,7 @@ use utoipa_actix_web::AppExt as _;
 use self::clients::Clients;
 pub(crate) use self::demo::DemoFront;
 use self::pool::ClientPool;
-use crate::actors::steady::SteadyClock;
+use crate::actors::shared::steady::SteadyClock;
 use crate::client::OwnNode;
 use crate::node::monitor::Monitor;
 use crate::types::NodeId;

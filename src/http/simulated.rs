@@ -18,7 +18,7 @@ use tokio::sync::{mpsc, oneshot};
 
 use super::{Application, Front};
 use crate::actors::board::Board;
-use crate::actors::steady::SteadyClock;
+use crate::actors::shared::steady::SteadyClock;
 use crate::client::OwnNode;
 use crate::ledger::Genesis;
 use crate::node::Node;

@@ -9,7 +9,7 @@ use serde::Deserialize;
 use tokio::time::{Instant, sleep};
 use utoipa::{IntoParams, ToSchema};
 
-use crate::actors::steady::SteadyClock;
+use crate::actors::shared::steady::SteadyClock;
 use crate::client::{AccountChange, Order};
 use crate::ledger::Wait;
 use crate::types::TransferId;

@@ -5,7 +5,7 @@ use tracing::info;
 
 use super::Node;
 use crate::actors::network::AnnounceFloats;
-use crate::actors::task::Task;
+use crate::actors::shared::task::Task;
 use crate::service::Service;
 
 /// Gives the Ledger its floats now, and the Ledger and the network those after each change of the access file.

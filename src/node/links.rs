@@ -13,7 +13,7 @@ use super::LinkPort;
 use crate::actors::PeerLinkActor;
 use crate::actors::liaison::{AddedLink, ToShopNetwork};
 use crate::actors::message::Outgoing;
-use crate::actors::neighbours::Neighbours;
+use crate::actors::shared::neighbours::Neighbours;
 use crate::ledger::Change;
 use crate::paxos::handshake::Link;
 use crate::paxos::message::Clocks;

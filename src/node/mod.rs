@@ -48,7 +48,6 @@ use crate::actors::ledger::{
     ProposeChange, ReadAllowances, ShareBacklogs, UseClock, UseFloats, UseSiteLimits, UseSteadyClock,
 };
 use crate::actors::liaison::{IncomingShop, ToShopNetwork};
-pub use crate::actors::links::LinkPort;
 use crate::actors::message::{
     AdminCommand, BankView, BlocksRead, BlocksReader, ChangeBank, CloseStore, Collect, Collected, Happened, NodeEvent,
     Outgoing, ReadBank, ReadBlocks, ReadClock, SettleNow, Stop, Submit, SubmitOrder,
@@ -58,8 +57,9 @@ use crate::actors::network::Acquainted;
 use crate::actors::persistence::PersistenceTiming;
 use crate::actors::proposer::ProposerTiming;
 use crate::actors::reconcile::ReconcileTiming;
-use crate::actors::steady::SteadyClock;
-use crate::actors::store_health::StoreHealth;
+pub use crate::actors::shared::links::LinkPort;
+use crate::actors::shared::steady::SteadyClock;
+use crate::actors::shared::store_health::StoreHealth;
 use crate::actors::{LedgerActor, PersistenceActor, ProposerActor};
 use crate::ledger::{
     Answer, Answers, Backlogs, Change, Deadline, Described, Float, Fork, Genesis, HomeLimits, Opening, Order, Request,

@@ -6,12 +6,12 @@ use actix::{Addr, Recipient};
 use tokio::sync::oneshot;
 
 use super::{Node, NotRunning};
-use crate::actors::advice::join_reasons;
 use crate::actors::board::{Board, ReadStatus};
-use crate::actors::counts::Counts;
 use crate::actors::index::IndexHealth;
 use crate::actors::ledger::ReadFloats;
 use crate::actors::message::{IsHindered, ReadClock, ReadUnsettled};
+use crate::actors::shared::advice::join_reasons;
+use crate::actors::shared::counts::Counts;
 use crate::ledger::{DebtsPage, Fork};
 use crate::service::Service;
 use crate::service::listener::{ListenerActor, ReadPlaces};

@@ -15,11 +15,11 @@ use tracing::{error, warn};
 
 use super::level_limit::LimitKeeper;
 use super::links::Links;
-use crate::actors::advice::halt_finding_and_advice;
 use crate::actors::liaison::ToShopNetwork;
 use crate::actors::message::{Halt, Happened, LinkChanged, NodeEvent, Stop};
 use crate::actors::network::Acquainted;
 use crate::actors::peer_link::{LetIn, WaitOutside};
+use crate::actors::shared::advice::halt_finding_and_advice;
 use crate::ledger::Block;
 use crate::ledger::effect::HaltReason;
 use crate::paxos::roles::{ToLink, ToRoot};

@@ -20,15 +20,15 @@ use crate::actors::board::{
     Absences, BankSummary, HadLink, ReadStatus, Remark, Room, Serve, TimeKeeper, WhenGrown, WhenHalted,
     WhenReplaysKnown,
 };
-use crate::actors::counts::{CountWith, Counts};
 use crate::actors::index::{Feed, IndexActor, IndexHealth, IndexPort};
 use crate::actors::ledger::{KeepBankFacts, OpenShop, ReadUndrained, ShareTime};
 use crate::actors::network::settings::{ToldSettings, VoterAddresses};
 use crate::actors::network::{
     AdmittedStore, AfterRestore, AttachTo, NetworkTiming, OwnBank, SayFarewell, ServeCalls, WhenReturned,
 };
-use crate::actors::steady::SteadyClock;
-use crate::actors::task::Task;
+use crate::actors::shared::counts::{CountWith, Counts};
+use crate::actors::shared::steady::SteadyClock;
+use crate::actors::shared::task::Task;
 use crate::actors::{Board, TcpNetwork};
 use crate::ledger::effect::HaltReason;
 use crate::ledger::{Float, Genesis};

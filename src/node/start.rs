@@ -15,8 +15,8 @@ use super::{NodeConfig, Others};
 use crate::actors::board::BankSummary;
 use crate::actors::liaison::{LiaisonActor, ToShopNetwork};
 use crate::actors::message::{Halt, Outgoing, StoreMissing};
-use crate::actors::neighbours::Neighbours;
-use crate::actors::store_health::StoreHealth;
+use crate::actors::shared::neighbours::Neighbours;
+use crate::actors::shared::store_health::StoreHealth;
 use crate::actors::{
     AcceptorActor, LearnerActor, LedgerActor, PeerLinkActor, PersistenceActor, ProposerActor, ReconcileActor,
 };

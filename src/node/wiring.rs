@@ -14,8 +14,8 @@ use super::{Node, NodeConfig, Others};
 use crate::actors::ledger::UseSteadyClock;
 use crate::actors::liaison::{LiaisonActor, ToShopNetwork};
 use crate::actors::message::{NodeEvent, Outgoing, Persist, ReadBlocks, Stop};
-use crate::actors::neighbours::Neighbours;
-use crate::actors::steady::SteadyClock;
+use crate::actors::shared::neighbours::Neighbours;
+use crate::actors::shared::steady::SteadyClock;
 use crate::actors::{
     AcceptorActor, LearnerActor, LedgerActor, PeerLinkActor, PersistenceActor, ProposerActor, ReconcileActor,
 };

@@ -22,7 +22,7 @@ use super::questions::ClientQuestion;
 use super::socket::{CallReader, ReadResult};
 use super::units::CallerUnits;
 use super::{ClientConnection, OpenCall, ReplyPath, TimedOrder, WITHIN_MAX, failure};
-use crate::actors::counts::Counted;
+use crate::actors::shared::counts::Counted;
 use crate::ledger::Wait;
 use crate::types::Height;
 use crate::wire::FrameError;

@@ -14,9 +14,9 @@ use tracing::debug;
 
 use super::caller::Caller;
 use super::{ClientPorts, Pulse};
-use crate::actors::accept::ForwardedClient;
 use crate::actors::board::ReadStatus;
 use crate::actors::network::{CallShop, PlacedCall};
+use crate::actors::shared::accept::ForwardedClient;
 use crate::types::{NodeId, codec};
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::client::{CallBody, token_in};

@@ -15,12 +15,12 @@ use tokio::sync::{Semaphore, oneshot};
 use tracing::debug;
 
 use super::{ClientConnection, Close, GiveWay, Gone, Pulse, Service};
-use crate::actors::accept::{AcceptedStream, ForwardedClient, LogLimiter, accept};
 use crate::actors::board::{BankGrown, Halted};
-use crate::actors::counts::{CountWith, Counts};
 use crate::actors::index::{NO_INDEX, Statements};
 use crate::actors::message::ReadClock;
-use crate::actors::task::Task;
+use crate::actors::shared::accept::{AcceptedStream, ForwardedClient, LogLimiter, accept};
+use crate::actors::shared::counts::{CountWith, Counts};
+use crate::actors::shared::task::Task;
 use crate::platform::process::files_max;
 use crate::wire::access::Access;
 use crate::wire::client::{Failure, FailureCode, Reply, ReplyBody};

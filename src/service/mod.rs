@@ -33,12 +33,12 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, oneshot};
 use tokio::time::Instant;
 use tracing::debug;
 
-use crate::actors::accept::ForwardedClient;
 use crate::actors::board::Halted;
-use crate::actors::counts::{Counted, Counts};
 use crate::actors::index::{NO_INDEX, Statements};
 use crate::actors::message::{ReadClock, StopWaiting};
-use crate::actors::task::Task;
+use crate::actors::shared::accept::ForwardedClient;
+use crate::actors::shared::counts::{Counted, Counts};
+use crate::actors::shared::task::Task;
 use crate::ledger::Answers;
 use crate::ledger::answers::Facts;
 use crate::wire::access::Access;

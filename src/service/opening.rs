@@ -15,7 +15,7 @@ use super::forwarding::Forwarder;
 use super::questions::{Answerer, QuestionQueues};
 use super::socket::{CallReader, FrameWriter, HELLO_WITHIN, read_first_frame};
 use super::{ANSWERS_MAX, ClientConnection, QUESTION, WINDOW};
-use crate::actors::task::Task;
+use crate::actors::shared::task::Task;
 use crate::wire::access::rights::Grants;
 use crate::wire::access::served::Whose;
 use crate::wire::socket::{Socket, WriteHalf};

@@ -18,8 +18,8 @@ use crate::actors::message::{
     ReadWholeBalance, Recall, SearchLog, StopWaiting,
 };
 use crate::actors::network::{CallShop, ReadNewcomer, ReadSent};
-use crate::actors::steady::SteadyClock;
-use crate::actors::store_health::StoreHealth;
+use crate::actors::shared::steady::SteadyClock;
+use crate::actors::shared::store_health::StoreHealth;
 use crate::ledger::{Fork, Genesis};
 use crate::types::{Incarnation, NodeId};
 use crate::wire::access::BankFacts;

@@ -14,7 +14,6 @@ use super::patience::{PATIENCE, SEARCH, await_reply};
 use super::search::TraceScope;
 use super::units::{CallerUnits, ReplyEncoder};
 use super::{Service, failure, stopped, within};
-use crate::actors::advice::{join_reasons, store_error_text};
 use crate::actors::board::ReadStatus;
 use crate::actors::index::{NO_INDEX, ReadPast, Statements};
 use crate::actors::message::{
@@ -22,6 +21,7 @@ use crate::actors::message::{
     ReadClock, ReadHead, ReadLog, SearchLog, StoreView,
 };
 use crate::actors::network::ReadSent;
+use crate::actors::shared::advice::{join_reasons, store_error_text};
 use crate::ledger::log_search::{LogExcerpt, LogQuery};
 use crate::ledger::{Block, Entry, Extras};
 use crate::paxos::BlocksRequest;

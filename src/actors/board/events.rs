@@ -5,10 +5,10 @@ use std::sync::Arc;
 use actix::{Context, Handler};
 
 use super::{Board, Halted};
-use crate::actors::advice::halt_text;
 use crate::actors::message::{Applied, Happened, HelloHeard, LinkChanged, NodeEvent};
 use crate::actors::narration::narrate;
-use crate::actors::time_left::BlockProgress;
+use crate::actors::shared::advice::halt_text;
+use crate::actors::shared::time_left::BlockProgress;
 use crate::ledger::{Block, Change};
 use crate::wire::client::State;
 

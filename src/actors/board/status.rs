@@ -9,8 +9,8 @@ use actix::{Context, Handler, Message as ActixMessage, MessageResult};
 use tokio::time::Instant;
 
 use super::{Board, ReadStatus};
-use crate::actors::advice::join_reasons;
 use crate::actors::index::IndexHealth;
+use crate::actors::shared::advice::join_reasons;
 use crate::ledger::{LEVEL_FIRST, LEVEL_NEWEST, Voters};
 use crate::paxos::message::level_read_by;
 use crate::types::NodeId;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use crate::actors::time_left::BlockProgress;
+use crate::actors::shared::time_left::BlockProgress;
 
 /// Time in which a start opens a small index. Until then, the status does not mention it.
 const OPENED_WITHIN: Duration = Duration::from_secs(1);

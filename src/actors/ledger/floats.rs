@@ -8,7 +8,7 @@ use tokio::sync::oneshot;
 use tracing::{info, warn};
 
 use super::LedgerActor;
-use crate::actors::advice::join_reasons;
+use crate::actors::shared::advice::join_reasons;
 use crate::ledger::{DebtsPage, Float, Home};
 use crate::types::AccountId;
 

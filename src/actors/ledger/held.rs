@@ -10,7 +10,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 use crate::actors::message::{BankView, Durable, Examined};
-use crate::actors::outbox::Outbox;
+use crate::actors::shared::outbox::Outbox;
 use crate::ledger::HomeAction;
 use crate::ledger::effect::{Effect, Urgency, WaitsFor};
 use crate::types::CollectionNumber;

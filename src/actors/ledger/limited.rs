@@ -11,9 +11,9 @@ use actix::{Context, Handler, Message as ActixMessage, MessageResult, Recipient}
 use tracing::warn;
 
 use super::LedgerActor;
-use crate::actors::accept::LogLimiter;
 use crate::actors::board::BacklogsKnown;
-use crate::actors::neighbours::Neighbours;
+use crate::actors::shared::accept::LogLimiter;
+use crate::actors::shared::neighbours::Neighbours;
 use crate::ledger::{Backlogs, Home, Lack, SiteAllowance, SiteLimits};
 use crate::paxos::liaison::{Pull, ShopMessage, gather_meanwhile};
 use crate::paxos::roles::RoleMessage;

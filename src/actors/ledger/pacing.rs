@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::actors::distance::Distances;
+use crate::actors::shared::distance::Distances;
 use crate::ledger::Voters;
 
 /// The next block waits for clients for this fraction of a round trip.

@@ -16,7 +16,7 @@ use crate::actors::message::{
     ReadHolds, ReadHoldsAfter, ReadListed, ReadLog, ReadMembers, ReadReplacements, ReadTrace, ReadUnsettled,
     ReadWholeBalance, Recall, SearchLog,
 };
-use crate::actors::task::next_turn;
+use crate::actors::shared::task::next_turn;
 use crate::ledger::effect::WaitsFor;
 use crate::ledger::home::Tracing;
 use crate::ledger::{Action, Entry, Found, Home, Ticket};

@@ -13,7 +13,7 @@ use super::LedgerActor;
 use super::batches::UnansweredBatch;
 use super::turns::Undecided;
 use crate::actors::message::{StopWaiting, Submit, SubmitOrder};
-use crate::actors::task::{after_mailbox, next_turn};
+use crate::actors::shared::task::{after_mailbox, next_turn};
 use crate::ledger::{Answer, Deadline, Leg, Metadata, Order, Request, Ticket};
 use crate::types::TransferId;
 

@@ -23,7 +23,7 @@ use super::LedgerActor;
 use super::pacing::SettlementPacing;
 use crate::actors::message::RoleMessage;
 use crate::actors::narration;
-use crate::actors::neighbours::Neighbours;
+use crate::actors::shared::neighbours::Neighbours;
 use crate::ledger::home::Demand;
 use crate::ledger::{ArrivalNumber, BLOCKS_AHEAD_MAX, Home};
 use crate::paxos::liaison::BEAT;

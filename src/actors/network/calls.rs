@@ -12,7 +12,7 @@ use tracing::debug;
 
 use super::TcpNetwork;
 use super::frames::{CallTicket, Errand, Frame, Notice};
-use crate::actors::accept::{AcceptedStream, ForwardedClient};
+use crate::actors::shared::accept::{AcceptedStream, ForwardedClient};
 use crate::types::NodeId;
 use crate::wire::connect::connect;
 use crate::wire::frame::write_frame;

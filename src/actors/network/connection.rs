@@ -24,7 +24,7 @@ use self::traffic::{receive, transmit, write_frame};
 use super::newcomers::{Application, address_in};
 use super::{Closed, ConnectionReport, NetworkTiming, OpenLink, Opened, PEER_FRAME_BYTES_MAX, QUEUE_MAX, TcpNetwork};
 use crate::actors::board::{SiteClosed, StoreShown};
-use crate::actors::links::LinkPort;
+use crate::actors::shared::links::LinkPort;
 use crate::paxos::handshake::LinkRefusal;
 use crate::paxos::message::PROTOCOL_VERSION;
 use crate::paxos::{Hello, Message, Refused};

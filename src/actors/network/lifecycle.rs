@@ -6,11 +6,11 @@ use tracing::{debug, info, warn};
 
 use super::queue::{Queued, SendQueue};
 use super::{LinkConnection, TcpNetwork, connection};
-use crate::actors::advice::is_about_new_store;
 use crate::actors::board::{PeerTrouble, StoreShown};
 use crate::actors::liaison::IncomingShop;
-use crate::actors::links::LinkPort;
 use crate::actors::message::{Connected, Incoming};
+use crate::actors::shared::advice::is_about_new_store;
+use crate::actors::shared::links::LinkPort;
 use crate::paxos::liaison::SHOP_PROTOCOL;
 use crate::paxos::{Hello, Message};
 use crate::types::NodeId;

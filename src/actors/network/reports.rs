@@ -10,7 +10,7 @@ use super::connection::{Connection, Ended};
 use super::frames::{Errand, Frame, Notice, StopReport};
 use super::{NetworkTiming, TcpNetwork};
 use crate::actors::board::{REPORT_PROTOCOL, SiteEvent};
-use crate::actors::task::Task;
+use crate::actors::shared::task::Task;
 use crate::paxos::Hello;
 use crate::types::{Epoch, NodeId};
 use crate::wire::access::Access;

@@ -18,7 +18,7 @@ use super::frames::{Errand, ReturnRequest};
 use super::{NetworkTiming, TcpNetwork};
 use crate::actors::board::ReturnShown;
 use crate::actors::message::{Halt, Introduce};
-use crate::actors::task::Task;
+use crate::actors::shared::task::Task;
 use crate::ledger::effect::HaltReason;
 use crate::ledger::{Fork, Genesis, Voters};
 use crate::types::shell::paxbank;

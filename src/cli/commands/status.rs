@@ -6,7 +6,7 @@ use clap::Args;
 use serde_json::json;
 
 use super::{NodesArgs, columns};
-use crate::actors::advice::join_reasons;
+use crate::actors::shared::advice::join_reasons;
 use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::{Client, LastHeard, State, Status, StatusReport};
 use crate::node::monitor::Hindrance;

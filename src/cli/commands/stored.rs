@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 
-use crate::actors::advice::store_error_lines;
+use crate::actors::shared::advice::store_error_lines;
 use crate::cli::{CommandFailure, RedisLogin, check};
 use crate::store::reader::StoreReader;
 use crate::store::{ArchivedRedis, RedbStore, Store, StoreAddress, StoreError};

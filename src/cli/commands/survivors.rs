@@ -6,7 +6,7 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::actors::advice::store_error_text;
+use crate::actors::shared::advice::store_error_text;
 use crate::cli::CommandFailure;
 use crate::cli::check::{NO_MEMORY_STORE, failure, files, redis_nodes};
 use crate::ledger::Block;

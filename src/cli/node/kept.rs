@@ -15,8 +15,8 @@ use tracing::warn;
 
 use super::cannot_start;
 use super::flags::NodeFlags;
-use crate::actors::lasting::LastingWarning;
 use crate::actors::network::settings::{ToldSettings, VoterAddresses};
+use crate::actors::shared::lasting::LastingWarning;
 use crate::cli::CommandFailure;
 use crate::cli::certs::{read_file, write_file};
 use crate::input::access_file;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tracing::debug;
 
-use crate::actors::lasting::LastingWarning;
+use crate::actors::shared::lasting::LastingWarning;
 use crate::store::room::{DiskUse, free_bytes};
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);

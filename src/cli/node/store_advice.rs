@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use tracing::warn;
 
 use super::origin::is_a_restore_apart;
-use crate::actors::advice::store_error_lines;
+use crate::actors::shared::advice::store_error_lines;
 use crate::cli::CommandFailure;
 use crate::cli::check::files;
 use crate::store::{RedisStore, STORE_WAIT, StoreAddress, StoreError, patiently};

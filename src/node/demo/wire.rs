@@ -12,8 +12,8 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 use tokio::try_join;
 
-use crate::actors::accept::{LogLimiter, accept};
-use crate::actors::task::Task;
+use crate::actors::shared::accept::{LogLimiter, accept};
+use crate::actors::shared::task::Task;
 
 /// Forwards connections from one node to another.
 pub(crate) struct TcpProxy {

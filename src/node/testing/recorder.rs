@@ -14,7 +14,7 @@ use super::node;
 use crate::actors::message::{
     BlocksReader, Durable, Halt, Outgoing, Persist, ReadBlocks, RoleMessage, StoreMissing, StoredRead,
 };
-use crate::actors::neighbours::Neighbours;
+use crate::actors::shared::neighbours::Neighbours;
 use crate::ledger::Answers;
 use crate::ledger::effect::{Record, Urgency};
 use crate::paxos::{BlocksRequest, Message};

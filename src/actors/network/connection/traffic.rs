@@ -11,12 +11,12 @@ use tracing::error;
 
 use super::repeats::{Repeats, Sending};
 use super::{Ended, REASON_MAX};
-use crate::actors::distance::Arriving;
 use crate::actors::liaison::IncomingShop;
-use crate::actors::links::LinkPort;
 use crate::actors::message::Incoming;
 use crate::actors::network::frames::Frame;
 use crate::actors::network::{NetworkTiming, Noticed, PEER_FRAME_BYTES_MAX, Queued, TcpNetwork};
+use crate::actors::shared::distance::Arriving;
+use crate::actors::shared::links::LinkPort;
 use crate::paxos::{Message, Refused};
 use crate::types::NodeId;
 use crate::types::text::brief;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::path::Path;
 
 use super::CheckResults;
-use crate::actors::advice::store_error_text;
+use crate::actors::shared::advice::store_error_text;
 use crate::cli::check::{files, verify};
 use crate::client::Fault;
 use crate::ledger::Run;

@@ -1,6 +1,6 @@
 //! The other roles of a node, as one actor sees them.
 
-use super::message::{Persist, ReadBlocks, RoleMessage};
+use crate::actors::message::{Persist, ReadBlocks, RoleMessage};
 
 /// The receiver of everything that a role sends within its node: the other actors, or a recorder in a test.
 pub(crate) trait Neighbours: Send + Sync {

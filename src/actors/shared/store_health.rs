@@ -39,15 +39,15 @@ impl StoreHealth {
         self.is_down() || writes.is_current_slow() || writes.last_slow_ended.is_some_and(|ended| ended > then)
     }
 
-    pub(super) fn set_down(&self, is_down: bool) {
+    pub(crate) fn set_down(&self, is_down: bool) {
         self.is_down.store(is_down, Ordering::Relaxed);
     }
 
-    pub(super) fn begin_write(&self, now: Instant) {
+    pub(crate) fn begin_write(&self, now: Instant) {
         locked(&self.writes).current_began = Some(now);
     }
 
-    pub(super) fn end_write(&self) {
+    pub(crate) fn end_write(&self) {
         let mut writes = locked(&self.writes);
         if writes.is_current_slow() {
             writes.last_slow_ended = Some(Instant::now());

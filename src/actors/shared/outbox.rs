@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use actix::Recipient;
 
-use super::message::{Durable, Persist, RoleMessage};
 use super::neighbours::Neighbours;
+use crate::actors::message::{Durable, Persist, RoleMessage};
 use crate::ledger::effect::{Effect, ReleaseQueue, Released, Urgency, Write};
 
 /// The queue of one role. Its core returns actions of type `A`.

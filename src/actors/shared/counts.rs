@@ -122,7 +122,7 @@ impl Counts {
         add(&self.payments[wait_index(wait)][end], 1);
     }
 
-    pub(super) fn record_sync(&self, duration: Duration) {
+    pub(crate) fn record_sync(&self, duration: Duration) {
         self.syncs.record(SYNCS_US, 1, duration);
     }
 
@@ -132,15 +132,15 @@ impl Counts {
         self.syncs.values()
     }
 
-    pub(super) fn round(&self) {
+    pub(crate) fn round(&self) {
         add(&self.rounds, 1);
     }
 
-    pub(super) fn ballot_lost(&self) {
+    pub(crate) fn ballot_lost(&self) {
         add(&self.ballots_lost, 1);
     }
 
-    pub(super) fn add_paid_twice(&self, count: u64) {
+    pub(crate) fn add_paid_twice(&self, count: u64) {
         add(&self.paid_twice, count);
     }
 

@@ -3,7 +3,7 @@
 use actix::Recipient;
 
 use super::distance::Arriving;
-use super::message::{Connected, Incoming, Introduce, Introduced};
+use crate::actors::message::{Connected, Incoming, Introduce, Introduced};
 
 /// The recipients of messages and notices that the network has for the link to one peer.
 #[derive(Clone)]

@@ -11,7 +11,7 @@ const ESTIMATE_AFTER: Duration = Duration::from_secs(2);
 
 /// The position of such work, and where and when it began.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct BlockProgress {
+pub(crate) struct BlockProgress {
     began: Instant,
     first: Height,
     reached: Height,
@@ -20,13 +20,13 @@ pub(super) struct BlockProgress {
 
 impl BlockProgress {
     /// Returns the progress of work that has reached a height. The work begins now unless there is an `earlier` one.
-    pub(super) fn after(earlier: Option<Self>, reached: Height, goal: Height) -> Self {
+    pub(crate) fn after(earlier: Option<Self>, reached: Height, goal: Height) -> Self {
         let (began, first) = earlier.map_or((Instant::now(), reached), |earlier| (earlier.began, earlier.first));
         Self { began, first, reached, goal }
     }
 
     /// Returns a text such as `block 900 of 4000, about 3 min left`.
-    pub(super) fn text(&self) -> String {
+    pub(crate) fn text(&self) -> String {
         let position = format!("block {} of {}", self.reached, self.goal);
         let elapsed = self.began.elapsed();
         let done = self.reached.0.saturating_sub(self.first.0);

@@ -22,18 +22,18 @@ pub struct Arriving(pub NodeId);
 
 /// The known answer times of the peers, as a role has received them.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Distances {
+pub(crate) struct Distances {
     by_peer: BTreeMap<NodeId, Duration>,
     voters: Option<Voters>,
 }
 
 impl Distances {
     /// Creates the distances of a bank with these voters.
-    pub(super) fn among(voters: Voters) -> Self {
+    pub(crate) fn among(voters: Voters) -> Self {
         Self { by_peer: BTreeMap::new(), voters: Some(voters) }
     }
 
-    pub(super) fn learn(&mut self, Distance { peer, answers_within }: Distance) {
+    pub(crate) fn learn(&mut self, Distance { peer, answers_within }: Distance) {
         match answers_within {
             Some(within) => drop(self.by_peer.insert(peer, within)),
             None => drop(self.by_peer.remove(&peer)),
@@ -41,18 +41,18 @@ impl Distances {
     }
 
     /// Returns the time within which this peer answers. `None` if it is not known yet.
-    pub(super) fn of(&self, peer: NodeId) -> Option<Duration> {
+    pub(crate) fn of(&self, peer: NodeId) -> Option<Duration> {
         self.by_peer.get(&peer).copied()
     }
 
     /// Returns the time within which all peers answer.
-    pub(super) fn all_answer_within(&self) -> Duration {
+    pub(crate) fn all_answer_within(&self) -> Duration {
         self.by_peer.values().max().copied().unwrap_or_default()
     }
 
     /// Returns the time within which enough peers answer to be a majority together with this node. Sites without a vote
     /// do not count (V3).
-    pub(super) fn majority_answers_within(&self) -> Duration {
+    pub(crate) fn majority_answers_within(&self) -> Duration {
         let counts = |peer: NodeId| self.voters.is_none_or(|voters| !voters.is_shop(peer));
         let mut times: Vec<_> = self.by_peer.iter().filter(|(peer, _)| counts(**peer)).map(|(_, time)| *time).collect();
         times.sort_unstable();
@@ -69,7 +69,7 @@ const NEAR: Duration = Duration::from_millis(20);
 const SLOW: Duration = Duration::from_millis(200);
 
 /// The longest answer time that is used, whatever was measured: the peer's disk may have hung.
-pub(super) const ROUND_TRIP_MAX: Duration = Duration::from_secs(4);
+pub(crate) const ROUND_TRIP_MAX: Duration = Duration::from_secs(4);
 
 /// The pause before a block is sent to a far peer again. The connection loses nothing, so the peer needs the copy only
 /// if it was too busy for the first one, and on a slow network a copy delays everything behind it.
@@ -80,7 +80,7 @@ const PENDING_MAX: usize = 8;
 
 /// The measured answer times of one peer.
 #[derive(Debug, Default)]
-pub(super) struct RoundTripTimer {
+pub(crate) struct RoundTripTimer {
     /// The questions that the peer has not answered yet.
     asked: VecDeque<SentRequest>,
     /// The shortest time of an answer that needed no write.
@@ -139,7 +139,7 @@ impl PeerRequest {
 impl RoundTripTimer {
     /// Notes a message before it is sent. Returns false if the message should not be sent, because it is a block that
     /// is already on its way to a far peer.
-    pub(super) fn on_send(&mut self, message: &Message) -> bool {
+    pub(crate) fn on_send(&mut self, message: &Message) -> bool {
         let Some(question) = PeerRequest::of(message) else { return true };
         let now = Instant::now();
         let is_far = self.is_far();
@@ -170,27 +170,27 @@ impl RoundTripTimer {
     }
 
     /// Forgets all measurements. The next connection may take another route.
-    pub(super) fn forget(&mut self) {
+    pub(crate) fn forget(&mut self) {
         *self = Self::default();
     }
 
     /// Returns true if the peer once answered as fast as only a near peer can.
-    pub(super) fn is_near(&self) -> bool {
+    pub(crate) fn is_near(&self) -> bool {
         self.shortest.is_some_and(|shortest| shortest < NEAR)
     }
 
     /// Returns true if the peer has been near, and its last answer was slow.
-    pub(super) fn has_slowed_down(&self) -> bool {
+    pub(crate) fn has_slowed_down(&self) -> bool {
         self.is_near() && self.last > SLOW
     }
 
     /// Returns true if the peer is known to be far away.
-    pub(super) fn is_far(&self) -> bool {
+    pub(crate) fn is_far(&self) -> bool {
         self.reported.is_some_and(|within| !within.is_zero())
     }
 
     /// Matches a message of the peer with its question. Returns the new answer time if it changed noticeably.
-    pub(super) fn on_receive(&mut self, message: &Message) -> Option<Duration> {
+    pub(crate) fn on_receive(&mut self, message: &Message) -> Option<Duration> {
         let position = self.asked.iter().position(|asked| asked.question.is_answered_by(message))?;
         let SentRequest { question, first, .. } = self.asked.remove(position)?;
         let took = first.elapsed().min(ROUND_TRIP_MAX);
