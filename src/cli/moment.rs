@@ -150,7 +150,7 @@ impl Zone {
 
 /// Returns the first moment at which the clocks show this time or a later one, in milliseconds since 1970.
 fn first_at(zone: &TimeZone, time: DateTime) -> i64 {
-    let ambiguous = zone.to_ambiguous_zoned(time);
+    let ambiguous = zone.to_ambiguous_zoned_datetime(time);
     let is_skipped = matches!(ambiguous.offset(), AmbiguousOffset::Gap { .. });
     let Ok(earlier) = ambiguous.earlier() else { return i64::MAX };
     // The clocks skip this time at their next change.

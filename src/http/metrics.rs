@@ -176,14 +176,9 @@ fn counter(encoder: &mut DescriptorEncoder<'_>, name: &str, help: &str, value: O
 fn histogram(mut encoder: MetricEncoder<'_>, bounds_us: Buckets, values: HistogramValues) -> fmt::Result {
     let (within, longer, sum) = values;
     let mut buckets: Vec<_> = bounds_us.into_iter().map(|bound| to_f64(bound) / 1e6).zip(within).collect();
-    buckets.push((f64::MAX, longer));
+    buckets.push((f64::INFINITY, longer));
     let count = buckets.iter().map(|(_, count)| count).sum();
     encoder.encode_histogram::<NoLabelSet>(sum, count, &buckets, None)
-}
-
-/// Escapes a text as OpenMetrics demands, which the encoder does not do. Names of nodes and units need no escapes.
-fn label_value(text: &str) -> String {
-    text.replace('\\', r"\\").replace('"', "\\\"").replace('\n', r"\n")
 }
 
 #[expect(clippy::cast_precision_loss, reason = "graphs do not need exact values")]
@@ -244,7 +239,7 @@ impl Numbers {
         if let Some(reason) = &status.reason {
             let help = "1 for the reason why this node does not do all of its work, as paxbank status shows it";
             let mut reasons = encoder.encode_descriptor("reason", help, None, MetricType::Gauge)?;
-            reasons.encode_family(&[("reason", label_value(reason))])?.encode_gauge(&1_i64)?;
+            reasons.encode_family(&[("reason", reason.as_str())])?.encode_gauge(&1_i64)?;
         }
         links(encoder, status)?;
         allowances(encoder, status)?;
@@ -269,7 +264,7 @@ impl Numbers {
         let mut heights = encoder.encode_descriptor("follower_height", help, None, MetricType::Gauge)?;
         for client in &self.chain_readers {
             let height = self.monitor.counts().follower_height(client);
-            heights.encode_family(&[("client", label_value(client))])?.encode_gauge(&to_f64(height.0))?;
+            heights.encode_family(&[("client", client.as_str())])?.encode_gauge(&to_f64(height.0))?;
         }
         Ok(())
     }
@@ -334,7 +329,7 @@ impl Numbers {
         let help = "Free space in the directories with this node's durable data";
         let mut disks = encoder.encode_descriptor("disk_free_bytes", help, None, MetricType::Gauge)?;
         for (path, free) in &self.disks {
-            disks.encode_family(&[("path", label_value(path))])?.encode_gauge(&to_f64(*free))?;
+            disks.encode_family(&[("path", path.as_str())])?.encode_gauge(&to_f64(*free))?;
         }
         Ok(())
     }

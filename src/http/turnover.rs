@@ -188,7 +188,7 @@ impl TurnoverBy {
         let start = Timestamp::from_millisecond(start_ms.try_into().ok()?).ok()?;
         let next = match self {
             Self::Hour => start.checked_add(1.hour()).ok()?,
-            Self::Day => start.to_zoned(zone.clone()).tomorrow().ok()?.start_of_day().ok()?.timestamp(),
+            Self::Day => start.to_zoned_datetime(zone.clone()).tomorrow().ok()?.start_of_day().ok()?.timestamp(),
             Self::Site => return None,
         };
         next.as_millisecond().try_into().ok()

@@ -35,7 +35,7 @@ pub(crate) fn moment(text: &str) -> Result<Moment, String> {
     let year = |when: &When| match when {
         When::Day(day) => day.year(),
         When::Time(time) => time.year(),
-        When::Exactly(time) => time.to_zoned(TimeZone::UTC).year(),
+        When::Exactly(time) => time.to_zoned_datetime(TimeZone::UTC).year(),
     };
     // Rejects other forms of ISO 8601, which few programs read.
     let is_usual = text.as_bytes().get(4) == Some(&b'-') && text.as_bytes().get(7) == Some(&b'-');
@@ -58,7 +58,7 @@ fn parse(text: &str) -> Result<(When, Option<TimeZone>), jiff::Error> {
         (Some(time), None) => When::Time(pieces.date().to_datetime(time)),
         // This fails if the zone has another offset at that time.
         _ if zone.is_some() => {
-            When::Exactly(DateTimeParser::new().parse_zoned_with(&zone_database(), text)?.timestamp())
+            When::Exactly(DateTimeParser::new().parse_zoned_datetime_with(&zone_database(), text)?.timestamp())
         }
         _ => When::Exactly(text.parse()?),
     };

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use rand_xoshiro::Xoshiro256PlusPlus;
-use rand_xoshiro::rand_core::{RngCore, SeedableRng};
+use rand_xoshiro::rand_core::{Rng, SeedableRng};
 
 /// A stream of random numbers, repeatable by its seed. They identify stores and processes and spread retries. They are
 /// not suitable for secrets.

@@ -151,7 +151,7 @@ struct Moment {
 /// Returns the moments in order. The days are those of this machine's time zone, in which the web console shows them.
 fn moments() -> Vec<Moment> {
     let now_ms = system_clock_ms().cast_signed();
-    let now = Timestamp::from_millisecond(now_ms).unwrap_or_default().to_zoned(TimeZone::system());
+    let now = Timestamp::from_millisecond(now_ms).unwrap_or_default().to_zoned_datetime(TimeZone::system());
     let midnight_ms = |days_ago: i64| {
         let midnight = now.checked_sub(Span::new().days(days_ago)).and_then(|then| then.start_of_day());
         midnight.map_or(now_ms, |midnight| midnight.timestamp().as_millisecond())

@@ -5,7 +5,7 @@ use std::fmt;
 use prometheus_client::encoding::DescriptorEncoder;
 use prometheus_client::metrics::MetricType;
 
-use super::{label_value, to_f64};
+use super::to_f64;
 use crate::types::{Amount, NodeId};
 use crate::wire::client::{FloatReport, SiteReport, State, Status};
 use crate::wire::wall_clock_ms;
@@ -117,7 +117,7 @@ fn family(
     let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
     for Sample { site, label, value } in samples {
         let mut labels = vec![("site", site.to_string())];
-        labels.extend(label.map(|(name, text)| (name, label_value(&text))));
+        labels.extend(label);
         family.encode_family(&labels)?.encode_gauge(&value)?;
     }
     Ok(())

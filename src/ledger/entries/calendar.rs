@@ -5,7 +5,7 @@ use std::fmt;
 
 use jiff::civil::DateTime;
 use jiff::tz::{TimeZone, TimeZoneDatabase};
-use jiff::{Span, Timestamp, Zoned};
+use jiff::{Span, Timestamp, ZonedDateTime};
 use serde::{Deserialize, Serialize};
 
 pub(crate) const DAY_MS: u64 = 24 * 3_600 * 1_000;
@@ -133,7 +133,8 @@ impl ZoneName {
     pub(crate) fn day_end_after(&self, term: Term, ms: u64) -> Option<u64> {
         let now = self.at(ms)?;
         let last_day = now.date().checked_add(term.period.times(term.count.into())?).ok()?;
-        unix_ms(&last_day.tomorrow().ok()?.to_zoned(now.time_zone().clone()).ok()?).filter(|ms| *ms < TIME_MAX_MS)
+        unix_ms(&last_day.tomorrow().ok()?.to_zoned_datetime(now.time_zone().clone()).ok()?)
+            .filter(|ms| *ms < TIME_MAX_MS)
     }
 
     /// Returns the first beginning of a period after `ms`. Some period begins at `start_ms`.
@@ -143,7 +144,7 @@ impl ZoneName {
         // Each period is counted from the start, so that a short month does not shift the later ones.
         let beginning = |number| {
             let time = start_time.checked_add(every.times(number)?).ok()?;
-            unix_ms(&time.to_zoned(start.time_zone().clone()).ok()?)
+            unix_ms(&time.to_zoned_datetime(start.time_zone().clone()).ok()?)
         };
         let since_start_ms = i64::try_from(ms).ok()? - i64::try_from(start_ms).ok()?;
         let about = since_start_ms.div_euclid(every.average_ms());
@@ -152,22 +153,22 @@ impl ZoneName {
 
     /// Returns the moment at which the clocks of `other` show the date and time that this zone has at `ms`.
     pub(crate) fn same_time_in(&self, other: &Self, ms: u64) -> Option<u64> {
-        unix_ms(&local_time(&self.at(ms)?).to_zoned(other.at(ms)?.time_zone().clone()).ok()?)
+        unix_ms(&local_time(&self.at(ms)?).to_zoned_datetime(other.at(ms)?.time_zone().clone()).ok()?)
     }
 
-    fn at(&self, ms: u64) -> Option<Zoned> {
+    fn at(&self, ms: u64) -> Option<ZonedDateTime> {
         // An heir with older tables must go on with the refills that it inherits.
         let zone = TimeZoneDatabase::bundled().get(&self.0).unwrap_or(TimeZone::UTC);
-        Some(Timestamp::from_millisecond(ms.try_into().ok()?).ok()?.to_zoned(zone))
+        Some(Timestamp::from_millisecond(ms.try_into().ok()?).ok()?.to_zoned_datetime(zone))
     }
 }
 
 /// Returns the date and time of a moment. A day whose midnight the clocks have skipped still begins at midnight.
-fn local_time(time: &Zoned) -> DateTime {
+fn local_time(time: &ZonedDateTime) -> DateTime {
     if time.start_of_day().is_ok_and(|first| first == *time) { time.date().into() } else { time.datetime() }
 }
 
-fn unix_ms(time: &Zoned) -> Option<u64> {
+fn unix_ms(time: &ZonedDateTime) -> Option<u64> {
     time.timestamp().as_millisecond().try_into().ok()
 }
 

@@ -84,7 +84,7 @@ impl FromStr for Jump {
 impl Jump {
     /// Returns the length in milliseconds of this jump if it starts at `from_ms`, and the step that replaces `last`.
     fn measure(self, from_ms: u64, last: Option<MonthStep>) -> Option<(i64, Option<MonthStep>)> {
-        let from = Timestamp::from_millisecond(from_ms.try_into().ok()?).ok()?.to_zoned(TimeZone::UTC);
+        let from = Timestamp::from_millisecond(from_ms.try_into().ok()?).ok()?.to_zoned_datetime(TimeZone::UTC);
         let mut to = from.checked_add(self.0).ok()?;
 
         let mut step = None;

@@ -218,7 +218,7 @@ fn only_reads(command: &str) -> bool {
 /// Moves each date so that it is as far from today as in the manual. A period grows to include all payments.
 fn move_dates(text: &str) -> String {
     let now = jiff::Timestamp::from_millisecond(wall_clock_ms().try_into().unwrap()).unwrap();
-    let elapsed = now.to_zoned(jiff::tz::TimeZone::UTC).date() - TODAY_IN_THE_MANUAL;
+    let elapsed = now.to_zoned_datetime(jiff::tz::TimeZone::UTC).date() - TODAY_IN_THE_MANUAL;
 
     let mut moved = String::new();
     let mut rest = text;

@@ -22,7 +22,7 @@ async fn unused_credits_carry_over_up_to_the_cap() {
     let (_, recipe) = blocks_of(page(PAGE), HEADING).next().unwrap();
     // Begin in the middle of a month, so that each jump of 30 days passes exactly one first of a month.
     let today = jiff::Timestamp::from_millisecond(bank.client().new_id().unix_ms().try_into().unwrap()).unwrap();
-    let days_to_middle = 45 - i64::from(today.to_zoned(jiff::tz::TimeZone::UTC).day());
+    let days_to_middle = 45 - i64::from(today.to_zoned_datetime(jiff::tz::TimeZone::UTC).day());
     clocks.set(&format!("+{days_to_middle}d"));
     for command in recipe.lines() {
         let output = bank.shell(command).await;
