@@ -22,6 +22,7 @@ use crate::faults::{Fault, Nemesis};
 use crate::network::NetworkQuality;
 use crate::plan::Plan;
 use crate::sales::{Till, WORDS, named};
+use crate::seeds::Seeds;
 use crate::summary::Counts;
 use crate::world::{Setup, World, simulate};
 
@@ -254,10 +255,10 @@ async fn run(seed: u64) -> Counts {
 
 #[test]
 fn advances_stay_within_their_limit_and_are_repaid_under_all_faults() {
-    let (mut seeds, mut counts) = (crate::seeds(180), Counts::default());
     // A run takes about three times as long as one of the other campaigns.
-    seeds.truncate(seeds.len().div_ceil(3));
-    crate::campaign("advances_", &seeds, |seed| simulate(run(seed)), |run| counts.merge(&run));
+    let seeds = Seeds::choose(180).divided_by(3);
+    let mut counts = Counts::default();
+    crate::campaign("advances_", seeds, |seed| simulate(run(seed)), |run| counts.merge(&run));
     for what in [
         "advances",
         "advances of points",
@@ -269,7 +270,7 @@ fn advances_stay_within_their_limit_and_are_repaid_under_all_faults() {
         "stores replaced",
         "runs that were repaired",
     ] {
-        println!("{what}: {} in {} runs", counts.get(what), seeds.len());
-        assert!(!crate::has_enough_runs(&seeds, 60) || counts.get(what) > 0, "no {what}");
+        println!("{what}: {} in {} runs", counts.get(what), seeds.count());
+        assert!(!seeds.is_default() || counts.get(what) > 0, "no {what}");
     }
 }

@@ -10,6 +10,7 @@ use tokio::time::sleep;
 
 use crate::limited::{balance, limited_chain, limits, sell_to_all};
 use crate::network::{NetworkQuality, Set};
+use crate::seeds::Seeds;
 use crate::sites::{PATIENCE, Shops, node};
 use crate::world::simulate;
 
@@ -87,7 +88,6 @@ async fn a_shop_sells_above_its_limit(seed: u64) {
 
 #[test]
 fn t7_every_node_knows_whose_entries_wait() {
-    let mut seeds = crate::seeds(120);
-    seeds.truncate(seeds.len().div_ceil(10).max(3));
-    crate::campaign("whose_entries_wait", &seeds, |seed| simulate(a_shop_sells_above_its_limit(seed)), drop);
+    let seeds = Seeds::choose(120).divided_by(10).at_least(3);
+    crate::campaign("whose_entries_wait", seeds, |seed| simulate(a_shop_sells_above_its_limit(seed)), drop);
 }

@@ -16,6 +16,7 @@ use paxos_banking::ledger::{
 use paxos_banking::types::{AccountId, Amount, Height, NodeId, Seq, TransferId};
 
 use crate::holds::start_home;
+use crate::seeds::Seeds;
 
 const STEPS: u128 = 200;
 /// Number of steps for which customers send the same order.
@@ -170,10 +171,11 @@ fn cards_pay_nothing_that_their_site_knows_to_be_frozen_or_paid() {
         (1..=STEPS).for_each(|step| world.step(step));
         world.paid
     };
-    let (seeds, mut paid) = (crate::seeds(40), BTreeMap::<NodeId, usize>::new());
-    crate::campaign("cards", &seeds, run, |run: BTreeMap<NodeId, usize>| {
+    let seeds = Seeds::choose(40);
+    let mut paid = BTreeMap::<NodeId, usize>::new();
+    crate::campaign("cards", seeds, run, |run: BTreeMap<NodeId, usize>| {
         run.into_iter().for_each(|(site, count)| *paid.entry(site).or_default() += count);
     });
     println!("orders paid: {paid:?}");
-    assert!(!crate::has_enough_runs(&seeds, 20) || paid.len() == 3, "a site never paid: {paid:?}");
+    assert!(!seeds.is_default() || paid.len() == 3, "a site never paid: {paid:?}");
 }

@@ -16,6 +16,7 @@ use crate::network::NetworkQuality;
 use crate::plan::Plan;
 use crate::properties;
 use crate::record::Process;
+use crate::seeds::Seeds;
 use crate::summary::{self, Counts};
 use crate::witness;
 use crate::world::{Setup, World, simulate};
@@ -372,61 +373,57 @@ async fn check_refusals_name_absent_nodes(world: &World) {
 
 #[test]
 fn chaos_breaks_no_rule_and_everything_settles_after_it() {
-    let seeds = crate::seeds(200);
+    let seeds = Seeds::choose(200);
     let began = crate::real_time();
     let mut counts = Counts::default();
     let mut virtual_time = Duration::ZERO;
-    crate::campaign("chaos", &seeds, run, |stats| {
+    crate::campaign("chaos", seeds, run, |stats| {
         counts.merge(&stats.counts);
         virtual_time += stats.virtual_time;
     });
-    summary::report(&counts, seeds.len() as u64, virtual_time, began.elapsed());
+    summary::report(&counts, seeds, virtual_time, began.elapsed());
 }
 
 #[test]
 fn nodes_that_lose_their_stores_are_replaced_at_any_moment() {
-    let seeds = crate::seeds(60);
+    let seeds = Seeds::choose(60);
     let mut counts = Counts::default();
     crate::campaign(
         "are_replaced",
-        &seeds,
+        seeds,
         |seed| simulate(run_plan(Plan::of_replacements(seed), seed)),
         |stats| {
             counts.merge(&stats.counts);
         },
     );
     let replaced = counts.get("stores replaced");
-    println!("{} runs, {replaced} stores replaced", seeds.len());
-    assert!(
-        !crate::has_enough_runs(&seeds, 10) || 2 * replaced >= seeds.len() as u64,
-        "only {replaced} stores were replaced"
-    );
+    println!("{} runs, {replaced} stores replaced", seeds.count());
+    assert!(!seeds.is_default() || 2 * replaced >= seeds.count(), "only {replaced} stores were replaced");
 }
 
 #[test]
 fn nodes_come_and_go_at_any_moment() {
-    let seeds = crate::seeds(60);
+    let seeds = Seeds::choose(60);
     let mut counts = Counts::default();
     let run = |seed| simulate(run_plan(Plan::of_additions(seed), seed));
-    crate::campaign("come_and_go", &seeds, run, |stats| counts.merge(&stats.counts));
+    crate::campaign("come_and_go", seeds, run, |stats| counts.merge(&stats.counts));
     let added = counts.get("nodes added");
     let (left, replaced) = (counts.get("nodes that left"), counts.get("stores replaced"));
     let back = counts.get("nodes that had left and came back");
-    println!("{} runs, {added} nodes added, {left} left, {back} came back, {replaced} stores replaced", seeds.len());
-    assert!(!crate::has_enough_runs(&seeds, 10) || added >= seeds.len() as u64, "only {added} nodes were added");
+    println!("{} runs, {added} nodes added, {left} left, {back} came back, {replaced} stores replaced", seeds.count());
+    assert!(!seeds.is_default() || added >= seeds.count(), "only {added} nodes were added");
 }
 
 #[test]
 fn the_voters_change_and_sites_join_at_any_moment() {
     // These runs have up to eight nodes that restart often, so the campaign takes a sixth of the seeds.
-    let mut seeds = crate::seeds(180);
-    seeds.truncate(seeds.len().div_ceil(6));
+    let seeds = Seeds::choose(180).divided_by(6);
     let mut counts = Counts::default();
     let run = |seed| simulate(run_plan(Plan::of_voters(seed), seed));
-    crate::campaign("voters_change", &seeds, run, |stats| counts.merge(&stats.counts));
+    crate::campaign("voters_change", seeds, run, |stats| counts.merge(&stats.counts));
     let (named, added) = (counts.get("blocks that name voters"), counts.get("nodes added"));
-    println!("{} runs, voters named {named} times, {added} nodes added", seeds.len());
-    assert!(!crate::has_enough_runs(&seeds, 10) || 2 * named.min(added) >= seeds.len() as u64, "too little happened");
+    println!("{} runs, voters named {named} times, {added} nodes added", seeds.count());
+    assert!(!seeds.is_default() || 2 * named.min(added) >= seeds.count(), "too little happened");
 }
 
 /// Environment variable that makes the test below print one trace, in a process of its own.

@@ -14,6 +14,7 @@ use crate::limited::limited_chain;
 use crate::network::Set;
 use crate::orders::order;
 use crate::properties;
+use crate::seeds::Seeds;
 use crate::sites::{PATIENCE, Shops, node};
 use crate::world::simulate;
 
@@ -132,7 +133,6 @@ async fn clocks_are_wrong(seed: u64) {
 
 #[test]
 fn d7_a_shop_with_a_wrong_clock_misdates_no_sale_and_ends_no_hold() {
-    let mut seeds = crate::seeds(120);
-    seeds.truncate(seeds.len().div_ceil(10).max(3));
-    crate::campaign("a_shop_with_a_wrong_clock", &seeds, |seed| simulate(clocks_are_wrong(seed)), drop);
+    let seeds = Seeds::choose(120).divided_by(10).at_least(3);
+    crate::campaign("a_shop_with_a_wrong_clock", seeds, |seed| simulate(clocks_are_wrong(seed)), drop);
 }

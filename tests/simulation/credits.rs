@@ -23,6 +23,7 @@ use tokio::time::{sleep, timeout};
 use crate::network::{NetworkQuality, Set};
 use crate::orders::{TIMEOUT, order, set_state};
 use crate::references::{chain, now_ms, past};
+use crate::seeds::Seeds;
 use crate::world::{Access, Setup, World, simulate};
 
 const STEPS: u128 = 40;
@@ -267,12 +268,10 @@ async fn run(seed: u64) -> Counts {
 
 #[test]
 fn credits_are_paid_once_and_each_retry_gets_the_same_parts() {
-    let (seeds, mut total) = (crate::seeds(20), Counts::new());
+    let seeds = Seeds::choose(20);
+    let mut total = Counts::new();
     let add = |counts: Counts| counts.into_iter().for_each(|(kind, count)| *total.entry(kind).or_default() += count);
-    crate::campaign("credits_", &seeds, |seed| simulate(run(seed)), add);
-    println!("{} runs: {total:?}", seeds.len());
-    assert!(
-        !crate::has_enough_runs(&seeds, 20) || total.len() == 8 && total.values().all(|count| *count >= 5),
-        "{total:?}"
-    );
+    crate::campaign("credits_", seeds, |seed| simulate(run(seed)), add);
+    println!("{} runs: {total:?}", seeds.count());
+    assert!(!seeds.is_default() || total.len() == 8 && total.values().all(|count| *count >= 5), "{total:?}");
 }

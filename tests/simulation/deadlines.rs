@@ -15,6 +15,7 @@ use paxos_banking::types::{AccountId, Amount, Height, NodeId, TransferId};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::network::{NetworkQuality, Set};
+use crate::seeds::Seeds;
 use crate::world::{Setup, World, simulate};
 
 thread_local! {
@@ -220,10 +221,11 @@ async fn run(seed: u64) -> RunStats {
 
 #[test]
 fn no_payment_is_executed_after_its_deadline_or_after_its_refusal() {
+    let seeds = Seeds::choose(40);
     let (mut runs, mut total) = (0, RunStats::default());
     crate::campaign(
         "deadlines",
-        &crate::seeds(40),
+        seeds,
         |seed| simulate(run(seed)),
         |stats: RunStats| {
             runs += 1;
@@ -233,7 +235,7 @@ fn no_payment_is_executed_after_its_deadline_or_after_its_refusal() {
         },
     );
     println!("{runs} runs: {total:?}");
-    if runs > 1 {
+    if seeds.is_default() {
         assert!(total.approved > 10 * runs && total.refused > 5 * runs && total.cancelled > runs, "{total:?}");
     }
 }

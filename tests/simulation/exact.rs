@@ -9,6 +9,7 @@ use paxos_banking::node::Timing;
 use paxos_banking::types::{AccountId, Amount};
 
 use crate::network::NetworkQuality;
+use crate::seeds::Seeds;
 use crate::world::{Setup, World, simulate};
 
 /// A reference bank without a network: the settled balances, the transfers that are not settled yet, and the number of
@@ -118,12 +119,13 @@ async fn check_final_state(world: &World, reference: &Reference) {
 
 #[test]
 fn random_transfers_have_the_same_results_as_in_a_bank_without_a_network() {
+    let seeds = Seeds::choose(40);
     let mut runs = Vec::new();
-    crate::campaign("exact", &crate::seeds(40), |seed| simulate(compare(seed, 60)), |run| runs.push(run));
+    crate::campaign("exact", seeds, |seed| simulate(compare(seed, 60)), |run| runs.push(run));
     let (approved, refused, blocks) =
         runs.iter().fold((0, 0, 0), |sum, run| (sum.0 + run.0, sum.1 + run.1, sum.2 + run.2));
     println!("{} runs: {approved} approved, {refused} refused, {blocks} blocks", runs.len());
-    if runs.len() >= 20 {
+    if seeds.is_default() {
         let least = runs.len() as u64 * 5;
         assert!(approved > least && refused > least && blocks > least, "the runs exercised too little");
     }

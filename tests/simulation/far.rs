@@ -13,6 +13,7 @@ use tokio::time::{Instant, timeout};
 
 use crate::lines::{Line, Lines};
 use crate::network::NetworkQuality;
+use crate::seeds::Seeds;
 use crate::world::{Setup, World, simulate};
 
 /// Results of one run.
@@ -150,10 +151,11 @@ fn a_site_on_a_slow_link_catches_up_at_the_speed_of_the_link_and_stays_connected
 
 #[test]
 fn r9_while_all_links_are_up_no_payment_with_enough_funds_is_refused() {
+    let seeds = Seeds::choose(60);
     let (mut runs, mut total) = (0, RunStats { approved: 0, refused: 0, slowest: Duration::ZERO });
     crate::campaign(
         "far",
-        &crate::seeds(60),
+        seeds,
         |seed| simulate(pay(seed, 40)),
         |stats| {
             runs += 1;
@@ -164,7 +166,7 @@ fn r9_while_all_links_are_up_no_payment_with_enough_funds_is_refused() {
     );
     let RunStats { approved, refused, slowest } = total;
     println!("{runs} runs: {approved} approved, {refused} refused, the slowest after {slowest:?}");
-    if runs >= 20 {
+    if seeds.is_default() {
         assert!(approved > runs * 5 && refused > runs * 3, "the runs exercised too little");
     }
 }

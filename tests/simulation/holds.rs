@@ -14,6 +14,8 @@ use paxos_banking::ledger::{
 };
 use paxos_banking::types::{AccountId, Amount, NodeId, Seq, TransferId};
 
+use crate::seeds::Seeds;
+
 const HOMES: [&str; 3] = ["A", "B", "C"];
 const STEPS: usize = 150;
 /// Size of a block. It has room for few entries, so that some groups do not fit.
@@ -296,8 +298,9 @@ fn run(seed: u64) -> OperationCounts {
 
 #[test]
 fn holds_groups_and_account_states_are_enforced_and_survive_restarts() {
-    let (seeds, mut all) = (crate::seeds(60), OperationCounts::default());
-    crate::campaign("holds", &seeds, run, |counts: OperationCounts| {
+    let seeds = Seeds::choose(60);
+    let mut all = OperationCounts::default();
+    crate::campaign("holds", seeds, run, |counts: OperationCounts| {
         all.held += counts.held;
         all.paid_out += counts.paid_out;
         all.together += counts.together;
@@ -306,5 +309,5 @@ fn holds_groups_and_account_states_are_enforced_and_survive_restarts() {
     });
     println!("{all:?}");
     let least = [all.held, all.paid_out, all.together, all.frozen, all.expired].into_iter().min();
-    assert!(!crate::has_enough_runs(&seeds, 20) || least > Some(10), "nothing was tried of something: {all:?}");
+    assert!(!seeds.is_default() || least > Some(10), "nothing was tried of something: {all:?}");
 }

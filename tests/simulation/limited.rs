@@ -12,6 +12,7 @@ use tokio::time::{sleep, timeout};
 use crate::common::liar::{Liar, moved_by};
 use crate::network::{NetworkQuality, Set};
 use crate::properties;
+use crate::seeds::Seeds;
 use crate::shops::{chain_of, join};
 use crate::sites::{PATIENCE, Shops, node};
 use crate::world::simulate;
@@ -108,9 +109,8 @@ async fn a_thief_has_the_key(seed: u64) {
 
 #[test]
 fn t2_a_site_that_lies_in_every_message_takes_no_more_than_its_limits() {
-    let mut seeds = crate::seeds(120);
-    seeds.truncate(seeds.len().div_ceil(10).max(3));
-    crate::campaign("a_site_that_lies", &seeds, |seed| simulate(a_thief_has_the_key(seed)), drop);
+    let seeds = Seeds::choose(120).divided_by(10).at_least(3);
+    crate::campaign("a_site_that_lies", seeds, |seed| simulate(a_thief_has_the_key(seed)), drop);
 }
 
 #[test]

@@ -24,6 +24,7 @@ use crate::network::NetworkQuality;
 use crate::plan::Plan;
 use crate::properties;
 use crate::receipts::OrderCounts;
+use crate::seeds::Seeds;
 use crate::world::{Setup, World, simulate};
 
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -214,10 +215,11 @@ fn check_chain(scenario: &Scenario<'_>) -> RunStats {
 
 #[test]
 fn whatever_operators_do_no_payment_is_made_twice_or_silently_lost() {
+    let seeds = Seeds::choose(60);
     let (mut runs, mut total) = (0, RunStats::default());
     crate::campaign(
         "operators",
-        &crate::seeds(60),
+        seeds,
         |seed| simulate(run(seed)),
         |stats: RunStats| {
             runs += 1;
@@ -229,5 +231,5 @@ fn whatever_operators_do_no_payment_is_made_twice_or_silently_lost() {
     let RunStats { order_counts, replaced, left } = total;
     println!("{runs} runs: {order_counts:?}; {replaced} stores replaced, {left} nodes left");
     let least = [order_counts.approved / 15, order_counts.refused / 15, 4 * order_counts.cancelled].into_iter().min();
-    assert!(runs < 10 || least > Some(runs) && replaced > 0 && left > 0, "too little happened");
+    assert!(!seeds.is_default() || least > Some(runs) && replaced > 0 && left > 0, "too little happened");
 }

@@ -17,6 +17,7 @@ use paxos_banking::types::{AccountId, Amount, Height, NodeId, TransferId};
 use tokio::time::{sleep, timeout};
 
 use crate::network::{NetworkQuality, Set};
+use crate::seeds::Seeds;
 use crate::world::{Setup, World, simulate};
 
 const TIMEOUT: Duration = Duration::from_secs(1);
@@ -231,10 +232,11 @@ async fn chains(world: &World, nodes: &[NodeId]) -> Vec<Vec<Arc<Block>>> {
 
 #[test]
 fn a_reference_is_paid_once_and_refunds_never_exceed_their_payment() {
+    let seeds = Seeds::choose(40);
     let (mut runs, mut total) = (0, RunStats::default());
     crate::campaign(
         "references",
-        &crate::seeds(40),
+        seeds,
         |seed| simulate(run(seed)),
         |stats: RunStats| {
             runs += 1;
@@ -244,7 +246,7 @@ fn a_reference_is_paid_once_and_refunds_never_exceed_their_payment() {
         },
     );
     println!("{runs} runs: {total:?}");
-    if runs > 1 {
+    if seeds.is_default() {
         assert!(total.references > 8 * runs && total.refunds > runs && total.repeated > runs, "{total:?}");
     }
 }

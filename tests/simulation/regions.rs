@@ -19,6 +19,7 @@ use crate::limited::{balance, sells};
 use crate::lines::{Line, Lines};
 use crate::network::Set;
 use crate::orders::order;
+use crate::seeds::Seeds;
 use crate::shops::chain_of;
 use crate::sites::{PATIENCE, Shops, node};
 use crate::world::simulate;
@@ -28,8 +29,7 @@ const SETTLED_WITHIN: Duration = Duration::from_secs(5);
 
 /// Runs a scenario at the voter B, and at the shop `north`.
 fn at_voter_and_shop(test: &str, scenario: impl AsyncFn(&mut Shops, NodeId) + Sync) {
-    let mut seeds = crate::seeds(2);
-    seeds.truncate(seeds.len().div_ceil(4).max(2));
+    let seeds = Seeds::choose(2).divided_by(4).at_least(2);
     let run = async |seed: u64| {
         start_clock();
         let mut bank = chain_of(&["north", "south"].map(node), seed).await;
@@ -40,7 +40,7 @@ fn at_voter_and_shop(test: &str, scenario: impl AsyncFn(&mut Shops, NodeId) + Sy
         scenario(&mut bank, node(if seed.is_multiple_of(2) { "B" } else { "north" })).await;
         bank.0.assert_no_violation();
     };
-    crate::campaign(test, &seeds, |seed| simulate(run(seed)), drop);
+    crate::campaign(test, seeds, |seed| simulate(run(seed)), drop);
 }
 
 /// Replaces all connections by ones that keep their order, as TCP does. This also measures the distances anew,

@@ -11,6 +11,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::limited::{balance, card, limited_chain, limits, sells};
 use crate::network::Set;
+use crate::seeds::Seeds;
 use crate::sites::{PATIENCE, Shops, node};
 use crate::world::simulate;
 
@@ -154,9 +155,8 @@ async fn a_shop_replaces_cards(seed: u64) {
 
 #[test]
 fn t6_replaced_cards_count_once_and_delay_no_sale() {
-    let mut seeds = crate::seeds(120);
-    seeds.truncate(seeds.len().div_ceil(10).max(4));
-    crate::campaign("replaced_cards_count_once", &seeds, |seed| simulate(a_shop_replaces_cards(seed)), drop);
+    let seeds = Seeds::choose(120).divided_by(10).at_least(4);
+    crate::campaign("replaced_cards_count_once", seeds, |seed| simulate(a_shop_replaces_cards(seed)), drop);
 }
 
 #[test]

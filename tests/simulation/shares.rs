@@ -16,6 +16,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::lines::{Line, Lines};
 use crate::network::NetworkQuality;
+use crate::seeds::Seeds;
 use crate::world::{Setup, World, simulate};
 
 /// Amount that each site can spend from the customer's account at the start.
@@ -112,7 +113,7 @@ async fn customers(seed: u64) -> (usize, usize) {
 #[test]
 fn shares_no_payment_is_refused_that_the_final_balance_covers() {
     let mut runs = Vec::new();
-    crate::campaign("shares", &crate::seeds(60), |seed| simulate(customers(seed)), |run| runs.push(run));
+    crate::campaign("shares", Seeds::choose(60), |seed| simulate(customers(seed)), |run| runs.push(run));
     let (approved, asked) = runs.iter().fold((0, 0), |sum, run| (sum.0 + run.0, sum.1 + run.1));
     println!("{} runs: {approved} of {asked} payments approved", runs.len());
 }

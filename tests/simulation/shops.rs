@@ -8,6 +8,7 @@ use paxos_banking::types::{AccountId, Amount, NodeId};
 use tokio::time::{sleep, timeout};
 
 use crate::network::{NetworkQuality, Set};
+use crate::seeds::Seeds;
 use crate::sites::{PATIENCE, Shops, node};
 use crate::world::simulate;
 
@@ -85,9 +86,8 @@ async fn spend_what_another_shop_has_paid(seed: u64) {
 #[test]
 #[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
 fn d1_a_shop_refuses_only_what_is_missing_while_voters_fail_and_change() {
-    let mut seeds = crate::seeds(120);
-    seeds.truncate(seeds.len().div_ceil(6));
-    crate::campaign("a_shop_refuses_only", &seeds, |seed| simulate(spend_what_another_shop_has_paid(seed)), drop);
+    let seeds = Seeds::choose(120).divided_by(6);
+    crate::campaign("a_shop_refuses_only", seeds, |seed| simulate(spend_what_another_shop_has_paid(seed)), drop);
 }
 
 #[test]

@@ -11,6 +11,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::limited::{card, limited_chain, sells};
 use crate::lines::{Line, Lines};
+use crate::seeds::Seeds;
 use crate::shops::pay;
 use crate::sites::{Shops, node};
 use crate::world::simulate;
@@ -112,9 +113,8 @@ async fn first_visits_beside_a_slow_shop(seed: u64) {
 #[test]
 #[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
 fn d10_a_slow_shop_that_sells_delays_no_first_visit_at_another_shop() {
-    let mut seeds = crate::seeds(24);
-    seeds.truncate(seeds.len().div_ceil(6));
-    crate::campaign("a_slow_shop_that_sells", &seeds, |seed| simulate(first_visits_beside_a_slow_shop(seed)), drop);
+    let seeds = Seeds::choose(24).divided_by(6);
+    crate::campaign("a_slow_shop_that_sells", seeds, |seed| simulate(first_visits_beside_a_slow_shop(seed)), drop);
 }
 
 #[test]
@@ -183,7 +183,6 @@ async fn first_visits_beside_refusals(seed: u64) {
 #[test]
 #[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
 fn d11_refusals_hear_a_slow_shop_and_delay_no_first_visit() {
-    let mut seeds = crate::seeds(24);
-    seeds.truncate(seeds.len().div_ceil(6));
-    crate::campaign("refusals_hear_a_slow_shop", &seeds, |seed| simulate(first_visits_beside_refusals(seed)), drop);
+    let seeds = Seeds::choose(24).divided_by(6);
+    crate::campaign("refusals_hear_a_slow_shop", seeds, |seed| simulate(first_visits_beside_refusals(seed)), drop);
 }

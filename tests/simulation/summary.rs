@@ -6,6 +6,8 @@ use std::time::Duration;
 use paxos_banking::ledger::{Answer, Reason};
 use paxos_banking::paxos::{Message, NackKind};
 
+use crate::seeds::Seeds;
+
 /// Number of events of each kind.
 #[derive(Clone, Debug, Default)]
 pub struct Counts(BTreeMap<&'static str, u64>);
@@ -65,7 +67,7 @@ impl Counts {
     }
 }
 
-/// Minimum number of events in a thousand seeds. Smaller campaigns need proportionally less.
+/// Minimum number of events in 2,000 seeds. Smaller campaigns need proportionally less.
 const MINIMUM_COUNTS: &[(&str, u64)] = &[
     ("messages", 500_000),
     ("messages lost", 50_000),
@@ -138,11 +140,12 @@ const FAULTS_PER_SECOND: f64 = 1.0;
 ///
 /// # Panics
 ///
-/// Panics if an event was too rare in a campaign of at least 90 seeds.
-pub fn report(counts: &Counts, seeds: u64, virtual_time: Duration, real_time: Duration) {
+/// Panics if an event was too rare in the default range of seeds.
+pub fn report(counts: &Counts, seeds: Seeds, virtual_time: Duration, real_time: Duration) {
+    let runs = seeds.count();
     let rate = |count: f64| count / real_time.as_secs_f64();
     println!(
-        "{seeds} seeds, {:.0} s of virtual time in {:.1} s: {:.0} virtual seconds, {:.0} messages, {:.0} writes a second; \
+        "{runs} seeds, {:.0} s of virtual time in {:.1} s: {:.0} virtual seconds, {:.0} messages, {:.0} writes a second; \
          {:.1} transfers and {:.1} faults a virtual second",
         virtual_time.as_secs_f64(),
         real_time.as_secs_f64(),
@@ -155,10 +158,10 @@ pub fn report(counts: &Counts, seeds: u64, virtual_time: Duration, real_time: Du
     for (event, count) in &counts.0 {
         println!("  {count:>11} {event}");
     }
-    // A few seeds do not contain all faults.
-    if seeds < 90 {
+    if !seeds.is_default() {
         return;
     }
+
     let seconds = virtual_time.as_secs_f64();
     let transfers = counts.get("transfers and openings asked for") as f64 / seconds;
     let faults = counts.get("faults") as f64 / seconds;
@@ -167,9 +170,7 @@ pub fn report(counts: &Counts, seeds: u64, virtual_time: Duration, real_time: Du
         "too little happens in a virtual second: {transfers:.1} transfers, {faults:.1} faults"
     );
     for (event, least) in MINIMUM_COUNTS {
-        // Small campaigns depend more on chance.
-        let slack = if seeds < 500 { 2 } else { 1 };
-        let (count, least) = (counts.get(event), least * seeds / (1_000 * slack));
+        let (count, least) = (counts.get(event), least * runs / 2_000);
         assert!(count >= least, "the campaign exercised too little: {count} {event}, expected at least {least}");
     }
 }

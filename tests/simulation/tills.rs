@@ -15,6 +15,7 @@ use tokio::time::{sleep, timeout};
 use crate::network::{NetworkQuality, Set};
 use crate::orders::{TIMEOUT, order};
 use crate::references::{chain, now_ms, past};
+use crate::seeds::Seeds;
 use crate::world::{Setup, World, simulate};
 
 const STEPS: u128 = 40;
@@ -208,14 +209,15 @@ async fn run(seed: u64) -> Counts {
 
 #[test]
 fn tills_use_new_accounts_at_once_and_pay_each_order_once() {
-    let (seeds, mut total) = (crate::seeds(20), Counts::default());
+    let seeds = Seeds::choose(20);
+    let mut total = Counts::default();
     let add = |counts: Counts| {
         total.before_the_block += counts.before_the_block;
         total.restarts += counts.restarts;
         total.refunds += counts.refunds;
     };
-    crate::campaign("tills_", &seeds, |seed| simulate(run(seed)), add);
-    println!("{} runs: {total:?}", seeds.len());
+    crate::campaign("tills_", seeds, |seed| simulate(run(seed)), add);
+    println!("{} runs: {total:?}", seeds.count());
     let least = total.before_the_block.min(total.restarts).min(total.refunds);
-    assert!(!crate::has_enough_runs(&seeds, 3) || least > 2 * seeds.len(), "{total:?}");
+    assert!(!seeds.is_default() || least as u64 > 2 * seeds.count(), "{total:?}");
 }

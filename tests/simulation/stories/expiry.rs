@@ -22,6 +22,7 @@ use super::{
 };
 use crate::advances::{now_ms, skip_time, start_clock};
 use crate::clients::ClientContext;
+use crate::seeds::Seeds;
 use crate::summary::Counts;
 use crate::world::{World, simulate};
 
@@ -276,12 +277,11 @@ async fn run(seed: u64) -> Counts {
 
 #[test]
 fn accounts_expire_and_are_refilled_on_time_and_once() {
-    let mut seeds = crate::seeds(100);
+    let seeds = Seeds::choose(100).divided_by(5);
     let mut counts = Counts::default();
-    seeds.truncate(seeds.len().div_ceil(5));
-    crate::campaign("expiry", &seeds, |seed| simulate(run(seed)), |run| counts.merge(&run));
+    crate::campaign("expiry", seeds, |seed| simulate(run(seed)), |run| counts.merge(&run));
     for what in COUNTED {
-        println!("{what}: {} in {} runs", counts.get(what), seeds.len());
-        assert!(!crate::has_enough_runs(&seeds, 20) || counts.get(what) > 0, "no {what}");
+        println!("{what}: {} in {} runs", counts.get(what), seeds.count());
+        assert!(!seeds.is_default() || counts.get(what) > 0, "no {what}");
     }
 }

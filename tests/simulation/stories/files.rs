@@ -26,6 +26,7 @@ use crate::advances::start_clock;
 use crate::clients::ClientContext;
 use crate::network::Set;
 use crate::plan::Plan;
+use crate::seeds::Seeds;
 use crate::summary::Counts;
 use crate::world::{World, simulate};
 
@@ -351,27 +352,25 @@ async fn run_undisturbed(seed: u64) -> Counts {
 #[test]
 #[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
 fn a_resumed_file_pays_no_line_twice_and_reports_each_as_the_chain_has_it() {
-    let mut seeds = crate::seeds(100);
-    seeds.truncate(seeds.len().div_ceil(5));
+    let seeds = Seeds::choose(100).divided_by(5);
     let mut counts = Counts::default();
-    crate::campaign("a_resumed_file", &seeds, |seed| simulate(resume_under_faults(seed)).0, |run| counts.merge(&run));
+    crate::campaign("a_resumed_file", seeds, |seed| simulate(resume_under_faults(seed)).0, |run| counts.merge(&run));
 
-    println!("{} runs: {counts:#?}", seeds.len());
+    println!("{} runs: {counts:#?}", seeds.count());
     for what in COUNTED {
-        assert!(!crate::has_enough_runs(&seeds, 20) || counts.get(what) > 0, "no {what}");
+        assert!(!seeds.is_default() || counts.get(what) > 0, "no {what}");
     }
 }
 
 #[test]
 fn an_undisturbed_file_has_the_results_of_sending_its_lines_one_at_a_time() {
-    let mut seeds = crate::seeds(100);
-    seeds.truncate(seeds.len().div_ceil(5));
+    let seeds = Seeds::choose(100).divided_by(5);
     let mut counts = Counts::default();
-    crate::campaign("an_undisturbed_file", &seeds, |seed| simulate(run_undisturbed(seed)), |run| counts.merge(&run));
+    crate::campaign("an_undisturbed_file", seeds, |seed| simulate(run_undisturbed(seed)), |run| counts.merge(&run));
 
-    println!("{} runs: {counts:?}", seeds.len());
+    println!("{} runs: {counts:?}", seeds.count());
     for what in ["approved", "refused"] {
-        assert!(!crate::has_enough_runs(&seeds, 20) || counts.get(what) > 0, "no {what}");
+        assert!(!seeds.is_default() || counts.get(what) > 0, "no {what}");
     }
 }
 

@@ -21,6 +21,7 @@ use super::{OPENING, TILLS, WITHIN, client, machine, plan, settle_all, sites, st
 use crate::advances::start_clock;
 use crate::clients::ClientContext;
 use crate::faults::Fault;
+use crate::seeds::Seeds;
 use crate::summary::Counts;
 use crate::world::simulate;
 
@@ -143,13 +144,12 @@ async fn run(seed: u64) -> Counts {
 
 #[test]
 fn r20_an_order_is_paid_if_and_only_if_its_till_is_told_so() {
-    let mut seeds = crate::seeds(100);
-    seeds.truncate(seeds.len().div_ceil(5));
+    let seeds = Seeds::choose(100).divided_by(5);
     let mut counts = Counts::default();
-    crate::campaign("final_answers", &seeds, |seed| simulate(run(seed)), |run| counts.merge(&run));
+    crate::campaign("final_answers", seeds, |seed| simulate(run(seed)), |run| counts.merge(&run));
 
     for what in ["approved retries", "refused retries"] {
-        println!("{what}: {} in {} runs", counts.get(what), seeds.len());
-        assert!(!crate::has_enough_runs(&seeds, 20) || counts.get(what) > 0, "no {what}");
+        println!("{what}: {} in {} runs", counts.get(what), seeds.count());
+        assert!(!seeds.is_default() || counts.get(what) > 0, "no {what}");
     }
 }

@@ -28,6 +28,7 @@ use super::draw::Dice;
 use super::{GRANTS, OPENING, TILLS, client, machine, plan, plan_with_losses, sites, start, survive_faults};
 use crate::advances::{now_ms, start_clock};
 use crate::clients::ClientContext;
+use crate::seeds::Seeds;
 use crate::summary::Counts;
 use crate::world::{World, simulate};
 use closing::Closing;
@@ -180,17 +181,16 @@ fn properties<'a>(document: &'a Value, schema: &'a Value) -> &'a Value {
 
 #[test]
 fn r20_every_answer_over_http_is_true_and_final() {
-    let mut seeds = crate::seeds(100);
-    seeds.truncate(seeds.len().div_ceil(5));
+    let seeds = Seeds::choose(100).divided_by(5);
     let mut all = RunSummary::default();
     let add = |run: RunSummary| {
         all.counts.merge(&run.counts);
         all.fields.extend(run.fields);
     };
-    crate::campaign("every_answer_over_http", &seeds, |seed| simulate(run(seed)), add);
+    crate::campaign("every_answer_over_http", seeds, |seed| simulate(run(seed)), add);
 
-    println!("{} runs: {:#?}", seeds.len(), all.counts);
-    if crate::has_enough_runs(&seeds, 20) {
+    println!("{} runs: {:#?}", seeds.count(), all.counts);
+    if seeds.is_default() {
         COUNTED.iter().for_each(|what| assert!(all.counts.get(what) > 0, "no {what}"));
         let documented = simulate(documented_fields());
         let differing: Vec<_> = documented.symmetric_difference(&all.fields).collect();

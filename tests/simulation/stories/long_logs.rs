@@ -15,6 +15,7 @@ use super::{ACCOUNTS, OPENING, WITHIN, client, is_approved, machine, plan, settl
 use crate::advances::start_clock;
 use crate::clients::ClientContext;
 use crate::network::Set;
+use crate::seeds::Seeds;
 use crate::world::{World, simulate};
 
 const ENTRIES: u64 = 11_000;
@@ -77,8 +78,7 @@ async fn return_from_outage(world: &mut World) {
 #[test]
 #[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
 fn a_long_log_settles_without_a_pause_while_reads_count_each_entry_once() {
-    let mut seeds = crate::seeds(1);
-    seeds.truncate(4);
+    let seeds = Seeds::choose(1).at_most(4);
     let run = async |seed: u64| {
         start_clock();
         let mut plan = plan(0);
@@ -89,5 +89,5 @@ fn a_long_log_settles_without_a_pause_while_reads_count_each_entry_once() {
         context.update_accesses(&world);
         machine(context, world.entropy.split()).run(Box::pin(return_from_outage(&mut world))).await;
     };
-    crate::campaign("a_long_log_settles", &seeds, |seed| simulate(run(seed)), drop);
+    crate::campaign("a_long_log_settles", seeds, |seed| simulate(run(seed)), drop);
 }

@@ -18,6 +18,7 @@ use super::draw::Dice;
 use super::{OPENING, TILLS, client, is_approved, machine, plan, settle_all, sites, start, survive_faults};
 use crate::advances::start_clock;
 use crate::clients::ClientContext;
+use crate::seeds::Seeds;
 use crate::summary::Counts;
 use crate::world::{World, simulate};
 
@@ -195,11 +196,11 @@ async fn run(seed: u64) -> Counts {
 #[test]
 #[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
 fn no_customer_gains_or_loses_by_lost_cards_and_refunds_at_any_shop() {
-    let (mut seeds, mut counts) = (crate::seeds(250), Counts::default());
-    seeds.truncate(seeds.len().div_ceil(10));
-    crate::campaign("lost_cards", &seeds, |seed| simulate(run(seed)), |run| counts.merge(&run));
+    let seeds = Seeds::choose(250).divided_by(10);
+    let mut counts = Counts::default();
+    crate::campaign("lost_cards", seeds, |seed| simulate(run(seed)), |run| counts.merge(&run));
     for what in ["forwarded sums", "debts paid by successors", "refunds at other shops"] {
-        println!("{what}: {} in {} runs", counts.get(what), seeds.len());
-        assert!(!crate::has_enough_runs(&seeds, 25) || counts.get(what) > 0, "no {what}");
+        println!("{what}: {} in {} runs", counts.get(what), seeds.count());
+        assert!(!seeds.is_default() || counts.get(what) > 0, "no {what}");
     }
 }

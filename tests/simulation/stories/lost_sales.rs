@@ -19,6 +19,7 @@ use crate::advances::start_clock;
 use crate::clients::ClientContext;
 use crate::faults::{Fault, Nemesis};
 use crate::network::Set;
+use crate::seeds::Seeds;
 use crate::summary::Counts;
 use crate::world::{World, simulate};
 
@@ -206,11 +207,11 @@ async fn run(seed: u64) -> Counts {
 
 #[test]
 fn lost_sales_are_repeated_once_with_their_ids_and_times() {
-    let (mut seeds, mut counts) = (crate::seeds(100), Counts::default());
-    seeds.truncate(seeds.len().div_ceil(10));
-    crate::campaign("lost_sales", &seeds, |seed| simulate(run(seed)), |run| counts.merge(&run));
+    let seeds = Seeds::choose(100).divided_by(10);
+    let mut counts = Counts::default();
+    crate::campaign("lost_sales", seeds, |seed| simulate(run(seed)), |run| counts.merge(&run));
     for what in ["unknown ids", "refused repetitions", "repaired banks"] {
-        println!("{what}: {} in {} runs", counts.get(what), seeds.len());
-        assert!(!crate::has_enough_runs(&seeds, 10) || counts.get(what) > 0, "no {what}");
+        println!("{what}: {} in {} runs", counts.get(what), seeds.count());
+        assert!(!seeds.is_default() || counts.get(what) > 0, "no {what}");
     }
 }

@@ -26,6 +26,7 @@ use crate::faults::Nemesis;
 use crate::limited::limits;
 use crate::network::Set;
 use crate::plan::Plan;
+use crate::seeds::Seeds;
 use crate::shops::join;
 use crate::sites::{Shops, node};
 use crate::summary::Counts;
@@ -318,11 +319,11 @@ async fn run(mut chain: ChainOfShops) -> Counts {
 #[test]
 #[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
 fn plans_and_sweeps_are_exact_through_changes_lost_stores_and_a_limited_shop() {
-    let (mut seeds, mut counts) = (crate::seeds(250), Counts::default());
-    seeds.truncate(seeds.len().div_ceil(10));
-    crate::campaign("plans_and_sweeps", &seeds, |seed| simulate(with_chain(seed, run)), |run| counts.merge(&run));
+    let seeds = Seeds::choose(250).divided_by(10);
+    let mut counts = Counts::default();
+    crate::campaign("plans_and_sweeps", seeds, |seed| simulate(with_chain(seed, run)), |run| counts.merge(&run));
     for what in EPISODES {
-        println!("{what}: {} in {} runs", counts.get(what), seeds.len());
-        assert!(!crate::has_enough_runs(&seeds, 20) || counts.get(what) > 0, "no {what}");
+        println!("{what}: {} in {} runs", counts.get(what), seeds.count());
+        assert!(!seeds.is_default() || counts.get(what) > 0, "no {what}");
     }
 }

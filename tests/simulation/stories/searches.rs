@@ -13,6 +13,7 @@ use super::{ACCOUNTS, OPENING, WITHIN, client, is_approved, machine, plan, settl
 use crate::advances::start_clock;
 use crate::clients::ClientContext;
 use crate::network::Set;
+use crate::seeds::Seeds;
 use crate::world::{World, simulate};
 
 fn account(name: &str) -> AccountId {
@@ -21,8 +22,7 @@ fn account(name: &str) -> AccountId {
 
 /// Runs a schedule in a bank without other faults.
 fn play(test: &str, schedule: impl AsyncFn(&mut World, &ClientContext) + Sync) {
-    let mut seeds = crate::seeds(2);
-    seeds.truncate(2);
+    let seeds = Seeds::choose(2).at_most(2);
     let run = async |seed: u64| {
         start_clock();
         let mut plan = plan(0);
@@ -33,7 +33,7 @@ fn play(test: &str, schedule: impl AsyncFn(&mut World, &ClientContext) + Sync) {
         context.update_accesses(&world);
         machine(context.clone(), world.entropy.split()).run(Box::pin(schedule(&mut world, &context))).await;
     };
-    crate::campaign(test, &seeds, |seed| simulate(run(seed)), drop);
+    crate::campaign(test, seeds, |seed| simulate(run(seed)), drop);
 }
 
 async fn approved(bank: &Client, order: Order) -> Receipt {

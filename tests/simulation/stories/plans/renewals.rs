@@ -8,6 +8,7 @@ use paxos_banking::types::Height;
 use super::*;
 use crate::advances::skip_time;
 use crate::network::NetworkQuality;
+use crate::seeds::Seeds;
 use crate::world::{Setup, World};
 
 const EPISODES: [&str; 4] = ["offline loads", "waiting loads", "sites that take turns", "lost loads"];
@@ -221,14 +222,13 @@ async fn run(mut chain: ChainOfShops, seed: u64) -> Counts {
 
 #[test]
 fn no_sweep_overtakes_a_load() {
-    let mut seeds = crate::seeds(100);
+    let seeds = Seeds::choose(100).divided_by(10);
     let mut counts = Counts::default();
-    seeds.truncate(seeds.len().div_ceil(10));
     let simulate_seed = |seed| simulate(with_chain(seed, async move |chain| run(chain, seed).await));
-    crate::campaign("renewals", &seeds, simulate_seed, |run| counts.merge(&run));
+    crate::campaign("renewals", seeds, simulate_seed, |run| counts.merge(&run));
 
     for what in EPISODES.into_iter().chain(["restores"]) {
-        println!("{what}: {} in {} runs", counts.get(what), seeds.len());
-        assert!(!crate::has_enough_runs(&seeds, 10) || counts.get(what) > 0, "no {what}");
+        println!("{what}: {} in {} runs", counts.get(what), seeds.count());
+        assert!(!seeds.is_default() || counts.get(what) > 0, "no {what}");
     }
 }
