@@ -432,7 +432,7 @@ impl PeerLinkActor {
         }
 
         let awaits_response = self.probes.unanswered_since.is_some_and(|since| since.elapsed() < ROUND_TRIP_MAX);
-        if awaits_response || self.round_trips.is_near() || !self.core.is_up() {
+        if awaits_response || self.round_trips.must_delay_probe() || self.round_trips.is_near() || !self.core.is_up() {
             return Vec::new();
         }
 

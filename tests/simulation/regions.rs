@@ -27,6 +27,9 @@ use crate::world::simulate;
 /// The time in which all logs are settled by their age.
 const SETTLED_WITHIN: Duration = Duration::from_secs(5);
 
+/// The time in which a link measures its peer, even if a restart has lost some of its requests.
+const MEASURED_WITHIN: Duration = Duration::from_secs(10);
+
 /// Runs a scenario at the voter B, and at the shop `north`.
 fn at_voter_and_shop(test: &str, scenario: impl AsyncFn(&mut Shops, NodeId) + Sync) {
     let seeds = Seeds::choose(2).divided_by(4).at_least(2);
@@ -36,27 +39,34 @@ fn at_voter_and_shop(test: &str, scenario: impl AsyncFn(&mut Shops, NodeId) + Sy
         for site in bank.0.nodes() {
             bank.0.set_clock(site, now_ms);
         }
-        reconnect_in_order(&bank).await;
+        set_delay(&bank, Duration::from_millis(3)).await;
+        sleep(MEASURED_WITHIN).await;
         scenario(&mut bank, node(if seed.is_multiple_of(2) { "B" } else { "north" })).await;
         bank.0.assert_no_violation();
     };
     crate::campaign(test, seeds, |seed| simulate(run(seed)), drop);
 }
 
-/// Replaces all connections by ones that keep their order, as TCP does. This also measures the distances anew,
-/// because a probe that was lost in a restart makes its peer seem more than a second away.
-async fn reconnect_in_order(bank: &Shops) {
-    let line = Line { delay: Duration::from_millis(3), lost_percent: 0, bytes_per_second: 100_000_000 };
+/// Gives all connections this delay, and makes them keep their order, as TCP does. Returns their directions.
+async fn set_delay(bank: &Shops, delay: Duration) -> BTreeSet<(NodeId, NodeId)> {
+    let line = Line { delay, lost_percent: 0, bytes_per_second: 100_000_000 };
     let mut lines = BTreeMap::new();
     for from in bank.0.nodes() {
         lines.extend(bank.0.nodes().into_iter().filter(|to| *to != from).map(|to| ((from, to), line)));
     }
 
-    bank.0.set(Set::Cut(lines.keys().copied().collect())).await;
+    let directions = lines.keys().copied().collect();
     bank.0.set(Set::Lines(Lines::new(lines))).await;
+    directions
+}
+
+/// Replaces all connections by slower ones, on which no peer counts as near.
+async fn move_apart(bank: &Shops) {
+    let directions = set_delay(bank, Duration::from_millis(15)).await;
+    bank.0.set(Set::Cut(directions)).await;
     sleep(SETTLED_WITHIN).await;
     bank.0.set(Set::Cut(BTreeSet::new())).await;
-    sleep(SETTLED_WITHIN).await;
+    sleep(MEASURED_WITHIN).await;
 }
 
 /// Opens an account with these funds at each site. The first site is its home.
@@ -217,6 +227,22 @@ fn s5_a_healthy_site_funds_a_sale_while_a_richer_one_hangs() {
             };
             while_hung(bank, hung, true, sale).await;
         }
+    });
+}
+
+#[test]
+fn s5_a_healthy_site_funds_a_sale_while_a_far_one_hangs_again() {
+    at_voter_and_shop("a_far_one_hangs_again", async |bank, site| {
+        move_apart(bank).await;
+        let [hung, healthy] = ["C", "A"].map(node);
+        let card = open(bank, "card", &[(healthy, 200), (hung, 300), (site, 1)]).await;
+
+        bank.0.pause(hung, true);
+        sleep(Duration::from_secs(3)).await;
+        bank.0.pause(hung, false);
+        sleep(Duration::from_secs(1)).await;
+
+        while_hung(bank, hung, Ok(vec![card]), async |bank| pay(bank, site, &[card], 60).await).await;
     });
 }
 

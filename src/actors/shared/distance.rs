@@ -68,6 +68,9 @@ const NEAR: Duration = Duration::from_millis(20);
 /// An answer time that a near peer has only if its disk is slow. The roles do not wait that long for a near peer.
 const SLOW: Duration = Duration::from_millis(200);
 
+/// A peer has *stalled* if an answer without a write takes this much longer than twice its shortest one.
+const STALL_MIN: Duration = Duration::from_millis(500);
+
 /// The longest answer time that is used, whatever was measured: the peer's disk may have hung.
 pub(crate) const ROUND_TRIP_MAX: Duration = Duration::from_secs(4);
 
@@ -93,6 +96,8 @@ pub(crate) struct RoundTripTimer {
     last: Duration,
     /// A RECONCILE_REQUEST was given up. Its answer may still come.
     overdue: bool,
+    /// True from a stall until the next timely answer without a write.
+    has_stalled: bool,
 }
 
 #[derive(Debug)]
@@ -189,6 +194,14 @@ impl RoundTripTimer {
         self.reported.is_some_and(|within| !within.is_zero())
     }
 
+    /// Returns true if a far peer may still answer a RECONCILE_REQUEST. No probe should be sent then: if that request
+    /// was lost, each answer would be matched with the request before its own, for as long as the probes go on.
+    pub(crate) fn must_delay_probe(&self) -> bool {
+        let is_open =
+            |asked: &SentRequest| asked.question == PeerRequest::Reconcile && asked.first.elapsed() < ROUND_TRIP_MAX;
+        self.is_far() && self.asked.iter().any(is_open)
+    }
+
     /// Matches a message of the peer with its question. Returns the new answer time if it changed noticeably.
     pub(crate) fn on_receive(&mut self, message: &Message) -> Option<Duration> {
         let position = self.asked.iter().position(|asked| asked.question.is_answered_by(message))?;
@@ -197,11 +210,12 @@ impl RoundTripTimer {
 
         // The answer to a request that was given up can still come, and says nothing about later requests.
         if question == PeerRequest::Reconcile && std::mem::take(&mut self.overdue) {
+            self.has_stalled = true;
             return None;
         }
 
         if question == PeerRequest::Reconcile {
-            self.shortest = Some(self.shortest.map_or(took, |shortest| shortest.min(took)));
+            self.record_answer_without_write(took);
         }
         self.last = took;
         let within = self.add_sample(took);
@@ -211,6 +225,21 @@ impl RoundTripTimer {
         let within = if self.is_near() { Duration::ZERO } else { within };
         let has_changed = self.reported.is_none_or(|reported| within.abs_diff(reported) > reported / 4);
         has_changed.then(|| *self.reported.insert(within))
+    }
+
+    /// Updates the shortest time, and discards the measurements of a stall that has ended. They would make a sale wait
+    /// for seconds if the peer hangs again (S5).
+    fn record_answer_without_write(&mut self, took: Duration) {
+        let shortest = self.shortest.map_or(took, |shortest| shortest.min(took));
+        self.shortest = Some(shortest);
+
+        let is_late = took > 2 * shortest + STALL_MIN;
+        // A first measurement gives a timeout of three times its length.
+        let is_inflated = self.reported.is_some_and(|reported| reported > 3 * took);
+        if self.has_stalled && !is_late && is_inflated {
+            self.smoothed = None;
+        }
+        self.has_stalled = is_late;
     }
 
     /// Adds a measurement, and returns the retransmission timeout of RFC 6298, section 2, without its lower bound.
@@ -263,6 +292,34 @@ mod tests {
         assert_eq!(ask(&mut round_trips, MS).await, Some(Duration::ZERO));
         for took in [400, 90, 3_000, 90, 200, 90, 100, 90, 90, 90, 90] {
             assert_eq!(ask(&mut round_trips, took * MS).await, None);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_stall_lengthens_the_timeout_only_while_it_lasts() {
+        let mut round_trips = RoundTripTimer::default();
+        assert_eq!(ask(&mut round_trips, 80 * MS).await, Some(240 * MS));
+        for _ in 0..3 {
+            ask(&mut round_trips, 2_000 * MS).await;
+            assert!(round_trips.reported > Some(2_000 * MS));
+        }
+        assert_eq!(ask(&mut round_trips, 80 * MS).await, Some(240 * MS));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_lost_request_does_not_lengthen_the_timeout_for_good() {
+        for (took, timeout) in [(MS, Duration::ZERO), (80 * MS, 240 * MS)] {
+            let mut round_trips = RoundTripTimer::default();
+            round_trips.on_send(&Message::ReconcileRequest(ReconcileRequest {}));
+
+            let mut reported = Vec::new();
+            for _ in 0..12 {
+                tokio::time::advance(500 * MS).await;
+                if !round_trips.must_delay_probe() {
+                    reported.extend(ask(&mut round_trips, took).await);
+                }
+            }
+            assert_eq!(reported[..2], [3 * (500 * MS + took), timeout]);
         }
     }
 
