@@ -100,12 +100,7 @@ impl DamagedBlocks {
             0 => String::new(),
             more => format!(", as {state} {more} more"),
         };
+        // Clients look for these words, in `Status::damage_report`.
         Some(format!("{} {state} damaged here{more} ({what}): {advice}", Stream::Chain.key(*height)))
-    }
-
-    /// Returns true if the `reason` in a node's status has the message of [`Self::told`] about unrepaired blocks.
-    #[cfg(feature = "cli")]
-    pub(crate) fn are_reported_in(reason: &str) -> bool {
-        reason.contains(" is damaged here")
     }
 }

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::client::{Condition, Failure, State, Status};
 use crate::types::text;
-use crate::types::{NodeId, nodes_text};
+use crate::types::{AccountId, Height, NodeId, nodes_text};
 
 /// A drain has ended, and has left money at the site (V8).
 pub(crate) const UNDRAINED: &str = "accounts that keep money here, because it is held or no other site can take it";
@@ -32,6 +32,23 @@ pub(crate) const MAY_BE_LOST: &str =
 /// The beginning of the text with which a restored bank refuses a node of the lost one. A shop that stops because of
 /// that refusal gives it as its reason (B8).
 pub(crate) const RESTORED: &str = "the bank was restored";
+
+/// Returns true if a peer's refusal, or the reason of a node that has stopped, begins with [`RESTORED`].
+pub(crate) fn is_about_restore(reason: &str) -> bool {
+    reason.starts_with(RESTORED)
+}
+
+/// The text before the height, in the last message of a site that stops with everything settled (V10).
+const CLOSED_AT: &str = "it has stopped with everything settled at height ";
+
+pub(crate) fn farewell_text(height: Height) -> String {
+    format!("{CLOSED_AT}{height}")
+}
+
+/// Returns the height in a [`farewell_text`], or `None` for any other refusal of a peer.
+pub(crate) fn farewell_height(refusal: &str) -> Option<Height> {
+    refusal.strip_prefix(CLOSED_AT)?.parse().ok().map(Height)
+}
 
 /// The texts before and after the cause, in the reason of a node whose store fails.
 const CANNOT_WRITE: [&str; 2] = [
@@ -61,6 +78,11 @@ pub(crate) fn is_about_credentials(rejection: &str) -> bool {
 /// Returns true if a connection was rejected because the node has no valid access file.
 pub(crate) fn lacks_access_file(rejection: &str) -> bool {
     rejection.contains("serves no clients")
+}
+
+/// Returns true if the message of a failure says that this account is unknown, and gives no advice.
+pub(crate) fn names_unknown_account(message: &str, account: AccountId) -> bool {
+    message.ends_with(&format!("Unknown account: {account}."))
 }
 
 /// Returns the clause that names the sites whose entries wait (T7).
@@ -105,7 +127,12 @@ impl Status {
 
     /// Returns true if the node has stopped because its bank was restored.
     pub(crate) fn has_stopped_for_restore(&self) -> bool {
-        self.reason.as_deref().is_some_and(|reason| reason.starts_with(RESTORED))
+        self.reason.as_deref().is_some_and(is_about_restore)
+    }
+
+    /// Returns the reason of the node if it reports damaged blocks that are not repaired.
+    pub(crate) fn damage_report(&self) -> Option<&str> {
+        self.reason.as_deref().filter(|reason| reason.contains(" is damaged here"))
     }
 
     pub(crate) fn has_store_in_memory(&self) -> bool {

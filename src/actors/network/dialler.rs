@@ -21,7 +21,7 @@ use crate::types::entropy::Entropy;
 use crate::types::text::brief;
 use crate::wire::FrameError;
 use crate::wire::access::{Access, tls};
-use crate::wire::remarks::RESTORED;
+use crate::wire::remarks::is_about_restore;
 
 /// The interval at which a node checks if it has to dial a peer that should dial it.
 const ISOLATION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
@@ -96,7 +96,7 @@ impl Dialler {
             match &ended {
                 Ended::Stopping => return,
                 // The peer belongs to a bank that was restored from a backup of this one.
-                Ended::RefusedByPeer(refusal) if refusal.starts_with(RESTORED) => {
+                Ended::RefusedByPeer(refusal) if is_about_restore(refusal) => {
                     self.network.do_send(MetRestored(self.peer, refusal.clone()));
                 }
                 _ => {}

@@ -9,9 +9,7 @@ use super::connection::Ended;
 use crate::actors::board::SiteClosed;
 use crate::paxos::{Message, Refused};
 use crate::types::Height;
-
-/// The text of the reason. The height follows it.
-const CLOSED_AT: &str = "it has stopped with everything settled at height ";
+use crate::wire::remarks::{farewell_height, farewell_text};
 
 /// Tells all connected peers that this site approves nothing more, and that the chain has all its entries at this height.
 #[derive(ActixMessage)]
@@ -31,7 +29,7 @@ impl Handler<SayFarewell> for TcpNetwork {
     type Result = ();
 
     fn handle(&mut self, SayFarewell(height): SayFarewell, _: &mut Context<Self>) {
-        let farewell = Message::Refused(Refused { reason: format!("{CLOSED_AT}{height}") });
+        let farewell = Message::Refused(Refused { reason: farewell_text(height) });
         for connection in self.connections.values_mut() {
             // A peer that misses the farewell goes on warning, which is the safe side.
             let is_one_of_many_shops = false;
@@ -44,7 +42,9 @@ impl Handler<SiteClosed> for TcpNetwork {
     type Result = ();
 
     fn handle(&mut self, closed: SiteClosed, _: &mut Context<Self>) {
-        self.farewells.iter().for_each(|board| board.do_send(closed));
+        if let Some(board) = &self.farewells {
+            board.do_send(closed);
+        }
     }
 }
 
@@ -52,7 +52,6 @@ impl Ended {
     /// Recognizes a farewell among the ends of an open connection.
     pub(super) fn or_farewell(self) -> Self {
         let Self::RefusedByPeer(reason) = &self else { return self };
-        let height = reason.strip_prefix(CLOSED_AT).and_then(|height| height.parse().ok());
-        height.map_or(self, |height| Self::Farewell(Height(height)))
+        farewell_height(reason).map_or(self, Self::Farewell)
     }
 }

@@ -6,7 +6,7 @@ use crate::paxos::handshake::LinkRefusal;
 use crate::store::StoreError;
 use crate::types::NodeId;
 use crate::types::shell::paxbank;
-use crate::wire::remarks::RESTORED;
+use crate::wire::remarks::is_about_restore;
 
 /// The command that lets the bank accept a node with a new store.
 const REPLACE_HINT: &str = " (paxbank members replace)";
@@ -52,14 +52,17 @@ pub(crate) fn halt_text(node: NodeId, reason: &HaltReason) -> String {
 pub(crate) fn halt_finding_and_advice(node: NodeId, reason: &HaltReason) -> (String, Option<String>) {
     use HaltReason::{ForeignOwnEntry, LostDisk, Overtaken, WentBack};
     let replace = paxbank("members replace").arg(node);
+
     match reason {
         ForeignOwnEntry(_) | WentBack { .. } | Overtaken { .. } => (format!("{reason}{REPLACE_HINT}"), None),
+
         LostDisk { known: ENDED_STORE, .. } => {
             let advice = format!(
                 "To admit it, run {replace}. To list the missing approvals of its old store, run paxbank members lost"
             );
             ("the bank was restored, and this site has a new store".to_owned(), Some(advice))
         }
+
         LostDisk { peer, nothing_settled, .. } => {
             let finding =
                 format!("{peer} knows this node with another store, so the store was lost, or this is the wrong one");
@@ -78,7 +81,7 @@ pub(crate) fn halt_finding_and_advice(node: NodeId, reason: &HaltReason) -> (Str
             );
             (finding, Some(advice))
         }
-        HaltReason::Store(why) if why.starts_with(RESTORED) => (why.clone(), None),
+        HaltReason::Store(why) if is_about_restore(why) => (why.clone(), None),
         _ => (reason.to_string(), None),
     }
 }

@@ -9,6 +9,7 @@ use crate::cli::CommandFailure;
 use crate::client::{Client, ReadLevel};
 use crate::types::text::followed_by;
 use crate::types::{AccountId, NodeId, ShortName};
+use crate::wire::remarks::names_unknown_account;
 
 /// Advice for a name without `@`, which is read as the account of a site with that name.
 const ACCOUNT_FORM: &str = "An account is written NAME@SITE.";
@@ -25,7 +26,7 @@ pub(super) async fn explain(client: &Client, typed: &[AccountId], failure: Comma
     let is_cause = |account: &AccountId| match (failure.code, ShortName(*account).in_full()) {
         ("usage", Err(error)) => failure.message == error.to_string(),
         ("unknown_node", _) => failure.message.contains(&format!("Unknown site: {}. ", account.home())),
-        ("unknown_account", _) => failure.message.ends_with(&format!("Unknown account: {account}.")),
+        ("unknown_account", _) => names_unknown_account(&failure.message, *account),
         _ => false,
     };
     let Some(account) = typed.iter().copied().find(is_cause) else { return failure };

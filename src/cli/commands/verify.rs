@@ -18,7 +18,6 @@ use crate::client::{Client, ClientError, NodeError, StatusReport};
 use crate::ledger::Genesis;
 use crate::output::render::wording::{UNREACHABLE, is_for_terminal};
 use crate::output::render::{agreement_text, chain_ends_json, chain_ends_text, two_histories_at};
-use crate::store::DamagedBlocks;
 use crate::types::{Height, NodeId};
 
 const EXAMPLES: &str = "Examples:
@@ -105,7 +104,7 @@ fn check_reported_damage(
             results.record_failure(node, ClientError::Late(Arc::new(NodeError::Silent { node })))?;
             continue;
         };
-        if let Some(reason) = status.reason.as_ref().filter(|reason| DamagedBlocks::are_reported_in(reason)) {
+        if let Some(reason) = status.damage_report() {
             return Err(CommandFailure::damage(format!("the chain of node {node}: {reason}")));
         }
     }
