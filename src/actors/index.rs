@@ -212,7 +212,11 @@ impl IndexActor {
     /// Gives the next blocks to the index unless it is busy. Takes them from memory, or else from the store.
     fn feed_next(&mut self, ctx: &mut Context<Self>) {
         self.retry_waiting();
-        let Some(indexed) = self.indexed.filter(|_| !self.is_busy) else { return };
+        if self.is_busy {
+            return;
+        }
+
+        let Some(indexed) = self.indexed else { return };
         while self.recent.front().is_some_and(|block| block.height() <= indexed) {
             self.forget_oldest();
         }

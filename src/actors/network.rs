@@ -350,7 +350,9 @@ impl Handler<Outgoing> for TcpNetwork {
         if queue.has_held_frames() && !std::mem::replace(&mut self.will_flush, true) {
             ctx.run_later(HELD_FOR, |network, _| {
                 network.will_flush = false;
-                network.connections.values_mut().for_each(|connection| connection.queue.flush());
+                for connection in network.connections.values_mut() {
+                    connection.queue.flush();
+                }
             });
         }
     }

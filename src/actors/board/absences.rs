@@ -113,7 +113,9 @@ impl Absences {
         if *backlogs == self.backlogs() {
             return;
         }
-        self.contacts.values_mut().for_each(|contact| contact.backlog = None);
+        for contact in self.contacts.values_mut() {
+            contact.backlog = None;
+        }
         for (site, backlog) in backlogs {
             self.contacts.entry(*site).or_default().backlog = Some(*backlog);
         }

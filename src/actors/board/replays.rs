@@ -55,7 +55,9 @@ impl Board {
     }
 
     pub(super) fn announce_replays(&self) {
-        self.replays.network.iter().for_each(|network| network.do_send(ReplaysKnown(self.reported_replays())));
+        if let Some(network) = &self.replays.network {
+            network.do_send(ReplaysKnown(self.reported_replays()));
+        }
     }
 
     fn reported_replays(&self) -> BTreeSet<NodeId> {

@@ -55,7 +55,9 @@ impl Board {
             self.status.homes.entry(site).or_default();
             self.founds_alone |= self.is_founder;
             self.update_peer(site);
-            self.grown.iter().for_each(|receiver| receiver.do_send(BankGrown));
+            if let Some(receiver) = &self.grown {
+                receiver.do_send(BankGrown);
+            }
         }
     }
 

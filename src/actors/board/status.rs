@@ -64,7 +64,7 @@ impl Board {
         if let Some(reason) = &self.status.reason {
             return Some(reason.clone());
         }
-        let index = self.index_health.as_ref().filter(|_| self.status.state == State::Ready);
+        let index = if self.status.state == State::Ready { self.index_health.as_ref() } else { None };
         let fetching = self.fetching.map(|progress| format!("it is fetching the history ({})", progress.text()));
         let troubles = join_reasons([fetching, self.trouble()]);
         let troubles = join_reasons([troubles, index.and_then(IndexHealth::trouble)]);
@@ -104,7 +104,7 @@ impl Board {
             None => status.open = self.is_reachable,
         }
         let is_added_or_named_voter = !self.is_founder || self.voters.contains(&self.status.node);
-        status.peers_at = self.peers_at.clone().filter(|_| is_added_or_named_voter);
+        status.peers_at = if is_added_or_named_voter { self.peers_at.clone() } else { None };
         status.waiting.clone_from(&self.waiting_sites);
         status.replaying = self.replaying_shops();
         status.guesses.clone_from(&self.time.saved.guesses);

@@ -157,7 +157,9 @@ async fn the_index_gets_all_blocks_of_a_burst() {
     let index = CountingIndex(counter).start();
     let board = Board::new(node("A"), genesis().nodes(), "memory".to_owned(), None);
     let board = board.indexed_by(Some(index.clone().recipient()), None).start();
-    (1..=100).for_each(|height| send_event(&board, block_at(height)));
+    for height in 1..=100 {
+        send_event(&board, block_at(height));
+    }
     board.send(ReadStatus).await.unwrap();
     index.send(Applied(chain(1).remove(0))).await.unwrap();
     assert_eq!(*count.borrow(), 101);

@@ -89,7 +89,9 @@ impl Handler<TimeKnown> for Board {
         let age_ms = saved.floor_ms.unwrap_or(0).abs_diff(keeper.saved.floor_ms.unwrap_or(0));
         let interval_ms = if position == keeper.position { SAVE_INTERVAL_MS } else { BUSY_SAVE_INTERVAL_MS };
         if age_ms >= interval_ms || saved.guesses != keeper.saved.guesses {
-            keeper.writer.iter().for_each(|writer| drop(writer.send(saved.clone())));
+            if let Some(writer) = &keeper.writer {
+                drop(writer.send(saved.clone()));
+            }
             keeper.saved = saved;
             keeper.position = position;
         }

@@ -90,7 +90,9 @@ impl Batches {
     /// Answers requests that are not decided, because too many wait for the store, or for too long.
     pub(super) fn reject(&mut self, tickets: impl Iterator<Item = Ticket>, answer: &Answer) {
         let answers = Answers::by_batch(tickets.map(|ticket| (ticket, answer.clone())));
-        answers.into_iter().for_each(|(batch, answers)| self.answer(batch, answers));
+        for (batch, answers) in answers {
+            self.answer(batch, answers);
+        }
     }
 
     /// Removes a batch.
@@ -138,7 +140,9 @@ mod tests {
         batches.close(numbers[0]);
         assert!(!batches.by_number.contains_key(&numbers[0]));
         assert_eq!(batches.numbers_by_tags(&one, &[10, 20]), BTreeSet::from([numbers[2], numbers[3]]));
-        numbers.into_iter().for_each(|number| batches.close(number));
+        for number in numbers {
+            batches.close(number);
+        }
         assert!(
             batches.by_number.is_empty() && batches.by_client.is_empty(),
             "nothing is kept of a client that went away"

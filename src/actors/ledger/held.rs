@@ -147,7 +147,9 @@ impl CountingOutbox {
     }
 
     fn release(&mut self, actions: Vec<HeldAction>) -> Vec<HeldAction> {
-        actions.iter().for_each(|action| self.counts.remove(action));
+        for action in &actions {
+            self.counts.remove(action);
+        }
         actions
     }
 }

@@ -81,7 +81,9 @@ impl AllowanceNotices {
             self.notified.clear();
         }
         let linked = home.peers_to_notify();
-        linked.difference(&self.notified).for_each(|site| self.send_allowance(home, *site));
+        for site in linked.difference(&self.notified) {
+            self.send_allowance(home, *site);
+        }
         self.notified = linked;
     }
 
@@ -93,16 +95,22 @@ impl AllowanceNotices {
             return;
         }
         if known.iter().any(|(site, backlog)| Some(backlog) > reported.get(site)) {
-            home.peers_to_notify().into_iter().for_each(|peer| self.send_allowance(home, peer));
+            for peer in home.peers_to_notify() {
+                self.send_allowance(home, peer);
+            }
         }
-        self.board.iter().for_each(|board| board.do_send(BacklogsKnown(known.clone())));
+        if let Some(board) = &self.board {
+            board.do_send(BacklogsKnown(known.clone()));
+        }
         self.backlogs = known.clone();
     }
 
     /// Informs the sites whose entries wait, or wait no longer.
     pub(super) fn notify_held_sites(&mut self, home: &Home) {
         let held = home.held_sites();
-        held.union(&self.held).for_each(|site| self.send_allowance(home, *site));
+        for site in held.union(&self.held) {
+            self.send_allowance(home, *site);
+        }
         for site in held.difference(&self.held) {
             if let Some(unsaid) = self.lines.admit() {
                 warn!(unsaid, "{site} {}", home.site_allowance(*site));

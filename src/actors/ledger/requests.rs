@@ -109,7 +109,9 @@ impl LedgerActor {
 
         if self.outbox.held().answers >= HELD_MAX {
             // A rejected request may be a retry of a pending one, to which its deadline still applies.
-            requests.iter().for_each(|(_, request, until)| self.core.bring_deadline(request, *until));
+            for (_, request, until) in &requests {
+                self.core.bring_deadline(request, *until);
+            }
             self.batches.reject(requests.into_iter().map(|(ticket, ..)| ticket), &Answer::Busy);
         } else {
             self.update_time();
@@ -123,7 +125,9 @@ impl LedgerActor {
     /// Decides a whole order at once, without waiting for a turn.
     fn decide_order(&mut self, batch: u64, order: &Order, ctx: &mut Context<Self>) {
         if let Some(answer) = self.rejection(order) {
-            order.transfers().for_each(|(request, until)| self.core.bring_deadline(request, until));
+            for (request, until) in order.transfers() {
+                self.core.bring_deadline(request, until);
+            }
             let tickets = (0..).map(|index| Ticket { batch, index }).take(order.len());
             return self.batches.reject(tickets, &answer);
         }

@@ -87,7 +87,7 @@ impl Settlements {
 
     /// Asks the Proposer for a settlement, or at a shop the Liaison.
     pub(super) fn request(&self, home: &Home, all_logs_for: Option<ArrivalNumber>) {
-        let demand = home.demand(all_logs_for).filter(|_| self.is_shop);
+        let demand = if self.is_shop { home.demand(all_logs_for) } else { None };
         if narration::is_on() && demand.is_none() && all_logs_for.is_some() {
             narration::ledger::announce_round(home);
         }
@@ -115,12 +115,16 @@ impl Settlements {
 
     /// Returns how much longer a request waits for clients, or `None` if none has to.
     fn remaining_wait(&self, home: &Home) -> Option<Duration> {
-        self.pacing.remaining_wait(home.waiting_len()).filter(|_| self.is_waiting_for_clients)
+        if self.is_waiting_for_clients { self.pacing.remaining_wait(home.waiting_len()) } else { None }
     }
 
     /// Notes the first entry of the log, and returns a timer for it unless one is running.
     fn start_age_timer(&mut self, home: &Home) -> Option<AgeTimer> {
-        let age_max = self.age_max.filter(|_| home.log().len() > 0)?;
+        let age_max = self.age_max?;
+        if home.log().len() == 0 {
+            return None;
+        }
+
         let seq = home.log_first();
         self.oldest.take_if(|oldest| oldest.seq != seq);
         let since = self.oldest.get_or_insert_with(|| OldestEntry { seq, since: Instant::now() }).since;
@@ -136,7 +140,7 @@ impl Settlements {
 
     /// Returns the age at which this node asks for the beat, if it is a shop whose entries can wait for one.
     fn age_for_beat(&self) -> Option<Duration> {
-        self.age_max.filter(|_| self.is_shop).and_then(age_for_beat)
+        if self.is_shop { self.age_max.and_then(age_for_beat) } else { None }
     }
 
     /// Returns true if the entry `seq`, whose timer has ended, is still unsettled. Otherwise later entries get a timer
@@ -183,7 +187,11 @@ impl LedgerActor {
 
     /// Has a shop ask for the beat, once for each entry that stays the first of its log.
     pub(super) fn schedule_shop_settlement(&mut self, ctx: &mut Context<Self>) {
-        let Some(age) = self.settlements.age_for_beat().filter(|_| self.core.log().len() > 0) else { return };
+        let Some(age) = self.settlements.age_for_beat() else { return };
+        if self.core.log().len() == 0 {
+            return;
+        }
+
         let seq = self.core.log_first();
         if self.settlements.beat_for.replace(seq) == Some(seq) {
             return;

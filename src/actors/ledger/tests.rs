@@ -161,7 +161,9 @@ async fn r3_a_block_of_what_others_offered_is_shown_to_nobody_while_two_are_writ
     }
     let sent = recorder.take().await;
     assert!(sent.contains(&shown(1)) && !sent.contains(&shown(2)), "{sent:?}");
-    [0, 1, 2].iter().for_each(|_| recorder.confirm_write());
+    for _ in 0..3 {
+        recorder.confirm_write();
+    }
     assert!(recorder.take().await.contains(&shown(2)));
 }
 

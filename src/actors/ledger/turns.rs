@@ -348,7 +348,9 @@ mod tests {
         turns.written(0, slow);
         turns.decided(UNWRITTEN_MAX);
         assert!(next(&mut turns).is_empty(), "that may have been an exception");
-        (0..20).for_each(|_| turns.written(0, slow));
+        for _ in 0..20 {
+            turns.written(0, slow);
+        }
         assert!(turns.can_resume());
         turns.decided(100 * UNWRITTEN_PER_MS as usize);
         assert!(next(&mut turns).is_empty());
@@ -387,9 +389,13 @@ mod tests {
         let (mut turns, recorder) = (Turns::default(), Recorder::new(tokio::time::pause));
         let requests = |count: usize| submit(&recorder, &vec![(1, "B", 1); count]).requests;
         // Three large calls of one client, and small calls of another one with about as many transfers.
-        (1..=3).for_each(|batch| turns.push(batch, requests(1_000), Deadline::NEVER, recorder.recipient()));
+        for batch in 1..=3 {
+            turns.push(batch, requests(1_000), Deadline::NEVER, recorder.recipient());
+        }
         turns.push(0, requests(SMALL_CALL_MAX + 1), Deadline::NEVER, recorder.recipient_named("B"));
-        (101..=1_000).for_each(|batch| turns.push(batch, requests(1), Deadline::NEVER, recorder.recipient_named("B")));
+        for batch in 101..=1_000 {
+            turns.push(batch, requests(1), Deadline::NEVER, recorder.recipient_named("B"));
+        }
         turns.left = usize::MAX;
         let decided = decided(&mut turns);
         let of_b: Vec<u64> = std::iter::repeat_n(0, SMALL_CALL_MAX + 1).chain(101..=1_000).collect();

@@ -35,7 +35,7 @@ pub(in crate::actors) fn step_lines(me: NodeId, home: &Home, effects: &[Effect<H
     for (seq, operation) in approved {
         let payer = operation.account();
         let shows_funds = matches!(operation.action, Action::Transfer { .. }) && last_by_payer[&payer] == seq;
-        let funds = home.spendable(payer).filter(|_| shows_funds).map(|amount| (payer, amount));
+        let funds = if shows_funds { home.spendable(payer).map(|amount| (payer, amount)) } else { None };
         let what = action_text_of(&operation.action) + &details_text(details.get(&seq).copied());
         let answer = Answer::Approved(Approval { origin: me, seq, height: None });
         lines.push(format!("  {what:<9}  {}", decision_text(&answer, funds)));

@@ -92,7 +92,9 @@ impl TcpNetwork {
         let address = self.connections.get(&voter).and_then(|connection| connection.dialled.clone());
         let (Some(address), Some(listener)) = (address, self.client_listener.clone()) else { return };
         // A fingerprint is no secret, so only a node that has shown its certificate can vouch for a token.
-        let client = ForwardedClient { token: client.token.filter(|_| self.connections[&voter].secured), ..client };
+        let token = if self.connections[&voter].secured { client.token } else { None };
+        let client = ForwardedClient { token, ..client };
+
         let Ok(permit) = self.call_backs.clone().try_acquire_owned() else { return };
         let within = self.timing.connect;
         let dial = async move {

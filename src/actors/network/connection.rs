@@ -136,7 +136,9 @@ impl Connection {
     ) -> Result<Self, Ended> {
         let stream = connect(address, timing.connect).await.map_err(Ended::Unreachable)?;
         stream.set_nodelay(true).map_err(FrameError::Io)?;
-        let connection = match access.filter(|_| with_tls) {
+
+        let tls_access = if with_tls { access } else { None };
+        let connection = match tls_access {
             None => Self::new(stream.into(), None, access, timing),
             Some(access) => {
                 let unsecured = |error: io::Error| Ended::Unsecured(tls::trouble(&error, access.now().identity()));

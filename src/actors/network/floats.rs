@@ -30,7 +30,9 @@ impl Handler<AnnounceFloats> for TcpNetwork {
         let Some(floats) = &mut self.floats else { return };
         floats.own = own.iter().map(Float::to_string).collect();
         let peers: Vec<_> = self.connections.keys().copied().collect();
-        peers.into_iter().for_each(|peer| self.announce_floats(peer));
+        for peer in peers {
+            self.announce_floats(peer);
+        }
     }
 }
 

@@ -66,7 +66,7 @@ impl SendQueue {
         let may_wait = one_of_many && self.may_wait(&message);
         let message = self.sent_blocks.shorten(message);
         let is_held = may_wait && self.reserve_held_bytes(&message);
-        let kind = self.bulky.of(&message).filter(|_| !is_held);
+        let kind = if is_held { None } else { self.bulky.of(&message) };
         let Ok(permit) = kind.map(|kind| kind.clone().try_acquire_owned()).transpose() else { return false };
         if self.queue.capacity() == 0 || self.queue.is_closed() {
             return false;

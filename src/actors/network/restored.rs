@@ -126,7 +126,10 @@ impl Handler<MetRestored> for TcpNetwork {
     fn handle(&mut self, MetRestored(peer, refusal): MetRestored, _: &mut Context<Self>) {
         // The restore may have named other voters. The settings of a shop that dials out name only voters.
         let is_voter = self.is_voter(peer) || self.keeper.is_some() && self.configured.contains_key(&peer);
-        let Some(bank) = self.bank.as_ref().filter(|_| is_voter && !self.is_voter(self.me)) else { return };
+        let Some(bank) = &self.bank else { return };
+        if !is_voter || self.is_voter(self.me) {
+            return;
+        }
 
         // If a majority of its voters is still connected, this bank is not lost: somebody is rehearsing a restore.
         if Voters::named(&bank.voters).are_enough(self.connections.keys()) {

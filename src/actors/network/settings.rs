@@ -93,7 +93,9 @@ impl TcpNetwork {
         if settings != *self.settings {
             self.settings_for_older = Arc::new(VoterSettings { access: for_older, ..settings.clone() });
             self.settings = Arc::new(settings);
-            self.connections.values_mut().for_each(|connection| connection.has_settings = false);
+            for connection in self.connections.values_mut() {
+                connection.has_settings = false;
+            }
         }
 
         for (peer, connection) in &mut self.connections {
@@ -120,7 +122,9 @@ impl TcpNetwork {
         let replaying = self.told.by_voter.values().flat_map(|settings| &settings.replaying);
         self.tell_board(SiteEvent::Replaying(replaying.copied().collect()));
 
-        if let Some(access) = self.access.as_ref().filter(|_| !self.is_voter(self.me)) {
+        if let Some(access) = &self.access
+            && !self.is_voter(self.me)
+        {
             let withdrawn = self.told.by_voter.values().flat_map(|settings| &settings.withdrawn);
             access.set_withdrawn_by_voters(withdrawn.filter_map(|fingerprint| fingerprint.parse().ok()).collect());
         }

@@ -264,8 +264,7 @@ async fn votes_for_other_proposers_go_to_far_homes_alone() {
         link.tell(Transmit(node("B"), vote("B")));
         recorder.expect([outgoing(vote("B"))]).await;
         link.tell(Transmit(node("B"), vote("C")));
-        let expected = [outgoing(vote("C"))];
-        recorder.expect(expected.into_iter().filter(|_| is_sent)).await;
+        recorder.expect(is_sent.then(|| outgoing(vote("C")))).await;
     }
 }
 

@@ -42,7 +42,11 @@ impl RequestSize {
     /// Adapts the size after a response with this number of blocks. `distance` is the round-trip time, which does not
     /// count.
     pub(super) fn on_response(&mut self, blocks: usize, distance: Duration) {
-        let Some(asked) = self.asked.take().filter(|_| blocks > 0) else { return };
+        let Some(asked) = self.asked.take() else { return };
+        if blocks == 0 {
+            return;
+        }
+
         let took = asked.elapsed().saturating_sub(distance);
         let blocks_in_target_time = RESPONSE_TIME_TARGET.as_micros() * blocks as u128 / took.as_micros().max(1);
         let grown = self.blocks_max.saturating_mul(GROWTH);

@@ -197,7 +197,9 @@ async fn a_request_is_answered_with_what_is_applied_here_whatever_the_standing()
 async fn blocks_are_served_from_the_store_up_to_the_own_height() {
     let recorder = Recorder::new(tokio::time::pause);
     let (reconcile, chain) = (reconcile(&recorder, true), chain(2));
-    chain.iter().for_each(|block| reconcile.tell(Applied(block.clone())));
+    for block in &chain {
+        reconcile.tell(Applied(block.clone()));
+    }
     reconcile.receive("B", blocks(1, 9));
     recorder.expect([Sent::ReadBlocks(blocks(1, 2), FRAME)]).await;
     // A slow read does not delay other answers.
@@ -235,7 +237,9 @@ async fn a_peer_hears_that_a_damaged_block_is_not_to_be_had_here() {
 async fn peers_are_asked_in_turn_for_a_damaged_block_and_its_copy_is_offered_to_the_store() {
     let (recorder, damaged, chain) = (Recorder::new(tokio::time::pause), DamagedBlocks::default(), chain(2));
     let ready = reconcile_over(&recorder, true, damaged.clone());
-    chain.iter().for_each(|block| ready.tell(Applied(block.clone())));
+    for block in &chain {
+        ready.tell(Applied(block.clone()));
+    }
     ready.tell(up("B"));
     ready.tell(up("C"));
     ready.receive("B", ack(2, chain[1].hash()));
@@ -254,7 +258,9 @@ async fn peers_are_asked_in_turn_for_a_damaged_block_and_its_copy_is_offered_to_
 async fn the_next_blocks_are_read_while_a_peer_has_those_before() {
     let recorder = Recorder::new(tokio::time::pause);
     let (reconcile, chain) = (reconcile(&recorder, true), chain(5));
-    chain.iter().for_each(|block| reconcile.tell(Applied(block.clone())));
+    for block in &chain {
+        reconcile.tell(Applied(block.clone()));
+    }
     let response = |blocks: &[Arc<Block>]| Message::BlocksResponse(BlocksResponse { blocks: sent(blocks) });
     reconcile.receive("B", blocks(1, 4));
     recorder.expect([Sent::ReadBlocks(blocks(1, 4), FRAME)]).await;
@@ -283,7 +289,9 @@ async fn the_next_blocks_are_read_while_a_peer_has_those_before() {
 async fn blocks_read_ahead_are_dropped_when_the_peers_link_breaks() {
     let recorder = Recorder::new(tokio::time::pause);
     let (reconcile, chain) = (reconcile(&recorder, true), chain(2));
-    chain.iter().for_each(|block| reconcile.tell(Applied(block.clone())));
+    for block in &chain {
+        reconcile.tell(Applied(block.clone()));
+    }
     reconcile.receive("B", blocks(1, 2));
     recorder.expect([Sent::ReadBlocks(blocks(1, 2), FRAME)]).await;
     recorder.answer_read(Ok(sent(&chain[..1])));

@@ -79,7 +79,9 @@ impl<A> Outbox<A> {
         for Write { ticket, records, urgency } in writes {
             self.neighbours.persist(Persist { records, ticket, urgency, reply_to: self.reply_to.clone() });
         }
-        halt.into_iter().for_each(|reason| self.neighbours.send(RoleMessage::Halt(reason)));
+        if let Some(reason) = halt {
+            self.neighbours.send(RoleMessage::Halt(reason));
+        }
         actions
     }
 }

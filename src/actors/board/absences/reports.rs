@@ -51,12 +51,16 @@ impl Contact {
         let earlier = self.news.report.take();
 
         // A shop that has stopped can neither read its floats, nor have finished its replay.
-        if let Some(earlier) = earlier.as_ref().filter(|_| report.state == State::Stopped) {
+        if let Some(earlier) = &earlier
+            && report.state == State::Stopped
+        {
             report.floats.clone_from(&earlier.floats);
             report.is_replaying |= earlier.is_replaying;
         }
         // A shop that cannot start, or has a new disk, does not know its earlier guesses (D7).
-        if let Some(earlier) = earlier.as_ref().filter(|_| report.guesses.is_empty()) {
+        if let Some(earlier) = &earlier
+            && report.guesses.is_empty()
+        {
             report.guesses.clone_from(&earlier.guesses);
         }
 

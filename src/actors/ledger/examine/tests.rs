@@ -64,7 +64,9 @@ async fn r3_only_requests_for_the_next_height_overtake_a_deferred_block_write() 
     // A proposer of a lower height gets this node's height, so its answer waits until the block is durable.
     ledger.tell(Examine::Prepare(node("C"), prepare(ballot(2, "C"), 1)));
     recorder.expect([Sent::Persist(vec![])]).await;
-    [0, 1].iter().for_each(|_| recorder.confirm_write());
+    for _ in 0..2 {
+        recorder.confirm_write();
+    }
     let view = PrepareView { height, state, log: LogOffer::default() };
     recorder.expect([applied(&blocks[0]), Examined::Prepare(node("C"), prepare(ballot(2, "C"), 1), view).into()]).await;
 }
@@ -99,7 +101,9 @@ async fn a_block_whose_height_a_reader_is_told_is_not_put_off() {
     let write = Sent::PersistLater(vec![Record::Block(block.clone())]);
     recorder.expect([chosen(&block), write, Sent::Persist(vec![])]).await;
     assert!(collected.try_recv().is_err());
-    [0, 1].iter().for_each(|_| recorder.confirm_write());
+    for _ in 0..2 {
+        recorder.confirm_write();
+    }
     recorder.expect([applied(&block)]).await;
     assert_eq!(collected.try_recv().unwrap().height, Height(1));
 }

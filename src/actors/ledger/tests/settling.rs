@@ -61,7 +61,9 @@ async fn the_next_block_is_asked_for_while_one_is_written_and_not_while_two_are(
     recorder.advance(HOURS).await;
     recorder.expect_nothing().await;
     // The third write has no records. It makes the writes of the blocks urgent, because the settlement waits for them.
-    [0, 1, 2].iter().for_each(|_| recorder.confirm_write());
+    for _ in 0..3 {
+        recorder.confirm_write();
+    }
     recorder.expect([applied(&blocks[0]), applied(&blocks[1]), Settle(Some(1)).into()]).await;
 }
 
@@ -76,12 +78,16 @@ async fn a_deferred_settlement_request_is_dropped_once_everything_is_settled() {
         submit.requests[0].wait = Wait::Settled;
         submit
     };
-    blocks[..2].iter().for_each(|block| ledger.tell(Apply(block.clone(), Urgency::Later)));
+    for block in &blocks[..2] {
+        ledger.tell(Apply(block.clone(), Urgency::Later));
+    }
     ledger.do_send(settled(1));
     assert!(!recorder.take().await.contains(&Settle(None).into()));
     ledger.tell(Apply(blocks[2].clone(), Urgency::Later));
     recorder.advance(SLACK).await;
-    [0, 1, 2, 3].iter().for_each(|_| recorder.confirm_write());
+    for _ in 0..4 {
+        recorder.confirm_write();
+    }
     assert!(!recorder.take().await.contains(&Settle(None).into()));
     ledger.do_send(settled(2));
     assert!(recorder.take().await.contains(&Settle(None).into()));
@@ -91,7 +97,9 @@ async fn a_deferred_settlement_request_is_dropped_once_everything_is_settled() {
 async fn deferred_settlement_requests_merge_into_the_one_for_all_logs() {
     let recorder = Recorder::new(tokio::time::pause);
     let ledger = ledger(&recorder);
-    chain(2).into_iter().for_each(|block| ledger.tell(Apply(block, Urgency::Later)));
+    for block in chain(2) {
+        ledger.tell(Apply(block, Urgency::Later));
+    }
     ledger.do_send(SettleNow);
     ledger.tell(collection_done(0, None));
     let mut settled = submit(&recorder, &[(1, "B", 40)]);

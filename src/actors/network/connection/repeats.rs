@@ -90,7 +90,9 @@ impl Repeats {
     fn hello_now(&self) -> Option<Hello> {
         let (mut hello, since) = self.hello.clone()?;
         let elapsed_ms = u64::try_from(since.elapsed().as_millis()).unwrap_or(u64::MAX);
-        hello.known.clocks.values_mut().for_each(|ms| *ms = ms.saturating_add(elapsed_ms));
+        for ms in hello.known.clocks.values_mut() {
+            *ms = ms.saturating_add(elapsed_ms);
+        }
         Some(hello)
     }
 

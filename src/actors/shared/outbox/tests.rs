@@ -106,7 +106,9 @@ async fn r3_c7_no_action_overtakes_a_block_with_a_claim_or_a_freeze() {
         let run = Run { origin: account.home(), first: Seq(1), operations: vec![Operation { id: 1.into(), action }] };
         let mut extras = Extras::default();
         extras.push(0, 1, 1);
-        details.into_iter().for_each(|details| extras.put(Seq(1), details));
+        if let Some(details) = details {
+            extras.put(Seq(1), details);
+        }
         let block = Block::with_extras(Height(1), Hash::ZERO, Hash::ZERO, vec![run], vec![extras]).unwrap();
         let mut outbox = outbox(&recorder);
         assert_eq!(outbox.put_off([Effect::Persist(Record::Block(block.into()))]), [0; 0]);
