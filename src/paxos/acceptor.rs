@@ -182,7 +182,7 @@ impl Acceptor {
         let mut effects = self.raise_promise(from, ballot, height);
         let accepted = self.slot.clone().filter(|slot| slot.block.height() == height);
         // A proposer that gets an offered log does not need the vote, which may be large.
-        let accepted = accepted.filter(|_| collection != CollectionNumber::UNASKED);
+        let accepted = if collection == CollectionNumber::UNASKED { None } else { accepted };
         let promise = Promise { ballot, height, collection, accepted, log: view.log };
         effects.push(act(AcceptorAction::Send(from, Message::Promise(promise))));
         effects

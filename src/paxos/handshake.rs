@@ -223,7 +223,7 @@ impl Link {
         // Look for a store that the chain names for the peer, and that differs from the known one.
         let store = members.store_of(self.peer).filter(|store| self.known.incarnation != Some(*store));
         // A peer that knows of a later change is right about itself, and this node catches up.
-        let store = store.filter(|_| self.peer_members_height <= members.changed());
+        let store = if self.peer_members_height <= members.changed() { store } else { None };
         self.members = members;
 
         let Some(store) = store else { return Vec::new() };

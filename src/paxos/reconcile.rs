@@ -379,7 +379,10 @@ impl Reconcile {
         }
 
         // Blocks of the requested peer continue the previous frame. Late blocks of another peer continue the chain.
-        let last = self.fetch.as_ref().filter(|_| awaited).and_then(|fetch| fetch.delivered.last().copied());
+        let last = match &self.fetch {
+            Some(fetch) if awaited => fetch.delivered.last().copied(),
+            _ => None,
+        };
         let known = last.unwrap_or(self.height).max(self.height);
         let blocks = blocks_after(known, &response);
         let Some(delivered) = blocks.last().map(|block| block.height()) else {

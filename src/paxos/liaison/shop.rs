@@ -267,8 +267,10 @@ impl ShopSide {
                 open.silences += 1;
                 open.is_overdue = true;
                 // After too many repetitions, turn to the next voter that can serve.
-                let silent = open.voter.filter(|_| open.silences >= open.silences_max);
-                if let Some(next) = silent.and_then(|silent| self.view.serving_voters(silent).nth(1)) {
+                if open.silences >= open.silences_max
+                    && let Some(silent) = open.voter
+                    && let Some(next) = self.view.serving_voters(silent).nth(1)
+                {
                     self.preferred = next;
                     open.voter = Some(next);
                     open.silences = 0;

@@ -121,7 +121,9 @@ impl VoterSide {
 
     /// Forgets the last SETTLE and ROUTINE of a shop, and stops waiting for its collection.
     fn forget(&mut self, shop: NodeId) -> Steps {
-        self.routine.iter_mut().for_each(|shops| _ = shops.remove(&shop));
+        if let Some(shops) = &mut self.routine {
+            shops.remove(&shop);
+        }
         let unanswered = self.by_shop.remove(&shop).filter(|last| last.answer.is_none());
         unanswered.map(|last| RoleStep::Send(RoleMessage::StopCollectingFor(last.ticket))).into_iter().collect()
     }

@@ -162,7 +162,9 @@ impl Proposer {
             if request.ticks >= TICKS_MAX {
                 // Nobody waits for a beat, and its shops offer their logs by themselves.
                 let missing = std::mem::take(&mut request.missing);
-                request.rest.sites.extend(missing.into_iter().filter(|_| !is_beat));
+                if !is_beat {
+                    request.rest.sites.extend(missing);
+                }
             } else if is_time_to_ask_again(request.ticks) {
                 self.shops.slow.to_ask.extend(&request.missing);
             }

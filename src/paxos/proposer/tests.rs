@@ -460,7 +460,9 @@ fn after_seven(round_of: impl Fn(u64) -> (Vec<&'static str>, Vec<&'static str>))
     let mut proposer = proposer();
     let told = (1..=7).flat_map(|round| {
         let (heard, left_out) = round_of(round);
-        ["B", "C"].into_iter().for_each(|peer| drop(proposer.on_link(node(peer), heard.contains(&peer), true)));
+        for peer in ["B", "C"] {
+            drop(proposer.on_link(node(peer), heard.contains(&peer), true));
+        }
         let _ = proposer.on_settle(Some(round));
         for from in heard.into_iter().chain(["A"]) {
             let _ = proposer.on_promise(node(from), promise(prepare(1, round, round)));
