@@ -123,7 +123,7 @@ impl Service {
             self.ports.holds_after.send(read).await.map_err(|_| stopped())?;
             let batch = await_reply(batch, PATIENCE).await?;
             // A short batch was the last one.
-            after = batch.last().filter(|_| batch.len() == batch_len).map(|(id, _)| *id);
+            after = if batch.len() == batch_len { batch.last().map(|(id, _)| *id) } else { None };
             holds.extend(batch.into_iter().map(Hold::from).filter(|hold| reads.may_read_hold(hold)));
             if after.is_none() || holds.len() > count {
                 break;
@@ -161,12 +161,15 @@ impl Service {
         }
         let home = account.whole().home();
         let mut message = format!("Unknown account: {account}.");
-        let status = self.board_status().await.ok().filter(|_| home != self.node);
-        if status.as_ref().is_some_and(|status| status.waiting_sites().contains(&home)) {
-            message =
-                format!("{message} Its opening may not be settled yet, because {}.", waiting_text(&[home].into()));
-        } else if status.is_some_and(|status| status.homes.contains_key(&home) && !status.peers_up.contains(&home)) {
-            message = format!("{message} {}. {}", unreachable_text(&[home]), obstacle_text(Obstacle::MayBeNew));
+        if let Ok(status) = self.board_status().await
+            && home != self.node
+        {
+            if status.waiting_sites().contains(&home) {
+                let reason = waiting_text(&[home].into());
+                message = format!("{message} Its opening may not be settled yet, because {reason}.");
+            } else if status.homes.contains_key(&home) && !status.peers_up.contains(&home) {
+                message = format!("{message} {}. {}", unreachable_text(&[home]), obstacle_text(Obstacle::MayBeNew));
+            }
         }
         failure(FailureCode::UnknownAccount, message)
     }

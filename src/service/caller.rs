@@ -143,7 +143,9 @@ impl Reads {
         // Older programs do not know the *terms* of a payment: the details of holds, groups and advances.
         let level = level_of_client(client_version);
         let strip_terms = |details: Option<&mut Details>| {
-            details.into_iter().for_each(|details| details.leave_out_above(level));
+            if let Some(details) = details {
+                details.leave_out_above(level);
+            }
         };
 
         match response {
@@ -166,10 +168,26 @@ impl Reads {
                 }
                 self.filter_levels(levels);
             }
-            ReplyBody::Traces { traces, .. } => traces.iter_mut().for_each(|found| strip_terms(found.details.as_mut())),
-            ReplyBody::Statement(page) => page.entries.iter_mut().for_each(|entry| strip_terms(entry.details.as_mut())),
-            ReplyBody::Payments(page) => page.payments.iter_mut().for_each(|one| strip_terms(Some(&mut one.details))),
-            ReplyBody::Referred(found) => found.iter_mut().for_each(|one| strip_terms(Some(&mut one.details))),
+            ReplyBody::Traces { traces, .. } => {
+                for found in traces {
+                    strip_terms(found.details.as_mut());
+                }
+            }
+            ReplyBody::Statement(page) => {
+                for entry in &mut page.entries {
+                    strip_terms(entry.details.as_mut());
+                }
+            }
+            ReplyBody::Payments(page) => {
+                for one in &mut page.payments {
+                    strip_terms(Some(&mut one.details));
+                }
+            }
+            ReplyBody::Referred(found) => {
+                for one in found {
+                    strip_terms(Some(&mut one.details));
+                }
+            }
             ReplyBody::Journal(page) if level < LEVEL_WITH_METADATA => page.metadata.clear(),
             _ => {}
         }
@@ -195,7 +213,9 @@ impl Reads {
         levels.due.retain_names(|account| self.may_read(account));
         if !self.is_granted(|grants, _| grants.may_read_all() || grants.supply) {
             levels.total = None;
-            levels.further_units.iter_mut().for_each(|(_, total)| *total = None);
+            for (_, total) in &mut levels.further_units {
+                *total = None;
+            }
         }
     }
 }

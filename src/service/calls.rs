@@ -160,7 +160,9 @@ impl ClientConnection {
         } else {
             self.caller.admit(ask)?;
         }
-        if let Some(own) = self.service.ports.own_client.as_ref().filter(|_| ask.row().route.requests_len().is_some()) {
+        if let Some(own) = &self.service.ports.own_client
+            && ask.row().route.requests_len().is_some()
+        {
             own.check_turn(self.pulse.token())?;
         }
         self.service.check_may_change(ask)

@@ -14,7 +14,9 @@ impl Service {
     pub(super) async fn read_card_histories(&self, index: &Statements, legs: &mut [Leg]) -> Result<(), Failure> {
         for leg in legs.iter_mut().filter(|leg| leg.needs_card_history()) {
             let settled = Box::pin(self.card_history(index, leg.payment.request.to.whole())).await?;
-            leg.sale.iter_mut().for_each(|sale| sale.settled = settled);
+            if let Some(sale) = &mut leg.sale {
+                sale.settled = settled;
+            }
         }
         Ok(())
     }

@@ -46,7 +46,9 @@ impl GivenUpOrders {
 
         let number = self.count.fetch_add(1, Ordering::Relaxed) + 1;
         let mut recent = self.recent();
-        legs.iter().flat_map(references).for_each(|reference| recent.insert(number, reference));
+        for reference in legs.iter().flat_map(references) {
+            recent.insert(number, reference);
+        }
     }
 
     /// Ends the deadline of each leg that was given up since the order arrived, at which time the count was `seen`.
@@ -63,7 +65,9 @@ impl GivenUpOrders {
         let mut has_ended = false;
         for leg in legs.iter_mut().filter(|leg| references(leg).any(is_given_up)) {
             has_ended |= leg.payment.until != Deadline::PASSED;
-            leg.parts_mut().for_each(|part| part.until = Deadline::PASSED);
+            for part in leg.parts_mut() {
+                part.until = Deadline::PASSED;
+            }
         }
         has_ended
     }

@@ -76,7 +76,7 @@ impl Answerer {
                 return Ok(Some(end));
             }
         }
-        Ok(state.filter(|_| doubtful.len() <= BLOCKS_MAX))
+        Ok(if doubtful.len() <= BLOCKS_MAX { state } else { None })
     }
 }
 

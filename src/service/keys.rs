@@ -32,7 +32,9 @@ impl Service {
         if order_key.is_none() {
             return;
         }
-        leg.parts_mut().for_each(|part| part.details.order_key = None);
+        for part in leg.parts_mut() {
+            part.details.order_key = None;
+        }
         if self.ports.facts().level() >= LEVEL_WITH_KEYS {
             let question = |&Described { request, until, .. }: &Described| Described {
                 request,
@@ -50,15 +52,18 @@ impl Service {
         // The index of release 0.6.0 takes the reference of any transfer for that of a payment. No node runs that release
         // if the chain has the next level, or if the bank began with programs that know it.
         if self.ports.facts().level().max(self.rises_to()) <= LEVEL_WITH_KEYS {
-            legs.iter_mut().for_each(|leg| leg.omits_references_of_zeros = true);
+            for leg in legs.iter_mut() {
+                leg.omits_references_of_zeros = true;
+            }
         }
 
         let has_keys = legs.iter().any(|leg| leg.level() >= LEVEL_WITH_KEYS);
         if has_keys && !self.allow_level_if_possible(LEVEL_WITH_KEYS, "keys of orders").await? {
-            let details = legs.iter_mut().flat_map(Leg::parts_mut).map(|part| &mut part.details);
-            details
-                .filter(|one| one.reference_kind != ReferenceKind::Hold && one.level() < LEVEL_WITH_METADATA)
-                .for_each(|one| one.leave_out_above(LEVEL_WITH_KEYS - 1));
+            for details in legs.iter_mut().flat_map(Leg::parts_mut).map(|part| &mut part.details) {
+                if details.reference_kind != ReferenceKind::Hold && details.level() < LEVEL_WITH_METADATA {
+                    details.leave_out_above(LEVEL_WITH_KEYS - 1);
+                }
+            }
         }
         Ok(())
     }

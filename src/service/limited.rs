@@ -47,7 +47,10 @@ impl Service {
         {
             access.allowances = self.allowances().await;
         }
-        if let Some(board) = self.ports.site_news.as_ref().filter(|_| is_voter && client_version >= SEES_SHOPS) {
+        if let Some(board) = &self.ports.site_news
+            && is_voter
+            && client_version >= SEES_SHOPS
+        {
             status.access.get_or_insert_default().site_news = board.send(ReadSiteNews).await.unwrap_or_default();
         }
         Ok(status)

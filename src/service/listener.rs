@@ -292,7 +292,9 @@ impl Handler<BankGrown> for ListenerActor {
     /// would not ask it for an id (S10).
     fn handle(&mut self, _: BankGrown, _: &mut Context<Self>) {
         let welcomed = self.clients.values().filter(|client| client.pulse.greeted() && !client.pulse.is_forwarded());
-        welcomed.for_each(|client| client.connection.do_send(Close));
+        for client in welcomed {
+            client.connection.do_send(Close);
+        }
     }
 }
 
@@ -300,7 +302,9 @@ impl Handler<Halted> for ListenerActor {
     type Result = ();
 
     fn handle(&mut self, halted: Halted, _: &mut Context<Self>) {
-        self.clients.values().for_each(|client| client.connection.do_send(halted.clone()));
+        for client in self.clients.values() {
+            client.connection.do_send(halted.clone());
+        }
     }
 }
 
@@ -310,7 +314,9 @@ impl Handler<Drain> for ListenerActor {
     fn handle(&mut self, Drain(drained): Drain, ctx: &mut Context<Self>) {
         self.accepting.clear();
         self.drained = Some(drained);
-        self.clients.values().for_each(|client| client.connection.do_send(Close));
+        for client in self.clients.values() {
+            client.connection.do_send(Close);
+        }
         // If no client is connected, no connection sends `Gone`, and the actor would not stop.
         ctx.notify(Gone(0));
     }

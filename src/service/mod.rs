@@ -420,9 +420,9 @@ impl ClientConnection {
         call.decided.reserve(answers.len());
 
         if let Some(audit) = &mut call.audit {
-            answers
-                .with_causes()
-                .for_each(|(number, answer, cause)| audit.record(slot_and_index(number).1, &answer, cause));
+            for (number, answer, cause) in answers.with_causes() {
+                audit.record(slot_and_index(number).1, &answer, cause);
+            }
         }
         if let Some(counted) = &call.counted {
             counted.hear(answers);
@@ -439,8 +439,12 @@ impl ClientConnection {
         let mut outcomes = call.decided[before..].iter_mut();
         for (number, Facts { paid, split, .. }) in answers.facts() {
             let Some(outcome) = outcomes.find(|outcome| outcome.index() == slot_and_index(*number).1) else { break };
-            paid.iter().for_each(|paid| outcome.set_paid(*paid));
-            if let Some(split) = split.as_deref().filter(|_| self.pulse.newest_version() >= BALANCES) {
+            if let Some(paid) = paid {
+                outcome.set_paid(*paid);
+            }
+            if let Some(split) = split.as_deref()
+                && self.pulse.newest_version() >= BALANCES
+            {
                 let mut split = split.clone();
                 split.came_late &= !call.is_given_up;
                 if !split.accounts.is_empty() {
@@ -589,7 +593,9 @@ impl Handler<Halted> for ClientConnection {
 
     fn handle(&mut self, _: Halted, _: &mut Context<Self>) {
         let slots: Vec<u32> = self.calls.keys().copied().collect();
-        slots.into_iter().for_each(|slot| self.fail(slot, stopped()));
+        for slot in slots {
+            self.fail(slot, stopped());
+        }
         self.flush();
     }
 }

@@ -192,6 +192,7 @@ fn remove_extended_units(levels: &mut Levels, client_version: u32) {
 /// Lists of accounts and holds have left them out before, because their cursors are names.
 fn remove_extended_names(response: &mut ReplyBody) -> bool {
     let are_short = |accounts: [AccountId; 2]| !accounts.iter().any(AccountId::is_extended);
+
     match response {
         ReplyBody::Payments(page) => {
             page.payments.retain(|payment| are_short([payment.from, payment.to]));
@@ -207,6 +208,7 @@ fn remove_extended_names(response: &mut ReplyBody) -> bool {
             // An id is cancelled at all sites, and the home of the account reports that under a short name.
             traces.retain(|found| !(found.from.is_extended_part() && found.was_never_seen()));
             name_accounts_in_traces(traces);
+
             // These programs would take a payment of 0 for the release of a hold.
             let is_nothing = |found: &Found| {
                 matches!(found.verdict, Verdict::Approved(_)) && found.action().level() >= LEVEL_WITH_EXTENDED_NAMES
@@ -218,6 +220,7 @@ fn remove_extended_names(response: &mut ReplyBody) -> bool {
         }
         ReplyBody::Statement(page) => name_accounts_of_parts(page),
         ReplyBody::Accounts(page) => !page.accounts.iter().any(|listed| listed.account.is_extended()),
+
         ReplyBody::Entries { extras, .. } if extras.level() >= LEVEL_WITH_EXTENDED_NAMES => false,
         ReplyBody::Log(entries) | ReplyBody::Entries { entries, .. } => {
             entries.iter().all(|entry| entry.1.action.level() < LEVEL_WITH_EXTENDED_NAMES)
@@ -258,17 +261,20 @@ fn name_accounts_in_payments(payments: &mut [Referred]) -> bool {
     if payments.iter().any(|one| payments.iter().any(|other| is_paid_twice(one, other))) {
         return false;
     }
-    payments.iter_mut().for_each(|payment| name_accounts([&mut payment.from, &mut payment.to]));
+    for payment in payments.iter_mut() {
+        name_accounts([&mut payment.from, &mut payment.to]);
+    }
     true
 }
 
 /// Replaces extended remote parts by their accounts, unless the payment is a move between the parts of one account.
 fn name_accounts([from, to]: [&mut AccountId; 2]) {
     if from.whole() != to.whole() {
-        [from, to]
-            .into_iter()
-            .filter(|part| part.is_extended_part())
-            .for_each(|remote_part| *remote_part = remote_part.whole());
+        for part in [from, to] {
+            if part.is_extended_part() {
+                *part = part.whole();
+            }
+        }
     }
 }
 

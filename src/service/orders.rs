@@ -113,8 +113,10 @@ fn read_legs(legs: Vec<CallLeg>, wait: Wait, until: Deadline, tells_balance: boo
             let request = Request { amount, ..transfer.request(wait) };
             Described { request, until, details: details.clone(), past: Past::default() }
         });
-        let payment = parts.next().filter(|_| transfers.len() <= PAYERS_MAX);
-        let payment = payment.ok_or_else(|| bad_call(format!("a payment has 1 to {PAYERS_MAX} payers")))?;
+        let payment = match parts.next() {
+            Some(first) if transfers.len() <= PAYERS_MAX => first,
+            _ => return Err(bad_call(format!("a payment has 1 to {PAYERS_MAX} payers"))),
+        };
 
         let manner = Manner { pays_part: up_to, is_alone: alone };
         Ok(Leg {
@@ -162,7 +164,11 @@ impl Reads {
     /// Gives an order those rights of the client that only the home can apply.
     pub(super) fn grant_order(&self, order: &mut Order) {
         match order {
-            Order::Legs { legs, .. } => legs.iter_mut().for_each(|leg| self.grant(leg)),
+            Order::Legs { legs, .. } => {
+                for leg in legs {
+                    self.grant(leg);
+                }
+            }
             Order::Account(order) => order.most = self.most_out_of(order.account()),
             _ => {}
         }
@@ -177,9 +183,10 @@ impl Reads {
             return;
         }
         leg.allowance.most = self.most_out_of(leg.payment.request.from);
-        let payers = leg.payers().map(|part| part.request.from).filter(|_| leg.price == Price::All);
-        leg.allowance.may_empty =
-            payers.filter(|payer| self.is_granted(|grants, facts| grants.may_freeze_in(facts, *payer))).collect();
+        let may_empty = |payer: &AccountId| {
+            leg.price == Price::All && self.is_granted(|grants, facts| grants.may_freeze_in(facts, *payer))
+        };
+        leg.allowance.may_empty = leg.payers().map(|part| part.request.from).filter(may_empty).collect();
     }
 }
 

@@ -100,7 +100,9 @@ impl Service {
                 if legs.iter().any(|leg| !leg.payment.details.metadata.is_empty()) {
                     Box::pin(self.allow_level(LEVEL_WITH_METADATA, "metadata")).await?;
                 }
-                legs.iter_mut().for_each(|leg| self.ask_about_key(leg));
+                for leg in legs.iter_mut() {
+                    self.ask_about_key(leg);
+                }
                 self.allow_keys(legs).await?;
                 self.allow_levels_for(legs, *together, version).await?;
                 self.look_up(index, legs).await?;
@@ -199,8 +201,11 @@ impl Service {
 
     /// Raises the format level if this site is to decide about a reference in place of the account's home (S10).
     async fn allow_standing_in(&self, legs: &[Leg]) -> Result<(), Failure> {
-        let parts =
-            legs.iter().flat_map(Leg::parts).filter(|_| self.ports.facts().level() < LEVEL_WITH_REFERENCES_ELSEWHERE);
+        if self.ports.facts().level() >= LEVEL_WITH_REFERENCES_ELSEWHERE {
+            return Ok(());
+        }
+
+        let parts = legs.iter().flat_map(Leg::parts);
         for Described { request, .. } in
             parts.filter(|one| one.details.is_invoice() && one.request.from.is_remote_part())
         {

@@ -221,7 +221,10 @@ impl Answerer {
             Some(clock) => clock.send(ReadClock).await.unwrap_or_default(),
             None => ClockView::default(),
         };
-        status.clock_ms = Some(now_ms.filter(|_| for_ids).unwrap_or_else(wall_clock_ms));
+        status.clock_ms = Some(match now_ms {
+            Some(now_ms) if for_ids => now_ms,
+            _ => wall_clock_ms(),
+        });
         status.reason = join_reasons([status.reason.take(), trouble]);
     }
 }
@@ -248,6 +251,7 @@ impl Service {
                 }
                 Ok(ReplyBody::Status(self.with_schedules(status).await))
             }
+
             CallBody::Genesis { .. } | CallBody::Chain { .. } if self.ports.earlier.is_none() => {
                 Err(failure(FailureCode::NotReady, "this node does not have the block that restored the bank yet"))
             }
@@ -259,6 +263,7 @@ impl Service {
                 self.trace_within(id, TraceScope::Holds { in_chain }, &Reads::All).await
             }
             CallBody::Recall { ids } => self.recall(ids, &Reads::All).await,
+
             CallBody::Balance { account, read, seen, within_ms } => {
                 self.balance(account, read, seen, within(within_ms)).await.map(ReplyBody::Balance)
             }
@@ -270,6 +275,7 @@ impl Service {
                 self.hold_page(account, after, count, seen, &Reads::All).await
             }
             CallBody::Debts { float, after, count, seen } => self.debts(float, after, count, seen).await,
+
             CallBody::Settle { within_ms } => {
                 self.check_ready().await?;
                 let Collected { height, not_heard } = self.collect(within(within_ms)).await?;
@@ -281,6 +287,7 @@ impl Service {
                     self.change_or_drain(AdminCommand::Drain, within(within_ms)).await?;
                 Ok(ReplyBody::Settled { height, not_heard })
             }
+
             CallBody::Upgrade { without, within_ms } => self.upgrade(&without, within(within_ms), client_version).await,
             CallBody::Unit { unit, within_ms } => self.name_unit(unit, within(within_ms)).await,
             CallBody::FurtherUnit { further, within_ms } => self.add_unit(further, within(within_ms)).await,
@@ -288,6 +295,7 @@ impl Service {
                 self.supply(to, total, CallerUnits::ALL, within(within_ms)).await
             }
             CallBody::Expiry { rule, within_ms } => self.set_expiry_rule(rule, within(within_ms)).await,
+
             CallBody::Members => self.members().await,
             CallBody::Sent { after } => match &self.ports.network {
                 Some(network) => network.send(ReadSent { after }).await.map(ReplyBody::Sent).map_err(|_| stopped()),
@@ -303,6 +311,7 @@ impl Service {
                 self.remove(node, heir, within(within_ms), client_version).await
             }
             CallBody::Lenders { account } => self.lenders(account).await,
+
             CallBody::Statement(_)
             | CallBody::Refer { .. }
             | CallBody::ReferPage { .. }

@@ -111,7 +111,9 @@ impl Answerer {
             }
         }
 
-        page.entries.iter_mut().for_each(|entry| entry.refunded = total(&refunds, RefundedPayment::of(entry)));
+        for entry in &mut page.entries {
+            entry.refunded = total(&refunds, RefundedPayment::of(entry));
+        }
         Ok(page)
     }
 
@@ -186,7 +188,9 @@ impl LogResults {
             let (from, to, amount) = operation.parts();
             let is_transfer = matches!(operation.action, Action::Transfer { .. });
 
-            if let Some(payment) = details.refund_of.filter(|_| is_transfer) {
+            if let Some(payment) = details.refund_of
+                && is_transfer
+            {
                 let payment = RefundedPayment::new(payment, details.refunded_payer(to), details.refunded_payee(from));
                 results.refunds.entry(payment).or_default().insert((from, id), amount);
             }

@@ -31,7 +31,9 @@ impl Service {
         let refunds: Vec<_> = legs.iter_mut().filter(needs_search).collect();
         let (height, pairs) = self.ports.replacements.send(ReadReplacements).await.map_err(|_| stopped())?;
         let mut unsettled = Replacements::default();
-        pairs.into_iter().for_each(|(old, new)| unsettled.add(old, new));
+        for (old, new) in pairs {
+            unsettled.add(old, new);
+        }
         let queries = refunds.iter().flat_map(|leg| sale_queries(leg)).collect();
         let question = |reply_to| Question::Payers(queries, unsettled, reply_to);
         let mut answers = self.ask_for_order(index, question, Some(height)).await?.into_iter();

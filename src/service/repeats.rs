@@ -82,7 +82,8 @@ impl Service {
         let (numbers, entries): (Vec<_>, Vec<_>) = repeated.into_iter().unzip();
         let recent: Vec<_> = entries.iter().map(|entry| sum(entry.recent_refunds.values().copied())).collect();
         let all = timeout(WITHIN, self.look_up_refunds(index, entries)).await.ok().flatten();
-        let unread = numbers.iter().copied().filter(|_| all.is_none()).collect();
+        let unread = if all.is_none() { numbers.iter().copied().collect() } else { BTreeSet::new() };
+
         let mut sums = BTreeMap::<_, Amount>::new();
         for (number, refunded) in numbers.into_iter().zip(all.unwrap_or(recent)).filter(|(_, sum)| *sum > Amount::ZERO)
         {

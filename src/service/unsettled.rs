@@ -130,7 +130,7 @@ impl Service {
         let count = page_len(query.count);
         let keys = Some(vec![LogKey::Account(account.whole())]);
         let found = self.newest_own_entries(LogWindow { keys, height, before, count }, pick).await?;
-        let next = found.keys().next().filter(|_| found.len() == count).map(|seq| seq.0);
+        let next = if found.len() == count { found.keys().next().map(|seq| seq.0) } else { None };
         Ok(StatementPage { entries: found.into_values().rev().collect(), next, ..StatementPage::new(account, height) })
     }
 

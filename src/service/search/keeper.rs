@@ -88,10 +88,9 @@ impl Service {
             *known = self.id_span(number).known;
             if *known < last {
                 let began = Instant::now();
-                self.blocks(known.next(), last)
-                    .await?
-                    .iter()
-                    .for_each(|block| self.searches.ranges.lock().learn(block));
+                for block in &self.blocks(known.next(), last).await? {
+                    self.searches.ranges.lock().learn(block);
+                }
                 sleep(began.elapsed() * PAUSE_FACTOR).await;
             }
         }
