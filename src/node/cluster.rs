@@ -137,7 +137,9 @@ impl Cluster {
     /// [restart](Self::revive). From now on, the nodes read the system clock, and keep an index in temporary files.
     pub fn client(&self) -> Client {
         self.has_clock.store(true, Ordering::Relaxed);
-        self.running.values().for_each(|running| running.node().use_clock(machine_clock_ms));
+        for running in self.running.values() {
+            running.node().use_clock(machine_clock_ms);
+        }
         self.client_queues.client()
     }
 
@@ -365,7 +367,9 @@ impl Handler<NodeEvent> for EventBoard {
 
     fn handle(&mut self, NodeEvent { node, what }: NodeEvent, _: &mut Context<Self>) {
         let known = self.nodes.entry(node).or_default();
-        known.board.iter().for_each(|board| board.do_send(NodeEvent { node, what: what.clone() }));
+        if let Some(board) = &known.board {
+            board.do_send(NodeEvent { node, what: what.clone() });
+        }
         match what {
             Happened::Ready => known.ready = true,
             Happened::Started { .. } | Happened::Admitted | Happened::Link(_) | Happened::Heard(_) => {}

@@ -96,7 +96,9 @@ impl Links {
     /// Sends a message to all links. If it is a block that adds a site, starts the link to that site.
     pub(super) fn broadcast(&self, message: &ToLink, neighbours: impl FnOnce() -> Arc<dyn Neighbours>) {
         let LinkTable { by_peer, growth } = &mut *self.table();
-        by_peer.values().for_each(|link| link.do_send(message.clone()));
+        for link in by_peer.values() {
+            link.do_send(message.clone());
+        }
         let Some(Growth { starter, template, clocks }) = growth else { return };
         // Without a connection, the template returns no effects.
         let block = match message {

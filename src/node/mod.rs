@@ -182,8 +182,12 @@ impl Others {
     /// Returns nodes outside the chain to which this node must have links: those in `met`, and those in `names` until
     /// this node's store is admitted. A node that dials out keeps them, because no new voter can connect to it.
     fn linked(&self, me: NodeId, admitted: bool) -> BTreeSet<NodeId> {
-        let named = self.names.iter().filter(|_| !admitted || self.dials_out);
-        named.chain(&self.met).copied().filter(|node| *node != me).collect()
+        let mut linked = self.met.clone();
+        if !admitted || self.dials_out {
+            linked.extend(&self.names);
+        }
+        linked.remove(&me);
+        linked
     }
 }
 

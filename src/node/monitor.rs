@@ -139,8 +139,8 @@ impl Monitor {
     /// Adds a shortcut to a connection with `node`. Returns false if that is no connection of this node.
     #[cfg(feature = "http")]
     pub(crate) async fn take_shortcut(self, node: NodeId, shortcut: crate::wire::shortcut::Shortcut) -> bool {
-        let Some(listener) = self.listener.as_ref().filter(|_| node == self.node()) else { return false };
-        listener.send(shortcut).await.unwrap_or(false)
+        let Some(listener) = &self.listener else { return false };
+        node == self.node() && listener.send(shortcut).await.unwrap_or(false)
     }
 
     /// Returns the number of connected clients, and its limit.

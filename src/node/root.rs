@@ -148,7 +148,9 @@ impl Root {
     }
 
     fn stop_roles(&mut self) {
-        self.roles.drain(..).for_each(|role| role.do_send(Stop));
+        for role in self.roles.drain(..) {
+            role.do_send(Stop);
+        }
         self.links.end_growth();
         self.links.for_each(|link| link.do_send(Stop));
     }
@@ -185,7 +187,9 @@ impl Root {
         self.unreported_block = Some(block);
         if !was_waiting {
             ctx.run_later(REPORT_AGAIN_AFTER, |root, ctx| {
-                root.unreported_block.take().into_iter().for_each(|block| root.report_block(block, ctx));
+                if let Some(block) = root.unreported_block.take() {
+                    root.report_block(block, ctx);
+                }
             });
         }
     }
@@ -231,7 +235,9 @@ impl Handler<Halt> for Root {
             self.links.end_growth();
             let own: Recipient<LetIn> = ctx.address().recipient();
             self.links.for_each(|link| link.do_send(WaitOutside(own.clone())));
-            self.roles.drain(..).for_each(|role| role.do_send(Stop));
+            for role in self.roles.drain(..) {
+                role.do_send(Stop);
+            }
         } else {
             self.stop_roles();
         }
@@ -355,7 +361,9 @@ mod tests {
         let (sender, mut received) = mpsc::unbounded_channel();
         let observer = Observer(sender).start().recipient();
         let root = Root::new(node("A"), Vec::new(), Links::new(BTreeMap::new(), None), observer).start();
-        chain(40).into_iter().for_each(|block| root.do_send(ToRoot::Applied(block)));
+        for block in chain(40) {
+            root.do_send(ToRoot::Applied(block));
+        }
         let mut heights = Vec::new();
         while let Ok(Some(height)) = tokio::time::timeout(Duration::from_secs(1), received.recv()).await {
             heights.push(height);

@@ -288,7 +288,9 @@ impl Server {
         self.listener.do_send(CountWith(counts.clone()));
         self.node.proposer.do_send(CountWith(counts.clone()));
         self.node.persistence.do_send(CountWith(counts.clone()));
-        self.index.iter().for_each(|index| index.do_send(CountWith(counts.clone())));
+        if let Some(index) = &self.index {
+            index.do_send(CountWith(counts.clone()));
+        }
         self.monitor_with(counts)
     }
 

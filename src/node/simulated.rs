@@ -179,7 +179,9 @@ impl Handler<Halted> for SimulatedListener {
     type Result = ();
 
     fn handle(&mut self, halted: Halted, _: &mut Context<Self>) {
-        self.connections.iter().for_each(|(_, connection)| connection.do_send(halted.clone()));
+        for (_, connection) in &self.connections {
+            connection.do_send(halted.clone());
+        }
     }
 }
 

@@ -79,7 +79,7 @@ impl Start {
             home.log = Vec::new();
             extras = Default::default();
         }
-        let slot = recovered.slot.filter(|_| is_member);
+        let slot = if is_member { recovered.slot } else { None };
         let admitted = recovered.admitted && is_member;
         // Nodes that have left the bank are no strangers: the node has links to them anyway. The bank has a watermark
         // (the last settled entry) for every node that ever belonged to it, so these keys list present and former

@@ -122,7 +122,9 @@ impl Handler<Outgoing> for InProcessNetwork {
             return;
         }
         let port = self.ports.get(&outgoing.to).and_then(|(_, links)| links.get(&outgoing.from));
-        if let Some(port) = port.filter(|_| (self.tap)(&outgoing)) {
+        if let Some(port) = port
+            && (self.tap)(&outgoing)
+        {
             drop(port.incoming.try_send(Incoming(outgoing.message)));
         }
     }

@@ -88,7 +88,9 @@ impl RunningNode {
     pub fn pause(&self, paused: bool) {
         let gate = &self.tasks.gate;
         gate.paused.set(paused);
-        if let Some(waker) = gate.waker.take().filter(|_| !paused) {
+        if let Some(waker) = gate.waker.take()
+            && !paused
+        {
             waker.wake();
         }
     }

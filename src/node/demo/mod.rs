@@ -360,7 +360,9 @@ impl Demo {
                 self.ports_of(*one)?;
                 self.ports_of(*other)?;
                 let both = [(*one, *other), (*other, *one)];
-                both.iter().filter_map(|link| self.wires.get(link)).for_each(|wire| wire.cut(*cut));
+                for wire in both.iter().filter_map(|link| self.wires.get(link)) {
+                    wire.cut(*cut);
+                }
             }
         }
         Ok(())

@@ -15,7 +15,10 @@ pub(super) fn is_stable(running: &BTreeMap<NodeId, Status>, wires: &BTreeMap<Lin
 
     wires.iter().all(|((from, to), wire)| {
         let Some(node) = running.get(from).filter(|node| takes_part(node)) else { return true };
-        let Some(peer) = running.get(to).filter(|_| !wire.is_cut()) else { return !node.peers_up.contains(to) };
+        let peer = match running.get(to) {
+            Some(peer) if !wire.is_cut() => peer,
+            _ => return !node.peers_up.contains(to),
+        };
 
         // Two sites without a vote never connect to each other.
         let both_are_shops = [node, peer].iter().any(|status| status.is_shop(*from) && status.is_shop(*to));
