@@ -70,7 +70,7 @@ impl HoldPage {
         holds.sort_by_key(Hold::key);
         let has_more = holds.len() > count;
         holds.truncate(count);
-        let next = holds.last().filter(|_| has_more).map(Hold::key);
+        let next = if has_more { holds.last().map(Hold::key) } else { None };
         Self { height, holds, next, not_heard: BTreeSet::new() }
     }
 }

@@ -232,7 +232,8 @@ impl Referred {
             let named: Vec<_> = payment.iter().map(|entry| entry.from.whole()).collect();
             let is_nothing = payment.iter().all(|entry| entry.amount == Amount::ZERO);
             let paying = payment.iter().filter(|entry| entry.amount > Amount::ZERO);
-            let shown = paying.chain(payment.last().filter(|_| is_nothing));
+            let placeholder = if is_nothing { payment.last() } else { None };
+            let shown = paying.chain(placeholder);
             // A single payer is in `from`.
             let named = if named.len() > 1 { named } else { Vec::new() };
             joined.extend(shown.map(|entry| Self { named: named.clone(), ..entry.clone() }));

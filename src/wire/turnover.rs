@@ -74,7 +74,7 @@ impl TurnoverQuery {
     /// Returns the number of the period that has this time.
     pub fn period_of(&self, time_ms: u64) -> Option<usize> {
         let passed = self.edges_ms.partition_point(|edge_ms| *edge_ms <= time_ms);
-        passed.checked_sub(1).filter(|_| passed < self.edges_ms.len())
+        if passed < self.edges_ms.len() { passed.checked_sub(1) } else { None }
     }
 }
 

@@ -89,7 +89,9 @@ impl Grants {
 
     /// Allows advances for payments out of the accounts in [`debit`](Self::debit), which must be set before.
     pub fn grant_advances(&mut self) {
-        self.debit.iter_mut().for_each(|accounts| accounts.gets_advances = true);
+        for accounts in &mut self.debit {
+            accounts.gets_advances = true;
+        }
     }
 
     /// Returns the accounts that the client may open.
@@ -181,6 +183,7 @@ impl Grants {
     pub(crate) fn allow_in(&self, facts: &BankFacts, ask: &CallBody) -> Result<(), Denial> {
         let unless = |is_allowed: bool, denial| if is_allowed { Ok(()) } else { Err(denial) };
         let order = ask.as_order();
+
         match order.as_ref().unwrap_or(ask).row().right {
             Right::Known => Ok(()),
             Right::Debit(transfers, details) => {
@@ -193,6 +196,7 @@ impl Grants {
                 self.allow_amounts(facts, transfers)
             }
             Right::Legs(legs) => legs.iter().try_for_each(|leg| self.allow_leg(facts, leg)),
+
             // The answer reveals what the account can spend.
             Right::Cancel(account) => unless(any_covers(&self.debit, account, facts), Denial::Cancel(account)),
             Right::Open(account) => unless(any_covers(&self.may_open(), account, facts), Denial::Open(account)),
@@ -210,6 +214,7 @@ impl Grants {
                 // The amounts of the refills reveal the balance.
                 unless(self.may_read_in(facts, account), Denial::Read(account))
             }
+
             Right::Read(account) => unless(self.may_read_in(facts, account), Denial::Read(account)),
             Right::ReadAll => unless(self.may_read_all(), Denial::ReadAll),
             Right::Settle => unless(self.settle, Denial::Settle),
@@ -221,8 +226,8 @@ impl Grants {
     fn allow_leg(&self, facts: &BankFacts, leg: &CallLeg) -> Result<(), Denial> {
         let CallLeg { transfers, details, price, .. } = leg;
         transfers.iter().try_for_each(|transfer| self.allow_transfer(facts, transfer, details.from_hold.is_some()))?;
-        for &Transfer(_, _, card, _) in transfers.iter().filter(|_| leg.sale.is_some()) {
-            if !any_covers(&self.may_open(), card.whole(), facts) {
+        for &Transfer(_, _, card, _) in transfers {
+            if leg.sale.is_some() && !any_covers(&self.may_open(), card.whole(), facts) {
                 return Err(Denial::Open(card.whole()));
             }
         }
@@ -261,7 +266,8 @@ impl Rights {
     /// Returns the client that has this token. If several have it, it counts for none of them.
     pub fn of_token(&self, token: Fingerprint) -> Option<ClientName> {
         let mut owners = self.owners(token);
-        owners.next().filter(|_| owners.next().is_none())
+        let owner = owners.next()?;
+        owners.next().is_none().then_some(owner)
     }
 
     /// Returns why a token counts for no client.

@@ -269,7 +269,10 @@ impl Access {
     /// Like [`Credentials::lets_in`], and rejects the nodes whose certificates a voter has withdrawn.
     fn lets_in_until(&self, shown: &Shown) -> Option<u64> {
         let is_withdrawn = self.withdrawn_by_voters.borrow().contains(&shown.fingerprint);
-        self.now().lets_in(shown).filter(|_| !is_withdrawn || matches!(shown.party, Party::Client(_)))
+        if is_withdrawn && !matches!(shown.party, Party::Client(_)) {
+            return None;
+        }
+        self.now().lets_in(shown)
     }
 
     pub(crate) fn secured_peers(&self) -> &SecuredPeers {

@@ -14,7 +14,9 @@ use crate::wire::client::Transfer;
 impl Grants {
     /// Limits transfers to amounts as people write them, such as `50.00`, `50 EUR` or `500 PTS`.
     pub(crate) fn limit_in_units(&mut self, written: &Arc<[Box<str>]>) {
-        self.debit.iter_mut().for_each(|accounts| accounts.most = written.clone());
+        for accounts in &mut self.debit {
+            accounts.most = written.clone();
+        }
         self.most.get_or_insert(Amount::ZERO);
     }
 
