@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# The long tests. Run tests/all.sh first, which installs most of what they need.
+# The long tests. Each installs the programs that it needs, where they are missing.
 #
 #   tests/campaigns.sh [simulation] [planted] [page] [clients] [orders] [languages] [kubernetes] [package]     all eight without a name
 #   tests/campaigns.sh examples     the credits service and the gift cards in examples/, over two simulated years
@@ -9,7 +9,7 @@
 #   tests/campaigns.sh training     a short deploy/train with the program of the tests
 #   tests/campaigns.sh trained      the suite nodes with the program of deploy/build
 #
-# SIM_SEEDS, PLANTED_SEEDS, ASLEEP_SEEDS, ORDERS, CASES: sizes.
+# SIM_SEEDS, PLANTED_SEEDS, ASLEEP_SEEDS, ORDERS, CASES: sizes. SIM_FIRST_SEED, ORDERS_SEED: other seeds.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source tests/scripts/build-settings.sh
@@ -18,7 +18,7 @@ source tests/scripts/build-settings.sh
 for part; do
     began=$SECONDS
     case $part in
-        simulation) SIM_SEEDS=${SIM_SEEDS:-250} cargo test "${packages[@]}" --test simulation ;;
+        simulation) SIM_SEEDS=${SIM_SEEDS:-250} SIM_KEEP_GOING=${SIM_KEEP_GOING:-1} tests/all.sh simulation --nocapture ;;
         planted) tests/campaigns/planted/run ;;
         page)
             tests/scripts/need chromium chromium
@@ -40,9 +40,10 @@ for part; do
             tests/scripts/need python3 python3
             python3 -c 'import ensurepip' 2> /dev/null || tests/scripts/need ensurepip python3-venv
             cargo test "${packages[@]}" --test nodes --no-run
-            tests/campaigns/orders/run "${CARGO_TARGET_DIR:-target}/debug/paxbank" ${ORDERS:+--orders "$ORDERS"}
+            tests/campaigns/orders/run "${CARGO_TARGET_DIR:-target}/debug/paxbank" --seed "${ORDERS_SEED:-1}" ${ORDERS:+--orders "$ORDERS"}
             ;;
         examples)
+            tests/scripts/need curl curl
             tests/scripts/need python3 python3
             python3 -c 'import ensurepip' 2> /dev/null || tests/scripts/need ensurepip python3-venv
             cargo test "${packages[@]}" --test nodes --no-run
@@ -66,11 +67,8 @@ for part; do
             tests/campaigns/kubernetes/run "${CARGO_TARGET_DIR:-target}/debug/paxbank"
             ;;
         released)
-            release=$(realpath -m "${CARGO_TARGET_DIR:-target}/0.6.0")
-            mkdir -p "$release"
-            git archive a74c33d | tar x -C "$release"
-            (cd "$release" && cargo build --locked --features http --target-dir target)
-            PAXBANK_RELEASED=$release/target/debug/paxbank cargo test "${packages[@]}" --test nodes nat::remote
+            release=$(tests/scripts/released-program a74c33d)
+            PAXBANK_RELEASED=$release tests/all.sh nodes nat::remote
             ;;
         tables)
             tests/scripts/need python3 python3
@@ -97,14 +95,15 @@ for part; do
             CARDS=10 deploy/train "${CARGO_TARGET_DIR:-target}/debug/paxbank" "${CARGO_TARGET_DIR:-target}/tmp"
             ;;
         trained)
+            tests/scripts/need jq jq
             program=$(env -u RUSTC_WORKSPACE_WRAPPER deploy/build)
             suite=$(cargo test "${packages[@]}" --test nodes --no-run --message-format=json-render-diagnostics |
                 jq -r 'select(.profile.test? and .executable).executable')
             # The next run of cargo puts its own program back.
             cp --remove-destination "$program" "${CARGO_TARGET_DIR:-target}/debug/paxbank"
             (
-                source tests/scripts/python-libraries.sh
-                NEWER_REDIS=$(tests/scripts/newer-redis) "$suite"
+                source tests/scripts/tools.sh
+                RUST_TEST_THREADS=${RUST_TEST_THREADS:-$((2 * $(nproc)))} "$suite"
             )
             ;;
         *) echo "campaigns: there is no part $part; see the head of $0" >&2 && exit 2 ;;
