@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::CheckResults;
-use crate::cli::commands::expiry::findings::{Finding, Harm, Search};
+use crate::cli::commands::expiry::findings::{Finding, Harm, Search, SweepLimit};
 use crate::cli::commands::schedule::rule_of;
 use crate::cli::moment::Zone;
 use crate::client::{Client, Fault, ReadLevel, STATUS_WITHIN, Status, StatusReport};
@@ -74,7 +74,7 @@ pub(super) fn check(status: &Status, findings: &mut CheckResults) {
 /// Names the accounts that a wrong clock or a long outage has harmed (E8), and the floats that will expire.
 pub(super) async fn check_bank(client: &Client, report: &StatusReport, findings: &mut CheckResults) {
     let search = Search::new(client, report, STATUS_WITHIN);
-    match (search.find(SWEEPS_MAX).await, search.named().next()) {
+    match (search.find(SweepLimit::About(SWEEPS_MAX)).await, search.reported_accounts().next()) {
         (Ok(found), _) => report_harm(&found, findings),
         (Err(_), Some((account, why))) => {
             findings.warning(Fault::MistimedAccounts, "bank", format!("{account}: {why}"), REPAIR_ADVICE)

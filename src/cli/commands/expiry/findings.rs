@@ -1,6 +1,7 @@
-//! Finds the sweeps, ends and refills that a wrong clock or a long outage has harmed (E8). Changes nothing.
+//! Finds the sweeps, expiry dates and refills that a wrong clock or a long outage has harmed (E8). Changes nothing.
 //!
-//! The sweeps are among the payments to the rests. The homes name the other accounts in their statuses.
+//! A *sweep* pays the money of an expired account to the `rest_to` account of its expiry rule. The search has two
+//! sources: the accounts that the homes report in their statuses, and the sweeps that are dated in the future.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -30,14 +31,23 @@ pub(in crate::cli::commands) struct Finding {
 pub(in crate::cli::commands) enum Harm {
     /// The account was swept although it is valid.
     EarlySweep(Sweep),
-    /// The next refill is more than two periods ahead. This refill wants the coming period.
+    /// The next refill is more than two periods ahead. The value is the corrected refill, due in the coming period.
     LateRefill(Refill),
-    /// The term was counted from a wrong date. The end is counted from today, unless the rule has no term any more.
+    /// The expiry date was counted from a wrong date. `end_ms` is the correct one, or `None` if no rule has a term for
+    /// the account any more.
     WrongTerm { end_ms: Option<u64>, zone: ZoneName },
     /// A sweep has taken money that this part owes. The sweep has the amount to refund.
     SweptDebt { part: AccountId, sweep: Sweep },
     /// This part owes more than was swept.
     BadDebt { part: AccountId, amount: Amount },
+}
+
+/// The number of sweeps to read from one list of payments.
+#[derive(Clone, Copy)]
+pub(in crate::cli::commands) enum SweepLimit {
+    All,
+    /// Stop after the page that reaches this number.
+    About(usize),
 }
 
 /// A search for harmed accounts.
@@ -54,65 +64,83 @@ impl<'a> Search<'a> {
     pub(in crate::cli::commands) fn new(client: &'a Client, report: &'a StatusReport, within: Duration) -> Self {
         let newest = report.believed().max_by_key(|status| status.height).and_then(|status| status.levels.as_ref());
         let rules = newest.map_or(&[][..], |levels| &levels.expiry_rules);
-        let of_voters = report.clocks.iter().filter(|(node, _)| !report.is_shop(**node));
-        let mut leads_ms: Vec<_> = of_voters.map(|(_, lead)| lead.least_ms.midpoint(lead.most_ms)).collect();
-        leads_ms.sort_unstable();
-        let lead_ms = leads_ms.get(leads_ms.len().saturating_sub(1) / 2).copied().unwrap_or_default();
-        Self { client, report, rules, within, bank_ms: client.now_ms().saturating_add_signed(lead_ms) }
+        let bank_ms = client.now_ms().saturating_add_signed(median_voter_lead_ms(report));
+        Self { client, report, rules, within, bank_ms }
     }
 
-    /// Returns the accounts that the homes name.
-    pub(in crate::cli::commands) fn named(&self) -> impl Iterator<Item = (AccountId, OverdueReason)> {
+    /// Returns the accounts that their homes report as mistimed, each with the reason.
+    pub(in crate::cli::commands) fn reported_accounts(&self) -> impl Iterator<Item = (AccountId, OverdueReason)> {
         let levels = self.report.nodes.values().flatten().filter_map(|status| status.levels.as_ref());
         levels.flat_map(|levels| levels.due.mistimed.iter().copied())
     }
 
-    /// Returns the findings in an order in which they can be repaired. The search for sweeps ends at about `sweeps_max`.
-    pub(in crate::cli::commands) async fn find(&self, sweeps_max: usize) -> Result<Vec<Finding>, ClientError> {
-        let examined = iter(self.named()).map(|(account, why)| self.examine(account, why));
-        let mut findings: Vec<_> = examined.buffered(READS_IN_FLIGHT).try_concat().await?;
-        let named = findings.clone();
-        for rest in self.rules.iter().map(|rule| rule.rest_to).collect::<BTreeSet<_>>() {
-            let early = self.early_sweeps(rest, sweeps_max).await?;
-            findings.extend(early.into_iter().filter(|finding| !named.contains(finding)));
+    /// Returns the findings in an order in which they can be repaired.
+    pub(in crate::cli::commands) async fn find(&self, limit: SweepLimit) -> Result<Vec<Finding>, ClientError> {
+        let examined = iter(self.reported_accounts()).map(|(account, why)| self.examine(account, why));
+        let reported: Vec<_> = examined.buffered(READS_IN_FLIGHT).try_concat().await?;
+
+        let sweep_payees: BTreeSet<_> = self.rules.iter().map(|rule| rule.rest_to).collect();
+        let mut unreported = Vec::new();
+        for payee in sweep_payees {
+            let early = self.early_sweeps(payee, limit).await?;
+            unreported.extend(early.into_iter().filter(|finding| !reported.contains(finding)));
         }
-        Ok(findings)
+
+        Ok(reported.into_iter().chain(unreported).collect())
     }
 
-    /// Returns the sweeps to one rest that are dated in the future, and whose accounts are valid.
-    async fn early_sweeps(&self, rest: AccountId, count_max: usize) -> Result<Vec<Finding>, ClientError> {
+    /// Returns the sweeps to `payee` that are dated in the future, and whose accounts are still valid.
+    async fn early_sweeps(&self, payee: AccountId, limit: SweepLimit) -> Result<Vec<Finding>, ClientError> {
         let from_ms = self.bank_ms.saturating_add(AHEAD_MS);
-        let sweeps = self.sweeps(PaymentsQuery { payee: Some(rest), from_ms, ..PaymentsQuery::default() }, count_max);
-        let check = async |(account, sweep)| {
-            let balance = self.balance(account).await?;
-            let has_expired = balance.expires_ms.is_some_and(|end_ms| end_ms <= self.bank_ms);
-            let is_valid = !has_expired && balance.state != AccountState::Closed;
-            Ok(Vec::from_iter(is_valid.then_some(Finding { account, harm: Harm::EarlySweep(sweep) })))
-        };
-        iter(sweeps.await?).map(check).buffered(READS_IN_FLIGHT).try_concat().await
+        let in_future = PaymentsQuery { payee: Some(payee), from_ms, ..PaymentsQuery::default() };
+        let sweeps = self.unrefunded_sweeps(in_future, limit).await?;
+
+        let checked = iter(sweeps).map(|(account, sweep)| self.check_sweep(account, sweep));
+        let findings: Vec<_> = checked.buffered(READS_IN_FLIGHT).try_collect().await?;
+        Ok(findings.into_iter().flatten().collect())
     }
 
-    /// Checks what a home says about an account. Its list may be some seconds old.
+    /// Returns a finding if the swept account is neither expired nor closed.
+    async fn check_sweep(&self, account: AccountId, sweep: Sweep) -> Result<Option<Finding>, ClientError> {
+        let balance = self.balance(account).await?;
+        let has_expired = balance.expires_ms.is_some_and(|end_ms| end_ms <= self.bank_ms);
+        let is_valid = !has_expired && balance.state != AccountState::Closed;
+        Ok(is_valid.then_some(Finding { account, harm: Harm::EarlySweep(sweep) }))
+    }
+
+    /// Checks a home's report against the account as it is now, because the report may be some seconds old.
     async fn examine(&self, account: AccountId, why: OverdueReason) -> Result<Vec<Finding>, ClientError> {
         let balance = self.balance(account).await?;
         let harms = match why {
-            OverdueReason::NextTooLate => {
-                let late = balance.refill.filter(|refill| refill.is_mistimed(self.bank_ms));
-                let coming = |late: Refill| Refill { wanted_next_ms: Some(late.next_period_ms(self.bank_ms)), ..late };
-                late.map(coming).map(Harm::LateRefill).into_iter().collect()
-            }
-            OverdueReason::WrongTerm => {
-                let rule = rule_of(self.rules, account);
-                let end_ms = rule.and_then(|rule| rule.end_of_new(self.bank_ms)?.ms().max(balance.expires_ms));
-                let term = Harm::WrongTerm { end_ms, zone: rule.map(|rule| rule.zone.clone()).unwrap_or_default() };
-                // A home of release 0.7.0 has not waited for the repair.
-                let sweeps = if end_ms.is_some() { self.sweeps_of(account).await? } else { Vec::new() };
-                std::iter::once(term).chain(sweeps.into_iter().map(Harm::EarlySweep)).collect()
-            }
+            OverdueReason::NextTooLate => Vec::from_iter(self.late_refill(balance)),
+            OverdueReason::WrongTerm => self.wrong_term(account, balance.expires_ms).await?,
             OverdueReason::OwesAdvance => debts(&balance, self.sweeps_of(account).await?),
             _ => Vec::new(),
         };
         Ok(harms.into_iter().map(|harm| Finding { account, harm }).collect())
+    }
+
+    fn late_refill(&self, balance: WholeBalance) -> Option<Harm> {
+        let late = balance.refill.filter(|refill| refill.is_mistimed(self.bank_ms))?;
+        let wanted_next_ms = Some(late.next_period_ms(self.bank_ms));
+        Some(Harm::LateRefill(Refill { wanted_next_ms, ..late }))
+    }
+
+    /// Returns the wrong expiry date of an account, followed by the sweeps that can be refunded once it is corrected.
+    async fn wrong_term(&self, account: AccountId, expires_ms: Option<u64>) -> Result<Vec<Harm>, ClientError> {
+        let rule = rule_of(self.rules, account);
+        let zone = rule.map(|rule| rule.zone.clone()).unwrap_or_default();
+
+        // The term starts again today, but a repair never makes an account expire sooner.
+        let end_from_today = rule.and_then(|rule| rule.end_of_new(self.bank_ms));
+        let end_ms = end_from_today.and_then(|end| end.ms().max(expires_ms));
+        let mut harms = vec![Harm::WrongTerm { end_ms, zone }];
+
+        // A home of release 0.7.0 sweeps such an account without waiting for the repair.
+        if end_ms.is_some() {
+            harms.extend(self.sweeps_of(account).await?.into_iter().map(Harm::EarlySweep));
+        }
+        Ok(harms)
     }
 
     async fn balance(&self, account: AccountId) -> Result<WholeBalance, ClientError> {
@@ -120,41 +148,63 @@ impl<'a> Search<'a> {
     }
 
     async fn sweeps_of(&self, account: AccountId) -> Result<Vec<Sweep>, ClientError> {
-        let sweeps =
-            self.sweeps(PaymentsQuery { payer: Some(account), ..PaymentsQuery::default() }, usize::MAX).await?;
+        let from_account = PaymentsQuery { payer: Some(account), ..PaymentsQuery::default() };
+        let sweeps = self.unrefunded_sweeps(from_account, SweepLimit::All).await?;
         Ok(sweeps.into_iter().map(|(_, sweep)| sweep).collect())
     }
 
-    /// Returns the sweeps among some payments that are not refunded, with their accounts.
-    async fn sweeps(&self, mut query: PaymentsQuery, count_max: usize) -> Result<Vec<(AccountId, Sweep)>, ClientError> {
+    /// Returns the unrefunded amounts of the sweeps that match a query, each with the swept account.
+    async fn unrefunded_sweeps(
+        &self,
+        mut query: PaymentsQuery,
+        limit: SweepLimit,
+    ) -> Result<Vec<(AccountId, Sweep)>, ClientError> {
         let mut sweeps = Vec::new();
         loop {
             let page = self.client.list_payments(&query, self.within).await?.told;
             sweeps.extend(page.payments.iter().filter_map(|payment| Some((payment.from, Sweep::left_of(payment)?))));
-            query.before = page.next;
-            if query.before.is_none() || sweeps.len() >= count_max {
+
+            let has_enough = matches!(limit, SweepLimit::About(count) if sweeps.len() >= count);
+            if has_enough || page.next.is_none() {
                 return Ok(sweeps);
             }
+            query.before = page.next;
         }
     }
 }
 
-/// Divides the debts that an account cannot pay among its sweeps.
+/// Returns how far the median voter's clock is ahead of the client's, or 0 if no voter has reported its clock.
+fn median_voter_lead_ms(report: &StatusReport) -> i64 {
+    let of_voters = report.clocks.iter().filter(|(node, _)| !report.is_shop(**node));
+    let mut leads_ms: Vec<_> = of_voters.map(|(_, lead)| lead.least_ms.midpoint(lead.most_ms)).collect();
+    leads_ms.sort_unstable();
+
+    // Of two clocks in the middle, a majority has reached only the earlier one.
+    let lower_median = leads_ms.len().saturating_sub(1) / 2;
+    leads_ms.get(lower_median).copied().unwrap_or_default()
+}
+
+/// Divides the debts that an account cannot pay among its sweeps. Any debt beyond the sweeps is a bad debt.
 fn debts(balance: &WholeBalance, mut sweeps: Vec<Sweep>) -> Vec<Harm> {
-    let mut uncovered = balance.owed.saturating_sub(balance.total);
+    let mut account_shortfall = balance.owed.saturating_sub(balance.total);
     let mut harms = Vec::new();
     for part in &balance.parts {
-        let mut open = part.owed.saturating_sub(part.amount).min(uncovered);
-        uncovered = uncovered.saturating_sub(open);
+        // The money of other parts also pays debts, so the parts together lack no more than the account does.
+        let mut part_shortfall = part.owed.saturating_sub(part.amount).min(account_shortfall);
+        account_shortfall = account_shortfall.saturating_sub(part_shortfall);
+
         for sweep in &mut sweeps {
-            let amount = open.min(sweep.amount);
+            let amount = part_shortfall.min(sweep.amount);
             if amount > Amount::ZERO {
                 harms.push(Harm::SweptDebt { part: part.account, sweep: Sweep { amount, ..*sweep } });
                 sweep.amount = sweep.amount.saturating_sub(amount);
-                open = open.saturating_sub(amount);
+                part_shortfall = part_shortfall.saturating_sub(amount);
             }
         }
-        harms.extend((open > Amount::ZERO).then_some(Harm::BadDebt { part: part.account, amount: open }));
+
+        if part_shortfall > Amount::ZERO {
+            harms.push(Harm::BadDebt { part: part.account, amount: part_shortfall });
+        }
     }
     harms
 }

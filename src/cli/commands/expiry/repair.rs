@@ -8,7 +8,7 @@ use futures_util::stream::iter;
 use serde_json::{Value, json};
 
 use super::super::confirm::confirm;
-use super::findings::{Finding, Harm, Search};
+use super::findings::{Finding, Harm, Search, SweepLimit};
 use crate::cli::moment::{OtherZone, Zone};
 use crate::cli::signals::unless_interrupted;
 use crate::cli::{CommandFailure, Finished, Report, remark};
@@ -43,7 +43,7 @@ pub(super) async fn run(client: &Client, is_confirmed: bool, within: Duration) -
         remark(format_args!("{} did not respond. Repeat the command when all sites are online.", nodes_text(silent)));
     }
     let search = Search::new(client, &report, within);
-    let findings = search.find(usize::MAX).await?;
+    let findings = search.find(SweepLimit::All).await?;
     let time = time_text(search.bank_ms);
     if !is_confirmed && findings.iter().any(Finding::can_be_repaired) {
         let plan = shortened(findings.iter().map(Finding::text).collect());
@@ -77,7 +77,7 @@ async fn repair_all(
         });
         repairs.extend(iter(by_account).buffered(ACCOUNTS_IN_FLIGHT).concat().await);
         let report = client.status().await?;
-        findings = Search::new(client, &report, within).find(usize::MAX).await?;
+        findings = Search::new(client, &report, within).find(SweepLimit::All).await?;
         findings.retain(|finding| !seen.contains(&finding.key()));
     }
     Ok(repairs)
