@@ -139,6 +139,8 @@ pub struct CommandFailure {
 pub type Failure = CommandFailure;
 
 impl CommandFailure {
+    const DAMAGE_STATUS: u8 = 5;
+
     /// Creates an error for wrong use or configuration.
     pub fn usage(message: impl Into<String>) -> Self {
         Self { code: "usage", status: 2, message: message.into() }
@@ -146,7 +148,11 @@ impl CommandFailure {
 
     /// Creates an error for data that is damaged, lost or contradictory.
     pub fn damage(message: impl Into<String>) -> Self {
-        Self { code: "damaged", status: 5, message: message.into() }
+        Self { code: "damaged", status: Self::DAMAGE_STATUS, message: message.into() }
+    }
+
+    fn is_damage(&self) -> bool {
+        self.status == Self::DAMAGE_STATUS
     }
 }
 

@@ -30,7 +30,7 @@ use self::flags::LogFormat;
 pub(super) use self::flags::NodeFlags;
 use self::http::Served;
 use self::sockets::ClientSockets;
-pub(super) use self::sockets::listen;
+pub(super) use self::sockets::open_listeners;
 use self::start::start;
 pub(super) use self::store_advice::cannot_start;
 pub use self::store_advice::check_stores_are_free;

@@ -2,6 +2,7 @@
 
 use std::cell::RefCell;
 
+use super::transfer::OrderReport;
 use crate::cli::{CommandFailure, Finished};
 use crate::types::TransferId;
 use crate::types::shell::quoted;
@@ -41,15 +42,17 @@ fn with_give_up_flags(mut words: Vec<String>, id: TransferId) -> String {
 
 /// Adds what a result means for the order that the user gives up on, because the usual texts describe one attempt.
 pub(super) fn explain_giving_up(
-    result: Result<Finished, CommandFailure>,
+    result: Result<OrderReport, CommandFailure>,
     has_id: bool,
 ) -> Result<Finished, CommandFailure> {
-    let mut finished = result.map_err(|failure| {
+    let OrderReport { mut finished, refusal } = result.map_err(|failure| {
         let doubt = "The order is still in doubt, because an earlier attempt may have been paid, or may still be.";
         CommandFailure { message: format!("{}\n{doubt}", failure.message), ..failure }
     })?;
 
-    if let Some(report) = finished.report.as_mut().filter(|report| report.json["outcome"] == "refused") {
+    if refusal.is_some()
+        && let Some(report) = &mut finished.report
+    {
         report.human.push_str("\nThe order is given up. Its site has approved none of its attempts.");
         if !has_id {
             report.human.push_str("\nTo also stop an attempt that has not reached the site yet, add its id in --id.");

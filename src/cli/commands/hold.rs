@@ -14,7 +14,7 @@ use super::{DeadlineArgs, NodesArgs, WaitArg, transfer};
 use crate::cli::moment::{Moment, Zone, moment};
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, Output, remark};
-use crate::client::{Client, FromNode, Hold, LegKind, OneLeg, Order};
+use crate::client::{Client, FromNode, Hold, LegKind, OneLeg, Order, Refusal};
 use crate::ledger::{Details, Manner};
 use crate::output::json;
 use crate::output::render::account_text;
@@ -191,8 +191,7 @@ impl Release {
         let order = Order::of(OneLeg { from, to: to.into(), lookup: None, ..leg }).within(left());
         let ended = transfer::ask(&client, &order.prepare(&client).await, signals.next(), Typed::CommandLine).await?;
 
-        let is_refused = ended.report.as_ref().is_some_and(|report| report.json["reason"]["code"] == "not_held");
-        if is_refused && release.is_none() { Err(not_held()) } else { Ok(ended) }
+        if ended.refusal == Some(Refusal::NotHeld) && release.is_none() { Err(not_held()) } else { Ok(ended.finished) }
     }
 }
 

@@ -27,7 +27,7 @@ use super::{DeadlineArgs, NodesArgs, WaitArg};
 use crate::cli::moment::{Moment, OtherZone, moment};
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, remark};
-use crate::client::{AccountChange, Client, Order, OrderError, ReadLevel, STATUS_WITHIN};
+use crate::client::{AccountChange, Client, Order, OrderError, Outcome, ReadLevel, Receipt, STATUS_WITHIN};
 use crate::input::table::{DateOrder, TableOptions};
 use crate::output::render::opening_text;
 use crate::types::names::nodes_text;
@@ -182,7 +182,9 @@ impl OpenAccount {
                 let mut signals = Signals::new()?;
                 let sent = ask(&client, &order, &terms, signals.next(), Typed::CommandLine);
                 let mut finished = sent.await?;
-                if let Some(report) = finished.report.as_mut().filter(|_| finished.status == 0 && !has_end)
+                if finished.status == 0
+                    && !has_end
+                    && let Some(report) = &mut finished.report
                     && let Some(end_ms) = name_end_of_rule(&client, account, &self.zone).await
                 {
                     report.json["expires_ms"] = end_ms.into();
@@ -287,11 +289,11 @@ pub(super) async fn ask<T>(
     let account = order.legs.account;
     let what = opening_text(account) + terms;
     let (id, result) = send_change(client, order, typed, stop).await?;
+    let is_unsettled =
+        matches!(&result, Ok(Receipt { outcome: Outcome::Approved(approval), .. }) if approval.height.is_none());
 
     let mut finished = finished(&what, id, account, order.wait, result, typed)?;
-    if let Some(report) = finished.report.as_mut().filter(|report| report.json["outcome"] == "approved")
-        && report.json["height"].is_null()
-    {
+    if is_unsettled && let Some(report) = &mut finished.report {
         report.human.push_str("\nOther nodes can use it once a block has settled it.");
     }
     Ok(finished)

@@ -109,7 +109,8 @@ impl Executor for BankExecutor {
                 let wait = if settled { Wait::Settled } else { Wait::Local };
                 let order = Order::pay(asked.from, asked.to, asked.amount).waiting(wait).within(self.within);
                 let prepared = order.prepare(&self.client).await;
-                let mut result = transfer::ask(&self.client, &prepared, stop.notified(), self.typed).await;
+                let sent = transfer::ask(&self.client, &prepared, stop.notified(), self.typed).await;
+                let mut result = sent.map(|report| report.finished);
 
                 // The message stays, because the first word may also be a misspelt command.
                 if let Err(failure) = &mut result

@@ -199,7 +199,9 @@ pub(super) async fn send_typed(
     wait: Option<WaitArg>,
 ) -> Result<Finished, CommandFailure> {
     // The typed amount is read later, in the unit of the payer.
-    order.legs.lookup.iter_mut().for_each(|lookup| lookup.lacks_amount &= amount.is_none());
+    if let Some(lookup) = &mut order.legs.lookup {
+        lookup.lacks_amount &= amount.is_none();
+    }
     let mut signals = Signals::new()?;
     let mut prepared = unless_interrupted(order.prepare(client), signals.next()).await?;
     prepared.wait_for(wait.map(Wait::from));
@@ -218,7 +220,13 @@ pub(super) async fn send_typed(
     }
 
     let result = ask(client, &prepared, signals.next(), Typed::CommandLine).await;
-    if order.gives_up { explain_giving_up(result, order.legs.id.is_some()) } else { result }
+    if order.gives_up { explain_giving_up(result, order.legs.id.is_some()) } else { Ok(result?.finished) }
+}
+
+/// The report on an order that was sent, with the reason if it was refused.
+pub(super) struct OrderReport {
+    pub(super) finished: Finished,
+    pub(super) refusal: Option<Refusal>,
 }
 
 /// Sends an order with one leg to the site that decides it, and stops waiting after `stop`.
@@ -227,7 +235,7 @@ pub(super) async fn ask<T>(
     prepared: &PreparedLeg<'_>,
     stop: impl Future<Output = T>,
     typed: Typed,
-) -> Result<Finished, CommandFailure> {
+) -> Result<OrderReport, CommandFailure> {
     let asked = &*prepared.leg;
     let given = asked.id;
     let wait = prepared.delivery.wait;
@@ -249,7 +257,7 @@ pub(super) async fn ask<T>(
     let from = order.action().account();
     // An *order* has a reference and names a site. The account's home decides it, or another site stands in.
     let is_order = order.is_order_at_site();
-    let other_site = paying_part(&result).filter(|_| is_order);
+    let other_site = if is_order { paying_part(&result) } else { None };
     let what = match (other_site, paying_part(&result)) {
         (Some(from), _) => describe(order, Action::Transfer { from, to, amount }),
         (None, Some(from)) if order.kind.replaced_hold().is_some() => {
@@ -263,7 +271,7 @@ pub(super) async fn ask<T>(
     let stand_in =
         result.as_ref().ok().and_then(|receipt| receipt.payer).filter(|payer| is_order && payer.is_remote_part());
     let refusal = result.as_ref().ok().and_then(Receipt::refusal);
-    let advice = match (&result, refusal) {
+    let advice = match (&result, refusal.clone()) {
         (Ok(Receipt { outcome: Outcome::Unknown(unknown), not_heard, .. }), _)
             if unknown.why != Why::Expired && not_heard.is_empty() =>
         {
@@ -301,12 +309,14 @@ pub(super) async fn ask<T>(
             let uses_hold = details.from_hold.or(order.kind.replaced_hold()).is_some();
             let named_part = (from.is_remote_part() && !uses_hold).then_some(from);
             let remote_part = stand_in.or(named_part);
-            let site = remote_part.map(|remote_part| remote_part.home()).filter(|_| !order.manner.is_alone);
+            let site = if order.manner.is_alone { None } else { remote_part.map(|remote_part| remote_part.home()) };
             finished_for(Some(order), &what, RequestKey { id, from, site }, wait, result, typed)?
         }
     };
-    finished.report.iter_mut().for_each(|report| report.human.push_str(&advice));
-    Ok(finished)
+    if let Some(report) = &mut finished.report {
+        report.human.push_str(&advice);
+    }
+    Ok(OrderReport { finished, refusal })
 }
 
 /// Describes a leg for people.
@@ -414,7 +424,9 @@ fn finished_for(
     if receipt.hold_state != Some(HoldState::Open) {
         text.push_str(&held_text(&outcome));
     }
-    if let Some(leg) = leg.filter(|_| receipt.is_approved()) {
+    if receipt.is_approved()
+        && let Some(leg) = leg
+    {
         outcome = outcome.answering((&leg.action(), Some(&leg.payment.details)), receipt.payer).of_leg(leg);
     }
 
@@ -439,8 +451,9 @@ fn finished_for(
         // The approval is final, but the settlement did not come in time.
         Outcome::Approved(_) if outcome.reason.is_some() => {
             text.push_str(", not yet settled");
-            let reason = outcome.reason.as_mut().and_then(|reason| reason.message.as_mut());
-            reason.into_iter().for_each(|message| message.push_str(&format!(" {again}")));
+            if let Some(message) = outcome.reason.as_mut().and_then(|reason| reason.message.as_mut()) {
+                message.push_str(&format!(" {again}"));
+            }
             (4, Some(again))
         }
         Outcome::Approved(_) => (0, None),

@@ -42,18 +42,24 @@ impl ClientSockets {
     }
 }
 
+/// Like [`open_listeners`], with an error that names the flag of the address.
+pub(in crate::cli) async fn listen(at: &str, flag: &str) -> Result<Vec<TcpListener>, CommandFailure> {
+    open_listeners(at).await.map_err(|message| CommandFailure::usage(format!("{flag} {message}")))
+}
+
 /// Listens at all addresses of `at` that belong to this machine, with the same port. Returns at least one listener.
 ///
 /// `localhost` usually means 127.0.0.1 and ::1, and programs connect to either.
-pub(in crate::cli) async fn listen(at: &str, flag: &str) -> Result<Vec<TcpListener>, CommandFailure> {
+pub(in crate::cli) async fn open_listeners(at: &str) -> Result<Vec<TcpListener>, String> {
     let cannot = |error: io::Error| {
         let hint = match error.kind() {
             ErrorKind::AddrInUse => "Check whether another process uses it, such as this node.",
             ErrorKind::PermissionDenied => "Ports below 1024 need privileges, so choose a higher one.",
             _ => "It must be an address of this machine.",
         };
-        CommandFailure::usage(format!("{flag} {at}: cannot listen there: {error}. {hint}"))
+        format!("{at}: cannot listen there: {error}. {hint}")
     };
+
     let addresses = look_up(at).await.map_err(cannot)?;
     let is_given = addresses.iter().all(|address| address.port() != 0);
     let mut tried = 1;

@@ -15,7 +15,7 @@ use tokio::net::TcpListener;
 
 use super::NodesArgs;
 use crate::cli::node::flags::address;
-use crate::cli::node::listen;
+use crate::cli::node::open_listeners;
 use crate::cli::{CommandFailure, Finished, RedisLogin, Report};
 use crate::client::Fault;
 use crate::store::StoreAddress;
@@ -234,16 +234,14 @@ impl Doctor {
 
 async fn check_port(at: &str, findings: &mut CheckResults) {
     let is_open = |listener: &TcpListener| listener.local_addr().is_ok_and(|address| !address.ip().is_loopback());
-    match listen(at, "--listen").await {
+    match open_listeners(at).await {
         Ok(listeners) if listeners.iter().any(is_open) => {
             let advice =
                 "Restrict it to nodes and clients, because connections are neither encrypted nor authenticated.";
             findings.warning(Fault::OpenAccess, at, "is free, and can be reached from other machines", advice);
         }
         Ok(_) => findings.ok(at, "is free to listen on"),
-        Err(CommandFailure { message, .. }) => {
-            findings.problem(Fault::PortUnusable, at, message.strip_prefix("--listen ").unwrap_or(&message), None);
-        }
+        Err(message) => findings.problem(Fault::PortUnusable, at, message, None),
     }
 }
 

@@ -31,7 +31,9 @@ pub(super) async fn check_all(client: &Client, findings: &mut CheckResults) {
         }
         Err(error) => match error.node_error().as_deref() {
             Some(NodeError::Nobody { failed }) => {
-                failed.iter().for_each(|error| report_unreachable("node", error, findings));
+                for error in failed {
+                    report_unreachable("node", error, findings);
+                }
             }
             Some(error) => report_unreachable("node", error, findings),
             None => findings.problem(Fault::CheckIncomplete, "nodes", error.to_string(), None),
@@ -390,6 +392,7 @@ fn check_clocks(report: &StatusReport, findings: &mut CheckResults) {
             CLOCK_ADVICE,
         );
     }
+
     // If this machine's clock is wrong, the nodes that contradict it are right.
     let correct_nodes = local_error.map(|wrong| wrong.nodes).unwrap_or_default();
     for (node, clock) in report.clocks.iter().filter(|(node, _)| !correct_nodes.contains(node)) {
@@ -399,6 +402,7 @@ fn check_clocks(report: &StatusReport, findings: &mut CheckResults) {
             findings.warning(Fault::ClockWrong, *node, message, CLOCK_ADVICE);
         }
     }
+
     // Network delays make each lead a range. Only the gap between the ranges of two nodes is certain.
     let first = report.clocks.iter().min_by_key(|(_, clock)| clock.most_ms);
     let last = report.clocks.iter().max_by_key(|(_, clock)| clock.least_ms);
@@ -408,6 +412,7 @@ fn check_clocks(report: &StatusReport, findings: &mut CheckResults) {
         let message = format!("the clock of {fast} is {} ahead of that of {slow}", seconds(apart));
         findings.warning(Fault::ClockWrong, "bank", message, CLOCK_ADVICE);
     }
+
     if findings.0.len() == findings_before {
         findings.ok("bank", "the clocks of the nodes that report them agree with this machine's");
     }

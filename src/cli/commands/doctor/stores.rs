@@ -45,9 +45,12 @@ fn check_redb(subject: &str, directory: &Path, findings: &mut CheckResults) {
     }
     check_directory(subject, directory, findings);
     match files(directory) {
-        Ok(files) => files.iter().for_each(|path| check_redb_file(path, findings)),
-        // Exit status 5 stands for damage.
-        Err(failure) if failure.status == 5 => findings.problem(Fault::StoreUnusable, subject, failure.message, None),
+        Ok(files) => {
+            for path in &files {
+                check_redb_file(path, findings);
+            }
+        }
+        Err(failure) if failure.is_damage() => findings.problem(Fault::StoreUnusable, subject, failure.message, None),
         Err(failure) => findings.warning(Fault::StoreEmpty, subject, failure.message, None),
     }
 }
@@ -111,10 +114,12 @@ fn check_redis(subject: &str, address: &RedisAddress, replicas: u8, findings: &m
         }
         Err(error) => return findings.problem(Fault::StoreUnusable, subject, store_error_text(&error), None),
     }
+
     check_redis_memory(subject, address, findings);
     if replicas > 0 {
         check_redis_replicas(subject, address, replicas, findings);
     }
+
     let nodes = match RedisStore::nodes(&RedisAddress { accept_unsafe: true, ..address.clone() }) {
         Ok(nodes) => nodes,
         Err(error) => return findings.problem(Fault::StoreUnusable, subject, store_error_text(&error), None),
@@ -122,6 +127,7 @@ fn check_redis(subject: &str, address: &RedisAddress, replicas: u8, findings: &m
     if let Err(error) = RedisStore::check_unread(address, &nodes) {
         findings.problem(Fault::StoreUnusable, subject, store_error_text(&error), None);
     }
+
     if nodes.is_empty() {
         findings.warning(
             Fault::StoreEmpty,
@@ -153,37 +159,33 @@ fn check_redis_memory(subject: &str, address: &RedisAddress, findings: &mut Chec
 }
 
 fn check_redis_replicas(subject: &str, address: &RedisAddress, needed: u8, findings: &mut CheckResults) {
-    match RedisStore::replicas(address) {
-        Ok(online) if online < usize::from(needed) => {
-            let message = format!("a replica is missing: {online} of {needed} connected");
-            findings.problem(
-                Fault::ReplicaMissing,
+    let online = match RedisStore::replicas(address) {
+        Ok(online) => online,
+        Err(error) => return findings.problem(Fault::StoreUnusable, subject, store_error_text(&error), None),
+    };
+    if online < usize::from(needed) {
+        let message = format!("a replica is missing: {online} of {needed} connected");
+        let advice = "Start the replica, and check its log. A node approves nothing without it.";
+        return findings.problem(Fault::ReplicaMissing, subject, message, advice);
+    }
+
+    match RedisStore::confirming_replicas(address, needed) {
+        Ok(confirming) if confirming < usize::from(needed) => {
+            let message = format!("a replica confirms no write: {online} connected, {confirming} of {needed} confirm");
+            let advice = "Set appendonly yes and appendfsync always on the replica. If it has both, it is hung or \
+                          still writing its first log. A node approves nothing without it.";
+            findings.problem(Fault::ReplicaMissing, subject, message, advice);
+        }
+        Ok(_) => findings.ok(subject, format!("replicas connected: {online}")),
+        Err(error) => {
+            let message = format!("replicas connected: {online}, but it is unknown if they confirm writes: {error}");
+            findings.warning(
+                Fault::CheckIncomplete,
                 subject,
                 message,
-                "Start the replica, and check its log. A node approves nothing without it.",
+                "Check that they have appendonly yes and appendfsync always.",
             );
         }
-        Ok(online) => match RedisStore::confirming_replicas(address, needed) {
-            Ok(confirming) if confirming < usize::from(needed) => {
-                let message =
-                    format!("a replica confirms no write: {online} connected, {confirming} of {needed} confirm");
-                let advice = "Set appendonly yes and appendfsync always on the replica. If it has both, it is hung or \
-                              still writing its first log. A node approves nothing without it.";
-                findings.problem(Fault::ReplicaMissing, subject, message, advice);
-            }
-            Ok(_) => findings.ok(subject, format!("replicas connected: {online}")),
-            Err(error) => {
-                let message =
-                    format!("replicas connected: {online}, but it is unknown if they confirm writes: {error}");
-                findings.warning(
-                    Fault::CheckIncomplete,
-                    subject,
-                    message,
-                    "Check that they have appendonly yes and appendfsync always.",
-                );
-            }
-        },
-        Err(error) => findings.problem(Fault::StoreUnusable, subject, store_error_text(&error), None),
     }
 }
 

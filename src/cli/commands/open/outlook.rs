@@ -151,7 +151,7 @@ impl<'a> Outlook<'a> {
             remark(format_args!("{total} is not loaded, because {count} of the accounts expired, such as {account}"));
         }
         for (account, differences) in self.differing.iter().take(ACCOUNTS_SHOWN) {
-            let values = differences.names().join(" and ").replace("end", "expiry date");
+            let values = differences.text();
             remark(format_args!("{account} already exists with a different {values} than its row, and is not changed"));
         }
         if !self.differing.is_empty() {

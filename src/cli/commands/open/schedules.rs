@@ -43,6 +43,12 @@ impl Differences {
     pub(super) fn names(self) -> Vec<&'static str> {
         [self.end.then_some("end"), self.refill.then_some("refill")].into_iter().flatten().collect()
     }
+
+    /// Lists the values that differ, for people.
+    pub(super) fn text(self) -> String {
+        let values = [self.end.then_some("expiry date"), self.refill.then_some("refill")];
+        values.into_iter().flatten().collect::<Vec<_>>().join(" and ")
+    }
 }
 
 impl RowSchedule {
@@ -99,7 +105,9 @@ impl ScheduleReader<'_> {
             schedules.insert(row.account, self.read_row(row, &mut dates).map_err(error)?);
         }
         if schedules.values().any(|schedule| schedule.end.is_some() || schedule.refill.is_some()) {
-            dates.warnings().for_each(remark);
+            for warning in dates.warnings() {
+                remark(warning);
+            }
         }
         if schedules.values().all(|schedule| schedule.end.is_none()) {
             table.columns.leave_out("expires");
