@@ -106,7 +106,9 @@ impl MakeGenesis {
 
 /// Prints the warnings about a table and its first changed names on stderr. `hint` says where the other names are.
 pub(super) fn report_reading(table: &GenesisTable, hint: &str) {
-    table.warnings().for_each(remark);
+    for warning in table.warnings() {
+        remark(warning);
+    }
     let renamed = table.renamed();
     for renamed in renamed.iter().take(RENAMED_SHOWN_MAX) {
         let written = printable(&renamed.written);

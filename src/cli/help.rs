@@ -131,7 +131,10 @@ pub(super) fn with_advice(mut error: clap::Error, command: &str) -> clap::Error 
     let is_surplus = error.kind() == ErrorKind::UnknownArgument
         && matches!(error.get(ContextKind::InvalidArg), Some(ContextValue::String(word)) if !word.starts_with('-'));
     let takes_file = matches!(command, "open" | "import");
-    if let Some(advice) = instead(command).filter(|_| is_surplus && !takes_file) {
+    if is_surplus
+        && !takes_file
+        && let Some(advice) = instead(command)
+    {
         error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![advice.into()]));
     }
     error

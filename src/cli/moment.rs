@@ -118,13 +118,13 @@ impl Zone {
         let start_ms = first.map_or(0, |first| self.of(first).0);
         let end_ms = last.map_or(u64::MAX, |last| self.of(last).1);
         let period = start_ms..end_ms;
-        match first.zip(last).filter(|_| period.is_empty()) {
-            Some((first, last)) => Err(CommandFailure::usage(format!(
-                "--from {} is after --to {}. Give the earlier date first.",
-                first.text, last.text
-            ))),
-            None => Ok(period),
+        if period.is_empty()
+            && let (Some(first), Some(last)) = (first, last)
+        {
+            let message = format!("--from {} is after --to {}. Give the earlier date first.", first.text, last.text);
+            return Err(CommandFailure::usage(message));
         }
+        Ok(period)
     }
 
     /// Returns the end of a day, or the beginning of a time, in milliseconds since 1970: `--until 2026-11-30T12:00`
@@ -154,8 +154,10 @@ fn first_at(zone: &TimeZone, time: DateTime) -> i64 {
     let is_skipped = matches!(ambiguous.offset(), AmbiguousOffset::Gap { .. });
     let Ok(earlier) = ambiguous.earlier() else { return i64::MAX };
     // The clocks skip this time at their next change.
-    let change = zone.following(earlier.timestamp()).next().filter(|_| is_skipped);
-    change.map_or(earlier.timestamp(), |change| change.timestamp()).as_millisecond()
+    if is_skipped && let Some(change) = zone.following(earlier.timestamp()).next() {
+        return change.timestamp().as_millisecond();
+    }
+    earlier.timestamp().as_millisecond()
 }
 
 #[cfg(test)]

@@ -49,7 +49,9 @@ impl<'a> Witness<'a> {
     pub fn new(history: &'a History, mut evidence: Evidence<'a>, exempt: &'a Exempt) -> Self {
         let chain = evidence.chain;
         // The log of a node that is behind also contains settled entries.
-        evidence.logs.iter_mut().for_each(|(home, log)| log.retain(|entry| entry.seq > chain.tip().watermark(*home)));
+        for (home, log) in &mut evidence.logs {
+            log.retain(|entry| entry.seq > chain.tip().watermark(*home));
+        }
         let unsettled = evidence.logs.values().flatten().map(|entry| (None, *entry));
         let all = chain.entries().map(|(height, entry)| (Some(height), entry)).chain(unsettled);
         let mut executed = BTreeMap::<RequestIdentity, Vec<Executed>>::new();
@@ -214,8 +216,11 @@ impl<'a> Witness<'a> {
 
     /// Checks that each conflict has another request with the same identity and other content (R10).
     fn r10_conflicts_have_another_content(&self, identity: &RequestIdentity, story: &Story) -> CheckResult {
-        let unexplained = story.conflicts.iter().find(|content| !story.has_other_content(**content));
-        match unexplained.filter(|_| self.history.complete) {
+        if !self.history.complete {
+            return Ok(());
+        }
+
+        match story.conflicts.iter().find(|content| !story.has_other_content(**content)) {
             Some(content) => {
                 let text = content_text(identity.0, *content);
                 let what = format!("{text} is a conflict, but nobody used its id for anything else");

@@ -4,12 +4,13 @@ use crate::types::NodeId;
 
 /// Checks that a text is `HOST:PORT`.
 pub(crate) fn address(text: &str) -> Result<String, String> {
-    let port =
-        text.rsplit_once(':').filter(|(host, _)| !host.is_empty()).and_then(|(_, port)| port.parse::<u16>().ok());
+    let has_host_and_port =
+        text.rsplit_once(':').is_some_and(|(host, port)| !host.is_empty() && port.parse::<u16>().is_ok());
     // Peers reject addresses with spaces and other characters.
-    match port.filter(|_| text.bytes().all(|byte| byte.is_ascii_graphic())) {
-        Some(_) => Ok(text.to_owned()),
-        None => Err("an address is HOST:PORT in ASCII, such as 127.0.0.1:7001".to_owned()),
+    if has_host_and_port && text.bytes().all(|byte| byte.is_ascii_graphic()) {
+        Ok(text.to_owned())
+    } else {
+        Err("an address is HOST:PORT in ASCII, such as 127.0.0.1:7001".to_owned())
     }
 }
 

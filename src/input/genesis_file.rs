@@ -251,7 +251,7 @@ fn opening(
             Err(SumError::Amount(why)) => return Err(GenesisFileError::Amount { place: place(), key: key(), why }),
             Err(_) => return Err(file.wrong_type(key(), amount, EXPECTED_DECIMAL_AMOUNT).into()),
         };
-        if let Some(warning) = unit.thousands_warning(&digits, amount).filter(|_| !has_warned) {
+        if !has_warned && let Some(warning) = unit.thousands_warning(&digits, amount) {
             has_warned = true;
             // A closed stderr must not stop the node from starting.
             let _ = writeln!(std::io::stderr(), "paxbank: {}: {warning}", place());

@@ -223,7 +223,9 @@ impl GenesisTable {
         };
         let listed: BTreeSet<_> = self.accounts.iter().map(|(account, _)| *account).collect();
         let own = nodes.iter().map(|node| AccountId::of_node(*node)).filter(|account| !listed.contains(account));
-        own.for_each(|account| line(account, Amount::ZERO, String::new()));
+        for account in own {
+            line(account, Amount::ZERO, String::new());
+        }
         for (account, amount) in &self.accounts {
             let written = self.renamed.get(account).map(|renamed| format!(" # {}", printable(&renamed.written)));
             line(*account, *amount, written.unwrap_or_default());

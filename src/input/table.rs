@@ -292,7 +292,10 @@ pub(crate) fn without_mark(text: &str) -> &str {
     if let Some(inner) = text.strip_prefix("=\"").and_then(|text| text.strip_suffix('"')) {
         return inner;
     }
-    text.strip_prefix('\'').filter(|_| has_mark(text)).unwrap_or(text)
+    match text.strip_prefix('\'') {
+        Some(unmarked) if has_mark(text) => unmarked,
+        _ => text,
+    }
 }
 
 /// Returns true if an apostrophe before this text would only mark it as text.

@@ -325,7 +325,8 @@ pub(crate) fn refunds_text(refunded: Option<Amount>, unit: Unit) -> String {
 pub(crate) fn rest_text(outcome: &json::OutcomeJson) -> String {
     let unit = outcome.payer_unit;
     let split = &outcome.split;
-    let paid = outcome.amount.filter(|_| outcome.is_chosen).map(|paid| format!("; {} paid", unit.show(paid)));
+    let chosen_amount = if outcome.is_chosen { outcome.amount } else { None };
+    let paid = chosen_amount.map(|paid| format!("; {} paid", unit.show(paid)));
     let rest = outcome.rest.map(|rest| format!(", {} left to pay", unit.show(rest)));
     let parts: Vec<_> = split.parts.iter().map(|part| transfer_text(part.from, part.to, part.amount)).collect();
     let parts = (!parts.is_empty()).then(|| format!("; {}", parts.join(", ")));
@@ -372,7 +373,8 @@ pub(crate) fn request_text_of(order: &crate::client::CheckedLeg, action: &Action
         return action_text_of(action);
     }
     let list = |first: AccountId, has_others: bool| {
-        let accounts = std::iter::once(&first).chain(order.others.iter().filter(|_| has_others));
+        let others = if has_others { order.others.as_slice() } else { &[] };
+        let accounts = std::iter::once(&first).chain(others);
         accounts.map(|account| account.whole().to_string()).collect::<Vec<_>>().join(",")
     };
     let payers = list(from, !order.is_refund());

@@ -45,7 +45,8 @@ impl LoadAccounts {
             text.extend(self.at(*node).map(|account| format!("\"{account}\" = {OPENING}\n")));
         }
         for (number, gift) in self.gifts_at(nodes[0]).enumerate() {
-            let part = nodes.get(1).filter(|_| number % SHARED_ONE_IN == 0).and_then(|site| gift.at(*site).ok());
+            let is_shared = number % SHARED_ONE_IN == 0;
+            let part = if is_shared { nodes.get(1).and_then(|site| gift.at(*site).ok()) } else { None };
             let elsewhere = part.map_or(0, |_| GIFT_BALANCE / 2);
             text.push_str(&format!("\"{gift}\" = {}\n", GIFT_BALANCE - elsewhere));
             text.extend(part.map(|part| format!("\"{part}\" = {elsewhere}\n")));

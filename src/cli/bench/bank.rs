@@ -168,7 +168,9 @@ impl LocalBank {
             flag("peer", format!("{peer}={address}"));
         }
 
-        if let Some(http) = addresses.get(2 * ids.len()).filter(|_| index == 0) {
+        if index == 0
+            && let Some(http) = addresses.get(2 * ids.len())
+        {
             flag("http-listen", http.clone());
         }
         if let Some(limit) = settings.advance {
@@ -280,7 +282,11 @@ impl LocalBank {
 
     /// Closes the delayed connections of a node and rejects new ones, or accepts them again.
     pub(super) fn cut_off(&self, index: usize, is_cut: bool) {
-        self.wires.iter().filter(|(nodes, _)| nodes.contains(&index)).for_each(|(_, wire)| wire.cut(is_cut));
+        for (nodes, wire) in &self.wires {
+            if nodes.contains(&index) {
+                wire.cut(is_cut);
+            }
+        }
     }
 
     /// Kills the process of a node.
@@ -380,7 +386,9 @@ impl Drop for LocalBank {
     /// Lets the nodes end by themselves, because only then a program for training writes its profile.
     fn drop(&mut self) {
         let mut running: Vec<_> = self.members.iter_mut().filter_map(|member| member.process.as_mut()).collect();
-        running.iter_mut().for_each(|process| terminate(process));
+        for process in &mut running {
+            terminate(process);
+        }
         for _ in 0..LAST_STOP_WITHIN.div_duration_f32(POLL) as u32 {
             running.retain_mut(|process| matches!(process.try_wait(), Ok(None)));
             if running.is_empty() {
@@ -389,7 +397,9 @@ impl Drop for LocalBank {
             #[expect(clippy::disallowed_methods, reason = "a destructor cannot wait for a task")]
             std::thread::sleep(POLL);
         }
-        (0..self.members.len()).for_each(|index| self.kill(index));
+        for index in 0..self.members.len() {
+            self.kill(index);
+        }
     }
 }
 

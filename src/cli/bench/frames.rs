@@ -181,7 +181,11 @@ impl Frames {
             let home = self.has_short_names.then(|| memchr::memrchr(b'@', text)).flatten();
             &text[..home.unwrap_or(text.len())]
         });
-        let mut append = |parts: &[&[u8]]| parts.iter().for_each(|part| out.extend_from_slice(part));
+        let mut append = |parts: &[&[u8]]| {
+            for part in parts {
+                out.extend_from_slice(part);
+            }
+        };
         append(&[br#"{"from":""#, from, br#"","to":""#, to]);
         if self.has_references {
             append(&[br#"","reference":""#, &uuid(self.entropy.wide())]);

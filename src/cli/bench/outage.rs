@@ -258,7 +258,11 @@ impl Shops {
 
     async fn read_floats(&self) -> Result<FloatSums, CommandFailure> {
         let mut sums = FloatSums::default();
-        for Till { client, shop } in self.tills.iter().filter(|_| self.has_floats) {
+        if !self.has_floats {
+            return Ok(sums);
+        }
+
+        for Till { client, shop } in &self.tills {
             let page = client.debts(float(shop.home()), None, 1, TIMEOUT).await?.told;
             sums.advanced += page.advanced.units();
             sums.repaid += page.repaid.units();

@@ -125,8 +125,12 @@ pub(super) async fn load(bench: &RunBench, workload: Workload, report: &mut Benc
         let running = Callers::start(bench, &target, wait, (batch, callers));
         let (nodes, own_cpu, during) = running.measure(&target, async { sleep(bench.seconds()).await }).await;
         // The nodes are killed before the callers stop, so that the crash hits calls in progress.
-        if let Some(bank) = target.bank.as_mut().filter(|_| bench.kill) {
-            (0..bank.len()).for_each(|index| bank.kill(index));
+        if bench.kill
+            && let Some(bank) = &mut target.bank
+        {
+            for index in 0..bank.len() {
+                bank.kill(index);
+            }
         }
         let (mut tally, beside) = running.stop().await?;
 
@@ -153,7 +157,9 @@ pub(super) async fn load(bench: &RunBench, workload: Workload, report: &mut Benc
             tally.add(beside);
         }
 
-        if let Some(bank) = target.bank.as_mut().filter(|_| bench.verify) {
+        if bench.verify
+            && let Some(bank) = &mut target.bank
+        {
             verify::verify(bank, &tally, bench.kill, report).await?;
         }
     }
@@ -199,7 +205,9 @@ impl Callers {
     }
 
     fn set_phase(&self, next: LoadPhase) {
-        self.phases.iter().for_each(|phase| phase.set(next));
+        for phase in &self.phases {
+            phase.set(next);
+        }
     }
 
     /// Returns true if a running task has measured no call yet.

@@ -107,6 +107,7 @@ impl Folder {
     pub(super) fn next_authority(&mut self) -> Result<String, String> {
         let trusted_file = self.path.join(TRUSTED);
         let trusted_file = trusted_file.display();
+
         let next_step = match self.next.take() {
             None if self.trusted.len() == 1 => {
                 let next = Authority::new()?;
@@ -133,6 +134,7 @@ impl Folder {
                 )
             }
         };
+
         self.save()?;
         Ok(next_step)
     }

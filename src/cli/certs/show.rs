@@ -48,7 +48,9 @@ fn shown(file: &Path) -> Result<(String, Value), String> {
         let human = format!("{}: CA certificates only, for clients with a token", file.display());
         return Ok((human, json!({ "file": file, "party": null })));
     };
-    identity.reminder().into_iter().chain(identity.authority_reminder()).for_each(remark);
+    for reminder in [identity.reminder(), identity.authority_reminder()].into_iter().flatten() {
+        remark(reminder);
+    }
     let ends = day(ends);
     let party = party.uri(identity.is_limited());
     let json = json!({ "file": file, "party": party, "ends": ends, "fingerprint": fingerprint.to_string() });
@@ -107,8 +109,12 @@ impl CheckAccess {
         let json = rights.clients.iter().map(|(name, grants)| (name.to_string(), json_of(grants)));
         let clients: serde_json::Map<_, _> = json.collect();
         let mut json = json!({ "plain_nodes": rights.plain_nodes, "clients": clients, "shared_tokens": shared });
-        restrictions.bound_to.iter().for_each(|(name, site)| json["clients"][name.as_str()]["at"] = json!(site));
-        restrictions.without_notes.iter().for_each(|name| json["clients"][name.as_str()]["notes"] = json!(false));
+        for (name, site) in &restrictions.bound_to {
+            json["clients"][name.as_str()]["at"] = json!(site);
+        }
+        for name in &restrictions.without_notes {
+            json["clients"][name.as_str()]["notes"] = json!(false);
+        }
         if !sites.is_empty() {
             json["sites"] = sites.into();
         }

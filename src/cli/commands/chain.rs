@@ -89,7 +89,9 @@ impl BlocksToPrint {
         if let Some(genesis) = genesis {
             listing.item(|| genesis_text(&genesis.told), || genesis_json(&genesis.told));
         }
-        while let Some(blocks) = page.filter(|_| listing.is_read()) {
+        while let Some(blocks) = page
+            && listing.is_read()
+        {
             for block in &blocks {
                 listing.item(|| block_text(block), || block_json(block));
             }
@@ -115,7 +117,9 @@ impl BlocksToPrint {
         if self.from == Height(0) {
             listing.item(|| genesis_text(&reader.genesis), || genesis_json(&reader.genesis));
         }
-        while let Some(last) = page.last().map(|block| block.height()).filter(|_| listing.is_read()) {
+        while let Some(last) = page.last().map(|block| block.height())
+            && listing.is_read()
+        {
             for block in &page {
                 listing.item(|| block_text(block), || block_json(block));
             }

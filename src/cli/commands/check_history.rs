@@ -247,7 +247,9 @@ impl CheckedCounts {
             0 => "\nNothing contradicts the bank.".to_owned(),
             count => format!("\n{count} violations:"),
         });
-        violations.iter().take(SHOWN_VIOLATIONS_MAX).for_each(|violation| human.push_str(&format!("\n  {violation}")));
+        for violation in violations.iter().take(SHOWN_VIOLATIONS_MAX) {
+            human.push_str(&format!("\n  {violation}"));
+        }
         if violations.len() > SHOWN_VIOLATIONS_MAX {
             human.push_str(&format!(
                 "\n  and {} more; --output json shows all",

@@ -73,7 +73,9 @@ impl ShowClearing {
             }
             return Ok(listing.end_with(notice.map(|notice| ("notice", json!(notice))).as_slice(), ""));
         }
-        notice.into_iter().for_each(remark);
+        if let Some(notice) = notice {
+            remark(notice);
+        }
         let rows = match csv {
             Some(dialect) => csv_rows(dialect, &clearing.lines),
             None => aligned_rows(&clearing.lines),

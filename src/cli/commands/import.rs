@@ -225,7 +225,7 @@ impl Compared {
         let are_all_lagging = self.nodes.keys().all(|node| voters.is_shop(*node) || lagging.contains_key(node));
         // The lost blocks may have added voters, of which the nodes know nothing.
         let are_enough = voters.are_enough(lagging.keys()) || self.not_heard.is_empty();
-        lagging.into_values().min().filter(|_| are_all_lagging && are_enough)
+        if are_all_lagging && are_enough { lagging.into_values().min() } else { None }
     }
 
     fn is_different(&self) -> bool {

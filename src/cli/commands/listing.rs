@@ -148,7 +148,10 @@ impl PagedList {
         }
 
         let next = page.next.map(|next| next.to_string());
-        if let Some(next) = next.as_ref().filter(|_| layout == ListFormat::Text && listing.is_read()) {
+        if let Some(next) = &next
+            && layout == ListFormat::Text
+            && listing.is_read()
+        {
             remark(format_args!("{} {next}", self.more_text));
         }
         Ok(listing.end_with(&[("next", json!(next))], self.empty_text.unwrap_or_default()))
@@ -181,7 +184,9 @@ impl Listing {
     pub(super) fn begin_period(output: Output, coverage: &Coverage, items: &str) -> Self {
         let Coverage { period_ms, node, height, gaps, sites_off, guessed_time } = coverage;
         if output == Output::Human {
-            coverage.warnings().into_iter().for_each(remark);
+            for warning in coverage.warnings() {
+                remark(warning);
+            }
         }
         let mut head = vec![("from_ms", json!(period_ms.start)), ("to_ms", json!(period_ms.end))];
         head.extend([("height", json!(height)), ("node", json!(node))]);

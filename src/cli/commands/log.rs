@@ -62,7 +62,9 @@ pub(super) async fn show(
     // The first page is fetched before anything is printed, so that most errors appear alone.
     let mut page = pages.next_with_extras().await?;
     let mut listing = LogListing::begin(node, layout);
-    while let Some((entries, extras)) = page.filter(|_| listing.lines.is_read()) {
+    while let Some((entries, extras)) = page
+        && listing.lines.is_read()
+    {
         listing.print_page(&entries, &extras);
         page = match pages.next_with_extras().await {
             Ok(page) => page,

@@ -210,7 +210,9 @@ impl Add {
         for &new in &self.new {
             // If no node answers, the addition reports that.
             let report = client.direct_status().await.unwrap_or_default();
-            if let Some((most, release)) = outgrown_clients(&report, new).filter(|_| !self.yes) {
+            if !self.yes
+                && let Some((most, release)) = outgrown_clients(&report, new)
+            {
                 let what =
                     format!("Clients of release {release} and earlier cannot use a bank of more than {most} nodes.");
                 confirm(&what, "Are all of them updated?")?;
@@ -324,10 +326,14 @@ impl MembersArgs {
 impl Replace {
     async fn run(self) -> Result<Finished, CommandFailure> {
         let client = self.nodes.client()?;
-        let Some(lost) = self.node.filter(|_| !self.waiting) else { return self.bring_back_waiting(&client).await };
+        let lost = match self.node {
+            Some(node) if !self.waiting => node,
+            _ => return self.bring_back_waiting(&client).await,
+        };
         if returning::is_returning(&client, lost, self.deadline.deadline).await {
             return returning::bring_back(&client, lost, self.deadline.deadline).await;
         }
+
         if !self.yes {
             confirm(&loss_warning(lost), "Is its old store permanently lost?")?;
         }

@@ -105,15 +105,20 @@ impl MakeReport {
         match output {
             Output::Json if report.sites_off.is_empty() => {}
             Output::Json => head.push(("sites_off", json!(SiteOffJson::of_sites(&report.sites_off)))),
-            Output::Human => report
-                .sites_off
-                .iter()
-                .for_each(|(site, last)| remark(format_args!("{site}: {}", LastHeard::text(*last)))),
+            Output::Human => {
+                for (site, last) in &report.sites_off {
+                    remark(format_args!("{site}: {}", LastHeard::text(*last)));
+                }
+            }
         }
         match output {
             Output::Json if report.guessed_time.is_empty() => {}
             Output::Json => head.push(("guessed_time", json!(report.guessed_time))),
-            Output::Human => report.guessed_time.iter().for_each(|site| remark(format_args!("{site}: {GUESSED_TIME}"))),
+            Output::Human => {
+                for site in &report.guessed_time {
+                    remark(format_args!("{site}: {GUESSED_TIME}"));
+                }
+            }
         }
         match (output, report.notice()) {
             (_, None) => {}

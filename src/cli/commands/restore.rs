@@ -210,7 +210,9 @@ impl Restore {
     /// Returns the nodes that the new bank begins with: all nodes of the old one, or its voters if those are too many.
     fn founders(&self, bank: &Bank) -> Result<BTreeSet<NodeId>, CommandFailure> {
         let mut nodes: BTreeSet<_> = bank.nodes().collect();
-        if let Some(voters) = bank.members().voters().filter(|_| nodes.len() > NODES_MAX) {
+        if nodes.len() > NODES_MAX
+            && let Some(voters) = bank.members().voters()
+        {
             nodes.clone_from(voters);
         }
         if let Some(known) = self.with
@@ -236,7 +238,9 @@ impl Restore {
 fn create_all(files: &[(PathBuf, String)]) -> Result<(), CommandFailure> {
     for (count, (path, text)) in files.iter().enumerate() {
         if let Err(error) = create_new(path, text) {
-            files[..count].iter().for_each(|(created, _)| drop(std::fs::remove_file(created)));
+            for (created, _) in &files[..count] {
+                drop(std::fs::remove_file(created));
+            }
             return Err(CommandFailure::usage(format!("{} cannot be written: {error}", path.display())));
         }
     }

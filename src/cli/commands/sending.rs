@@ -53,8 +53,10 @@ impl IdPrinter {
     /// Returns the unknown result of an interrupted request, which may be in transit or executed. Fails if nothing can
     /// have been sent.
     pub(super) fn after_interrupt(&self, client: &Client) -> Result<Sent, CommandFailure> {
-        let id = locked(&self.last_id).filter(|_| client.cluster().is_some()).ok_or_else(interrupted_early)?;
-        Ok((id, Ok(interrupted(id).into())))
+        match *locked(&self.last_id) {
+            Some(id) if client.cluster().is_some() => Ok((id, Ok(interrupted(id).into()))),
+            _ => Err(interrupted_early()),
+        }
     }
 }
 
@@ -115,7 +117,9 @@ impl TypedAmount {
     /// Converts the text to an amount in this unit.
     pub(super) fn in_unit(&self, unit: Unit) -> Result<Amount, CommandFailure> {
         let amount = self.in_unit_quietly(unit)?;
-        unit.thousands_warning(&self.0, amount).into_iter().for_each(remark);
+        if let Some(warning) = unit.thousands_warning(&self.0, amount) {
+            remark(warning);
+        }
         Ok(amount)
     }
 

@@ -173,11 +173,14 @@ impl StateArgs {
         let present = result.as_ref().ok().and_then(|receipt| receipt.state).filter(|present| *present != state);
         let moved = successor.zip(result.as_ref().ok()).and_then(|(new, receipt)| successor_text(new, receipt));
         let mut finished = finished(&what, id, account, order.wait, result, Typed::CommandLine)?;
-        let remark = present.map(|present| format!("Nothing has changed now: the account is {}.", present.name()));
-        let remark =
-            reach_text(&reach, account, state).filter(|_| remark.is_none() || reach.is_incomplete()).or(remark);
+
+        let unchanged = present.map(|present| format!("Nothing has changed now: the account is {}.", present.name()));
+        let reached = reach_text(&reach, account, state);
+        let remark = if reach.is_incomplete() { reached.or(unchanged) } else { unchanged.or(reached) };
         if let Some(report) = &mut finished.report {
-            moved.into_iter().chain(remark).for_each(|line| report.human.push_str(&format!("\n{line}")));
+            for line in moved.into_iter().chain(remark) {
+                report.human.push_str(&format!("\n{line}"));
+            }
         }
         Ok(if reach.is_incomplete() { Finished { status: 4, ..finished } } else { finished })
     }

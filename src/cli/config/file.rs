@@ -103,11 +103,13 @@ impl ConfigFile {
 
 fn wrong_type(file: &TomlText<'_>, key: String, value: &Spanned<DeValue<'_>>, kind: SettingType) -> TomlFileError {
     // Report the wrong entry of a list.
-    let entry = value.get_ref().as_array().filter(|_| kind == SettingType::Texts);
-    match entry.and_then(|list| list.iter().find(|entry| !entry.get_ref().is_str())) {
-        Some(entry) => file.wrong_type(format!("each of {key}"), entry, SettingType::Text.expected()),
-        None => file.wrong_type(key, value, kind.expected()),
+    if kind == SettingType::Texts
+        && let Some(list) = value.get_ref().as_array()
+        && let Some(entry) = list.iter().find(|entry| !entry.get_ref().is_str())
+    {
+        return file.wrong_type(format!("each of {key}"), entry, SettingType::Text.expected());
     }
+    file.wrong_type(key, value, kind.expected())
 }
 
 #[cfg(test)]

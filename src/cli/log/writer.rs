@@ -130,7 +130,9 @@ impl<W: Write> LogThread<W> {
     fn run(mut self, queue: &Receiver<LogJob>) {
         while let Ok(job) = queue.recv() {
             self.take(job);
-            queue.try_iter().for_each(|job| self.take(job));
+            for job in queue.try_iter() {
+                self.take(job);
+            }
             std::thread::park_timeout(IDLE_PAUSE);
         }
     }

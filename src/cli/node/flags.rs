@@ -215,7 +215,10 @@ impl NodeFlags {
 
     /// Returns the address of the socket for peers. A node that dials out closes that socket before it accepts anything.
     pub(super) fn peer_listen(&self) -> &str {
-        self.peer_listen.as_deref().filter(|_| !self.dial_out).unwrap_or("127.0.0.1:0")
+        match &self.peer_listen {
+            Some(address) if !self.dial_out => address,
+            _ => "127.0.0.1:0",
+        }
     }
 
     /// Checks the node's own addresses without using them.
@@ -315,7 +318,7 @@ impl NodeFlags {
             // A later block may still give the account a unit, and then the limit is read in that unit.
             let has_final_unit =
                 units.further_of(account).is_some() || (UnitWord::of(account).is_none() && !units.own().is_none());
-            if let Some(error) = float.limit(units).err().filter(|_| has_final_unit) {
+            if has_final_unit && let Err(error) = float.limit(units) {
                 return wrong(error.to_string());
             }
         }

@@ -39,7 +39,10 @@ mod served {
     impl NodeFlags {
         /// Checks that a node would serve HTTP at the configured address, without listening there.
         pub(in crate::cli) fn check_http(&self) -> Result<(), CommandFailure> {
-            let Some(at) = self.http_listen.as_ref().filter(|_| self.access.is_none()) else { return Ok(()) };
+            if self.access.is_some() {
+                return Ok(());
+            }
+            let Some(at) = &self.http_listen else { return Ok(()) };
             let is_local = at.to_socket_addrs().is_ok_and(|mut all| all.all(|address| address.ip().is_loopback()));
             if is_local { Ok(()) } else { Err(exposed(at)) }
         }

@@ -234,7 +234,7 @@ impl ClientCommand {
             // The other commands catch the signal themselves, and report what they have begun.
             () = stop.notified(), if is_read_only => return Err(interrupted()),
         };
-        if let Some(report) = finished.report.as_mut().filter(|_| is_json) {
+        if is_json && let Some(report) = &mut finished.report {
             report.human = report.json.to_string();
         }
         Ok(finished)

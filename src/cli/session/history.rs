@@ -48,8 +48,8 @@ impl PromptHistory {
     /// Adds a line, unless it is empty or repeats the last one.
     pub(super) fn add(&mut self, line: &str) {
         let line = line.trim();
-        let Some(file) = self.file.as_deref().filter(|_| !line.is_empty()) else { return };
-        if self.lines.last().is_some_and(|last| last == line) {
+        let Some(file) = self.file.as_deref() else { return };
+        if line.is_empty() || self.lines.last().is_some_and(|last| last == line) {
             return;
         }
         let directory = file.parent().unwrap_or(file);

@@ -198,7 +198,7 @@ impl Witness<'_> {
 
         // The older of two processes returns outdated data until it notices the other.
         let doubled = self.exempt.was_doubled(account.home(), *called, *returned);
-        if let Some(amount) = balance.spendable.filter(|_| !doubled) {
+        if !doubled && let Some(amount) = balance.spendable {
             match self.could_spend(account, balance.height, amount, *called, *returned) {
                 Possible::No => {
                     return wrong_balance(

@@ -148,10 +148,14 @@ mod tests {
         let masked = "****1234|*1234|...1234|…1234|•••• •••• •••• 77f3|●●●● abcd|6004 **** **** 1234|600471******1234|\
                       6004-****|GC-****-12|Visa ****1234|XXXX-XXXX-5678|xxxxxxxxxxxx1234|XXXX1234|6004XXXXXXXX1234|\
                       XXX-XX-1234|XXXX-XXXX-XXXX-ABCD|=\"****1234\"|××××1234|####1234|GC-####|###-##-1234";
-        masked.split('|').for_each(|name| assert!(is_masked(name), "{name}"));
+        for name in masked.split('|') {
+            assert!(is_masked(name), "{name}");
+        }
 
         let ordinary = "6004711|XX-1234|X1234|XXL-1234|AB7XXXX9Q2|Exxon 2026|XXXX Brewery|Louis XXX|M*A*S*H|5* Hotel 12|\
                         Hotel Adler *****|*** VIP ***|Col·legi 2024|card.1234|#1234|###1234|Müller, Anna";
-        ordinary.split('|').for_each(|name| assert!(!is_masked(name), "{name}"));
+        for name in ordinary.split('|') {
+            assert!(!is_masked(name), "{name}");
+        }
     }
 }

@@ -113,10 +113,10 @@ impl<'a> TableReader<'a> {
                 // harmless cell, such as a note.
                 let is_cause =
                     self.header.is_none() || what.contains(char::REPLACEMENT_CHARACTER) || text.contains('\0');
-                return Err(match undecoded.filter(|_| is_cause) {
-                    Some(undecoded) => undecoded.into(),
-                    None => error(self.advice_on_heading(&text, &mut rows).unwrap_or(what)),
-                });
+                if is_cause && let Some(undecoded) = undecoded {
+                    return Err(undecoded.into());
+                }
+                return Err(error(self.advice_on_heading(&text, &mut rows).unwrap_or(what)));
             }
         }
 
@@ -145,7 +145,9 @@ impl<'a> TableReader<'a> {
 
     fn begin_table(&mut self, line: u64, header: Header<GenesisColumnKind>) -> Result<(), TableError> {
         // An account above the first header may be a title such as `Customers 2026`.
-        if let Some((first, _)) = self.table.accounts.first().filter(|_| self.header.is_none()) {
+        if self.header.is_none()
+            && let Some((first, _)) = self.table.accounts.first()
+        {
             let what = format!("this row is above the header in line {line}. Delete it, or move it below the header");
             return Err(TableError { line: self.line_by_account[first], what });
         }
@@ -225,7 +227,10 @@ impl<'a> TableReader<'a> {
 
     /// Notes the other accounts that earlier releases made of a row in a workbook.
     fn add_former_accounts(&mut self, line: u64, text: &str, cells: &AccountCells<'_>, now: Option<AccountId>) {
-        let Some(now) = now.filter(|_| self.sheet.is_workbook()) else { return };
+        let Some(now) = now else { return };
+        if !self.sheet.is_workbook() {
+            return;
+        }
 
         // Release 0.8.0 read the stored values, and release 0.9.0 the shown texts.
         let stored = row(line, text, self.header.as_ref(), &mut SheetReader::default()).ok().flatten();
@@ -358,7 +363,7 @@ impl<'a> TableReader<'a> {
             self.table.doubtful.clear();
         }
         let has_read_hidden = self.sheet.has_read_hidden();
-        let possible_sum = self.sums.possible_sum().filter(|_| !self.totals.has_total());
+        let possible_sum = if self.totals.has_total() { None } else { self.sums.possible_sum() };
         Ok(GenesisTable { has_read_hidden, possible_sum, line_by_account: self.line_by_account, ..self.table })
     }
 }

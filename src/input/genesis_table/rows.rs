@@ -92,8 +92,8 @@ pub(super) fn row<'a>(
             let [home, currency, note] =
                 [GenesisColumnKind::Home, GenesisColumnKind::Currency, GenesisColumnKind::Note].map(cell);
             let first = if header.index_of(&cells).is_some() { header.margin() } else { 0 };
-            let first =
-                cells.get(first).filter(|_| header.position(GenesisColumnKind::Account) != Some(first)).cloned();
+            let is_account_first = header.position(GenesisColumnKind::Account) == Some(first);
+            let first = if is_account_first { None } else { cells.get(first).cloned() };
             Ok(Some(AccountCells { account, home, balance, currency, note, first, cells, separator }))
         }
         (None, _) => Err("the account is missing; write its name, or delete the row if it has a sum".to_owned()),

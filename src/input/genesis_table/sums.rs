@@ -209,7 +209,7 @@ impl SumRows {
         let below = self.labelled.iter().skip(1).map(|next| next.group).chain([self.since_label]);
         let sums = self.labelled.iter().zip(below).filter(|(row, below)| self.is_sum(row, *below));
         let sums = sums.filter(|(row, _)| !has_total || row.label != SumLabel::Possible);
-        let last = self.last_line(SumVerdict::Sum).filter(|_| !has_total);
+        let last = if has_total { None } else { self.last_line(SumVerdict::Sum) };
 
         let mut lines: BTreeSet<u64> = sums.map(|(row, _)| row.line).chain(last).collect();
         let first = lines.pop_first()?;

@@ -215,7 +215,9 @@ impl AmountsInUnit {
     /// and drops their last zeros: then `50` stands for 50.00.
     fn end(&mut self) -> Option<(u64, SumError)> {
         let is_explained = self.has_decimals && !self.keeps_zeros;
-        self.ambiguous.take().or(self.whole.take().filter(|_| !is_explained))
+        let ambiguous = self.ambiguous.take();
+        let whole = self.whole.take();
+        if is_explained { ambiguous } else { ambiguous.or(whole) }
     }
 }
 

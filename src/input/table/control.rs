@@ -63,8 +63,10 @@ fn read_total(text: &str, default_unit: Unit, amounts: &Amounts) -> Result<(Unit
     }
 
     let has_name = text.contains(|c: char| !c.is_ascii_digit() && !" .,'".contains(c));
-    let named = UnitTable::spoken(|units| units.iter().find_map(|unit| Some((unit, unit.read(text).ok()?))));
-    named.filter(|_| has_name).ok_or(error)
+    if !has_name {
+        return Err(error);
+    }
+    UnitTable::spoken(|units| units.iter().find_map(|unit| Some((unit, unit.read(text).ok()?)))).ok_or(error)
 }
 
 /// Formats a sum, which may exceed the largest amount.

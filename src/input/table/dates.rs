@@ -111,7 +111,7 @@ impl Dates {
     /// Returns sentences about the order, if one cell has decided it for others, or if the year could come first.
     pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
         let first = if self.order == Some(DateOrder::MonthFirst) { "month" } else { "day" };
-        let line = self.proof.filter(|_| self.has_relied_on_order);
+        let line = if self.has_relied_on_order { self.proof } else { None };
         let proven = line.map(|line| format!("the dates are read with the {first} first, as in line {line}"));
         let year = self.short_year.as_ref().map(|text| {
             format!(

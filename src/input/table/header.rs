@@ -76,7 +76,9 @@ impl<K: Copy + PartialEq> Header<K> {
         let mut titles: Vec<String> =
             cells(row, separator, |_| is_text).ok()?.into_iter().map(|cell| cell.text.into_owned()).collect();
         if !layout.allows_others && !options.names_column(INDEX_TITLE) {
-            titles.iter_mut().filter(|title| *title == INDEX_TITLE).for_each(String::clear);
+            for title in titles.iter_mut().filter(|title| *title == INDEX_TITLE) {
+                title.clear();
+            }
         }
 
         // Between blanks, unknown words are a title of the sheet, or parts of other names.
@@ -139,7 +141,10 @@ impl<K: Copy + PartialEq> Header<K> {
 
     /// Returns the title of the amounts, and the unknown columns that may have better ones, each with its position.
     pub(super) fn rivals_of_amount(&self) -> Option<(&str, Vec<(usize, &str)>)> {
-        let at = self.amount_position().filter(|_| !self.rivals.is_empty())?;
+        if self.rivals.is_empty() {
+            return None;
+        }
+        let at = self.amount_position()?;
         Some((&self.titles[at], self.rivals.iter().map(|at| (*at, self.titles[*at].as_str())).collect()))
     }
 
@@ -367,7 +372,10 @@ impl<K: Copy + PartialEq> Header<K> {
 
 fn index_in(cell: &Cell<'_>) -> Option<u32> {
     let is_padded = cell.text.len() > 1 && cell.text.starts_with('0');
-    cell.text.parse().ok().filter(|_| !is_padded && cell.text.len() <= INDEX_DIGITS_MAX)
+    if is_padded || cell.text.len() > INDEX_DIGITS_MAX {
+        return None;
+    }
+    cell.text.parse().ok()
 }
 
 /// Returns advice for the first row of a table that cannot be read, if the row may be a header in another

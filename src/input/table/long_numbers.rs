@@ -55,7 +55,8 @@ impl LongNumbers {
 
     /// Returns the first round number if the column shows that it was rounded.
     pub(super) fn rounded(&self) -> Option<&RoundNumber> {
-        self.round.first().filter(|_| self.surplus >= ZEROS_MIN && self.has_15th_digit && self.has_wrong_check_digit)
+        let is_rounded = self.surplus >= ZEROS_MIN && self.has_15th_digit && self.has_wrong_check_digit;
+        if is_rounded { self.round.first() } else { None }
     }
 
     /// Returns the first round numbers, unless another number shows that the column has kept its digits.

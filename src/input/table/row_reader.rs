@@ -47,7 +47,9 @@ impl<R: Read> RowReader<R> {
 
     /// Makes the reader return these lines next.
     pub(super) fn put_back(&mut self, lines: impl DoubleEndedIterator<Item = Result<RowText, TextError>>) {
-        lines.rev().for_each(|line| self.ahead.push_front(line));
+        for line in lines.rev() {
+            self.ahead.push_front(line);
+        }
     }
 
     /// Returns the next line. Below a header, also the lines after it that continue a quoted text.

@@ -99,7 +99,8 @@ impl DateCells {
                 DateOrder::DayFirst => ("day", column.month_first),
                 _ => ("month", column.day_first),
             };
-            let date = contrary.or(column.swappable.filter(|_| !column.has_late_day))?;
+            let swappable = if column.has_late_day { None } else { column.swappable };
+            let date = contrary.or(swappable)?;
             let what = format!(
                 "the cell {at} is the text {text:?} with the {first} first, among date cells such as {date} whose day \
                  and month may have been swapped; check those, and write all dates like 2027-03-31"

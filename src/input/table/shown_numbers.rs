@@ -23,8 +23,12 @@ impl ShownNumber {
     /// Fails if the cell shows another number than its `value`, such as a percentage or a rounded one.
     pub(super) fn new(at: Position, value: &str, shown: Option<&str>) -> Result<Self, String> {
         let mut number = Self { at, text: brief(shown.unwrap_or(value), 40), has_decimals: false, labels: Vec::new() };
+        let Some(shown) = shown else { return Ok(number) };
         // A negative amount gets its own error later.
-        let Some(shown) = shown.filter(|_| !value.starts_with('-')) else { return Ok(number) };
+        if value.starts_with('-') {
+            return Ok(number);
+        }
+
         let normal = normalize(shown);
         let digits = number_in(&normal);
         let exact: f64 = value.parse().unwrap_or_default();
@@ -32,6 +36,7 @@ impl ShownNumber {
         if digits.is_empty() && exact == 0.0 {
             return Ok(number);
         }
+
         let is_value = |text: String| text.parse::<f64>().is_ok_and(|shown| (shown - exact).abs() < FLOAT_ERROR_MAX);
         number.has_decimals = match split_decimals(digits) {
             _ if shown.contains('%') => return Err(contradiction(value, shown)),

@@ -6,17 +6,24 @@ const LENGTH_MAX: usize = 255;
 /// Returns the text that a cell shows for `value`, without the grouping and the zero decimals of its format, which
 /// depend on the locale. Padding zeros and literal text remain.
 pub(super) fn without_grouping(value: &str, shown: &str) -> String {
+    if shown.len() > LENGTH_MAX {
+        return shown.to_owned();
+    }
+
     let value = value.trim_start_matches('-');
     let (whole, fraction) = value.split_once('.').unwrap_or((value, ""));
 
     // Literal text may have digits too, so the number can begin at any run of digits.
     let respelled = |start: usize| {
         let (before, rest) = shown.split_at(start);
-        let (digits, rest) = split_whole(rest, whole).filter(|_| !before.ends_with(is_digit))?;
+        if before.ends_with(is_digit) {
+            return None;
+        }
+        let (digits, rest) = split_whole(rest, whole)?;
         let after = strip_decimals(rest, fraction)?;
         Some([before, &digits, &value[whole.len()..], after].concat())
     };
-    let mut starts = shown.match_indices(is_digit).map(|(at, _)| at).filter(|_| shown.len() <= LENGTH_MAX);
+    let mut starts = shown.match_indices(is_digit).map(|(at, _)| at);
     starts.find_map(respelled).unwrap_or_else(|| shown.to_owned())
 }
 
@@ -58,7 +65,8 @@ pub(crate) fn number_spelled_by(text: &str) -> Option<u64> {
     let grouped = |text: &str| {
         let groups: Vec<_> = text.split(|c| is_separator(c) || c == '-').collect();
         let is_card_number = groups[0].len() <= 4 && groups[1..].iter().all(|group| group.len() == 4);
-        groups.concat().parse().ok().filter(|_| is_card_number || are_thousands(&groups))
+        let number = groups.concat().parse().ok()?;
+        (is_card_number || are_thousands(&groups)).then_some(number)
     };
     match text.rsplit_once(['.', ',']) {
         // In 100,000, the zeros are thousands. In 100,123.000, they are decimals.

@@ -134,7 +134,11 @@ impl<K: ColumnKind> Beginning<'_, K> {
 
     /// Reads a row as a header, unless the header so far is the better one.
     fn header_in(&self, row: &RowText) -> Option<Result<Header<K>, String>> {
-        let header = Header::read(&row.text, self.layout, self.options).filter(|_| !self.fits_header(row))?;
+        let header = Header::read(&row.text, self.layout, self.options)?;
+        if self.fits_header(row) {
+            return None;
+        }
+
         let is_better = match &self.header {
             Some((_, Some(_))) => {
                 !self.is_one_text(row) && header.as_ref().map_or(true, |new| new.amount_position().is_some())

@@ -114,7 +114,9 @@ impl Totals {
 
     /// Begins the rows below a header.
     pub(crate) fn next_table(&mut self) {
-        self.by_unit.values_mut().for_each(|(_, sums)| sums[..2].fill(Sum::default()));
+        for (_, sums) in self.by_unit.values_mut() {
+            sums[..2].fill(Sum::default());
+        }
     }
 
     /// Returns true for a totals row, and adds it to `skipped`.
@@ -245,8 +247,12 @@ impl Totals {
         if let Some(DoubtfulRow { line, text }) = &self.summing_row {
             return Some((*line, format!("{text:?} has a formula over the rows above it, so it may be a total")));
         }
+        if !self.has_totals_row {
+            return None;
+        }
+
         let uncovered = self.by_unit.values().filter_map(|(_, [.., all])| all.uncovered.as_ref());
-        let DoubtfulRow { line, text } = uncovered.min_by_key(|row| row.line).filter(|_| self.has_totals_row)?;
+        let DoubtfulRow { line, text } = uncovered.min_by_key(|row| row.line)?;
         Some((*line, format!("{text:?} is not included in the total of the file")))
     }
 
@@ -282,7 +288,7 @@ impl Totals {
 
         // A report may break its total down again, for example by branch. That repeats the money above it.
         let is_breakdown = self.has_worded_names && *scope == 0 && 2 * sums[0].amount == sums[1].amount;
-        if let Some(first) = sums[*scope].uncovered.as_ref().map(|row| row.line).filter(|_| !is_breakdown) {
+        if !is_breakdown && let Some(first) = sums[*scope].uncovered.as_ref().map(|row| row.line) {
             for sum in sums.iter_mut() {
                 sum.uncovered.take_if(|row| row.line >= first);
             }

@@ -37,11 +37,10 @@ impl MetadataValues {
             if !is_confirmed {
                 check_not_destroyed("metadata value", text)?;
             }
-            match without_zero_decimal(text).filter(|_| !is_confirmed) {
-                Some(whole) => {
-                    _ = self.by_position.entry(*at).or_insert_with(|| Some((line, advice(key, text, whole))))
-                }
-                None => _ = self.by_position.insert(*at, None),
+            if !is_confirmed && let Some(whole) = without_zero_decimal(text) {
+                self.by_position.entry(*at).or_insert_with(|| Some((line, advice(key, text, whole))));
+            } else {
+                self.by_position.insert(*at, None);
             }
         }
 

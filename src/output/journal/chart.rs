@@ -68,8 +68,14 @@ impl Chart {
     fn prefix_of<'a>(&self, account: &'a AccountId) -> Option<&'a str> {
         let name = account.name();
         let named = self.prefixes.as_ref()?.iter().filter(|prefix| name.starts_with(&prefix.0));
+        if let Some(length) = named.map(|prefix| prefix.0.len()).max() {
+            return Some(&name[..length]);
+        }
+
         // A site's own account is no group, even if the site is called `new-york`.
-        let usual = || name.find(['-', ':']).filter(|_| name != account.home().as_str()).map(|at| at + 1);
-        Some(&name[..named.map(|prefix| prefix.0.len()).max().or_else(usual)?])
+        if name == account.home().as_str() {
+            return None;
+        }
+        name.find(['-', ':']).map(|at| &name[..=at])
     }
 }

@@ -159,6 +159,7 @@ impl BalanceJson {
     ) -> Self {
         let spendable_text = spendable.map(Digits);
         let settled_text = Digits(settled);
+
         Self {
             account,
             height,

@@ -137,6 +137,7 @@ impl StatusJson {
         let further_units = status.iter().flat_map(|status| &status.levels).flat_map(|levels| &levels.further_units);
         let floats = status.iter().flat_map(|status| &status.levels).flat_map(|levels| &levels.floats);
         let awaited = status.iter().flat_map(|status| &status.levels).flat_map(|levels| &levels.due.sweeps_wait_for);
+
         Self {
             off: report.last_heard(node).map(|last| SiteOffJson::new(Some(last))),
             allowance: report.allowance_of(node).map(|allowance| AllowanceJson {

@@ -169,6 +169,7 @@ impl ReasonJson {
             not_heard: Some(not_heard),
             ..bare.clone()
         };
+
         match refusal {
             Refusal::InsufficientFunds { not_heard, .. } => with_funds(not_heard),
             Refusal::CutOff { total, not_heard, .. } => {

@@ -94,7 +94,7 @@ impl ReportLineJson {
         Self {
             account: (!report.query.by_site).then(|| name.clone()),
             site: report.query.by_site.then(|| name.clone()),
-            unit: UnitJson::new(*unit).filter(|_| *unit != report.units.own()),
+            unit: if *unit == report.units.own() { None } else { UnitJson::new(*unit) },
             before: number(sums.before),
             before_text: sums.before.to_string(),
             credits: number(sums.credits),

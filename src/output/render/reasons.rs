@@ -190,7 +190,8 @@ impl Explanation<'_> {
     }
 
     fn obstacle(&self) -> Option<String> {
-        let text = match self.receipt.obstacle.filter(|_| !self.could_not_pay_anyway())? {
+        let text = match self.receipt.obstacle? {
+            _ if self.could_not_pay_anyway() => return None,
             Obstacle::MayBeNew if !self.receipt.waiting.is_empty() => "Its opening may not be settled yet.",
             obstacle => obstacle_text(obstacle),
         };
@@ -211,7 +212,8 @@ impl Explanation<'_> {
     /// Returns the payer, if the receipt describes exactly one.
     fn only_payer(&self) -> Option<&ReceiptAccount> {
         let mut payers = self.receipt.accounts.iter().filter(|account| account.is_payer);
-        payers.next().filter(|_| payers.next().is_none())
+        let first = payers.next()?;
+        payers.next().is_none().then_some(first)
     }
 
     /// Returns a clause about the sites that did not respond. Sites that wait for their limits are connected.

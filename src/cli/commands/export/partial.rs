@@ -26,10 +26,12 @@ pub(in crate::cli::commands) struct PartialFile<'a> {
 impl<'a> PartialFile<'a> {
     pub(in crate::cli::commands) fn new(file: &'a Path, force: bool) -> Result<Self, CommandFailure> {
         let shown = file.display();
-        let Some(name) = file.file_name().filter(|_| !file.is_dir()) else {
-            return Err(CommandFailure::usage(format!("{shown} is a directory. Give the name of a file in it.")));
+        let name = match file.file_name() {
+            Some(name) if !file.is_dir() => name,
+            _ => return Err(CommandFailure::usage(format!("{shown} is a directory. Give the name of a file in it."))),
         };
         check_destination(file, force)?;
+
         let prefix = OsString::from_iter([OsStr::new("."), name, OsStr::new(".")]);
         remove_abandoned(directory_of(file), &prefix);
         let create = |path: &Path| -> io::Result<File> {

@@ -115,7 +115,7 @@ impl Planner<'_> {
         let hosts = certificate_hosts(hosts, http_listen.map(String::as_str).into_iter().chain([client_listen]));
         let identity = WantedIdentity { node: shop, is_limited, hosts, may_keep_key: bank.takes_new_keys() };
         let values = self.settings_values(shop, exists, &settings, &named_floats);
-        let similar = self.similar_site(shop).filter(|_| !exists);
+        let similar = if exists { None } else { self.similar_site(shop) };
         let mut plan = ShopPlan { identity, invitation, text, voters, listens_elsewhere, values, token: None, similar };
         if is_limited {
             self.add_limits(shop, &mut plan)?;

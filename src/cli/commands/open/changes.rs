@@ -71,7 +71,11 @@ impl TableOpener {
 
     /// Returns the old and the new values of an account that `--update` changes.
     pub(super) fn describe_update(&self, present: &WholeBalance, updated: Differences) -> Option<Box<Update>> {
-        let schedule = self.schedules.get(&present.account).filter(|_| updated != Differences::default())?;
+        if updated == Differences::default() {
+            return None;
+        }
+
+        let schedule = self.schedules.get(&present.account)?;
         let zone = self.zone.or(&present.zone.clone().unwrap_or_default());
         let expiry = |end_ms: Option<u64>| end_ms.map_or("never".to_owned(), |end_ms| zone.end_text(end_ms));
         let refill =
@@ -146,7 +150,9 @@ impl TableOpener {
         effects.kept.end = true;
         if self.updates {
             let receipt = self.change(card, &Order::expire(account, end), Wait::Settled).await?;
-            receipt.swept.iter().for_each(|sweep| remark(format_args!("{account}: {}", sweep_text(account, sweep))));
+            for sweep in &receipt.swept {
+                remark(format_args!("{account}: {}", sweep_text(account, sweep)));
+            }
             effects.kept.end = false;
             effects.updated.end = true;
         }

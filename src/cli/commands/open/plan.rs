@@ -105,7 +105,8 @@ pub(super) fn preview(
 
     let row = |(Card { account, balance, note, .. }, effects): (Card<'_>, &RowEffects)| {
         let schedule = schedules.get(&account).cloned().unwrap_or_default();
-        let end_ms = schedule.end.or(schedule.rule_end.filter(|_| effects.is_new)).and_then(|end| end.ms());
+        let end = if effects.is_new { schedule.end.or(schedule.rule_end) } else { schedule.end };
+        let end_ms = end.and_then(|end| end.ms());
         let refill =
             schedule.refill.map(|refill| Refill { next_ms: refill.wanted_next_ms.unwrap_or_default(), ..refill });
         let mut json = json::value(&AccountScheduleJson::new(end_ms, false, refill.as_ref()));

@@ -37,8 +37,12 @@ impl RowResult {
         set_amount(&mut json, "balance", self.balance);
         set_unit(&mut json, self.account);
         self.effects.add_to(&mut json);
-        let schedule = schedules.get(&self.account).filter(|_| self.effects.is_new || self.effects.updated.end);
-        if let Some(end_ms) = schedule.and_then(|schedule| schedule.end.or(schedule.rule_end)?.ms()) {
+
+        let has_set_end = self.effects.is_new || self.effects.updated.end;
+        if has_set_end
+            && let Some(schedule) = schedules.get(&self.account)
+            && let Some(end_ms) = schedule.end.or(schedule.rule_end).and_then(|end| end.ms())
+        {
             json["expires_ms"] = json!(end_ms);
         }
         if let Some(CommandFailure { code, message, .. }) = &self.failure {

@@ -135,7 +135,9 @@ impl TableOpener {
 
         // The user sees how the file was read before being asked to confirm it.
         report_reading(&table, "--output json lists all");
-        note_warnings(&table).into_iter().for_each(remark);
+        for warning in note_warnings(&table) {
+            remark(warning);
+        }
         if table.has_read_hidden && !is_preview {
             confirm_hidden_cells()?;
         }
@@ -207,10 +209,12 @@ impl TableOpener {
                 self.update_end(card, present, &mut row.effects).await?;
             }
 
-            match self.from.filter(|_| balance > Amount::ZERO) {
-                Some(from) => row.loaded = self.load(from, card, opened, &mut row.effects).await?,
-                None if opened == Done::Before => self.check_opening(card).await?,
-                None => {}
+            if balance > Amount::ZERO
+                && let Some(from) = self.from
+            {
+                row.loaded = self.load(from, card, opened, &mut row.effects).await?;
+            } else if opened == Done::Before {
+                self.check_opening(card).await?;
             }
 
             // The refill comes last, because its first amount depends on what was loaded.
@@ -298,8 +302,11 @@ impl TableOpener {
 
     /// Returns the payment that has loaded a row before names could have a colon.
     async fn find_former_load(&self, card: &Card<'_>) -> Result<Option<Referred>, CommandFailure> {
-        let former = former_account(card.account).filter(|_| card.balance > Amount::ZERO);
-        let (Some(from), Some(former)) = (self.from, former) else { return Ok(None) };
+        if card.balance == Amount::ZERO {
+            return Ok(None);
+        }
+        let (Some(from), Some(former)) = (self.from, former_account(card.account)) else { return Ok(None) };
+
         let _permit = self.searches.acquire().await;
         let found = self.client.referred_at(Some(from.home()), &load_reference(former), self.within).await?;
         let spelling = Spelling::new(former, card.name);

@@ -40,7 +40,10 @@ impl SpellingGuard<'_> {
 
         let existing: BTreeSet<_> = found.iter().map(|listed| listed.account).collect();
         let conflict = |twin: &ListedAccount| {
-            let account = candidates.row_of(twin.account).filter(|_| !lines.contains_key(&twin.account))?;
+            if lines.contains_key(&twin.account) {
+                return None;
+            }
+            let account = candidates.row_of(twin.account)?;
             // An empty twin that an earlier release has opened must not block the real account.
             let is_leftover = existing.contains(&account) && twin.total == Amount::ZERO && twin.refill.is_none();
             (!is_leftover).then(|| (lines[&account], account, twin.account))
@@ -99,7 +102,9 @@ impl Candidates {
         // Names are ASCII. In sorted order, a prefix comes directly before those that it covers.
         let mut prefixes = Vec::from_iter(prefixes);
         for length in (1..=prefixes.iter().map(String::len).max().unwrap_or(0)).rev() {
-            prefixes.iter_mut().for_each(|prefix| prefix.truncate(length));
+            for prefix in &mut prefixes {
+                prefix.truncate(length);
+            }
             prefixes.dedup_by(|longer, shorter| longer.starts_with(shorter.as_str()));
             if prefixes.len() <= PREFIXES_MAX {
                 break;

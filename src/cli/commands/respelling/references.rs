@@ -90,7 +90,9 @@ impl NumberedPayments {
     }
 
     fn compare_all(&mut self, payments: &[ListedPayment]) {
-        payments.iter().for_each(|payment| self.compare(payment.from, payment.to, &payment.details));
+        for payment in payments {
+            self.compare(payment.from, payment.to, &payment.details);
+        }
     }
 
     /// Returns the queries for the payments that may concern the rows.
@@ -170,7 +172,9 @@ impl SpellingGuard<'_> {
         let search = |spelling: String| async move { self.client.referred_at(None, &spelling, self.within).await };
         let mut answers = iter(numbers.into_iter().flat_map(usual_spellings)).map(search).buffered(SEARCHES_IN_FLIGHT);
         while let Some(found) = answers.try_next().await? {
-            found.told.iter().for_each(|payment| file.compare(payment.from, payment.to, &payment.details));
+            for payment in &found.told {
+                file.compare(payment.from, payment.to, &payment.details);
+            }
         }
         Ok(())
     }

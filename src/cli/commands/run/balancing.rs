@@ -107,7 +107,10 @@ impl LineFlags {
 
         // Checks the line as the client will check its payment. The id does not matter for that.
         let [payers, payees] = line.lists.take().map_or_else(|| [(*from).into(), (*to).into()], |lists| *lists);
-        let site = self.at.filter(|_| !from.is_remote_part()).or(self.alone.then(|| from.home()));
+        let site = match self.at {
+            Some(site) if !from.is_remote_part() => Some(site),
+            _ => self.alone.then(|| from.home()),
+        };
         let details = line.details.clone().unwrap_or_default();
         let leg = OneLeg {
             site,

@@ -125,9 +125,9 @@ impl Homes {
             Some(refunded) if *refunded > Amount::ZERO => format!(", of which {} came back", unit.show(*refunded)),
             _ => String::new(),
         };
-        let too_much = net_amount.and_then(|net_amount| net_amount.checked_sub(line.amount)).filter(|_| *to == line.to);
+        let too_much = net_amount.and_then(|net_amount| net_amount.checked_sub(line.amount));
         let advice = match too_much {
-            Some(excess) if excess > Amount::ZERO => {
+            Some(excess) if *to == line.to && excess > Amount::ZERO => {
                 // The command has the amount as users type it.
                 let sum = unit.show(excess);
                 let typed = unit.typed(excess);

@@ -199,7 +199,9 @@ impl End {
         let mut json = json::value(&outcome);
         // Scripts write lines into new files, which count in the unit.
         let unit = Unit::of(transfer.1);
-        if let Some(amount) = outcome.amount.filter(|_| !unit.is_none()) {
+        if !unit.is_none()
+            && let Some(amount) = outcome.amount
+        {
             json["amount_in_unit"] = unit.digits(amount).to_string().into();
         }
         json

@@ -172,8 +172,12 @@ impl ForgottenPayments {
         // Queue the ids of this call, so that the call that gets the lock next searches for them, too. Each search
         // settles the logs and reads the log of a home, so thousands of lines in progress have to share one.
         let mut own_ids = BTreeMap::new();
-        ids.for_each(|(account, id)| raise(&mut own_ids, account, id));
-        own_ids.iter().for_each(|(account, id)| raise(&mut self.queued.borrow_mut(), *account, *id));
+        for (account, id) in ids {
+            raise(&mut own_ids, account, id);
+        }
+        for (account, id) in &own_ids {
+            raise(&mut self.queued.borrow_mut(), *account, *id);
+        }
         let _guard = self.learning.lock().await;
 
         // Another call may have done the work while this one waited for the lock.
@@ -184,7 +188,9 @@ impl ForgottenPayments {
 
         // This call now works for all that wait. It establishes the three conditions at the top of this file.
         let mut all_ids = self.queued.take();
-        own_ids.into_iter().for_each(|(account, id)| raise(&mut all_ids, account, id));
+        for (account, id) in own_ids {
+            raise(&mut all_ids, account, id);
+        }
         let homes: BTreeSet<NodeId> = all_ids.keys().map(AccountId::home).collect();
         let without_valid_id = self.raise_to_last_expired(&mut all_ids).await?;
         for home in homes {
@@ -202,7 +208,9 @@ impl ForgottenPayments {
         if expired.len() + all_ids.len() > ACCOUNTS_MAX {
             expired.clear();
         }
-        all_ids.into_iter().for_each(|(account, id)| raise(&mut expired, account, id));
+        for (account, id) in all_ids {
+            raise(&mut expired, account, id);
+        }
         Ok(without_valid_id)
     }
 

@@ -145,7 +145,9 @@ impl Checked {
         checked.columns = reader.columns().clone();
         checked.skipped = reader.skipped().clone();
         checked.has_read_hidden = reader.has_read_hidden();
-        reader.warnings().for_each(remark);
+        for warning in reader.warnings() {
+            remark(warning);
+        }
         Ok(checked)
     }
 
@@ -230,7 +232,9 @@ impl Checked {
         let second = self.find(|from, details| {
             let hash = use_of(from, details);
             let is_second = hash.map(|hash| numbers.next(hash)).transpose()? == Some(2);
-            used = hash.filter(|_| is_second);
+            if is_second {
+                used = hash;
+            }
             Ok(is_second)
         })?;
         let first = self.find(|from, details| Ok(use_of(from, details) == used))?;

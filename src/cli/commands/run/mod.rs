@@ -153,7 +153,7 @@ impl RunFile {
         let shown = shown(&self.file);
 
         // FILE.run-id has the id of an unfinished run. A run with another id would pay its lines again.
-        let id_file = KeptId::of(&self.file, &shown).filter(|_| !self.dry_run);
+        let id_file = if self.dry_run { None } else { KeptId::of(&self.file, &shown) };
         if let Some(id_file) = &id_file {
             id_file.check_can_begin(self.run_id)?;
         }
@@ -193,7 +193,7 @@ impl RunFile {
         }
 
         // A file in which each line has a reference can be begun anew at any time, so its run id need not be kept.
-        let id_file = id_file.filter(|_| !checked.is_paid_once());
+        let id_file = if checked.is_paid_once() { None } else { id_file };
         let mut lines = checked.into_lines(homes.ids, records_details)?;
         let group = if self.together { Some(together::all(&homes.client, &mut lines, within).await?) } else { None };
 
@@ -240,7 +240,9 @@ impl RunFile {
         let within = self.deadline.deadline;
         // `--history` excludes `--at` and `--alone`, which are the defaults of a till, and lists of payers.
         let has_history = self.history.is_some();
-        if let Some(till) = client.till(within).await?.filter(|_| !has_history) {
+        if let Some(till) = client.till(within).await?
+            && !has_history
+        {
             self.flags.decide_at(till.site);
         }
 

@@ -118,7 +118,9 @@ mod tests {
         };
         let all: Vec<PaidLine> = (0..10_000).map(|seq| paid(seq, entropy.wide())).collect();
         let mut table = PaidLineTable::new().unwrap();
-        all.iter().for_each(|paid| table.insert(*paid).unwrap());
+        for paid in &all {
+            table.insert(*paid).unwrap();
+        }
         // A line is inserted again after it was settled.
         let settled = PaidLine { height: Height(99), ..all[3] };
         table.insert(settled).unwrap();

@@ -165,7 +165,9 @@ mod tests {
         }
         assert!(past.recent.borrow().is_empty() && past.older.borrow().is_none(), "nothing is written");
         // Another process pays the same number of lines.
-        (count + 1..=2 * count).for_each(record_entry);
+        for number in count + 1..=2 * count {
+            record_entry(number);
+        }
         for number in [1, count] {
             assert_eq!(past.find(line(number)).unwrap(), None);
         }

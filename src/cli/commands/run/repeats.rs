@@ -144,7 +144,9 @@ mod tests {
         let lines: Vec<u128> = (0..20_000).map(|_| different[entropy.below(3_000) as usize]).collect();
         for counted_max in [COUNTED_MAX, 20, 1] {
             let mut repeats = Repeats::at(0, counted_max);
-            lines.iter().for_each(|hash| repeats.add(*hash).unwrap());
+            for hash in &lines {
+                repeats.add(*hash).unwrap();
+            }
             let mut numbers = repeats.count().unwrap();
             let mut seen: BTreeMap<u128, u64> = BTreeMap::new();
             for hash in &lines {

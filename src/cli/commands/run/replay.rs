@@ -83,7 +83,9 @@ impl RunFile {
         }
 
         let lost = approvals::read(input, options).map_err(|what| CommandFailure::usage(format!("{shown}, {what}")))?;
-        lost.warnings.iter().for_each(remark);
+        for warning in &lost.warnings {
+            remark(warning);
+        }
         if *dry_run {
             return Ok(report::preview(&lost.approvals, &lost.skipped).into());
         }
@@ -94,7 +96,9 @@ impl RunFile {
         let within = deadline.deadline;
         let mut report = ReplayReport::new(output);
         let warnings = make_all(client, &lost.approvals, within, |approval, end| report.record(approval, end)).await?;
-        warnings.into_iter().for_each(remark);
+        for warning in warnings {
+            remark(warning);
+        }
 
         // Only a block takes a freeze to the other sites.
         if let Err(error) = client.settle(None, within).await {
@@ -112,7 +116,9 @@ pub(in crate::cli) async fn repeat_approvals(
 ) -> Result<Vec<String>, CommandFailure> {
     let mut missing = Vec::new();
     let warnings = make_all(client, approvals, within, |approval, end| missing.extend(end.complaint(approval))).await?;
-    warnings.iter().for_each(|warning| tracing::warn!("{warning}"));
+    for warning in &warnings {
+        tracing::warn!("{warning}");
+    }
     client.settle(None, within).await?;
     Ok(missing)
 }
@@ -155,7 +161,9 @@ async fn make_all(
 /// Gives a usable id to a row that releases a hold at its end time. Homes make all such releases under one id, which no
 /// client may use (L4).
 fn with_usable_id(mut row: LostApproval) -> LostApproval {
-    if let Some(hold) = row.details.from_hold.filter(|_| row.id == EXPIRY_ID.into()) {
+    if row.id == EXPIRY_ID.into()
+        && let Some(hold) = row.details.from_hold
+    {
         row.id = refund_part_id(hold, 1);
     }
     row
@@ -222,7 +230,7 @@ impl TableReplay<'_> {
             let Some(row) = slot else { continue };
             let Some(hold) = row.approval.details.from_hold else {
                 // The payers may have other balances now.
-                row.divided_among = self.payers_of(lost).filter(|_| step.len() == 1);
+                row.divided_among = if step.len() == 1 { self.payers_of(lost) } else { None };
                 is_changed |= row.divided_among.is_some();
                 continue;
             };
@@ -245,7 +253,7 @@ impl TableReplay<'_> {
             None => row.parts.iter().map(|part| part.from).collect(),
         };
         let is_list = payers.len() > 1 && row.kind == ApprovalKind::Pay && row.amount() > Amount::ZERO;
-        AccountList::new(payers).ok().filter(|_| is_list)
+        if is_list { AccountList::new(payers).ok() } else { None }
     }
 
     /// Returns the state of a hold, or `None` if its site does not tell. A hold that was never made counts as ended.

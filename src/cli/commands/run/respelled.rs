@@ -45,7 +45,7 @@ impl RespelledLines {
 
     /// Fails if a line may have been paid under another spelling.
     pub(super) async fn check(self, guard: &SpellingGuard<'_>, is_resumed: bool) -> Result<(), CommandFailure> {
-        if let Some(line) = self.without_reference.filter(|_| is_resumed) {
+        if is_resumed && let Some(line) = self.without_reference {
             let finding = "a format changes an account of this row, so a run that an earlier release began may have \
                            paid it under another name";
             return Err(guard.stop(line, finding));

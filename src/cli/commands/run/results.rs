@@ -124,13 +124,17 @@ impl Results {
     /// Prints the summary of `total` lines. Lines without a result were not sent.
     pub(super) fn finish(mut self, total: u64, seconds: f64) -> Finished {
         self.bar.finish_and_clear();
-        self.history.take().into_iter().for_each(HistoryWriter::finish);
+        if let Some(history) = self.history.take() {
+            history.finish();
+        }
         self.not_sent += total.saturating_sub(self.result_count());
         let Self { run, approved, paid_before, refused, unknown, not_sent, conflicts, .. } = self;
 
         // Running the file again would change nothing if each line is decided or has a conflict.
         let is_over = unknown == 0 && not_sent == conflicts;
-        if let Some(id_file) = self.id_file.take().filter(|_| is_over) {
+        if let Some(id_file) = self.id_file.take()
+            && is_over
+        {
             id_file.end();
         }
 

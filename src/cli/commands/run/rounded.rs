@@ -41,7 +41,7 @@ impl DoubtfulPayment<'_> {
         let tails = if width == 1 { 0..10 } else { 0..100 };
         let cut = tails.map(|tail| format!("{kept}{tail:0width$}"));
         // Some programs round 17 digits up. With 16, the numbers just below are too often those of earlier cards.
-        let below = kept.parse::<u64>().ok().filter(|_| width == 2).and_then(|kept| kept.checked_sub(1));
+        let below = if width == 2 { kept.parse::<u64>().ok().and_then(|kept| kept.checked_sub(1)) } else { None };
         let raised = below.into_iter().flat_map(|below| (50..100).map(move |tail| format!("{below}{tail}")));
 
         for number in cut.chain(raised) {

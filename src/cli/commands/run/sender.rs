@@ -100,7 +100,9 @@ impl<'a> Sender<'a> {
             let mut rounds = Rounds::new(&slice);
             let mut reported = 0;
             let mut is_interrupted = false;
-            while let Some(first_open) = rounds.first_open().filter(|_| !is_interrupted) {
+            while let Some(first_open) = rounds.first_open()
+                && !is_interrupted
+            {
                 self.report(&slice, reported..first_open, sink);
                 reported = first_open;
                 tokio::select! {
@@ -153,13 +155,17 @@ impl<'a> Sender<'a> {
                 return read_result;
             }
             // Results arrive in the order in which the slices were sent, so the oldest slice has ended.
-            under_way.pop_front().iter().for_each(|slice| self.report(slice, 0..slice.lines.len(), sink));
+            if let Some(slice) = under_way.pop_front() {
+                self.report(&slice, 0..slice.lines.len(), sink);
+            }
         }
 
         // Results that arrived together with the interruption still count. The other lines may be decided now or later.
         while let Some(Some(())) = in_flight.next().now_or_never() {}
         drop(in_flight);
-        under_way.iter().for_each(|slice| self.report(slice, 0..slice.lines.len(), sink));
+        for slice in &under_way {
+            self.report(slice, 0..slice.lines.len(), sink);
+        }
         Ok(())
     }
 

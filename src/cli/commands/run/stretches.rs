@@ -139,7 +139,8 @@ impl DraftStretch {
                 return false;
             }
 
-            let debits = Debits { part, total: earlier.total.filter(|_| is_exact).map(|total| sum([total, amount])) };
+            let total = if is_exact { earlier.total.map(|total| sum([total, amount])) } else { None };
+            let debits = Debits { part, total };
             payer.debits = Some(debits);
             // At an older site, later lines overtake one that waits for money.
             self.to_cover.extend((!is_ordered).then_some((self.length, debits)));

@@ -37,9 +37,13 @@ impl Unsent {
     /// Records an undecided line.
     pub(super) fn add(&mut self, line: &TransferLine) {
         let accounts = line.triplets().flat_map(|triplet| [triplet.from, triplet.to]);
-        accounts.for_each(|account| self.changed.insert(account));
+        for account in accounts {
+            self.changed.insert(account);
+        }
         if let Some(deciding) = &mut self.deciding {
-            deciding_accounts(line).for_each(|account| deciding.insert(account));
+            for account in deciding_accounts(line) {
+                deciding.insert(account);
+            }
         }
     }
 
@@ -115,7 +119,9 @@ mod tests {
         let account = |number: u32| AccountId::new(&number.to_string(), "A".parse().unwrap()).unwrap();
         let mut accounts = AccountBloomFilter::default();
         assert!(!accounts.contains(account(0)));
-        (0..200_000).for_each(|number| accounts.insert(account(number)));
+        for number in 0..200_000 {
+            accounts.insert(account(number));
+        }
         assert!((0..200_000).all(|number| accounts.contains(account(number))));
         let wrong = (200_000..400_000).filter(|number| accounts.contains(account(*number))).count();
         assert!(wrong < 10, "{wrong}");

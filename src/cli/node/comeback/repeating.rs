@@ -151,7 +151,9 @@ impl Repeater {
             approvals.len()
         );
         if missing.len() != self.missing {
-            missing.iter().for_each(|line| warn!("missing since the restore: {line}"));
+            for line in &missing {
+                warn!("missing since the restore: {line}");
+            }
         }
         self.missing = missing.len();
         Ok(self.missing)

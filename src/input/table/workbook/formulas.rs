@@ -55,12 +55,17 @@ impl Formula {
             }
         }
 
+        if has_summary && let Some(row) = range_end {
+            return Self::SumAbove { row };
+        }
+
         // A formula that adds something to a single cell, such as `B5+5`, is not a total.
         let last_term = match rows_above.len() {
-            1 => rows_above.first().filter(|_| has_sum && !has_other_cells),
-            _ => rows_above.iter().nth_back(1).filter(|_| has_sum || formula.contains('+')),
+            1 if has_sum && !has_other_cells => rows_above.first(),
+            2.. if has_sum || formula.contains('+') => rows_above.iter().nth_back(1),
+            _ => None,
         };
-        if let Some(row) = range_end.filter(|_| has_summary).or(last_term.copied()) {
+        if let Some(&row) = last_term {
             return Self::SumAbove { row };
         }
 

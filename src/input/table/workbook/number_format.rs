@@ -93,7 +93,10 @@ impl NumberFormat {
         if self.sections.iter().any(|section| section.condition.is_some()) {
             return self.sections.iter().find(|section| section.accepts(number));
         }
-        self.sections.get(2).filter(|_| number == 0.0).or(self.sections.first())
+        match self.sections.get(2) {
+            Some(for_zero) if number == 0.0 => Some(for_zero),
+            _ => self.sections.first(),
+        }
     }
 
     /// Returns the text that a cell shows for a date, or `None` if this is not a format for dates.

@@ -72,7 +72,9 @@ impl OdsContent {
     }
 
     fn show(&mut self, text: &str) {
-        if let Some(shown) = self.shown.as_mut().filter(|_| self.is_in_paragraph) {
+        if self.is_in_paragraph
+            && let Some(shown) = &mut self.shown
+        {
             shown.push_str(text);
         }
     }
@@ -92,14 +94,18 @@ impl OdsContent {
             "table:table" => self.begin_sheet(&element),
             "table:table-column" => {
                 self.columns = following(&self.columns, "table:number-columns-repeated");
-                if let Some(sheet) = self.sheets.last_mut().filter(|_| is_hidden()) {
+                if is_hidden()
+                    && let Some(sheet) = self.sheets.last_mut()
+                {
                     sheet.hidden_columns.insert(self.columns.clone());
                 }
             }
             "table:table-row" => {
                 self.rows = following(&self.rows, "table:number-rows-repeated");
                 self.columns = 0..0;
-                if let Some(sheet) = self.sheets.last_mut().filter(|_| is_hidden()) {
+                if is_hidden()
+                    && let Some(sheet) = self.sheets.last_mut()
+                {
                     sheet.hidden_rows.insert(self.rows.clone());
                 }
             }

@@ -85,6 +85,7 @@ impl EntryLine {
             metadata,
         } = details.cloned().unwrap_or_default();
         let together = (together > 0).then_some(together);
+
         Self {
             origin,
             seq,

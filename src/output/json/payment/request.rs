@@ -86,8 +86,8 @@ impl OutcomeJson {
         let Self { from, to, amount, open, .. } = self;
         let terms = self.terms.action_fields();
         // The approval of a hold has an amount, too.
-        ActionFields { from: *from, to: *to, amount: amount.filter(|_| terms.hold.is_none()), open: *open, ..terms }
-            .action()
+        let amount = if terms.hold.is_some() { None } else { *amount };
+        ActionFields { from: *from, to: *to, amount, open: *open, ..terms }.action()
     }
 
     /// Returns the details of the request.

@@ -179,24 +179,33 @@ impl SinceLoss {
         let entries = || identities(row).filter_map(|identity| self.made.get(&identity));
         // The further entries of a refund have other ids.
         let is_comparable = row.kind == ApprovalKind::Pay && row.details.refund_of.is_none();
-        let is_same = !is_comparable || sum(entries().map(|entry| entry.amount)) == row.amount();
-        entries().map(|entry| entry.approval).min_by_key(|approval| approval.seq).filter(|_| is_same)
+        if is_comparable && sum(entries().map(|entry| entry.amount)) != row.amount() {
+            return None;
+        }
+        entries().map(|entry| entry.approval).min_by_key(|approval| approval.seq)
     }
 
     /// Returns the results of a step, which is one row or the rows of a group, if it need not be sent.
     pub(super) fn ends_of(&self, step: &[LostApproval]) -> Option<Vec<RowEnd>> {
         let end = |row: &LostApproval| {
             // A pay-out may have been interrupted between its two payments. Their references keep them from repeating.
-            let Some(approval) = self.approval_of(row).filter(|_| row.kind != ApprovalKind::PayOut) else {
-                if let Some(receipt) = self.resumed.get(&row.id) {
-                    return Some(RowEnd::Answered(receipt.id.unwrap_or(row.id), receipt.clone().into()));
-                }
-                let why = self.overruled.get(&(row.id, row.from())).filter(|_| step.len() == 1);
-                return why.map(|why| RowEnd::Needless(why));
-            };
-            let receipt = Receipt::new(Outcome::Approved(approval), Some(Cause::PaidBefore(row.id)));
-            Some(RowEnd::Answered(row.id, receipt.into()))
+            if row.kind != ApprovalKind::PayOut
+                && let Some(approval) = self.approval_of(row)
+            {
+                let receipt = Receipt::new(Outcome::Approved(approval), Some(Cause::PaidBefore(row.id)));
+                return Some(RowEnd::Answered(row.id, receipt.into()));
+            }
+            if let Some(receipt) = self.resumed.get(&row.id) {
+                return Some(RowEnd::Answered(receipt.id.unwrap_or(row.id), receipt.clone().into()));
+            }
+            if step.len() == 1
+                && let Some(why) = self.overruled.get(&(row.id, row.from()))
+            {
+                return Some(RowEnd::Needless(why));
+            }
+            None
         };
+
         let ends: Vec<_> = step.iter().map(end).collect();
         let without_entry = || RowEnd::Needless("its group was made without it");
         if ends.iter().all(Option::is_none) {
