@@ -91,7 +91,9 @@ const LOCAL_SIGNS: &str = "\
 static BY_LOCAL_SIGN: LazyLock<BTreeMap<String, Vec<&str>>> = LazyLock::new(|| {
     let mut by_sign = BTreeMap::<_, Vec<_>>::new();
     for (code, signs) in LOCAL_SIGNS.split(", ").filter_map(|entry| entry.split_once(' ')) {
-        signs.split(' ').for_each(|sign| by_sign.entry(sign.to_lowercase()).or_default().push(code));
+        for sign in signs.split(' ') {
+            by_sign.entry(sign.to_lowercase()).or_default().push(code);
+        }
     }
     by_sign
 });

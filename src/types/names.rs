@@ -45,7 +45,8 @@ impl NodeId {
     /// Returns the node with this name, or `None` if the name is invalid. [`str::parse`] returns the reason.
     #[inline]
     pub(crate) fn from_text(text: &[u8]) -> Option<Self> {
-        Name::of_allowed(text).filter(|_| NODE_BYTES.first_other(text).is_none()).map(Self)
+        let name = Name::of_allowed(text)?;
+        NODE_BYTES.first_other(text).is_none().then_some(Self(name))
     }
 
     /// Returns the end of the error message for a node that the bank lacks: advice if the name may be the domain of an

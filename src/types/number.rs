@@ -43,14 +43,18 @@ impl DecimalMark {
         let (whole, rest) = number.split_once(['.', ','])?;
         let are_digits = [whole, rest].iter().all(|part| part.bytes().all(|byte| byte.is_ascii_digit()));
         let is_doubtful = are_digits && whole.len() <= 3 && !whole.starts_with('0') && rest.len() == 3;
-        Self::last_in(number).filter(|_| is_doubtful)
+        if is_doubtful { Self::last_in(number) } else { None }
     }
 
     /// Returns the decimal mark that the writer of an amount uses, if the amount proves it: `0.125`, `1,000,000`.
     #[cfg(feature = "cli")]
     pub(crate) fn proven_by(amount: &str) -> Option<Self> {
         let amount = normalize(amount);
-        let last = Self::last_in(number_in(&amount)).filter(|_| Self::doubtful_in(&amount).is_none())?;
+        let last = Self::last_in(number_in(&amount))?;
+        if Self::doubtful_in(&amount).is_some() {
+            return None;
+        }
+
         let (_, decimals) = split_decimals(number_in(&amount))?;
         // The last mark stands before the decimals if there are any, and otherwise between thousands.
         Some(if decimals.is_empty() { last.other() } else { last })
@@ -157,9 +161,9 @@ pub(super) fn parts_in(whole: &str, decimals: &str, width: usize) -> Option<u64>
     let (kept, surplus) = decimals.split_at(decimals.len().min(width));
     let parts: u64 = format!("0{kept:0<width$}").parse().ok()?;
     let may_be_float = whole.len() + decimals.len() >= FLOAT_DIGITS_MIN;
-    match surplus.get(..4).filter(|_| may_be_float) {
-        Some("0000") => Some(parts),
-        Some("9999") => Some(parts + 1),
+    match surplus.get(..4) {
+        Some("0000") if may_be_float => Some(parts),
+        Some("9999") if may_be_float => Some(parts + 1),
         _ => surplus.is_empty().then_some(parts),
     }
 }

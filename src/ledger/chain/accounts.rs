@@ -140,7 +140,9 @@ impl<V> Accounts<V> {
         let mut hashes = [[0; 2]; LOOKUP_BATCH];
         for ([from, to], hashes) in pairs.clone().zip(&mut hashes) {
             *hashes = [self.names.hash(from), self.names.hash(to)];
-            hashes.iter().for_each(|hash| by_hash.prefetch(*hash));
+            for hash in hashes.iter() {
+                by_hash.prefetch(*hash);
+            }
         }
         let likely = |hash| by_hash.find(hash, |_| true).inspect(|place| prefetch(&by_place[place.index()]));
         found.clear();
@@ -228,7 +230,9 @@ impl<V> Accounts<V> {
         names.by_place.push(names.packer.pack(account));
         names.by_hash.insert(names.hash(account), place);
         self.values.push(value);
-        self.unpacked.get_mut().into_iter().for_each(|unpacked| unpacked.push(*account));
+        if let Some(unpacked) = self.unpacked.get_mut() {
+            unpacked.push(*account);
+        }
         place
     }
 
@@ -334,8 +338,12 @@ impl<V> Accounts<V> {
         V: Copy,
     {
         for batch in rows.chunks(LOOKUP_BATCH) {
-            batch.iter().for_each(|(account, _)| self.names.by_hash.prefetch(self.names.hash(account)));
-            batch.iter().for_each(|(account, value)| _ = self.push(*account, *value));
+            for (account, _) in batch {
+                self.names.by_hash.prefetch(self.names.hash(account));
+            }
+            for (account, value) in batch {
+                self.push(*account, *value);
+            }
         }
     }
 
@@ -375,7 +383,9 @@ impl<V: Eq> Eq for Accounts<V> {}
 impl<V: Hash> Hash for Accounts<V> {
     fn hash<H: Hasher>(&self, state: &mut H) {
         state.write_usize(self.len());
-        self.sorted_anew().for_each(|entry| entry.hash(state));
+        for entry in self.sorted_anew() {
+            entry.hash(state);
+        }
     }
 }
 

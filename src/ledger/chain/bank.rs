@@ -340,7 +340,9 @@ impl Bank {
         if let Some(members) = delta.members {
             self.members = members;
         }
-        delta.marks.into_iter().for_each(|mark| self.marks.apply(mark));
+        for mark in delta.marks {
+            self.marks.apply(mark);
+        }
         for event in delta.schedules {
             self.schedules.apply(self.whole_of(event.part), event, None);
         }

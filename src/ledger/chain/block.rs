@@ -292,8 +292,12 @@ impl BlockContent {
             hasher.text(run.origin.as_str()).number(run.first.0).number(run.operations.len() as u64);
             summaries.push(RunSummary::of(run, |operation| operation.hash_into(&mut hasher)));
         }
-        extras.iter().for_each(|extras| extras.hash_into(&mut hasher));
-        change.iter().for_each(|change| change.hash_into(&mut hasher));
+        for extras in extras {
+            extras.hash_into(&mut hasher);
+        }
+        if let Some(change) = change {
+            change.hash_into(&mut hasher);
+        }
         (hasher.finish(), summaries)
     }
 }

@@ -193,7 +193,7 @@ fn offers<'a>(bank: &Bank, logs: impl Iterator<Item = (NodeId, &'a LogOffer)>) -
         if log.truncated || (settled.is_none() && !log.operations.is_empty()) {
             left_out.insert(origin);
         }
-        let skipped = settled.filter(|_| !operations.is_empty()).unwrap_or_default();
+        let skipped = if operations.is_empty() { 0 } else { settled.unwrap_or_default() };
         offers.push(Offer { origin, first: next, operations, extras: &log.extras, skipped });
     }
     (offers, left_out)
@@ -217,8 +217,9 @@ fn build(
             // A group is settled as a whole (L6), so the block is composed again without it.
             Err(FailedGroup { origin, entries_before, rejection }) => {
                 failed_groups.insert(origin, rejection);
-                let offer = offers.iter_mut().find(|offer| offer.origin == origin);
-                offer.into_iter().for_each(|offer| offer.operations = &offer.operations[..entries_before]);
+                if let Some(offer) = offers.iter_mut().find(|offer| offer.origin == origin) {
+                    offer.operations = &offer.operations[..entries_before];
+                }
             }
         }
     }

@@ -256,7 +256,10 @@ impl Members {
 
     /// Returns the store of a node, if the chain names it.
     pub fn store_of(&self, node: NodeId) -> Option<Incarnation> {
-        self.nodes.get(&node).filter(|_| !self.has_unnamed_store(node)).map(|member| member.incarnation)
+        if self.has_unnamed_store(node) {
+            return None;
+        }
+        self.nodes.get(&node).map(|member| member.incarnation)
     }
 
     /// Returns the [`Member::horizon`] of a node.
@@ -394,9 +397,15 @@ impl Members {
     pub(crate) fn after(&self, change: &Replacement, height: Height, lost_after: Seq) -> Option<Self> {
         let mut next = self.with_known_stores(&change.known, height).unless_used(change.incarnation)?;
         let before = next.nodes.remove(&change.node);
+
         // The seqs that a restore has skipped were no entries.
-        let at_restore = before.as_ref().filter(|_| self.restored.is_some()).map(|member| member.lost_after);
-        let lost_after = at_restore.filter(|last| watermark_after(*last) == lost_after).unwrap_or(lost_after);
+        let lost_after = match &before {
+            Some(member) if self.restored.is_some() && watermark_after(member.lost_after) == lost_after => {
+                member.lost_after
+            }
+            _ => lost_after,
+        };
+
         // If no node knows the incarnation of the lost store, 0 stands for it.
         let mut ended = before.as_ref().map_or_else(|| [Incarnation(0)].into(), |member| member.before.clone());
         let joined = self.joined(change.node);

@@ -167,7 +167,7 @@ impl Details {
 
     /// Returns the payment that an entry of this amount refunds. A hold refunds nothing: the payment out of it does.
     pub(crate) fn refunded_payment(&self, amount: Amount) -> Option<TransferId> {
-        self.refund_of.filter(|_| !self.is_hold(amount))
+        if self.is_hold(amount) { None } else { self.refund_of }
     }
 
     /// Returns the account that made the payment which a refund to `to` gives back.
@@ -291,7 +291,9 @@ impl Details {
             Some(NodeMark::Replaces { replaces }) => replaces.hash_into(hasher.text("replaces")),
             None => {}
         }
-        keys.into_iter().for_each(|keys| keys.hash_into(hasher));
+        if let Some(keys) = keys {
+            keys.hash_into(hasher);
+        }
     }
 
     pub(crate) fn read(from: &mut ValueReader<'_>) -> Option<Self> {

@@ -244,7 +244,9 @@ impl Encumbrances {
 impl FromIterator<AccountEvent> for Encumbrances {
     fn from_iter<I: IntoIterator<Item = AccountEvent>>(marks: I) -> Self {
         let mut all = Self::default();
-        marks.into_iter().for_each(|mark| all.apply(mark));
+        for mark in marks {
+            all.apply(mark);
+        }
         all
     }
 }

@@ -236,7 +236,9 @@ impl Operation {
         for Self { id, action } in groups.iter().flatten() {
             prefetch_next_batch::<Self>(id);
             to.row(5).number(action.kind().into()).bytes(&id.to_bytes());
-            action.accounts().into_iter().for_each(|account| account.write(to));
+            for account in action.accounts() {
+                account.write(to);
+            }
             to.number(action.amount().units());
         }
     }

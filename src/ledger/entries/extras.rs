@@ -255,7 +255,9 @@ impl Extras {
                 offset += count as usize;
             }
         }
-        more.details.into_iter().for_each(|(seq, details)| self.insert(seq, details));
+        for (seq, details) in more.details {
+            self.insert(seq, details);
+        }
     }
 
     /// Removes the times if none is known, so that equal values have one form.

@@ -42,7 +42,7 @@ impl ExpiryRule {
         let covers =
             |rule: &&Self| account.name().starts_with(&*rule.prefix) && units.is_one_unit(account, rule.rest_to);
         let is_rest = rules.iter().any(|rule| rule.rest_to == account);
-        rules.iter().rfind(covers).filter(|_| !is_rest)
+        if is_rest { None } else { rules.iter().rfind(covers) }
     }
 
     /// Returns the end of an account that is opened at `now_ms`, if the rule gives it one.

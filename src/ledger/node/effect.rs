@@ -253,6 +253,7 @@ impl fmt::Display for HaltReason {
                      store was lost, or this is the wrong one. Check its directory or address, and that no other \
                      process of this node is running. "
                 )?;
+
                 if *nothing_settled {
                     write!(
                         f,

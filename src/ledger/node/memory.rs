@@ -244,7 +244,9 @@ impl Memory {
             self.shelves.at(place).prefetch();
             self.fullest.0.prefetch(place);
         }
-        shelves.for_each(|place| self.shelves.at(place).prefetch_end());
+        for place in shelves {
+            self.shelves.at(place).prefetch_end();
+        }
     }
 
     /// Returns the content and the outcome of a request out of an existing account.
@@ -358,7 +360,9 @@ impl Memory {
         self.shelves.find_all(accounts.map(|[from, _]| [from, from]), &mut found);
         let shelves = found.iter().filter_map(|[shelf, _]| *shelf);
         self.prefetch(shelves.clone());
-        shelves.for_each(|place| self.shelves.at(place).prefetch_front());
+        for place in shelves {
+            self.shelves.at(place).prefetch_front();
+        }
     }
 
     /// Remembers the approval of a settled entry, unless its id is already forgotten.
@@ -554,8 +558,12 @@ impl Memory {
         // A shelf forgets a quarter of its ids at once. Its part must remain.
         let quota = self.capacity / 2 / (self.shelves.len() + 1);
         let mut candidates = self.fullest.0.sample_above(quota + quota / 3, EVICTION_SAMPLE);
-        candidates.iter().filter_map(|shelf| shelf.place()).for_each(|place| self.shelves.at(place).prefetch());
-        candidates.iter().filter_map(|shelf| shelf.place()).for_each(|place| self.shelves.at(place).prefetch_front());
+        for place in candidates.iter().filter_map(|shelf| shelf.place()) {
+            self.shelves.at(place).prefetch();
+        }
+        for place in candidates.iter().filter_map(|shelf| shelf.place()) {
+            self.shelves.at(place).prefetch_front();
+        }
         candidates.sort_by_cached_key(|place| {
             let shelf = place.place().map_or(&self.shared, |place| self.shelves.at(place));
             shelf.eviction_bound((self.fullest.0.size(*place) as usize).div_ceil(4))

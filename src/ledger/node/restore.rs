@@ -91,7 +91,9 @@ impl Restored {
         restored.apply_logs(unsettled.collect());
 
         let event = |entry: &Entry| AccountEvent::of(&entry.operation, newest[&entry.origin].extras.details(entry.seq));
-        restored.applied.iter().filter_map(event).for_each(|event| restored.encumbrances.apply(event));
+        for event in restored.applied.iter().filter_map(event) {
+            restored.encumbrances.apply(event);
+        }
         restored
     }
 

@@ -45,12 +45,15 @@ impl SettledAt {
     /// Returns the last seq and the height of the last block that ends at `seq` or below. If that block is forgotten,
     /// returns the last forgotten seq, and the height just below the first known block.
     pub fn last_up_to(&self, seq: Seq) -> (Seq, Height) {
-        let before_first = || {
-            let first = self.heights.first_key_value().filter(|_| self.forgotten > Seq(0));
-            (self.forgotten, first.map_or(Height(0), |(_, height)| Height(height.0.saturating_sub(1))))
+        if let Some((last, height)) = self.heights.range(..=seq).next_back() {
+            return (*last, *height);
+        }
+
+        let before_first = match self.heights.first_key_value() {
+            Some((_, first)) if self.forgotten > Seq(0) => Height(first.0.saturating_sub(1)),
+            _ => Height(0),
         };
-        let found = self.heights.range(..=seq).next_back();
-        found.map_or_else(before_first, |(last, height)| (*last, *height))
+        (self.forgotten, before_first)
     }
 
     /// Returns the blocks that end at `seq` or below, each as its last seq and its height.
@@ -84,7 +87,9 @@ impl FromIterator<(Seq, Height)> for SettledAt {
     /// Records blocks, in their order.
     fn from_iter<T: IntoIterator<Item = (Seq, Height)>>(blocks: T) -> Self {
         let mut settled_at = Self::default();
-        blocks.into_iter().for_each(|(last, height)| settled_at.note(last, height));
+        for (last, height) in blocks {
+            settled_at.note(last, height);
+        }
         settled_at
     }
 }

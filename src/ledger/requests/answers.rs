@@ -210,10 +210,18 @@ impl Answers {
     /// Adds `offset` to all numbers.
     #[must_use]
     pub fn numbered_from(mut self, offset: u64) -> Self {
-        self.runs.iter_mut().for_each(|run| run.number += offset);
-        self.facts.iter_mut().for_each(|(number, _)| *number += offset);
-        self.repeated.0.iter_mut().for_each(|(number, _)| *number += offset);
-        self.known_ids.0.iter_mut().for_each(|number| *number += offset);
+        for run in &mut self.runs {
+            run.number += offset;
+        }
+        for (number, _) in &mut self.facts {
+            *number += offset;
+        }
+        for (number, _) in &mut self.repeated.0 {
+            *number += offset;
+        }
+        for number in &mut self.known_ids.0 {
+            *number += offset;
+        }
         self
     }
 
@@ -233,7 +241,9 @@ impl Answers {
             }
             if let Some((_, answers)) = batches.last_mut() {
                 answers.push(index.into(), answer);
-                facts.into_iter().for_each(|facts| answers.describe(index.into(), facts));
+                if let Some(facts) = facts {
+                    answers.describe(index.into(), facts);
+                }
             }
         }
         batches
@@ -243,7 +253,9 @@ impl Answers {
 impl FromIterator<(u64, Answer)> for Answers {
     fn from_iter<I: IntoIterator<Item = (u64, Answer)>>(numbered: I) -> Self {
         let mut answers = Self::default();
-        numbered.into_iter().for_each(|(number, answer)| answers.push(number, answer));
+        for (number, answer) in numbered {
+            answers.push(number, answer);
+        }
         answers
     }
 }

@@ -62,7 +62,10 @@ pub enum Source {
 impl Source {
     /// Returns the source of an entry of this amount. A release spends nothing, and has its hold in its key (K1).
     pub(crate) fn of(details: &Details, amount: Amount) -> Self {
-        details.from_hold.filter(|_| !details.is_hold(amount)).map_or(Self::Balance, Self::Hold)
+        match details.from_hold {
+            Some(hold) if !details.is_hold(amount) => Self::Hold(hold),
+            _ => Self::Balance,
+        }
     }
 }
 

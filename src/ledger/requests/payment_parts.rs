@@ -127,7 +127,9 @@ mod tests {
     /// Returns the parts that each entry of a log belongs to, as the amounts.
     fn amounts_around(log: &[(TransferId, &str, &str, u64, Details)]) -> Vec<Vec<u64>> {
         let mut extras = Extras::default();
-        (1..).zip(log).for_each(|(seq, entry)| extras.put(Seq(seq), entry.4.clone()));
+        for (seq, entry) in (1..).zip(log) {
+            extras.put(Seq(seq), entry.4.clone());
+        }
         let operation_at = |seq: Seq| {
             let (id, from, to, amount, _) = log.get(usize::try_from(seq.0 - 1).unwrap())?;
             let (from, to, amount) = (from.parse().unwrap(), to.parse().unwrap(), Amount::new(*amount));

@@ -29,8 +29,10 @@ impl SiteLimits {
     /// Returns the amount of an entry of `daily`, if that is one in this unit of the bank.
     pub(crate) fn read_daily(written: &str, unit: Unit, units: &UnitTable) -> Option<Amount> {
         let name = written.trim_matches(|c: char| !c.is_ascii_alphabetic());
-        let amount = written.parse().ok().or_else(|| unit.read_setting(written, written.contains('.')).ok());
-        amount.filter(|_| unit == units.own() || name.eq_ignore_ascii_case(unit.name()))
+        if unit != units.own() && !name.eq_ignore_ascii_case(unit.name()) {
+            return None;
+        }
+        written.parse().ok().or_else(|| unit.read_setting(written, written.contains('.')).ok())
     }
 }
 

@@ -128,8 +128,11 @@ impl WholeBalance {
     /// Returns the amount that the account can spend at the sites that answered, less its debts: 0 if it is frozen,
     /// closed or expired.
     pub fn can_spend(&self) -> Amount {
-        let parts = self.current_parts().filter(|_| self.state.is_open() && !self.is_expired);
-        let free = sum(parts.map(|part| part.amount.checked_sub(part.held).unwrap_or_default()));
+        if !self.state.is_open() || self.is_expired {
+            return Amount::ZERO;
+        }
+
+        let free = sum(self.current_parts().map(|part| part.amount.checked_sub(part.held).unwrap_or_default()));
         free.checked_sub(self.owed).unwrap_or_default()
     }
 

@@ -14,7 +14,8 @@ impl<'a> ValueReader<'a> {
     /// Reads a value, which must fill `bytes` completely.
     pub(crate) fn read<T>(bytes: &'a [u8], value: impl FnOnce(&mut Self) -> Option<T>) -> Option<T> {
         let mut reader = Self(bytes);
-        value(&mut reader).filter(|_| reader.0.is_empty())
+        let value = value(&mut reader)?;
+        reader.0.is_empty().then_some(value)
     }
 
     /// Reads the beginning of a struct with this number of fields.

@@ -61,7 +61,9 @@ impl NamePacker {
     pub(crate) fn reorder(&mut self, names: &mut [PackedName]) {
         let mut rests = Vec::with_capacity(self.rests.len());
         for chunk in names.chunks_mut(PREFETCHED) {
-            chunk.iter().for_each(|name| prefetch_index(&self.rests, name.rest as usize));
+            for name in chunk.iter() {
+                prefetch_index(&self.rests, name.rest as usize);
+            }
             for name in chunk {
                 let rest = self.rest(name);
                 name.rest = position(rests.len());

@@ -64,9 +64,13 @@ impl<const N: usize> std::hash::Hash for Name<N> {
     fn hash<H: std::hash::Hasher>(&self, state: &mut H) {
         // Numbers are quicker to hash than a slice.
         let (start, rest) = self.parts();
-        start.iter().for_each(|part| state.write_u128(u128::from_le_bytes(*part)));
+        for part in start {
+            state.write_u128(u128::from_le_bytes(*part));
+        }
         if self.is_long() {
-            rest.iter().for_each(|part| state.write_u128(u128::from_le_bytes(*part)));
+            for part in rest {
+                state.write_u128(u128::from_le_bytes(*part));
+            }
         }
     }
 }

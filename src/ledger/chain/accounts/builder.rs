@@ -68,7 +68,9 @@ fn table<V>(packer: NamePacker, by_place: Vec<PackedName>, values: Vec<V>, order
         let places = (first..values.len().min(first + LOOKUP_BATCH)).map(Place::new);
         hashes
             .extend(places.clone().map(|place| names.hash(&names.get(place))).inspect(|hash| by_hash.prefetch(*hash)));
-        hashes.drain(..).zip(places).for_each(|(hash, place)| by_hash.insert(hash, place));
+        for (hash, place) in hashes.drain(..).zip(places) {
+            by_hash.insert(hash, place);
+        }
     }
     names.by_hash = by_hash;
     Accounts { names: names.into(), values, order: SortedPlaces::from_sorted(order), ..Accounts::new() }

@@ -162,12 +162,16 @@ impl<V: Copy> Changes<V> {
             }
             visit(&account, *value);
         }
-        added.for_each(|(new, value)| visit(new, *value));
+        for (new, value) in added {
+            visit(new, *value);
+        }
     }
 
     /// Applies the changes to the table of the overlay.
     pub(in crate::ledger) fn apply(self, base: &mut Accounts<V>) {
-        self.changed.into_iter().for_each(|(place, value)| *base.at_mut(place) = value);
+        for (place, value) in self.changed {
+            *base.at_mut(place) = value;
+        }
         for (account, value) in self.added {
             base.insert(account, value);
         }

@@ -53,7 +53,9 @@ impl Slots {
     pub(super) fn insert(&mut self, hash: u32, place: Place) {
         if 4 * (self.len + 1) > 3 * self.slots.len() {
             let old = std::mem::replace(self, Self::with_capacity(capacity_for(self.len + 1)));
-            old.slots.into_iter().flatten().for_each(|(hash, place)| self.insert(hash, place));
+            for (hash, place) in old.slots.into_iter().flatten() {
+                self.insert(hash, place);
+            }
         }
         let mut slot = self.first(hash);
         while self.slots[slot].is_some() {

@@ -135,8 +135,12 @@ impl Schedules {
     /// Returns the state of a checkpoint.
     pub(crate) fn of_rows(ends: &[(AccountId, EndRecord)], refills: &[(AccountId, Refill)]) -> Self {
         let mut all = Self { ends: Accounts::with_room_for(ends.len()), refills: Accounts::new() };
-        ends.iter().for_each(|(account, end)| put(&mut all.ends, *account, *end));
-        refills.iter().for_each(|(account, refill)| put(&mut all.refills, *account, refill.clone()));
+        for (account, end) in ends {
+            put(&mut all.ends, *account, *end);
+        }
+        for (account, refill) in refills {
+            put(&mut all.refills, *account, refill.clone());
+        }
         all
     }
 }

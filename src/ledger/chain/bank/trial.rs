@@ -127,8 +127,10 @@ impl<'a> Trial<'a> {
 
     /// Returns the watermark of a current node.
     pub(super) fn watermark(&self, origin: NodeId) -> Result<Seq, BlockFault> {
-        let watermark = self.bank.watermarks.get(&origin).filter(|_| self.bank.members.home_of(origin) == origin);
-        watermark.copied().ok_or(BlockFault::UnknownOrigin { origin })
+        match self.bank.watermarks.get(&origin) {
+            Some(watermark) if self.bank.members.home_of(origin) == origin => Ok(*watermark),
+            _ => Err(BlockFault::UnknownOrigin { origin }),
+        }
     }
 
     /// Checks that all nodes in `known` are current nodes.
@@ -167,9 +169,11 @@ impl<'a> Trial<'a> {
                 let is_new =
                     !self.bank.watermarks.contains_key(&node) && self.bank.members.has_room(nodes, self.bank.level());
                 let fits = is_new && (addition.address.is_none() || self.bank.members.voters().is_some());
+                if !fits {
+                    return Err(fault);
+                }
 
-                let members = self.bank.members.after_addition(addition, height, nodes).filter(|_| fits);
-                self.members = Some(members.ok_or(fault)?);
+                self.members = Some(self.bank.members.after_addition(addition, height, nodes).ok_or(fault)?);
                 self.watermarks.insert(node, Seq(0));
             }
             Change::Remove(removal) => {
@@ -219,12 +223,16 @@ impl<'a> Trial<'a> {
             hasher.text(origin.as_str()).number(seq.0);
         }
 
-        members.iter().for_each(|members| members.hash_into(&mut hasher));
+        if let Some(members) = &members {
+            members.hash_into(&mut hasher);
+        }
         let units = rules.totals.units();
         if units.own() != bank.unit() {
             units.own().hash_into(&mut hasher);
         }
-        units.further()[bank.units().further().len()..].iter().for_each(|added| added.hash_into(&mut hasher));
+        for added in &units.further()[bank.units().further().len()..] {
+            added.hash_into(&mut hasher);
+        }
 
         let marks: Vec<_> = match block.level() >= LEVEL_WITH_UNIT {
             true => {
@@ -232,9 +240,13 @@ impl<'a> Trial<'a> {
             }
             false => Vec::new(),
         };
-        marks.iter().for_each(|mark| mark.hash_into(&mut hasher));
+        for mark in &marks {
+            mark.hash_into(&mut hasher);
+        }
         let schedules: Vec<_> = ScheduleEvent::all_in(block).collect();
-        schedules.iter().for_each(|event| event.hash_into(&mut hasher));
+        for event in &schedules {
+            event.hash_into(&mut hasher);
+        }
         if let Some(Change::Expiry(rule)) = block.change() {
             rule.hash_into(&mut hasher);
         }

@@ -70,7 +70,9 @@ impl Block {
         to.begin(5 + u8::from(!self.extras.is_empty()) + u8::from(self.change.is_some()));
         to.name("height").number(self.height.0).name("parent").value(&self.parent).name("state").value(&self.state);
         to.name("runs").rows(self.runs.len(), 0);
-        self.runs.iter().for_each(|run| run.write(to));
+        for run in &self.runs {
+            run.write(to);
+        }
         if !self.extras.is_empty() {
             to.name("extras").value(&self.extras);
         }

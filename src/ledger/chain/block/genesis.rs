@@ -193,7 +193,9 @@ impl Genesis {
         }
         if !further.is_empty() {
             hasher.number(further.len() as u64);
-            further.iter().for_each(|unit| unit.hash_into(&mut hasher));
+            for unit in further {
+                unit.hash_into(&mut hasher);
+            }
         }
 
         hasher.number(nodes.len() as u64);

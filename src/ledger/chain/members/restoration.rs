@@ -72,7 +72,7 @@ impl Members {
 
     /// Returns the nodes that begin a restored bank, until a block changes its members.
     pub(crate) fn founders_after_restore(&self) -> Option<&BTreeSet<NodeId>> {
-        self.restored_founders().filter(|_| self.changed == Height(0))
+        if self.changed == Height(0) { self.restored_founders() } else { None }
     }
 
     /// Returns true if the node has begun a restored bank with a store that no block names yet.

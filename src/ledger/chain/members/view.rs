@@ -95,7 +95,7 @@ impl View<'_> {
     }
 
     fn may_leave(&self, node: NodeId, heir: NodeId, runs: bool) -> Result<(), MemberObjection> {
-        let lost = self.lost_majority(node).filter(|_| node != self.me);
+        let lost = if node == self.me { None } else { self.lost_majority(node) };
         first_objection([
             (!self.nodes.contains(&node), MemberObjection::Unknown(node)),
             (!self.nodes.contains(&heir), MemberObjection::Unknown(heir)),

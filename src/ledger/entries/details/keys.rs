@@ -174,7 +174,9 @@ impl StoredKeys {
         if let Some(due) = due {
             hasher.text(due.name());
         }
-        schedule.into_iter().for_each(|schedule| schedule.hash_into(hasher));
+        if let Some(schedule) = schedule {
+            schedule.hash_into(hasher);
+        }
         if !metadata.is_empty() {
             hasher.text(metadata.as_stored());
         }
@@ -220,7 +222,7 @@ impl Details {
             (ReferenceKind::Schedule, Some(schedule)) => schedule.fingerprint(),
             _ => amount,
         };
-        let reference = self.reference_key().filter(|_| uses_reference).map(|key| (key, number()));
+        let reference = if uses_reference { self.reference_key().map(|key| (key, number())) } else { None };
         let order = self.order_key.map(|OrderKey(key, legs)| (format!("order\n{key:x}").into(), Amount::new(legs)));
         reference.into_iter().chain(order)
     }

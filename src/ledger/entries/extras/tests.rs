@@ -40,7 +40,9 @@ fn times_and_details_stay_with_their_entries_when_a_log_is_cut_and_joined() {
                     for _ in 0..count {
                         let seq = first.plus(model.len() as u64);
                         let text = (below(4) == 0).then(|| note(&seq.to_string()));
-                        text.iter().for_each(|text| extras.put(seq, text.clone()));
+                        if let Some(text) = &text {
+                            extras.put(seq, text.clone());
+                        }
                         model.push((time, text));
                     }
                 }

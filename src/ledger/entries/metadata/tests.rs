@@ -87,7 +87,9 @@ fn other_metadata_changes_the_hash_but_is_still_a_retry() {
 #[test]
 fn an_entry_with_metadata_takes_the_room_of_five_in_a_block() {
     let mut extras = Extras::default();
-    (1..=3).for_each(|seq| extras.put(Seq(seq), details_with(Metadata::largest())));
+    for seq in 1..=3 {
+        extras.put(Seq(seq), details_with(Metadata::largest()));
+    }
 
     assert_eq!(extras.room(Seq(1), 4), 16);
     assert_eq!([1, 9, 10, 14, 15, 16].map(|room| extras.within(Seq(1), 4, room)), [1, 1, 2, 2, 3, 4]);

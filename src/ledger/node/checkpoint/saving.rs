@@ -135,13 +135,27 @@ impl Saving {
 
         if let Some(other_rows) = self.other_rows.take() {
             let Checkpoint { settled, holds, states, debts, successors, expiry_rules, newest_ids, .. } = other_rows;
-            newest_ids.into_iter().for_each(|newest| self.reserve_row().newest_ids.push(newest));
-            expiry_rules.into_iter().for_each(|rule| self.reserve_row().expiry_rules.push(rule));
-            settled.into_iter().for_each(|block| self.reserve_row().settled.push(block));
-            holds.into_iter().for_each(|hold| self.reserve_row().holds.push(hold));
-            states.into_iter().for_each(|state| self.reserve_row().states.push(state));
-            debts.into_iter().for_each(|debt| self.reserve_row().debts.push(debt));
-            successors.into_iter().for_each(|pair| self.reserve_row().successors.push(pair));
+            for newest in newest_ids {
+                self.reserve_row().newest_ids.push(newest);
+            }
+            for rule in expiry_rules {
+                self.reserve_row().expiry_rules.push(rule);
+            }
+            for block in settled {
+                self.reserve_row().settled.push(block);
+            }
+            for hold in holds {
+                self.reserve_row().holds.push(hold);
+            }
+            for state in states {
+                self.reserve_row().states.push(state);
+            }
+            for debt in debts {
+                self.reserve_row().debts.push(debt);
+            }
+            for pair in successors {
+                self.reserve_row().successors.push(pair);
+            }
         }
 
         // The ids need no snapshot: a settled entry never changes, and a stored horizon covers any id that is forgotten

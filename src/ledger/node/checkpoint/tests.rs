@@ -25,7 +25,9 @@ fn state(genesis: &Genesis, blocks: u64) -> (Bank, Memory, SettledAt) {
     for number in 0..blocks {
         let first = bank.watermark(node("A")).next();
         let run = Run { origin: node("A"), first, operations: vec![transfer(first.0), transfer(first.0 + 1)] };
-        run.entries().for_each(|entry| memory.approved(bank.balances(), &entry.operation, entry.seq));
+        for entry in run.entries() {
+            memory.approved(bank.balances(), &entry.operation, entry.seq);
+        }
         let block = Block::new(Height(number + 1), bank.tip(), bank.state(), vec![run]).unwrap();
         bank.advance(bank.check(&block).unwrap());
         settled_at.note(bank.watermark(node("A")), block.height());

@@ -234,8 +234,9 @@ impl Book {
 
     /// Returns the position of an account that the log opens, if no block can change its unit (A3).
     pub(super) fn new_place(&self, account: AccountId) -> Option<Place> {
-        let has_final_unit = || UnitWord::of(account).is_none_or(|word| self.final_words.0.contains(&word));
-        self.opening.get(&account).copied().filter(|_| has_final_unit())
+        let place = *self.opening.get(&account)?;
+        let has_final_unit = UnitWord::of(account).is_none_or(|word| self.final_words.0.contains(&word));
+        has_final_unit.then_some(place)
     }
 
     /// Adds the accounts and units that the bank has got since the last call. Accounts that the log has opened keep

@@ -114,8 +114,10 @@ impl Clock {
     /// Sets the time of the machine's clock, and with it the wall clock.
     pub(super) fn set_machine_ms(&mut self, machine_ms: u64) {
         self.machine_ms = Some(machine_ms);
-        let shop_time = self.shop_time.as_ref().filter(|_| !self.is_shared);
-        self.wall_ms = shop_time.map_or(machine_ms, |time| time.time_ms(machine_ms, self.now));
+        self.wall_ms = match &self.shop_time {
+            Some(time) if !self.is_shared => time.time_ms(machine_ms, self.now),
+            _ => machine_ms,
+        };
         // A shop that only guesses the time accepts all ids, because the guess may be days behind the tills' clocks.
         self.newest = if self.is_guess() { u128::MAX.into() } else { newest_at(self.wall_ms) };
     }
@@ -218,7 +220,9 @@ impl Clock {
 
     /// Returns the time for a new entry. A shop remembers if that is a guess.
     pub(super) fn date_entry(&mut self) -> u64 {
-        if let Some(time) = self.shop_time.as_mut().filter(|_| self.machine_ms.is_some()) {
+        if self.machine_ms.is_some()
+            && let Some(time) = &mut self.shop_time
+        {
             time.record_entry(self.wall_ms, self.now);
         }
         self.wall_ms
@@ -246,9 +250,15 @@ impl Clock {
 
     /// Sets the time of a shop to the median of the voters' clocks, once it knows a majority of them.
     fn follow_voters(&mut self, local: &LocalBank) {
-        let Some(machine_ms) = self.machine_ms.filter(|_| self.shop_time.is_some()) else { return };
+        if self.shop_time.is_none() {
+            return;
+        }
+        let Some(machine_ms) = self.machine_ms else { return };
+
         let times = self.times_of_voters(local);
-        if let Some(time) = self.shop_time.as_mut().filter(|_| times.len() >= local.voters.majority()) {
+        if times.len() >= local.voters.majority()
+            && let Some(time) = &mut self.shop_time
+        {
             time.follow(&times, self.wall_ms, self.now);
         }
         self.set_machine_ms(machine_ms);

@@ -35,7 +35,7 @@ struct LogSummary {
 impl Home {
     /// Returns when the home looks for sweeps and refills next.
     pub(super) fn next_due_turn(&self) -> Option<Deadline> {
-        self.agenda.next_turn(&self.local).filter(|_| !self.is_halted())
+        if self.is_halted() { None } else { self.agenda.next_turn(&self.local) }
     }
 
     /// Does a bounded number of chores if the next turn is due, and schedules the turn after it.
@@ -80,7 +80,7 @@ impl Home {
     /// Returns the time of the voters, if this home may sweep and refill now.
     fn time_for_due_work(&self) -> Option<u64> {
         let may_work = self.is_deciding() && !self.is_draining() && !self.links.is_cut_off(&self.local);
-        self.clock.voters_ms(&self.local).filter(|_| may_work)
+        if may_work { self.clock.voters_ms(&self.local) } else { None }
     }
 
     /// Returns the time of the voters, or else that of this node.
@@ -159,7 +159,11 @@ impl Home {
             NextStep::Sweep(entry) => self.sweep_account(step, at, entry, voters_ms),
             // The block of this entry puts the next refill on the agenda.
             NextStep::Refill(entry) => _ = self.append_own(step, entry),
-            NextStep::MoveRefill(entries) => (*entries).into_iter().for_each(|entry| _ = self.append_own(step, entry)),
+            NextStep::MoveRefill(entries) => {
+                for entry in *entries {
+                    self.append_own(step, entry);
+                }
+            }
         }
         true
     }
@@ -227,8 +231,11 @@ impl Home {
         let is_plain = !details.has_terms() && details.refund_of.is_none();
         let may_refill = self.local.is_home_of(request.to) && !self.limited.is_limited();
         let is_refill = self.repetitions.is_refill(request.from, request.id) && is_plain && may_refill;
-        let refill = self.local.refill_of(request.to).filter(|_| is_refill)?;
+        if !is_refill {
+            return None;
+        }
 
+        let refill = self.local.refill_of(request.to)?;
         let next_ms = if refill.next_ms <= time_ms { refill.next_period_ms(time_ms) } else { refill.next_ms };
         Some(Details { due: Some(DueMark::Refill), schedule: Some(Schedule::NextRefill(next_ms).into()), ..details })
     }

@@ -125,7 +125,7 @@ impl Home {
 
     /// Returns when this home asks other sites for money that its parts owe, if it does.
     pub(super) fn next_debt_request(&self) -> Option<Deadline> {
-        self.repayments.next_request(&self.local).filter(|_| self.may_request_funds())
+        if self.may_request_funds() { self.repayments.next_request(&self.local) } else { None }
     }
 
     /// Asks the other sites for the money that parts owe, if it is time (A6).

@@ -102,14 +102,17 @@ impl LimitedSites {
             own.limits = by_site.get(&local.me).cloned().unwrap_or_default();
         }
 
-        budgets.values_mut().chain(own).for_each(|budget| budget.limited_sites = listed.clone());
+        for budget in budgets.values_mut().chain(own) {
+            budget.limited_sites = listed.clone();
+        }
         self.resolve_site_limits(local);
     }
 
     /// Converts the configured limits to amounts in the bank's current units.
     pub(super) fn resolve_site_limits(&mut self, local: &LocalBank) {
-        let budgets = self.budgets.values_mut().chain(&mut self.own);
-        budgets.for_each(|budget| budget.read_limits(local.bank.units()));
+        for budget in self.budgets.values_mut().chain(&mut self.own) {
+            budget.read_limits(local.bank.units());
+        }
     }
 
     /// Charges the entries of the next block to the allowances of their sites. Call this before the block is applied.
@@ -199,20 +202,24 @@ impl LimitedSites {
         let (allowed, obstacle) = screen(&local.bank, site, budget, log);
         cut.extend((obstacle.is_some() || log.truncated).then_some(site));
 
-        match obstacle.filter(|_| local.bank.has_node(site) && !local.is_shop()) {
-            Some(obstacle) => {
-                self.cut_logs.insert(site, CutLog { log: log.clone(), obstacle, is_held: true });
-                self.record_backlog(local, links, site, log.last().unwrap_or_default());
-            }
-            None => drop(self.cut_logs.remove(&site)),
+        if let Some(obstacle) = obstacle
+            && local.bank.has_node(site)
+            && !local.is_shop()
+        {
+            self.cut_logs.insert(site, CutLog { log: log.clone(), obstacle, is_held: true });
+            self.record_backlog(local, links, site, log.last().unwrap_or_default());
+        } else {
+            self.cut_logs.remove(&site);
         }
         Some(allowed)
     }
 
     /// Returns the requests for money that a limited site may make.
     pub(super) fn allowed_lacks(&mut self, local: &LocalBank, site: NodeId, mut lacks: Vec<Lack>) -> Vec<Lack> {
-        let is_held = self.is_held(site);
-        let Some(budget) = self.budgets.get_mut(&site).filter(|_| !is_held) else { return Vec::new() };
+        if self.is_held(site) {
+            return Vec::new();
+        }
+        let Some(budget) = self.budgets.get_mut(&site) else { return Vec::new() };
 
         lacks.truncate(LACKS_MAX);
         lacks.retain(|lack| local.bank.home_of(lack.to) == site && budget.allows(&local.bank, site, lack.from));

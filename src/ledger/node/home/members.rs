@@ -203,7 +203,9 @@ impl Home {
     /// Records a vote that this node cast before its start.
     #[must_use]
     pub fn having_voted_for(mut self, block: Option<&Block>) -> Self {
-        block.into_iter().for_each(|block| self.note_own_removal(block));
+        if let Some(block) = block {
+            self.note_own_removal(block);
+        }
         self
     }
 

@@ -47,7 +47,7 @@ fn should_forget_oldest(len: usize, oldest: Option<Height>, newest: Option<Heigh
 impl Described {
     /// Returns the key of the reference that the payer uses with this request.
     pub(super) fn reference_key(&self) -> Option<Cow<'_, str>> {
-        self.details.reference_key().filter(|_| self.details.uses_reference(self.request.amount))
+        if self.details.uses_reference(self.request.amount) { self.details.reference_key() } else { None }
     }
 
     fn refund_key(&self) -> Option<RefundKey> {
@@ -175,12 +175,13 @@ impl References {
             used.height = Some(height);
 
             // A refund has a second copy in `refunds`.
-            let refunds = used.refund_of.and_then(|payment| self.refunds.get_mut(&(used.from, payment)));
-            refunds
-                .into_iter()
-                .flatten()
-                .filter(|refund| refund.seq == used.seq)
-                .for_each(|refund| refund.height = used.height);
+            if let Some(payment) = used.refund_of
+                && let Some(refunds) = self.refunds.get_mut(&(used.from, payment))
+            {
+                for refund in refunds.iter_mut().filter(|refund| refund.seq == used.seq) {
+                    refund.height = used.height;
+                }
+            }
             self.settled += 1;
         }
 
@@ -220,8 +221,9 @@ impl References {
         // A node that has taken over another node's accounts can have several parts of one account (R18).
         let at_this_home = || {
             let whole = (self.has_remote_parts || account.is_remote_part()).then(|| bank.whole_of(account))?;
-            let sites = bank.watermarks().keys().filter(|_| bank.balance(whole).is_some());
-            whole.at_each(sites.copied()).find_map(|part| self.recent.find(part, key))
+            // An account that is not in the chain has no parts.
+            bank.balance(whole)?;
+            whole.at_each(bank.watermarks().keys().copied()).find_map(|part| self.recent.find(part, key))
         };
         match past.used.or_else(at_this_home) {
             Some(used) => Ok(Some(used)),

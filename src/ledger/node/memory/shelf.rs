@@ -128,8 +128,12 @@ impl Shelf {
 
     /// Prefetches the horizon and the oldest approval, which forgetting reads.
     pub(super) fn prefetch_front(&self) {
-        self.rare.as_deref().into_iter().for_each(prefetch);
-        self.recent.front().into_iter().for_each(prefetch);
+        if let Some(rare) = self.rare.as_deref() {
+            prefetch(rare);
+        }
+        if let Some(oldest) = self.recent.front() {
+            prefetch(oldest);
+        }
     }
 
     /// Returns the largest forgotten id.
@@ -232,7 +236,11 @@ impl Shelf {
             if !advance(cursor, *id) {
                 return false;
             }
-            outcome.seq().filter(|approved| *approved <= seq).into_iter().for_each(|seq| visit(seq, *id, *content));
+            if let Some(approved) = outcome.seq()
+                && approved <= seq
+            {
+                visit(approved, *id, *content);
+            }
         }
 
         *cursor = ShelfCursor::default();
@@ -336,7 +344,10 @@ impl Shelf {
                 self.recent.drain(..run);
             }
 
-            let Some(key) = other.filter(|_| forgotten.count < count) else { break };
+            if forgotten.count >= count {
+                break;
+            }
+            let Some(key) = other else { break };
             forgotten.last = Some(key.0);
             forgotten.count += 1;
             forgotten.others.extend(self.remove_other(&key).map(|(_, outcome)| (key, outcome)));

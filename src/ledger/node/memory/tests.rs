@@ -108,7 +108,9 @@ fn one_old_refusal_does_not_keep_a_long_tail_of_records() {
     for id in 2..1_000u64 {
         let mut refusals = memory.carry_over();
         refusals.push(refusal(id.into(), "loud@A"));
-        refusals.iter().for_each(|refusal| memory.refused(refusal, true));
+        for refusal in &refusals {
+            memory.refused(refusal, true);
+        }
         memory.close_record();
         memory.trim(Seq(0));
         memory.drop_dead_records();
@@ -208,10 +210,9 @@ fn r10_counts_and_records_stay_true_whatever_is_decided_opened_and_forgotten() {
                 6..=11 if exists => approve(&mut memory, id, name, step),
                 12 if open.insert(from) => memory.give_shelves(&existing(), &BTreeSet::from([from])),
                 13 => {
-                    let carried = memory.carry_over();
-                    carried
-                        .iter()
-                        .for_each(|refusal| memory.refused(refusal, open.contains(&refusal.action.account())));
+                    for refusal in memory.carry_over() {
+                        memory.refused(&refusal, open.contains(&refusal.action.account()));
+                    }
                 }
                 14 => {
                     let _ = memory.drop_dead_records();
@@ -236,7 +237,9 @@ fn r10_only_as_much_is_forgotten_as_is_needed() {
     let left = |capacity, ids: [u128; 3]| {
         let mut memory = Memory::new(capacity);
         for (name, ids) in ["A", "x@A", "y@A"].into_iter().zip(ids) {
-            (1..=ids).for_each(|id| approve(&mut memory, id, name, id as u64));
+            for id in 1..=ids {
+                approve(&mut memory, id, name, id as u64);
+            }
         }
         memory.trim(Seq(u64::MAX));
         ["A", "x@A", "y@A"].map(|name| memory.shelves[&account(name)].len())
@@ -265,18 +268,26 @@ fn r10_a_burst_of_one_account_evicts_older_ids_of_others_first() {
         assert!(memory.len() <= 1_000);
     };
     let one_each = |memory: &mut Memory, pay: &mut dyn FnMut(&mut Memory, &str)| {
-        customers.iter().for_each(|customer| pay(memory, customer));
+        for customer in &customers {
+            pay(memory, customer);
+        }
     };
-    (0..300).for_each(|_| one_each(&mut memory, &mut pay));
+    for _ in 0..300 {
+        one_each(&mut memory, &mut pay);
+    }
     let payer = Some(account("payer@A"));
-    (0..150).for_each(|_| pay(&mut memory, "payer@A"));
+    for _ in 0..150 {
+        pay(&mut memory, "payer@A");
+    }
     assert_eq!(memory.horizon(payer), None);
     // A clock that is a year ahead only harms its own account, and only if its ids fill a quarter of the memory.
     let year = 1 << 100;
     for id in year..year + 100 {
         approve(&mut memory, id, "payer@A", id as u64);
     }
-    (0..300).for_each(|_| one_each(&mut memory, &mut pay));
+    for _ in 0..300 {
+        one_each(&mut memory, &mut pay);
+    }
     assert!(memory.horizon(payer) < Some(year.into()));
     for id in year + 100..year + 2_000 {
         approve(&mut memory, id, "payer@A", id as u64);

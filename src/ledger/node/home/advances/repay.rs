@@ -61,7 +61,10 @@ impl Repayments {
             && let Some(part) = self.due.pop_first()
         {
             let free = local.spendable(part).unwrap_or_default();
-            let Some(debt) = local.own_debts().of(part).next().filter(|_| free > Amount::ZERO) else { continue };
+            if free == Amount::ZERO {
+                continue;
+            }
+            let Some(debt) = local.own_debts().of(part).next() else { continue };
 
             let mark = Details { debt: Some(DebtMark::Repayment), ..Details::default() };
             return Some(OwnEntry::transfer(part, debt.float, free.min(debt.amount)).with_details(mark));

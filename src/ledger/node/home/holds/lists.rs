@@ -51,7 +51,7 @@ impl HoldLists {
             let listed = |seq: Seq| {
                 let operation = operation_at(seq)?;
                 let (account, to, amount) = operation.parts();
-                let position = extras.details(seq).filter(|_| amount == Amount::ZERO).and_then(position_in);
+                let position = if amount == Amount::ZERO { extras.details(seq).and_then(position_in) } else { None };
                 let position = position.and_then(|position| u8::try_from(position).ok());
                 let is_part =
                     matches!(operation.action, Action::Hold { .. }) && amount > Amount::ZERO || position.is_some();

@@ -76,11 +76,15 @@ impl Budget {
     pub(super) fn read_limits(&mut self, units: &UnitTable) {
         self.entries.limit = self.limits.entries;
         self.money.resize(units.iter().count(), Bucket::default());
-        self.money.iter_mut().zip(self.limits.daily_in(units)).for_each(|(money, limit)| money.limit = limit.units());
+        for (money, limit) in self.money.iter_mut().zip(self.limits.daily_in(units)) {
+            money.limit = limit.units();
+        }
     }
 
     pub(super) fn refill(&mut self, elapsed_ms: u64) {
-        self.money.iter_mut().chain([&mut self.entries]).for_each(|bucket| bucket.refill(elapsed_ms));
+        for bucket in self.money.iter_mut().chain([&mut self.entries]) {
+            bucket.refill(elapsed_ms);
+        }
     }
 
     /// Returns true if an account is the site's own, or may have a part there.
@@ -269,7 +273,9 @@ mod tests {
     fn a_limit_refills_evenly_and_never_above_one_day() {
         let mut bucket = Bucket { limit: 24, ..Bucket::default() };
         assert!(bucket.take(24));
-        (0..3_599).for_each(|_| bucket.refill(1_000));
+        for _ in 0..3_599 {
+            bucket.refill(1_000);
+        }
         assert_eq!(bucket.left(), 0);
         bucket.refill(1_000);
         assert_eq!(bucket.left(), 1);

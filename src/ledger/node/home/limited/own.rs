@@ -41,7 +41,9 @@ impl LimitedSites {
         notice: &AllowanceNotice,
     ) {
         self.last_seq = Some(notice.last_seq);
-        self.own.iter_mut().for_each(|budget| budget.use_at_least(notice.daily_percent));
+        if let Some(budget) = &mut self.own {
+            budget.use_at_least(notice.daily_percent);
+        }
         self.add_backlogs(local, links, &notice.backlogs);
     }
 

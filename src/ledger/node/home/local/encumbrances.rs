@@ -48,7 +48,9 @@ impl LocalBank {
     pub(in crate::ledger::node::home) fn cache_state(&mut self, account: AccountId) {
         let state = self.state_of(account);
         let parts = self.usable_parts(account).collect::<Vec<_>>();
-        parts.into_iter().for_each(|(_, at)| self.book.set_state(at, state));
+        for (_, at) in parts {
+            self.book.set_state(at, state);
+        }
         self.cache_end(account);
     }
 
@@ -57,7 +59,9 @@ impl LocalBank {
     pub(in crate::ledger::node::home) fn apply_event(&mut self, event: AccountEvent) {
         match &event {
             AccountEvent::Held((from, _), held) => {
-                self.own_usable_place(*from).into_iter().for_each(|at| self.book.reserve(at, held.amount));
+                if let Some(at) = self.own_usable_place(*from) {
+                    self.book.reserve(at, held.amount);
+                }
             }
             AccountEvent::Ended(id) => {
                 let (payer, _) = *id;
@@ -98,7 +102,9 @@ impl LocalBank {
 
         let states: Vec<_> = rebuilt.states().collect();
         self.encumbrances = rebuilt;
-        states.into_iter().for_each(|(account, _)| self.cache_state_of_whole(account));
+        for (account, _) in states {
+            self.cache_state_of_whole(account);
+        }
     }
 
     /// Marks the account of a frozen or closed part in the book. [`Self::copy_rules_to_parts`] must follow.
@@ -109,17 +115,23 @@ impl LocalBank {
             AccountState::Open => return,
             state => state,
         };
-        self.usable_place(whole).into_iter().for_each(|at| self.book.set_state(at, state));
+        if let Some(at) = self.usable_place(whole) {
+            self.book.set_state(at, state);
+        }
     }
 
     /// Gives all remote parts the state and the expiry flag of their accounts, in one pass over the parts.
     pub(super) fn copy_rules_to_parts(&mut self) {
         if self.encumbrances.states().next().is_some() || !self.bank.schedules().ends.is_empty() {
-            self.bank.remote_parts().for_each(|(part, whole)| self.book.copy_rules(whole, part));
+            for (part, whole) in self.bank.remote_parts() {
+                self.book.copy_rules(whole, part);
+            }
         }
 
         // The bank does not know the parts that only the log has opened.
         let new_parts: Vec<_> = self.book.openings().filter(|account| account.is_remote_part()).collect();
-        new_parts.into_iter().for_each(|part| self.cache_state(part));
+        for part in new_parts {
+            self.cache_state(part);
+        }
     }
 }

@@ -121,7 +121,11 @@ impl LocalBank {
         let in_chain = PartBalance { owed: self.bank.marks().debts().owed_by(part), ..in_chain };
 
         // A node that has taken over the accounts of another knows their balances only after its restart (R18).
-        let Some(spendable) = self.spendable(part).filter(|_| self.mode.is_ready()) else { return in_chain };
+        if !self.mode.is_ready() {
+            return in_chain;
+        }
+
+        let Some(spendable) = self.spendable(part) else { return in_chain };
         let held = self.encumbrances.held_of(part);
         PartBalance {
             amount: sum([spendable, held]),
@@ -149,7 +153,9 @@ impl LocalBank {
     pub(in crate::ledger::node::home) fn mark_parts_shared(&mut self, account: AccountId) {
         let parts: Vec<_> = self.bank.parts_of(account).collect();
         if parts.len() > 1 {
-            parts.into_iter().for_each(|(_, at)| self.book.mark_shared(at));
+            for (_, at) in parts {
+                self.book.mark_shared(at);
+            }
         }
     }
 

@@ -34,10 +34,11 @@ impl LocalBank {
         [from, to]: [&AccountId; 2],
         [debited, credited]: Places,
     ) -> TransferAccounts {
-        TransferAccounts {
-            from: debited.filter(|_| self.is_home_of(*from)).or_else(|| self.book.new_place(*from)),
-            to: credited.or_else(|| self.book.new_place(*to)),
-        }
+        let from = match debited {
+            Some(at) if self.is_home_of(*from) => Some(at),
+            _ => self.book.new_place(*from),
+        };
+        TransferAccounts { from, to: credited.or_else(|| self.book.new_place(*to)) }
     }
 
     /// Returns the *shelf* of the debit account, if that is known: the place at which the memory keeps its ids.
@@ -79,7 +80,7 @@ impl LocalBank {
     ) -> impl Iterator<Item = (AccountId, Place)> {
         let whole = self.bank.whole_of(account);
         let has_new_parts = self.book.has_openings() && self.bank.balance(whole).is_some();
-        let sites = self.bank.watermarks().keys().filter(move |_| has_new_parts);
+        let sites = if has_new_parts { self.bank.watermarks().keys() } else { Default::default() };
         let names = std::iter::once(whole).chain(whole.at_each(sites.copied()));
         self.bank.parts_of(account).chain(names.filter_map(|part| Some((part, self.book.new_place(part)?))))
     }

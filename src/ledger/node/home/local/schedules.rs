@@ -35,7 +35,11 @@ impl LocalBank {
     /// Returns true if all of a payment into a part goes to its debts.
     fn pays_debt(&self, part: AccountId, amount: Amount) -> bool {
         let owed = self.owed_by(part);
-        let Some(at) = self.usable_place(part).filter(|_| owed > Amount::ZERO) else { return false };
+        if owed == Amount::ZERO {
+            return false;
+        }
+
+        let Some(at) = self.usable_place(part) else { return false };
         sum([amount, self.part_spendable(part, at), self.in_transit_to(part)]) <= owed
     }
 
@@ -60,12 +64,17 @@ impl LocalBank {
     pub(in crate::ledger::node::home) fn cache_end(&mut self, part: AccountId) {
         let account = self.bank.whole_of(part);
         let has_end = self.has_unsettled_end(account) || self.bank.schedules().ends.place(account).is_some();
-        let Some(at) = self.usable_place(account).filter(|_| has_end) else { return };
+        if !has_end {
+            return;
+        }
+        let Some(at) = self.usable_place(account) else { return };
 
         self.book.mark_end(at);
         if self.book.is_shared(at) || self.book.has_openings() {
             let parts: Vec<_> = self.usable_parts(account).collect();
-            parts.into_iter().for_each(|(_, at)| self.book.mark_end(at));
+            for (_, at) in parts {
+                self.book.mark_end(at);
+            }
         }
     }
 
@@ -79,7 +88,9 @@ impl LocalBank {
     /// Computes ends and refills again, from the chain and the log.
     pub(in crate::ledger::node::home) fn rebuild_schedules(&mut self) {
         let ending = self.bank.schedules().ends.names().map(|account| ((), account));
-        self.bank.balances().places_of(ending).filter_map(|((), at)| at).for_each(|at| self.book.mark_end(at));
+        for at in self.bank.balances().places_of(ending).filter_map(|((), at)| at) {
+            self.book.mark_end(at);
+        }
         self.copy_rules_to_parts();
         self.apply_logged_schedules();
     }
@@ -92,6 +103,8 @@ impl LocalBank {
         let entries = self.log().zip(extras.times_ms()).zip(self.log_first().0..);
         let event = |((operation, time_ms), seq)| ScheduleEvent::of(operation, time_ms, extras.details(Seq(seq)));
         let events: Vec<_> = entries.filter_map(event).collect();
-        events.into_iter().for_each(|event| self.apply_schedule(event));
+        for event in events {
+            self.apply_schedule(event);
+        }
     }
 }

@@ -62,7 +62,8 @@ impl Home {
         began: ArrivalNumber,
         not_heard: Option<&BTreeSet<NodeId>>,
     ) -> Vec<Effect<HomeAction>> {
-        self.collection_done(began, not_heard.filter(|_| !self.has_change_to_propose()))
+        let not_heard = if self.has_change_to_propose() { None } else { not_heard };
+        self.collection_done(began, not_heard)
     }
 
     /// Returns true if a shop's own collection, for a change, has missed shops that a voter would have heard.
@@ -91,6 +92,9 @@ impl Home {
 
     /// Returns the shop that a block adds, if this process goes on after it.
     pub(crate) fn grows_by(&self, block: &Block) -> Option<NodeId> {
-        block.change().and_then(Change::added_site).filter(|_| self.membership.grows).map(|addition| addition.node)
+        if !self.membership.grows {
+            return None;
+        }
+        block.change().and_then(Change::added_site).map(|addition| addition.node)
     }
 }

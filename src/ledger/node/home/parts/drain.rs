@@ -115,8 +115,10 @@ impl Drain {
         let mut round = DrainRound::default();
         let mut asked = 0;
         for (from, to, amount) in moves {
-            let opener = opener.filter(|_| !to.is_some_and(|to| is_at_voter(local, to)));
-            if let Some(part) = opener.and_then(|voter| local.bank.whole_of(from).at(voter).ok()) {
+            if let Some(voter) = opener
+                && !to.is_some_and(|to| is_at_voter(local, to))
+                && let Ok(part) = local.bank.whole_of(from).at(voter)
+            {
                 asked += 1;
                 if asked <= OPENINGS_MAX && local.bank.balance(part).is_none() {
                     round.openings.push(Lack::drain_request(from, part, amount, clock.id_of_now()));

@@ -207,7 +207,7 @@ impl Judge<'_> {
 
         // `silent` is `Some` only if the sites that were heard have no more money to contribute, so that waiting for
         // them is useless. It then lists the sites that were not heard.
-        let silent = waited.not_heard.filter(|_| reached.as_ref().is_some_and(brings_no_more));
+        let silent = if reached.as_ref().is_some_and(brings_no_more) { waited.not_heard } else { None };
         let gives_up = waited.is_impatient || waited.has_asked_enough;
         let is_heard = |account| silent.is_some_and(|silent| !silent.contains(&self.local.bank.home_of(account)));
 
@@ -242,7 +242,10 @@ impl Judge<'_> {
         }
 
         // 5. Refuse, for a missing account or for lack of money.
-        let short = reached.as_ref().filter(|_| silent.is_some() && !is_cut_off).unwrap_or(here);
+        let short = match &reached {
+            Some(reached) if silent.is_some() && !is_cut_off => reached,
+            _ => here,
+        };
         let leg = missing.map(|(leg, _)| leg).or(short.short).unwrap_or_default();
         let refusal = match missing {
             Some((_, account)) => Refusal::UnknownAccount { account: *account },
@@ -391,9 +394,9 @@ impl Judge<'_> {
         have_withheld: bool,
     ) -> Refusal {
         let mut not_heard = not_heard.cloned().unwrap_or_default();
-        not_heard.extend(
-            divided.payers().filter(|_| have_withheld).flat_map(|payer| self.local.other_sites_with_money(payer)),
-        );
+        if have_withheld {
+            not_heard.extend(divided.payers().flat_map(|payer| self.local.other_sites_with_money(payer)));
+        }
         Refusal::InsufficientFunds { spendable, not_heard }
     }
 

@@ -148,8 +148,11 @@ impl Bill<'_> {
             }
         }
         entries.sort_by_key(|entry| entry.request.amount == Amount::ZERO);
+        if !names_all {
+            return entries;
+        }
 
-        for (position, payer) in self.leg.parts().enumerate().filter(|_| names_all) {
+        for (position, payer) in self.leg.parts().enumerate() {
             if entries.iter().all(|entry| entry.request.from != payer.request.from) {
                 entries.push(self.entry_that_names(payer, position));
             }
@@ -168,7 +171,7 @@ impl Bill<'_> {
             Details { from_hold: Some(_), .. } => self.named_by_hold.contains(&request.from),
             _ => true,
         };
-        let reference = details.reference.clone().filter(|_| has_reference);
+        let reference = if has_reference { details.reference.clone() } else { None };
 
         // An empty account is replaced like the others (L18).
         let own = self.parts.iter().find(|part| part.request.from == request.from);
@@ -184,7 +187,7 @@ impl Bill<'_> {
 /// Only a transfer can use the reference of a payment (K2). So the entry is a transfer of 0 out of the hold if the charge
 /// has a reference and the chain allows that, and otherwise a release.
 fn end_of_unneeded_hold(request: Request, details: &Details, allows_transfers_of_zero: bool) -> PlannedEntry {
-    let reference = details.reference.clone().filter(|_| allows_transfers_of_zero);
+    let reference = if allows_transfers_of_zero { details.reference.clone() } else { None };
     let is_transfer = reference.is_some();
     let entry = PlannedEntry::new(request, Details { reference, metadata: Metadata::default(), ..details.clone() });
 
@@ -230,7 +233,9 @@ impl Judge<'_> {
         }
 
         // If every payer was passed over, the refusal of the first one counts for the leg.
-        if let Some(grounds) = passed_over.filter(|_| parts.is_empty()) {
+        if parts.is_empty()
+            && let Some(grounds) = passed_over
+        {
             return Err(Objection::Refused(grounds));
         }
 
@@ -250,8 +255,10 @@ impl Judge<'_> {
     /// Returns the payers of a charge with a reference that its hold has named, apart from the `holders`.
     fn named_by_hold(&self, leg: &Leg, holders: &[BillPart]) -> Vec<AccountId> {
         let Described { request, details, .. } = &leg.payment;
-        let hold = details.from_hold.filter(|_| details.reference.is_some() && request.amount > Amount::ZERO);
-        let (Some(id), Some(holder)) = (hold, holders.first()) else { return Vec::new() };
+        if details.reference.is_none() || request.amount == Amount::ZERO {
+            return Vec::new();
+        }
+        let (Some(id), Some(holder)) = (details.from_hold, holders.first()) else { return Vec::new() };
 
         let hold = (holder.request.from, id);
         let is_named = |payer: &AccountId| {

@@ -38,7 +38,9 @@ impl Home {
     /// Makes the first attempt at an order.
     pub(super) fn attempt_new(&mut self, step: &mut Step, order: AdmittedOrder<'_>, waiters: &[Waiter]) {
         // Open the payees' parts in advance, because no opening may come between the entries of a group (L6).
-        order.parts().for_each(|(_, part)| self.open_payee(step, &part.request));
+        for (_, part) in order.parts() {
+            self.open_payee(step, &part.request);
+        }
 
         let waited =
             Waited { is_impatient: order.is_alone() && self.links.is_cut_off(&self.local), ..Waited::default() };
@@ -50,10 +52,14 @@ impl Home {
             Attempt::Waits(needs) => {
                 let limits = self.time_limits(&order);
                 let number = self.pending.insert(order.into_owned(), limits);
-                waiters.iter().for_each(|waiter| self.pending.add_waiter(number, *waiter));
+                for waiter in waiters {
+                    self.pending.add_waiter(number, *waiter);
+                }
 
                 self.wait_for(step, number, &needs);
-                needs.iter().for_each(|need| self.request_funds_at_once(step, need.account));
+                for need in &needs {
+                    self.request_funds_at_once(step, need.account);
+                }
                 step.settle = true;
             }
             attempt => self.conclude(step, &order, waiters, attempt),
@@ -84,7 +90,9 @@ impl Home {
     /// Records the money that a pending order needs, and opens the remote parts that are to get it (S4).
     fn wait_for(&mut self, step: &mut Step, number: ArrivalNumber, needs: &[Need]) {
         let Some(pending) = self.pending.get(number) else { return };
-        pending.order.parts().for_each(|(_, part)| self.request_payee(step, &part.request));
+        for (_, part) in pending.order.parts() {
+            self.request_payee(step, &part.request);
+        }
 
         // If the needs are not known yet, open the first payer's part, because the collection may reveal money for it.
         let Request { id, from, .. } = pending.order.legs[0].payment.request;
@@ -144,7 +152,9 @@ impl Home {
         // The last block may have brought the account of a payee, whose part could not be opened before (A4).
         let parts = self.pending.get(number).into_iter().flat_map(|pending| pending.order.parts());
         let to_parts: Vec<_> = parts.map(|(_, part)| part.request).filter(|one| one.to.is_remote_part()).collect();
-        to_parts.iter().for_each(|request| self.open_payee(step, request));
+        for request in &to_parts {
+            self.open_payee(step, request);
+        }
 
         let Some(pending) = self.pending.get(number) else { return };
         let waited = Waited {

@@ -165,11 +165,14 @@ impl Home {
                 // If less than the price was paid, tell the client of the payers' money at sites that are not heard
                 // now.
                 let is_short = sum(entries.iter().map(|entry| entry.amount)) < leg.payment.request.amount;
-                let payers = leg.parts().map(|part| part.request.from).filter(|_| is_short && leg.may_pay_less());
-                let payers = payers.filter(|_| leg.price != Price::FillTo).map(|payer| (payer, Amount::ZERO));
-                let out_of_reach =
-                    self.judge().out_of_reach(leg, payers, Some(self.links.unheard()), Some(self.links.unheard()));
-                let not_heard = pay_out::missed_sites(&self.local, leg, Some(self.links.unheard()));
+                let mut payers = Vec::new();
+                if is_short && leg.may_pay_less() && leg.price != Price::FillTo {
+                    payers.extend(leg.parts().map(|part| (part.request.from, Amount::ZERO)));
+                }
+
+                let unheard = Some(self.links.unheard());
+                let out_of_reach = self.judge().out_of_reach(leg, payers.into_iter(), unheard, unheard);
+                let not_heard = pay_out::missed_sites(&self.local, leg, unheard);
                 let missed =
                     Split { out_of_reach, not_heard, is_held: self.is_held(leg, &earlier), ..Split::default() };
                 let facts = self.facts_of_approval(leg, waiter, &entries, earlier.own_entry(), missed);

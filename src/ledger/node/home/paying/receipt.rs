@@ -24,7 +24,10 @@ impl Home {
     ) -> Option<Facts> {
         let paid = sum(entries.iter().map(|entry| entry.amount));
         let is_shown = |(index, entry): &(usize, &PaymentPart)| entry.amount > Amount::ZERO || *index == 0;
-        let parts = entries.iter().enumerate().filter(|_| !leg.others.is_empty()).filter(is_shown);
+        let mut parts = Vec::new();
+        if !leg.others.is_empty() {
+            parts.extend(entries.iter().enumerate().filter(is_shown).map(|(_, entry)| *entry));
+        }
 
         let payers = || leg.payers().map(|part| part.request.from);
         let payees = || leg.parts().map(|part| part.request.to);
@@ -56,7 +59,7 @@ impl Home {
 
         let split = Split {
             accounts,
-            parts: parts.map(|(_, entry)| *entry).collect(),
+            parts,
             balance,
             payee_balance,
             balances,

@@ -153,11 +153,11 @@ impl Judge<'_> {
         if let Some(refusal) = holds::restriction(self.local, self.clock, request, details, accounts) {
             let is_frozen_refund =
                 refusal == Refusal::Frozen && details.is_some_and(|details| details.refund_of.is_some());
-            return match successors::grounds_against_refund_from(self.local, request.from).filter(|_| is_frozen_refund)
+            if is_frozen_refund && let Some(grounds) = successors::grounds_against_refund_from(self.local, request.from)
             {
-                Some(grounds) => Err(Objection::Refused(grounds)),
-                None => refused(refusal),
-            };
+                return Err(Objection::Refused(grounds));
+            }
+            return refused(refusal);
         }
 
         // An approval of a lost store is judged by its first time (R19).

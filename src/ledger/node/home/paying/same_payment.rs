@@ -99,14 +99,14 @@ impl Comparison<'_> {
         }
 
         // The index has not recorded the source (R15), so fall back on the memory of the id.
-        let remembered = self.memory.find_own(self.local.bank.balances(), (used.id, used.from));
-        match (remembered.filter(|_| used.seq > self.memory.holds_unknown_up_to()), source) {
-            (Some((content, _)), _) => source == content.ended_hold().map_or(Source::Balance, Source::Hold),
-            // A hold that is still open cannot have been the source, because the payment would have ended it.
-            (None, Source::Hold(hold)) => {
-                !holds::holds_about(self.local, used.from).iter().any(|((_, open), _)| *open == hold)
-            }
-            (None, _) => true,
+        if used.seq > self.memory.holds_unknown_up_to()
+            && let Some((content, _)) = self.memory.find_own(self.local.bank.balances(), (used.id, used.from))
+        {
+            return source == content.ended_hold().map_or(Source::Balance, Source::Hold);
         }
+
+        // A hold that is still open cannot have been the source, because the payment would have ended it.
+        let Source::Hold(hold) = source else { return true };
+        !holds::holds_about(self.local, used.from).iter().any(|((_, open), _)| *open == hold)
     }
 }

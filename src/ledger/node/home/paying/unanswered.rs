@@ -96,7 +96,9 @@ impl Unanswered {
     /// Removes the tickets that wait for entries up to `seq`, and returns them with their entries.
     pub(in crate::ledger::node::home) fn take_settled(&mut self, seq: Seq) -> Vec<(Seq, Ticket)> {
         let settled = self.settling.take_up_to(seq);
-        settled.iter().for_each(|(_, ticket)| self.remove_from_batch(*ticket));
+        for (_, ticket) in &settled {
+            self.remove_from_batch(*ticket);
+        }
         settled
     }
 
@@ -120,7 +122,9 @@ impl Unanswered {
 
         // Thousands of tickets may wait for the same entry: read its list only once.
         let seqs: BTreeSet<Seq> = unanswered.iter().filter_map(|(_, event)| event.seq()).collect();
-        seqs.into_iter().for_each(|seq| self.settling.remove_batches(seq, batches));
+        for seq in seqs {
+            self.settling.remove_batches(seq, batches);
+        }
         self.undecided -= unanswered.iter().filter(|(_, event)| event.seq().is_none()).count();
         unanswered
     }

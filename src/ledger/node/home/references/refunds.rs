@@ -102,7 +102,7 @@ impl<'a> Refunds<'a> {
 
             let request = Request { id: refund_part_id(whole.id, entries.len()), amount, ..refund.request };
             // Only the first entry has the reference, because an account can use a reference only once.
-            let reference = refund.details.reference.clone().filter(|_| entries.is_empty());
+            let reference = if entries.is_empty() { refund.details.reference.clone() } else { None };
             entries.push(Described {
                 request,
                 details: Details { reference, ..refund.details.clone() },

@@ -113,8 +113,12 @@ impl Agenda {
         let may_have_money = |at: Place| local.book.spendable(at) > Amount::ZERO || local.book.is_shared(at);
         let schedules = local.bank.schedules();
         let funded = schedules.ends.names().filter(|account| local.own_place(*account).is_some_and(may_have_money));
-        funded.for_each(|account| self.note_money(local, account));
-        schedules.refills.names().for_each(|account| self.note_refill(local, account));
+        for account in funded {
+            self.note_money(local, account);
+        }
+        for account in schedules.refills.names() {
+            self.note_refill(local, account);
+        }
     }
 
     /// Adds the accounts that a wrong clock may have affected (E8). Does so when the voters' time is first known, and
@@ -134,8 +138,12 @@ impl Agenda {
             self.note_all(local);
             self.heard_sites = HeardSites::default();
         }
-        timing.all_suspects().for_each(|chore| self.add(0, chore));
-        local.bank.marks().debts().iter().for_each(|debt| self.note_money(local, debt.account));
+        for chore in timing.all_suspects() {
+            self.add(0, chore);
+        }
+        for debt in local.bank.marks().debts().iter() {
+            self.note_money(local, debt.account);
+        }
     }
 
     /// Adds the accounts that an applied block has changed, apart from credits to the parts of this home.
@@ -447,7 +455,9 @@ impl Agenda {
             chores.retain(|chore| !self.hindered.contains(*chore));
             !chores.is_empty()
         });
-        hindered.into_iter().for_each(|chore| self.add(0, chore));
+        for chore in hindered {
+            self.add(0, chore);
+        }
     }
 
     /// Returns true if a chore has been due since `since_ms`, or is between two of its steps.

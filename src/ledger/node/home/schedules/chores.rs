@@ -170,8 +170,9 @@ impl ChoreJudge<'_> {
             return NextStep::Hindered(OverdueReason::SiteLimit);
         }
         let source = refill.source;
-        let Some(source_at) = self.open_place(source).filter(|_| self.can_refill(source, account)) else {
-            return NextStep::Hindered(OverdueReason::SourceNotOpen);
+        let source_at = match self.open_place(source) {
+            Some(source_at) if self.can_refill(source, account) => source_at,
+            _ => return NextStep::Hindered(OverdueReason::SourceNotOpen),
         };
         if self.waits_for_source(account, refill, source_at) {
             return NextStep::Later(self.voters_ms + 1);

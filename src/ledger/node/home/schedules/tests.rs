@@ -47,7 +47,9 @@ fn run(test: impl Fn(&mut Sites)) {
 fn tell_time(home: &mut Home, own_ms: u64, others_ms: u64) -> &mut Home {
     home.set_now(Deadline(others_ms - NOON));
     home.keep_time(own_ms);
-    NODES.map(node).into_iter().for_each(|other| home.hear_clocks(other, &[(other, others_ms)].into()));
+    for other in NODES.map(node) {
+        home.hear_clocks(other, &[(other, others_ms)].into());
+    }
     home
 }
 
@@ -59,7 +61,9 @@ fn settle(sites: &mut Sites, names: &[&str]) {
     if names.iter().any(|name| sites.running(name).log().len() > 0) {
         sites.settle(names);
     }
-    names.iter().for_each(|name| drop(sites.catch_up(name)));
+    for name in names {
+        drop(sites.catch_up(name));
+    }
 }
 
 fn order(id: u128, name: &str, state: Option<AccountState>) -> AccountOrder {

@@ -200,7 +200,9 @@ impl Home {
                     }
                     Action::Set { .. } if run.origin != self.local.me => {
                         let details = block.extras_of(run.origin).details(run.first.plus(index));
-                        AccountEvent::of(operation, details).into_iter().for_each(|event| self.apply_event(event));
+                        if let Some(event) = AccountEvent::of(operation, details) {
+                            self.apply_event(event);
+                        }
                     }
                     Action::Open { account } => {
                         self.local.mark_parts_shared(account);
@@ -250,7 +252,9 @@ impl Home {
     /// Applies the ends and refills of a settled block, and finds the accounts that it makes due.
     fn apply_to_schedules(&mut self, block: &Block) {
         self.local.drop_settled_schedules();
-        ScheduleEvent::all_in(block).for_each(|event| self.local.cache_end(event.part));
+        for event in ScheduleEvent::all_in(block) {
+            self.local.cache_end(event.part);
+        }
         let timing = Timing { local: &self.local, clock: &self.clock, voters_ms: self.bank_ms() };
         self.agenda.note_block(timing, block);
     }

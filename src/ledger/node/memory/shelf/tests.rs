@@ -52,7 +52,7 @@ fn assert_matches_ordered_map(accounts: &[&str]) {
                     0 => Outcome::Refused(Box::new(Reason::AmountZero.into()), seq),
                     _ => Outcome::Approved(Seq(seq)),
                 };
-                let place = existing.place(to).filter(|_| is_single_account);
+                let place = if is_single_account { existing.place(to) } else { None };
                 let before = shelf.insert(key, content, place, outcome.clone());
                 assert_eq!(before, expected.insert(key, (content, outcome)).map(|(_, outcome)| outcome));
             } else {

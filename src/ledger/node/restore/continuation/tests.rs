@@ -98,7 +98,9 @@ fn b1_a_log_that_contradicts_the_chain_adds_nothing() {
 fn b3_each_restore_ends_all_stores_and_names_none() {
     let first = end(Continuation::new(&genesis(), vec![log("A", &[pay("A", "B", 1)])]), &[]);
     let mut chain = Continuation::new(&genesis(), Vec::new());
-    first.blocks.iter().for_each(|block| chain.advance(block).unwrap());
+    for block in &first.blocks {
+        chain.advance(block).unwrap();
+    }
     let members = chain.bank().members();
     assert_eq!(["A", "B"].map(|name| members.store_of(node(name))), [None, Some(Incarnation(0))]);
     assert_eq!((members.changed(), members.horizon_of(node("B")).unwrap().unix_ms()), (Height(0), NOW_MS + 3_000));

@@ -13,7 +13,9 @@ fn leg(id: u128, payers: &[&str], amount: u64, details: &Details) -> Leg {
 
 /// Decides a leg whose references the index does not know.
 fn submit(home: &mut Home, mut leg: Leg) -> String {
-    leg.parts_mut().for_each(|part| part.past.reached = home.bank().height());
+    for part in leg.parts_mut() {
+        part.past.reached = home.bank().height();
+    }
     outcomes(&home.submit_legs([ticket(0)], &[leg], false)).concat()
 }
 

@@ -85,7 +85,9 @@ fn l16_a_search_for_one_payer_has_the_whole_payment_and_all_parts_of_its_refund(
         let back = Details { refund_of: Some(1.into()), ..named("void") };
         let void = leg(2, &["promo@A", "ann@A"].map(|payer| ("till@A", payer)), back);
         for mut leg in [sale, void] {
-            leg.parts_mut().for_each(|part| part.past.reached = reached);
+            for part in leg.parts_mut() {
+                part.past.reached = reached;
+            }
             assert_eq!(outcomes(&home.submit_legs([ticket(0)], &[leg], false)), ["approved"]);
         }
 

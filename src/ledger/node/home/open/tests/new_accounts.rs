@@ -84,7 +84,9 @@ fn a3_an_account_whose_unit_may_still_change_waits_for_its_block() {
     Sites::run(ACCOUNTS, |sites| {
         sites.change("B", Change::Level(LEVEL_WITH_FURTHER_UNITS));
         let names = ["plain@B", "old-2@B", "pts-1@B", "kg-1@B"];
-        (1..).zip(names).for_each(|(id, name)| open(sites, id, name));
+        for (id, name) in (1..).zip(names) {
+            open(sites, id, name);
+        }
         assert_eq!(names.map(|name| spendable(sites, name)), [Some(0), Some(0), None, None]);
         sites.change("B", Change::FurtherUnit(FurtherUnit::new("pts".parse().unwrap(), "PTS:0".parse().unwrap())));
         assert_eq!(names.map(|name| spendable(sites, name)), [Some(0), Some(0), Some(0), None]);

@@ -25,7 +25,9 @@ fn set_clocks(sites: &mut Sites, steady_ms: u64, ms: u64) -> &mut Home {
     let home = sites.running("A");
     home.set_now(Deadline(steady_ms));
     home.keep_time(ms);
-    NODES.map(node).into_iter().for_each(|other| home.hear_clocks(other, &[(other, ms)].into()));
+    for other in NODES.map(node) {
+        home.hear_clocks(other, &[(other, ms)].into());
+    }
     home
 }
 
@@ -99,7 +101,9 @@ fn e3_e8_the_debt_of_a_swept_card_is_reported_and_can_be_paid_and_no_more() {
         settle(sites, &NODES);
         let shop = at(sites, "B", NOON);
         shop.set_floats(vec![Float::new(account("pool@B"), Amount::new(20))]);
-        ["A", "C"].into_iter().for_each(|peer| drop(shop.set_link(node(peer), false)));
+        for peer in ["A", "C"] {
+            drop(shop.set_link(node(peer), false));
+        }
         let mut sale = transfer(2, "gift-2..A@B", "shop@B", 4);
         sale.manner.is_alone = true;
         sale.allowance.may_borrow = true;

@@ -142,7 +142,9 @@ fn u2_a_home_refuses_transfers_and_holds_between_units() {
 #[test]
 fn u2_a_payment_up_to_a_price_keeps_to_its_unit() {
     let mut home = home_with_points();
-    ["B", "C"].into_iter().for_each(|peer| drop(home.set_link(node(peer), false)));
+    for peer in ["B", "C"] {
+        drop(home.set_link(node(peer), false));
+    }
     let mut pay_up_to = |id, to| {
         let payment = described(request(id, "pts-shop@A", to, 5_000), Details::default());
         home.pay_up_to(ticket(0), &UpTo::new(payment, crate::ledger::Manner::UP_TO.alone()))
