@@ -13,8 +13,8 @@ use crate::ledger::requests::log_search::LogKey;
 use crate::ledger::{Action, DebtMark, Encumbrances, Operation, Totals};
 use crate::types::{AccountId, Seq};
 
-/// Largest number of accounts and unsettled entries that are checked. Each check reads all of them.
-const CHECKED_MAX: usize = 200;
+/// Largest number of accounts and unsettled entries, or of pending requests, that are checked. Each check reads all.
+pub(super) const CHECKED_MAX: usize = 200;
 
 impl LocalBank {
     /// Panics if a step, which has appended these entries, has broken an invariant.

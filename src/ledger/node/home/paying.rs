@@ -95,8 +95,11 @@ impl<'a> AdmittedOrder<'a> {
 
     /// Returns the requests of which a leg makes its entries.
     pub(super) fn parts_of(&self, leg: usize) -> impl Iterator<Item = &Described> {
-        let refunds = self.refunds.get(&leg);
-        refunds.into_iter().flatten().chain(self.legs[leg].parts().filter(move |_| refunds.is_none()))
+        let (first, others) = match self.refunds.get(&leg) {
+            Some(refunds) => (None, refunds.iter()),
+            None => (Some(&self.legs[leg].payment), self.legs[leg].others.iter()),
+        };
+        first.into_iter().chain(others)
     }
 
     /// Returns the requests of all legs, each with the position of its leg.
@@ -234,7 +237,10 @@ impl Home {
 
         // The order is new. These checks follow the search for retries, which always get their earlier outcome (R10).
         if self.is_paused() {
-            return waiters.iter().for_each(|waiter| self.reply_paused(step, waiter.ticket));
+            for waiter in waiters {
+                self.reply_paused(step, waiter.ticket);
+            }
+            return;
         }
         if waiters.iter().any(|waiter| step.deferred_batch == Some(waiter.ticket.batch)) {
             return step.actions.reply_all(waiters, &Answer::Busy);
@@ -323,6 +329,13 @@ impl Home {
             let refunds = self.admit_leg(leg, &mut own_refunds).map_err(|objection| objection.against(position))?;
             order.refunds.extend(refunds.map(|refunds| (position, refunds)));
         }
+
+        // The entries of a refund to several payers have derived ids (L16), which the search for retries has not seen.
+        let mut refunds = order.refunds.values().flatten();
+        if refunds.any(|refund| self.pending.find(refund.request.from, refund.request.id).is_some()) {
+            return Err(Attempt::NotNow(Answer::Busy));
+        }
+
         self.admit_card_sales(legs)?;
         Ok(order)
     }

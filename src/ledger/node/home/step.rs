@@ -64,7 +64,9 @@ impl Actions {
 
     /// Gives all these clients the same answer.
     pub(super) fn reply_all(&mut self, waiters: &[Waiter], answer: &Answer) {
-        waiters.iter().for_each(|waiter| self.reply(waiter.ticket, answer.clone()));
+        for waiter in waiters {
+            self.reply(waiter.ticket, answer.clone());
+        }
     }
 
     /// Adds facts, such as the amount paid, to the answer that this ticket has just got.
@@ -117,6 +119,7 @@ impl Home {
         let Step { appended, extras, refused, actions, funds_requests, settle_all, .. } = step;
         if cfg!(debug_assertions) {
             self.local.assert_invariants(&appended, &self.holds.lists);
+            self.pending.assert_invariants(self.clock.now());
         }
 
         // All records precede the actions, so that no answer leaves the node before its decision is durable (R7, R10).

@@ -9,6 +9,8 @@
 //! - The settlement of an approved entry: a block contains it.
 //! - The end of a collection. That is the first part of a settlement, and gets the unsettled logs of all nodes.
 
+mod invariants;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
@@ -60,8 +62,9 @@ pub(in crate::ledger::node::home) struct PendingOrders {
     orders: BTreeMap<ArrivalNumber, PendingOrder>,
     /// The order and the position of the leg, for each payer.
     by_id: BTreeMap<(AccountId, TransferId), (ArrivalNumber, usize)>,
-    /// The order and the amount that it needs at this site, for each payer.
-    by_need: BTreeMap<(AccountId, TransferId), (ArrivalNumber, Amount)>,
+    /// The amount that an order needs at this site, for each payer. Two orders can have the same payer and id here,
+    /// because the need of a group may have the id of a leg that pays into the account.
+    by_need: BTreeMap<(AccountId, TransferId, ArrivalNumber), Amount>,
     /// Orders that have a deadline.
     by_deadline: BTreeSet<(Deadline, ArrivalNumber)>,
     /// Orders whose patience will end.
@@ -125,6 +128,7 @@ impl PendingOrders {
     }
 
     pub(super) fn add_waiter(&mut self, number: ArrivalNumber, waiter: Waiter) {
+        self.debug_assert_pending(number);
         if let Some(pending) = self.orders.get_mut(&number) {
             pending.waiters.push(waiter);
             self.unanswered.wait_for_decision(waiter.ticket, number);
@@ -135,6 +139,7 @@ impl PendingOrders {
     ///
     /// The earliest deadline wins because its client may already have reported that the payment failed.
     pub(super) fn tighten_deadline(&mut self, number: ArrivalNumber, deadline: Deadline) {
+        self.debug_assert_pending(number);
         let Some(pending) = self.orders.get_mut(&number) else { return };
         // `AT_ONCE` and the greater `NEVER` are markers, and need no timer.
         if deadline >= pending.deadline.min(Deadline::AT_ONCE) {
@@ -148,20 +153,23 @@ impl PendingOrders {
 
     /// Replaces the money that an order needs at this site.
     pub(super) fn set_needs(&mut self, number: ArrivalNumber, needs: &[Need]) {
+        self.debug_assert_pending(number);
         let Some(pending) = self.orders.get_mut(&number).filter(|pending| pending.needs != needs) else { return };
         for need in std::mem::replace(&mut pending.needs, needs.to_vec()) {
-            self.by_need.remove(&(need.account, need.id));
+            self.by_need.remove(&(need.account, need.id, number));
         }
-        self.by_need.extend(needs.iter().map(|need| ((need.account, need.id), (number, need.amount))));
+        self.by_need.extend(needs.iter().map(|need| ((need.account, need.id, number), need.amount)));
     }
 
     pub(super) fn note_new_part(&mut self, number: ArrivalNumber) {
+        self.debug_assert_pending(number);
         self.orders.entry(number).and_modify(|pending| pending.has_new_part = true);
     }
 
     /// Records a collection after which an order still waits. `has_asked` is true if the other sites could have sent
     /// its money.
     pub(super) fn note_collection(&mut self, number: ArrivalNumber, not_heard: &BTreeSet<NodeId>, has_asked: bool) {
+        self.debug_assert_pending(number);
         if let Some(pending) = self.orders.get_mut(&number) {
             pending.last_not_heard = Some(not_heard.clone());
             pending.failed_rebalances += usize::from(has_asked);
@@ -170,6 +178,7 @@ impl PendingOrders {
 
     /// Removes an order that is decided, or that this node will not decide. The caller answers its clients.
     pub(in crate::ledger::node::home) fn remove(&mut self, number: ArrivalNumber) -> Option<PendingOrder> {
+        self.debug_assert_pending(number);
         self.set_needs(number, &[]);
         let pending = self.orders.remove(&number)?;
 
@@ -180,7 +189,9 @@ impl PendingOrders {
         self.by_deadline.remove(&(pending.deadline, number));
         self.by_patience.remove(&(pending.patience, number));
         self.by_hedge.remove(&(pending.hedge_at, number));
-        pending.waiters.iter().for_each(|waiter| self.unanswered.remove_decided(waiter.ticket));
+        for waiter in &pending.waiters {
+            self.unanswered.remove_decided(waiter.ticket);
+        }
         Some(pending)
     }
 
@@ -208,6 +219,7 @@ impl PendingOrders {
     pub(in crate::ledger::node::home) fn start_next_hedge(&mut self, now: Deadline) -> Option<ArrivalNumber> {
         self.by_hedge.first().filter(|(hedge_at, _)| *hedge_at <= now)?;
         let (_, number) = self.by_hedge.pop_first()?;
+        self.debug_assert_pending(number);
         self.orders.get_mut(&number)?.is_hedging = true;
         Some(number)
     }
@@ -255,13 +267,13 @@ impl PendingOrders {
         &self,
         account: AccountId,
     ) -> impl Iterator<Item = (TransferId, Amount)> {
-        self.by_need.range(all_ids_of(account)).map(|((_, id), (_, amount))| (*id, *amount))
+        self.by_need.range(all_needs_of(account)).map(|((_, id, _), amount)| (*id, *amount))
     }
 
     /// Returns each account of which a pending order needs money, once.
     pub(in crate::ledger::node::home) fn accounts_in_need(&self) -> impl Iterator<Item = AccountId> {
         let mut last = None;
-        let accounts = self.by_need.keys().map(|(account, _)| *account);
+        let accounts = self.by_need.keys().map(|(account, ..)| *account);
         accounts.filter(move |account| last.replace(*account) != Some(*account))
     }
 
@@ -289,7 +301,7 @@ impl PendingOrders {
     }
 
     fn orders_that_need(&self, account: AccountId) -> impl Iterator<Item = &PendingOrder> {
-        self.by_need.range(all_ids_of(account)).filter_map(|(_, (number, _))| self.orders.get(number))
+        self.by_need.range(all_needs_of(account)).filter_map(|((.., number), _)| self.orders.get(number))
     }
 
     /// Returns the next of all [`TimeLimits`].
@@ -366,7 +378,11 @@ impl PendingOrders {
         &self,
         matches: impl Fn(&Need) -> bool,
     ) -> Option<ArrivalNumber> {
-        let oldest = self.orders.keys().next().filter(|_| self.collection_waiters.is_empty())?;
+        if !self.collection_waiters.is_empty() {
+            return None;
+        }
+
+        let oldest = self.orders.keys().next()?;
         self.orders.values().all(|pending| pending.needs.iter().any(&matches)).then_some(*oldest)
     }
 
@@ -432,6 +448,6 @@ impl PendingOrders {
     }
 }
 
-fn all_ids_of(account: AccountId) -> RangeInclusive<(AccountId, TransferId)> {
-    (account, TransferId::from(0))..=(account, TransferId::from(u128::MAX))
+fn all_needs_of(account: AccountId) -> RangeInclusive<(AccountId, TransferId, ArrivalNumber)> {
+    (account, TransferId::from(0), 0)..=(account, TransferId::from(u128::MAX), ArrivalNumber::MAX)
 }

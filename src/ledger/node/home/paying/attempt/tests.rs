@@ -5,6 +5,7 @@ use crate::ledger::node::effect::{Effect, Record};
 use crate::ledger::node::home::tests::{approved, node, start, ticket};
 use crate::ledger::node::home::{Home, HomeAction, HomeLimits, HomeStart, Lack};
 use crate::ledger::requests::past::{Source, Used};
+use crate::ledger::requests::split::refund_part_id;
 use crate::ledger::{
     AccountState, Action, Answers, Bank, Block, Candidate, Change, Deadline, Genesis, LEVEL_WITH_UNIT, LogOffer, Logs,
     Manner, Memory, Operation, PayerBalance, Reason, Value, Wait,
@@ -417,7 +418,9 @@ fn l15_a_retry_gets_no_parts_once_a_payer_has_forgotten_its_own() {
     let order = up_to(1, "card@A,alice@A", 35);
     assert_eq!(till.pay(&order), (approved(1, None), None));
     assert_eq!((till.has("card@A"), till.has("alice@A"), till.pay(&order).1), (0, 35, None));
-    (2..30).for_each(|id| assert!(is_approved(&till.pay(&up_to(id, "alice@A", 1)))));
+    for id in 2..30 {
+        assert!(is_approved(&till.pay(&up_to(id, "alice@A", 1))));
+    }
     till.settle(&[("B", "card@A", 50)]);
     assert_eq!(till.pay(&order), (Answer::Expired, None));
     drop(till.home.cancel(ticket(0), account("card@A"), 2.into()));
@@ -554,6 +557,40 @@ fn l16_a_closed_payer_refuses_a_refund_unless_it_may_be_smaller() {
     let smaller = refund(up_to(4, "card@A,alice@A", 20));
     assert_eq!([(); 2].map(|()| till.pay(&smaller)), [(approved(4, None), Some(5)), (approved(4, None), Some(5))]);
     assert_eq!((till.has("alice@A"), till.has("shop@A")), (40, 30));
+}
+
+#[test]
+fn l16_a_refund_does_not_take_the_id_of_a_pending_payment() {
+    let mut till = Till::at_level(crate::ledger::LEVEL_WITH_ADVANCES);
+    assert!(is_approved(&till.pay(&fixed(1, "card@A,alice@A", 35))));
+    let payment = fixed(2, "shop@A", 100).with(|Described { request, .. }| {
+        request.id = refund_part_id(3.into(), 1);
+        request.to = account("bob@B");
+    });
+    assert_eq!(till.pay(&payment), WAITS);
+
+    let refund = fixed(3, "card@A,alice@A", 20).with(|Described { request, details, past, .. }| {
+        std::mem::swap(&mut request.from, &mut request.to);
+        details.refund_of = Some(1.into());
+        past.reached = Height(1);
+    });
+    assert_eq!(till.pay(&refund), (Answer::Busy, None));
+    assert_eq!(till.has("shop@A"), 35);
+}
+
+#[test]
+fn a_group_keeps_its_need_when_another_order_has_the_id_of_its_credit() {
+    let mut till = Till::with_terms();
+    let alice = account("alice@A");
+    let needs = |till: &Till| till.home.pending.needs_of(alice).map(|(_, need)| need.units()).collect::<Vec<_>>();
+
+    let credit = fixed(1, "card@A", 10).with(|part| part.request.to = alice);
+    assert_eq!(told(&till.send(&[credit, fixed(2, "alice@A", 70)], true)), WAITS);
+    assert_eq!(told(&till.home.submit([(ticket(2), fixed(1, "alice@A", 45).payment.request)])), WAITS);
+    assert_eq!(needs(&till), [60, 45]);
+
+    drop(till.home.cancel(ticket(3), alice, 1.into()));
+    assert_eq!(needs(&till), [60]);
 }
 
 #[test]

@@ -1,0 +1,143 @@
+//! The invariants of the pending orders. Debug builds compare the five indexes with the orders after each step.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::PendingOrders;
+use crate::ledger::Deadline;
+use crate::ledger::node::home::ArrivalNumber;
+use crate::ledger::node::home::invariants::CHECKED_MAX;
+
+impl PendingOrders {
+    /// Panics if an index lacks a row of a pending order, or has any other row.
+    pub(in crate::ledger::node::home) fn assert_invariants(&self, now: Deadline) {
+        if self.orders.len().max(self.by_id.len()) <= CHECKED_MAX {
+            self.assert_ids();
+            self.assert_needs();
+            self.assert_time_limits(now);
+        }
+    }
+
+    /// Panics in a debug build unless the order is pending. Release builds ignore a change to a missing order.
+    #[track_caller]
+    pub(super) fn debug_assert_pending(&self, number: ArrivalNumber) {
+        debug_assert!(self.orders.contains_key(&number), "invariant: order {number} is not pending");
+    }
+
+    /// R10: a retry finds its order by the id of any payer.
+    fn assert_ids(&self) {
+        let mut by_id = BTreeMap::new();
+        for (&number, pending) in &self.orders {
+            for (leg, part) in pending.order.parts() {
+                let key = (part.request.from, part.request.id);
+                if let Some((other, _)) = by_id.insert(key, (number, leg)) {
+                    assert_eq!(other, number, "invariant R10: two pending orders have {key:?}");
+                }
+            }
+        }
+        assert_eq!(self.by_id, by_id, "invariant R10: by_id differs from the pending orders");
+    }
+
+    /// S5: other sites are asked for the money that the orders need.
+    fn assert_needs(&self) {
+        let mut by_need = BTreeMap::new();
+        for (&number, pending) in &self.orders {
+            by_need.extend(pending.needs.iter().map(|need| ((need.account, need.id, number), need.amount)));
+        }
+        assert_eq!(self.by_need, by_need, "invariant S5: by_need differs from the pending orders");
+    }
+
+    /// R10, A2, S5: each time limit has a timer, until the home has acted on it.
+    fn assert_time_limits(&self, now: Deadline) {
+        let mut by_deadline = BTreeSet::new();
+        let mut by_patience = BTreeSet::new();
+        let mut by_hedge = BTreeSet::new();
+
+        for (&number, pending) in &self.orders {
+            if pending.deadline < Deadline::NEVER {
+                by_deadline.insert((pending.deadline, number));
+            }
+            if pending.hedge_at < Deadline::NEVER && !pending.is_hedging {
+                by_hedge.insert((pending.hedge_at, number));
+            }
+
+            // Only the index records whether the home has acted on a patience that has ended.
+            let has_acted = pending.patience <= now && !self.by_patience.contains(&(pending.patience, number));
+            if pending.patience < Deadline::NEVER && !has_acted {
+                by_patience.insert((pending.patience, number));
+            }
+        }
+
+        assert_eq!(self.by_deadline, by_deadline, "invariant R10: by_deadline differs from the pending orders");
+        assert_eq!(self.by_patience, by_patience, "invariant A2: by_patience differs from the pending orders");
+        assert_eq!(self.by_hedge, by_hedge, "invariant S5: by_hedge differs from the pending orders");
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::panic::{AssertUnwindSafe, catch_unwind};
+
+    use super::super::{AdmittedOrder, Need, TimeLimits};
+    use super::*;
+    use crate::ledger::Leg;
+    use crate::ledger::node::home::tests::request;
+
+    /// Returns one order, with the number 1 and a row in each index.
+    fn one_order() -> PendingOrders {
+        let request = request(1, "B", 150);
+        let limits = TimeLimits { deadline: Deadline(30), patience: Deadline(20), hedge_at: Deadline(10) };
+        let order = AdmittedOrder::new(&[Leg::plain(request, limits.deadline)]).into_owned();
+
+        let mut pending = PendingOrders::default();
+        let number = pending.insert(order, limits);
+        pending.set_needs(number, &[Need { account: request.from, id: request.id, amount: request.amount }]);
+        pending
+    }
+
+    #[test]
+    fn a_missing_or_left_over_row_is_noticed_in_each_index() {
+        type Swap = fn(&mut PendingOrders, &mut PendingOrders);
+        let swaps: [(&str, Swap); 5] = [
+            ("by_id", |one, other| std::mem::swap(&mut one.by_id, &mut other.by_id)),
+            ("by_need", |one, other| std::mem::swap(&mut one.by_need, &mut other.by_need)),
+            ("by_deadline", |one, other| std::mem::swap(&mut one.by_deadline, &mut other.by_deadline)),
+            ("by_patience", |one, other| std::mem::swap(&mut one.by_patience, &mut other.by_patience)),
+            ("by_hedge", |one, other| std::mem::swap(&mut one.by_hedge, &mut other.by_hedge)),
+        ];
+
+        for (index, swap) in swaps {
+            let mut lacks_row = one_order();
+            let mut lacks_order = PendingOrders::default();
+            swap(&mut lacks_row, &mut lacks_order);
+
+            for broken in [lacks_row, lacks_order] {
+                let panic = catch_unwind(AssertUnwindSafe(|| broken.assert_invariants(Deadline(0)))).unwrap_err();
+                let message = panic.downcast::<String>().unwrap();
+                assert!(message.contains(index), "{index}: {message}");
+            }
+        }
+    }
+
+    #[test]
+    fn the_indexes_agree_while_an_order_passes_its_time_limits() {
+        let mut pending = one_order();
+        pending.tighten_deadline(1, Deadline(25));
+        pending.assert_invariants(Deadline(0));
+
+        assert_eq!(pending.start_next_hedge(Deadline(20)), Some(1));
+        pending.assert_invariants(Deadline(20));
+
+        assert_eq!(pending.pop_impatient(Deadline(20)), Some(1));
+        pending.assert_invariants(Deadline(20));
+
+        assert!(pending.pop_overdue(Deadline(25)).is_some());
+        pending.assert_invariants(Deadline(25));
+    }
+
+    #[test]
+    #[cfg(debug_assertions)]
+    #[should_panic(expected = "order 2 is not pending")]
+    fn a_change_to_a_missing_order_is_noticed() {
+        one_order().tighten_deadline(2, Deadline(5));
+    }
+}
