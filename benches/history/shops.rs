@@ -227,12 +227,16 @@ impl Shops {
         let unused = cards.drain(..cards.partition_point(|card| is_due(card.end_ms)));
         let due: Vec<_> = unused.filter(|card| card.expires_then).collect();
         for card in &due {
-            card.parts.iter().for_each(|part| self.empty(*part, card.account, Details::default()));
+            for part in &card.parts {
+                self.empty(*part, card.account, Details::default());
+            }
         }
         self.chain.settle()?;
         let mut sweep = Details::default();
         sweep.due = Some(DueMark::Expired);
-        due.iter().for_each(|card| self.empty(card.account, self.breakage, sweep.clone()));
+        for card in &due {
+            self.empty(card.account, self.breakage, sweep.clone());
+        }
         self.chain.settle()
     }
 

@@ -64,7 +64,9 @@ impl Report {
         say("\nThe nodes:");
         for node in cluster.nodes() {
             let view = cluster.node(node)?.bank().await?;
-            node_lines(node, &view).iter().for_each(|line| say(line));
+            for line in node_lines(node, &view) {
+                say(&line);
+            }
         }
         say("\nThe chain, which is the same on every running node:");
         say(&format!("  0  {}  genesis: {} each", self.genesis.id().short(), opening(&self.genesis)));

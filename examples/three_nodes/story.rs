@@ -125,7 +125,9 @@ impl Story {
         if let Some(balances) = lines.last_mut() {
             balances.push_str(&format!(" The round took {}.", ms(took)));
         }
-        lines.iter().for_each(|line| self.say(&format!("  {line}")));
+        for line in &lines {
+            self.say(&format!("  {line}"));
+        }
         self.say(&format!("  {}", decided.sentence()));
         self.report.record(decided);
         Ok(())

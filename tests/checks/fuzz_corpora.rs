@@ -15,7 +15,9 @@ fn what_strangers_send_is_taken_in_as_it_is_or_refused() {
         for file in std::fs::read_dir(&corpus).unwrap_or_else(|error| panic!("{}: {error}", corpus.display())) {
             let input = std::fs::read(file.unwrap().path()).unwrap();
             target(&input);
-            (0..input.len()).for_each(|length| target(&input[..length]));
+            for length in 0..input.len() {
+                target(&input[..length]);
+            }
             for index in 0..input.len() {
                 let mut changed = input.clone();
                 for change in [1, 0x80, 0xff] {

@@ -89,8 +89,10 @@ fn imports_within(folder: &str) -> BTreeMap<String, BTreeSet<String>> {
         let path = file.strip_prefix(&root).unwrap().with_extension("");
         let module = path.iter().next().unwrap().to_str().unwrap();
         let text = fs::read_to_string(&file).unwrap();
-        let paths = text.lines().filter_map(|line| {
-            line.strip_prefix(&absolute).or(line.strip_prefix("use super::").filter(|_| path == Path::new(module)))
+        let is_top_level = path == Path::new(module);
+        let paths = text.lines().filter_map(|line| match line.strip_prefix("use super::") {
+            Some(path) if is_top_level => Some(path),
+            _ => line.strip_prefix(&absolute),
         });
         let used = paths.filter_map(|path| Some(path.split_once("::")?.0.to_owned())).filter(|used| used != module);
         imports.entry(module.to_owned()).or_default().extend(used);
@@ -108,7 +110,9 @@ fn assert_no_circle_within(folder: &str) {
 
 #[test]
 fn the_modules_of_the_ledger_import_each_other_in_no_circle() {
-    LEDGER_FOLDERS.iter().for_each(|folder| assert_no_circle_within(&format!("ledger/{folder}")));
+    for folder in LEDGER_FOLDERS {
+        assert_no_circle_within(&format!("ledger/{folder}"));
+    }
 }
 
 #[test]

@@ -184,8 +184,11 @@ fn users_pages_name_no_internal_term_and_only_one_names_releases() {
         let text = prose(&page).to_lowercase();
         let words = text.split(|c: char| !c.is_alphanumeric() && !"._".contains(c)).map(|word| word.trim_matches('.'));
         let text = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ");
-        let releases = releases.clone().filter(|_| !page.ends_with("upgrading.md"));
-        let terms = releases.chain(INTERNAL_TERMS).filter(|term| text.contains(&format!(" {term} ")));
+        let mut forbidden = INTERNAL_TERMS.to_vec();
+        if !page.ends_with("upgrading.md") {
+            forbidden.extend(releases.clone());
+        }
+        let terms = forbidden.iter().filter(|term| text.contains(&format!(" {term} ")));
         found.extend(terms.map(|term| format!("{}: {term}", page.display())));
     }
     assert!(found.is_empty(), "{}", found.join("\n"));

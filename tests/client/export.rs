@@ -296,7 +296,9 @@ async fn a_comparison_fails_if_the_voters_have_lost_blocks_but_not_if_some_are_b
         let mut bank = Bank::new().await;
         let (up, down) = ["A", "B", "C"].split_at(heights.len());
         let nodes: Vec<_> = up.iter().zip(heights).map(|(name, at)| start(&mut bank, name, &blocks[..*at])).collect();
-        down.iter().for_each(|name| bank.close(name));
+        for name in down {
+            bank.close(name);
+        }
         let (status, value) =
             json_of(&["import", file, "--compare", "--nodes", &nodes[0].address, "--deadline", "5s"]).await;
         assert_eq!((status, value["lost_blocks"].as_u64()), (lost.map_or(0, |_| 5), lost), "{heights:?}: {value}");

@@ -107,7 +107,9 @@ async fn entries_known_only_to_an_unreachable_node_are_not_judged() {
 async fn a_wrong_file_is_status_2_and_wrong_chains_are_5() {
     let mut bank = Bank::new().await;
     let a = with_log(&mut bank, "A", &chain(3), 4);
-    ["B", "C"].iter().for_each(|name| bank.close(name));
+    for name in ["B", "C"] {
+        bank.close(name);
+    }
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("history.jsonl");
     let file = path.to_str().unwrap();
@@ -139,7 +141,9 @@ async fn a_wrong_file_is_status_2_and_wrong_chains_are_5() {
 
     // A node that cannot read its store is damaged. If no node can be reached, nothing is checked.
     let mut bank = Bank::new().await;
-    ["A", "B"].iter().for_each(|name| bank.close(name));
+    for name in ["A", "B"] {
+        bank.close(name);
+    }
     let (welcome, genesis) = (bank.welcome("C"), bank.genesis.clone());
     let c = bank.start_bare("C", move |call| match call.ask {
         CallBody::Chain { .. } => vec![failed(FailureCode::Store)],

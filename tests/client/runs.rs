@@ -115,7 +115,8 @@ async fn r10_lines_that_are_paid_together_go_on_after_their_ids_have_expired() {
         let welcome = Welcome { newest: CLIENT_PROTOCOL_NEWEST, ..bank.welcome("A") };
         let home = bank.start_as("A", welcome, move |call| {
             let CallBody::Pay { transfers, .. } = &call.ask else {
-                let logged = first.iter().filter(|_| was_paid).zip(1..).map(|(Transfer(id, from, to, amount), seq)| {
+                let paid = if was_paid { first.as_slice() } else { &[] };
+                let logged = paid.iter().zip(1..).map(|(Transfer(id, from, to, amount), seq)| {
                     let action = Action::Transfer { from: *from, to: *to, amount: *amount };
                     LogEntry(Seq(seq), Operation { id: *id, action })
                 });

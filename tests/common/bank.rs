@@ -188,7 +188,9 @@ impl Bank {
 
     /// Sets all proxies between a node and the others.
     pub fn set_around(&self, name: &'static str, way: Way) {
-        NAMES.into_iter().filter(|peer| *peer != name).for_each(|peer| self.set_between(name, peer, way));
+        for peer in NAMES.into_iter().filter(|peer| *peer != name) {
+            self.set_between(name, peer, way);
+        }
     }
 
     /// Returns the proxy that two nodes use. The node with the smaller name connects to the other one.

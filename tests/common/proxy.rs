@@ -172,8 +172,9 @@ async fn pump(mut from: OwnedReadHalf, mut to: OwnedWriteHalf, state: &State, is
 
 /// Returns the name of a message between nodes. Its frame is a map with one pair, whose key is the name.
 fn name(frame: &[u8]) -> Option<String> {
-    let length = usize::from(frame.get(1)?.checked_sub(0xa0)?);
-    let name = frame.get(2..2 + length).filter(|_| frame[0] == 0x81)?;
+    let [0x81, header, rest @ ..] = frame else { return None };
+    let length = usize::from(header.checked_sub(0xa0)?);
+    let name = rest.get(..length)?;
     String::from_utf8(name.to_vec()).ok()
 }
 

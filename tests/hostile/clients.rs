@@ -93,7 +93,9 @@ async fn connections_that_send_one_byte_a_second_block_no_client() {
         let mut held = open_connections(&address, hostile_count() / 8, &[0, 0, 1, 0]).await;
         held.extend(open_connections(&address, hostile_count() / 8, &[hello(), vec![0, 0, 1, 0]].concat()).await);
         for _ in 0..3 {
-            held.iter_mut().for_each(|stream| drop(stream.write(&[0x82])));
+            for stream in &mut held {
+                drop(stream.write(&[0x82]));
+            }
             // This is the pace of the attack.
             tokio::time::sleep(std::time::Duration::from_secs(1)).await;
         }

@@ -114,7 +114,9 @@ async fn check_history(bank: &Bank, history: &Path, settled: bool) {
     let (status, report) = bank.json(&["check-history", file, "--complete"]).await;
     if let Some(violations) = report["violations"].as_array().filter(|violations| !violations.is_empty()) {
         let mut codes = BTreeMap::<&str, usize>::new();
-        violations.iter().for_each(|violation| *codes.entry(violation["code"].as_str().unwrap()).or_default() += 1);
+        for violation in violations {
+            *codes.entry(violation["code"].as_str().unwrap()).or_default() += 1;
+        }
         panic!("check-history named {codes:?}, of these: {}", violations[0]);
     }
     assert_ne!(status, 5, "check-history named damage: {report}");

@@ -89,7 +89,9 @@ impl Faults for Machine {
         match fault {
             Fault::Kill => self.bank.kill(victim).await,
             Fault::KillAll => {
-                NAMES.iter().for_each(|name| self.bank.nodes[name].signal("-KILL"));
+                for name in NAMES {
+                    self.bank.nodes[name].signal("-KILL");
+                }
                 for name in NAMES {
                     self.bank.kill(name).await;
                 }

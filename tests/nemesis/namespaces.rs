@@ -58,7 +58,9 @@ impl Faults for NetworkedBank<'_> {
     }
 
     async fn inject(&mut self, fault: Fault, victim: &'static str, entropy: &mut Entropy) {
-        rules(fault, victim).into_iter().for_each(|rule| self.network.add(rule));
+        for rule in rules(fault, victim) {
+            self.network.add(rule);
+        }
         match fault {
             Fault::LinkDown => self.switch_link(victim, false).await,
             Fault::Flapping => {
@@ -85,7 +87,9 @@ impl Faults for NetworkedBank<'_> {
 
     /// Always returns true, because `inject` has waited for the effect.
     async fn repair(&mut self, fault: Fault, victim: &'static str) -> bool {
-        rules(fault, victim).into_iter().for_each(|rule| self.network.remove(rule));
+        for rule in rules(fault, victim) {
+            self.network.remove(rule);
+        }
         if fault == Fault::LinkDown {
             self.switch_link(victim, true).await;
         }

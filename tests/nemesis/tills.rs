@@ -60,9 +60,13 @@ async fn round(network: &Network, client: &Client, number: usize) -> [u64; 3] {
     let rules: Vec<_> = others
         .flat_map(|other| [Rule::Drop { at: alone, from: other }, Rule::Drop { at: other, from: alone }])
         .collect();
-    rules.iter().for_each(|rule| network.add(*rule));
+    for rule in &rules {
+        network.add(*rule);
+    }
     let sold_while_cut = sell_everywhere(client, stock, Duration::from_millis(400)).await;
-    rules.iter().for_each(|rule| network.remove(*rule));
+    for rule in &rules {
+        network.remove(*rule);
+    }
     let rest = sell_everywhere(client, stock, PATIENCE).await;
     let sold = 3 + sold_while_cut.iter().chain(&rest).sum::<u64>();
     assert_eq!(sold, STOCK, "round {number}, {alone} cut off: {sold_while_cut:?}, then {rest:?}");

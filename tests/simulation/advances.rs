@@ -243,7 +243,7 @@ async fn run(seed: u64) -> Counts {
     world.assert_no_violation();
     let record = world.record.borrow();
     let (checked, mut counts) = (check_chain(&record.chain), record.counts.clone());
-    let left = uncollected(record.chain.tip()).filter(|_| is_repaired);
+    let left = if is_repaired { uncollected(record.chain.tip()) } else { None };
     drop(record);
     counts.merge(&checked.unwrap_or_else(|what| world.fail(&what)));
     if let Some(what) = left {

@@ -168,13 +168,17 @@ impl CardWorld {
 fn cards_pay_nothing_that_their_site_knows_to_be_frozen_or_paid() {
     let run = |seed| {
         let mut world = CardWorld::new(seed);
-        (1..=STEPS).for_each(|step| world.step(step));
+        for step in 1..=STEPS {
+            world.step(step);
+        }
         world.paid
     };
     let seeds = Seeds::choose(40);
     let mut paid = BTreeMap::<NodeId, usize>::new();
     crate::campaign("cards", seeds, run, |run: BTreeMap<NodeId, usize>| {
-        run.into_iter().for_each(|(site, count)| *paid.entry(site).or_default() += count);
+        for (site, count) in run {
+            *paid.entry(site).or_default() += count;
+        }
     });
     println!("orders paid: {paid:?}");
     assert!(!seeds.is_default() || paid.len() == 3, "a site never paid: {paid:?}");

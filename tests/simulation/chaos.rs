@@ -220,11 +220,13 @@ async fn check_all_requests_are_decided(world: &World, clients: &mut [Client]) {
         loop {
             world.assert_no_violation();
             let waits = world.views(TIMEOUT).await.values().any(|view| view.waiting > 0);
-            if !waits && !clients.iter().any(|client| client.unknown().iter().any(is_open)) {
-                return;
-            }
-            for client in clients.iter_mut().filter(|_| !waits) {
-                client.repeat_unknown().await;
+            if !waits {
+                if !clients.iter().any(|client| client.unknown().iter().any(is_open)) {
+                    return;
+                }
+                for client in clients.iter_mut() {
+                    client.repeat_unknown().await;
+                }
             }
             sleep(Duration::from_millis(100)).await;
         }

@@ -53,7 +53,9 @@ impl Handler<Answers> for Reply {
     type Result = ();
 
     fn handle(&mut self, answers: Answers, _: &mut Context<Self>) {
-        self.0.take().into_iter().for_each(|sender| drop(sender.send(answers.clone())));
+        if let Some(sender) = self.0.take() {
+            drop(sender.send(answers));
+        }
     }
 }
 
@@ -206,7 +208,9 @@ impl Company {
         let (mut retry, entries) = (self.sent[earlier].order.clone(), self.sent[earlier].entries.clone());
         if retry.payment.details.reference.is_some() && entries.is_some() {
             let id = (2 * STEPS + step).into();
-            retry.others.iter_mut().chain([&mut retry.payment]).for_each(|payment| payment.request.id = id);
+            for payment in retry.others.iter_mut().chain([&mut retry.payment]) {
+                payment.request.id = id;
+            }
         }
         let again = self.send(&retry).await;
         if again != entries {
@@ -270,7 +274,11 @@ async fn run(seed: u64) -> Counts {
 fn credits_are_paid_once_and_each_retry_gets_the_same_parts() {
     let seeds = Seeds::choose(20);
     let mut total = Counts::new();
-    let add = |counts: Counts| counts.into_iter().for_each(|(kind, count)| *total.entry(kind).or_default() += count);
+    let add = |counts: Counts| {
+        for (kind, count) in counts {
+            *total.entry(kind).or_default() += count;
+        }
+    };
     crate::campaign("credits_", seeds, |seed| simulate(run(seed)), add);
     println!("{} runs: {total:?}", seeds.count());
     assert!(!seeds.is_default() || total.len() == 8 && total.values().all(|count| *count >= 5), "{total:?}");

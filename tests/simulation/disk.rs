@@ -226,7 +226,7 @@ impl SimDisk {
         if store.taken {
             self.0.owner.set(process);
         }
-        if let Some(head) = self.head().filter(|_| loaded) {
+        if loaded && let Some(head) = self.head() {
             if head.saved.is_some() {
                 record.counts.add("starts from a checkpoint");
             }

@@ -207,7 +207,11 @@ impl<'a> Nemesis<'a> {
                 let (fails_permille, unknown_permille) = (self.below(60), self.below(100));
                 self.world.disks[&node].set_health(DiskHealth { delay_max, fails_permille, unknown_permille });
             }
-            Fault::RepairDisks => self.world.disks.values().for_each(|disk| disk.set_health(DiskHealth::GOOD)),
+            Fault::RepairDisks => {
+                for disk in self.world.disks.values() {
+                    disk.set_health(DiskHealth::GOOD);
+                }
+            }
             Fault::FlippedByte => self.flip(node),
             Fault::StoreGoneBack => self.roll_back_store(node).await,
             Fault::StoreLost => self.lose_store(node).await,
@@ -417,7 +421,10 @@ impl<'a> Nemesis<'a> {
                 let record = self.world.record.borrow();
                 let store = |node: &NodeId| Some((*node, properties::incarnation(&record, *node)?));
                 let others = record.genesis.nodes().iter().filter(|other| !record.emptied.contains(*other));
-                let Some((_, incarnation)) = store(&node).filter(|_| record.is_out(node)) else { continue };
+                let Some((_, incarnation)) = store(&node) else { continue };
+                if !record.is_out(node) {
+                    continue;
+                }
                 AdminCommand::Store { node, incarnation, known: others.filter_map(store).collect() }
             };
             let agents: Vec<_> = self.world.alive().into_iter().filter(|agent| *agent != node).collect();
@@ -570,7 +577,11 @@ impl<'a> Nemesis<'a> {
     /// No other node settles what that process approves. The process stops when it meets a peer that knows of the new
     /// store.
     async fn start_on_old_store(&mut self, node: NodeId) {
-        let Some(old) = self.lost.remove(&node).filter(|_| !self.world.disks[&node].is_damaged()) else { return };
+        let Some(old) = self.lost.remove(&node) else { return };
+        if self.world.disks[&node].is_damaged() {
+            return;
+        }
+
         let newest = self.world.disks[&node].image();
         self.world.disks[&node].restore(old);
         self.world.record.borrow_mut().rolled_back.insert(node);

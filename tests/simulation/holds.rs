@@ -280,7 +280,9 @@ impl World {
                 self.settle(node(name));
             }
         }
-        HOMES.iter().for_each(|home| self.catch_up(node(home), usize::MAX));
+        for home in HOMES {
+            self.catch_up(node(home), usize::MAX);
+        }
         let unsettled: Vec<_> = self.homes.values().flat_map(Home::log).collect();
         assert!(unsettled.is_empty(), "{unsettled:?}");
         let all = self.homes.values().flat_map(Home::all_spendable).map(|(_, amount)| amount.units()).sum::<u64>();
@@ -292,7 +294,9 @@ impl World {
 
 fn run(seed: u64) -> OperationCounts {
     let mut world = World::new(seed);
-    (0..STEPS).for_each(|_| world.step());
+    for _ in 0..STEPS {
+        world.step();
+    }
     world.end()
 }
 

@@ -199,8 +199,8 @@ impl SimNetwork {
         for (own, peer) in [(a, b), (b, a)] {
             let Some(process) = self.process(own, peer) else { continue };
             self.record.borrow_mut().witnesses.disconnected(own, process.epoch, peer);
-            if let Some(port) =
-                process.shop_links.get(&peer).filter(|_| self.record.borrow().limited.contains_key(&peer))
+            if let Some(port) = process.shop_links.get(&peer)
+                && self.record.borrow().limited.contains_key(&peer)
             {
                 port.do_send(IncomingShop::Limited);
             }
@@ -316,14 +316,17 @@ impl SimNetwork {
             for message in messages {
                 self.transmit(Packet::Paxos(Outgoing { from, epoch: liar::EPOCH, to, message }), ctx);
             }
-            shop_messages.into_iter().for_each(|message| self.transmit(Packet::Shop((from, to), message), ctx));
+            for message in shop_messages {
+                self.transmit(Packet::Shop((from, to), message), ctx);
+            }
         }
     }
 
     fn deliver_to_liaison(&self, (from, to): Direction, message: ShopMessage) {
         let is_allowed = !self.no_rounds.contains_key(&from) && !self.no_rounds.contains_key(&to);
-        if let Some(port) =
-            self.process(to, from).and_then(|process| process.shop_links.get(&from)).filter(|_| is_allowed)
+        if is_allowed
+            && let Some(process) = self.process(to, from)
+            && let Some(port) = process.shop_links.get(&from)
         {
             drop(port.try_send(IncomingShop::Message(message)));
         }
@@ -466,12 +469,16 @@ impl Handler<Set> for SimNetwork {
                 let free = |outgoing: &mut Packet| !self.clogged.contains(&outgoing.way());
                 let flushed: Vec<_> = self.held.extract_if(.., free).collect();
                 self.record.borrow_mut().counts.add_many("messages flushed from clogged links", flushed.len() as u64);
-                flushed.into_iter().for_each(|outgoing| self.carry(outgoing, ctx));
+                for outgoing in flushed {
+                    self.carry(outgoing, ctx);
+                }
             }
             Set::NoRounds(nodes) => self.no_rounds = nodes,
             Set::Old(nodes) => self.old = nodes,
             Set::Thief(thief) => {
-                self.attached.keys().for_each(|node| self.notify_link_state(*node, thief.site, true));
+                for node in self.attached.keys() {
+                    self.notify_link_state(*node, thief.site, true);
+                }
                 self.thief = Some(thief);
             }
             Set::Lie => self.lie(ctx),

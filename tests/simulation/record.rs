@@ -536,7 +536,9 @@ fn digest(message: &Message, hasher: &mut DefaultHasher) {
         Message::Accept(accept) => (accept.ballot, Block::hash(&accept.block)).hash(hasher),
         Message::Commit(commit) => (commit.height, commit.hash, commit.block.is_some()).hash(hasher),
         Message::BlocksResponse(response) => {
-            response.blocks.iter().for_each(|block| Block::hash(&block.block().unwrap()).hash(hasher));
+            for block in &response.blocks {
+                Block::hash(&block.block().unwrap()).hash(hasher);
+            }
         }
         other => other.hash(hasher),
     }

@@ -56,7 +56,9 @@ impl Till {
         let (mut part, mut shop) = (customer.at(site).unwrap(), named(word, "shop", site));
         let (kind, id, amount) = (self.any(100), self.new_id(), Amount::new(1 + self.random.below(12)));
         // Half of the other actions concern a recent customer, who may owe.
-        if let Some(recent) = self.sales.last().map(|sale| sale.request).filter(|_| self.random.below(2) == 0) {
+        if let Some(recent) = self.sales.last().map(|sale| sale.request)
+            && self.random.below(2) == 0
+        {
             (part, shop) = (recent.from, recent.to);
         }
         let pay = |from, to, details| order(id, from, to, amount, details);

@@ -44,7 +44,11 @@ impl Witnesses {
     /// the pause.
     pub fn paused_or_continued(&mut self, node: NodeId) {
         self.up.retain(|(of, ..)| *of != node);
-        self.shown.iter_mut().filter(|((of, ..), _)| *of == node).for_each(|(_, shown)| shown.just_now = None);
+        for ((of, ..), shown) in &mut self.shown {
+            if *of == node {
+                shown.just_now = None;
+            }
+        }
     }
 
     /// Records a block that names the stores of a node's peers. If a peer has another store than the node knew, the

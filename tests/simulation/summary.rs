@@ -22,7 +22,9 @@ impl Counts {
     }
 
     pub fn merge(&mut self, other: &Self) {
-        other.0.iter().for_each(|(event, count)| self.add_many(event, *count));
+        for (event, count) in &other.0 {
+            self.add_many(event, *count);
+        }
     }
 
     pub fn get(&self, event: &str) -> u64 {

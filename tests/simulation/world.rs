@@ -219,12 +219,16 @@ impl World {
     /// Sets the wall clock of a machine, in milliseconds since 1970.
     pub fn set_clock(&mut self, id: NodeId, clock: fn() -> u64) {
         self.clocks.insert(id, clock);
-        self.node(id).into_iter().for_each(|node| node.use_clock(clock));
+        if let Some(node) = self.node(id) {
+            node.use_clock(clock);
+        }
     }
 
     /// Sets the floats of a node, for its present process and all later ones.
     pub fn set_floats(&mut self, id: NodeId, floats: Vec<Float>) {
-        self.node(id).into_iter().for_each(|node| node.use_floats(floats.clone()));
+        if let Some(node) = self.node(id) {
+            node.use_floats(floats.clone());
+        }
         self.floats.insert(id, floats);
     }
 
@@ -232,7 +236,9 @@ impl World {
     pub fn limit(&self, site: NodeId, limits: SiteLimits) {
         let all = &mut self.record.borrow_mut().limited;
         all.insert(site, limits);
-        self.running.values().for_each(|running| running.access.node.use_site_limits(all.clone()));
+        for running in self.running.values() {
+            running.access.node.use_site_limits(all.clone());
+        }
     }
 
     /// Starts a node that does not belong to the bank yet.
@@ -370,8 +376,12 @@ impl World {
         };
         let (node, listener) = RunningNode::start_with(start, start_servers).await?;
         node.node().share_backlogs(&board, [].into());
-        self.clocks.get(&id).into_iter().for_each(|clock| node.node().use_clock(*clock));
-        self.floats.get(&id).into_iter().for_each(|floats| node.node().use_floats(floats.clone()));
+        if let Some(clock) = self.clocks.get(&id) {
+            node.node().use_clock(*clock);
+        }
+        if let Some(floats) = self.floats.get(&id) {
+            node.node().use_floats(floats.clone());
+        }
         let (own, outdated_sender) = (node.node().clone(), self.outdated_sender.clone());
         let shutdown_time = self.shutdown_time.clone();
         tokio::task::spawn_local(async move {

@@ -42,7 +42,9 @@ fn write_charge(fixture: &dyn StoreFixture, tail: Seq) {
     let mut store = fixture.open().unwrap();
     let (mut journal, mut model) = (recover(&mut *store, &options()).unwrap().journal, Model::new());
     let mut write = |model: &mut Model, records: Vec<Record>| {
-        records.iter().for_each(|record| model.apply(record));
+        for record in &records {
+            model.apply(record);
+        }
         store.write(&journal.write(records)).unwrap();
     };
     let level = raise(&model.bank);

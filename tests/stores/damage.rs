@@ -142,7 +142,9 @@ fn r13_the_lost_tail_of_each_stream_is_found_and_named() {
                 let named = if stream == Stream::Log { "log/9" } else { key };
                 expect_corrupt(load(fixture), named, "tail lost");
             }
-            lost.into_iter().for_each(|(key, bytes)| fixture.put(key, bytes));
+            for (key, bytes) in lost {
+                fixture.put(key, bytes);
+            }
         }
         assert_eq!(load(fixture).unwrap(), end_of_script());
     });

@@ -132,7 +132,9 @@ impl FileContent {
         let target = self.cached.get_mut(offset..offset + data.len()).ok_or_else(beyond_the_end)?;
         target.copy_from_slice(data);
         let last = (offset + data.len()).div_ceil(self.sector_bytes);
-        (offset / self.sector_bytes..last).for_each(|sector| self.record_version(sector));
+        for sector in offset / self.sector_bytes..last {
+            self.record_version(sector);
+        }
         Ok(())
     }
 
@@ -262,7 +264,9 @@ impl PowerDisk {
     /// Restores the power. Decides at random which unsynced changes are durable.
     pub fn restart(&self, entropy: &mut Entropy) {
         let mut machine = self.machine();
-        machine.contents.iter_mut().for_each(|content| content.lose_unsynced(entropy));
+        for content in &mut machine.contents {
+            content.lose_unsynced(entropy);
+        }
         (machine.cut, machine.failed_at) = (None, None);
     }
 
@@ -283,8 +287,10 @@ impl PowerDisk {
             _ => (0..count).filter(used).collect(),
         };
         // All other sectors depend on the first one, so it is damaged more often.
-        let first = sectors.first().filter(|_| entropy.below(4) == 0);
-        let sector = *first.or_else(|| sectors.get(index(entropy, sectors.len().max(1))))?;
+        let sector = match sectors.first() {
+            Some(first) if entropy.below(4) == 0 => *first,
+            _ => *sectors.get(index(entropy, sectors.len().max(1)))?,
+        };
         let mut bytes = content.sector_of(&content.synced, sector).to_vec();
         let mut bit = None;
         match damage {

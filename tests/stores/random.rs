@@ -43,7 +43,10 @@ impl Dice {
     pub fn record(&mut self, model: &Model) -> Record {
         let any_ballot = |dice: &mut Self| ballot(dice.roll(50), dice.pick(&["A", "B", "C"]));
         let has_extras = model.bank.level() >= LEVEL_WITH_EXTRAS;
-        if let Some(first) = model.appended.filter(|_| has_extras && self.roll(4) > 0) {
+        if let Some(first) = model.appended
+            && has_extras
+            && self.roll(4) > 0
+        {
             return Record::Extras { first, extras: self.extras(model, first) };
         }
         match self.roll(18) {
@@ -79,7 +82,9 @@ impl Dice {
 
     /// Returns the block of the current vote, or a new block with some of the unsettled entries.
     fn block(&mut self, model: &Model) -> std::sync::Arc<paxos_banking::ledger::Block> {
-        if let Some(slot) = model.slot.as_ref().filter(|_| self.roll(2) == 0) {
+        if let Some(slot) = &model.slot
+            && self.roll(2) == 0
+        {
             return slot.block.clone();
         }
         let unsettled = model.unsettled();

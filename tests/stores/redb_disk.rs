@@ -179,7 +179,9 @@ fn r3_what_was_written_survives_a_loss_of_power_after_any_write() {
         let mut store = open(&disk).unwrap();
         let recovered = recover(&mut store, &options()).unwrap();
         assert_eq!(State::of(&recovered), model.state());
-        records.iter().for_each(|record| model.apply(record));
+        for record in &records {
+            model.apply(record);
+        }
         let mut journal = recovered.journal;
         store.write(&journal.write(records)).unwrap();
         // Closing a database cleans it up. A machine that loses power cannot do this.

@@ -241,7 +241,9 @@ fn r13_a_file_that_lost_its_end_is_refused() {
                 shorter.database.truncate(part(files.database.len()));
                 cut(shorter, format!("an eighth: {eighths}, less {less}"));
                 let mut shorter = files.clone();
-                shorter.wal.iter_mut().for_each(|wal| wal.truncate(part(wal.length)));
+                if let Some(wal) = &mut shorter.wal {
+                    wal.truncate(part(wal.length));
+                }
                 cut(shorter, format!("an eighth of the log: {eighths}, less {less}"));
             }
         }
@@ -286,7 +288,9 @@ fn r7_a_log_that_wraps_around_keeps_all_records_readable() {
         model.apply(&record);
         let write = journal.write(vec![record]);
         // The second write is a repetition, and changes nothing.
-        (0..2).for_each(|_| store.write(&write).unwrap());
+        for _ in 0..2 {
+            store.write(&write).unwrap();
+        }
         write
     };
     let mut bytes = 0;
@@ -303,7 +307,9 @@ fn r7_a_log_that_wraps_around_keeps_all_records_readable() {
     let recovered = recover(&mut store, &options()).unwrap();
     assert!(State::of(&recovered) == model.state(), "as the process that wrote it reads it");
     let mut journal = recovered.journal;
-    (0..3).for_each(|_| drop(write(&mut store, &mut journal, &mut model)));
+    for _ in 0..3 {
+        drop(write(&mut store, &mut journal, &mut model));
+    }
     let killed = Files::read("killed", &fixture.path());
     drop(store);
     let directory = tempfile::tempdir().unwrap();

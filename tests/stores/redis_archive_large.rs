@@ -86,7 +86,9 @@ fn r13_damage_in_a_large_archive_is_found_without_a_reader_and_no_block_moves() 
     let mut file = std::fs::read(fixture.file()).unwrap();
     // The file can have outdated copies of the block.
     let positions: Vec<_> = (0..file.len()).filter(|at| file[*at..].starts_with(&block)).collect();
-    positions.into_iter().for_each(|at| file[at + block.len() / 2] ^= 1);
+    for at in positions {
+        file[at + block.len() / 2] ^= 1;
+    }
     std::fs::write(fixture.file(), file).unwrap();
 
     let mut store = open_quickly(&fixture);

@@ -47,7 +47,9 @@ fn r13_a_missing_archive_is_reported_with_its_blocks_before_an_epoch_is_taken() 
     // Open the store with an older copy of the archive, and with an empty one.
     let path = fixture.file().display().to_string();
     let newest = std::fs::read(fixture.file()).unwrap();
-    (6..=8).for_each(|height| put_archived(&fixture, height, None));
+    for height in 6..=8 {
+        put_archived(&fixture, height, None);
+    }
     assert_eq!(start_node(&fixture).err(), gap(Some(path.clone()), 6));
     assert_eq!(run_check(&fixture).err(), gap(Some(path.clone()), 6));
     std::fs::remove_file(fixture.file()).unwrap();

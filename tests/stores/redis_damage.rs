@@ -31,7 +31,9 @@ fn read(directory: &Path) -> Files {
 fn put(directory: &Path, files: &Files) {
     std::fs::remove_dir_all(directory).unwrap();
     std::fs::create_dir(directory).unwrap();
-    files.iter().for_each(|(name, bytes)| std::fs::write(directory.join(name), bytes).unwrap());
+    for (name, bytes) in files {
+        std::fs::write(directory.join(name), bytes).unwrap();
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -76,7 +78,9 @@ impl History {
         history.take_snapshot(&model);
         for (number, records) in script().into_iter().enumerate() {
             store.write(&journal.write(records.clone())).unwrap();
-            records.iter().for_each(|record| model.apply(record));
+            for record in &records {
+                model.apply(record);
+            }
             history.take_snapshot(&model);
             match number {
                 REWRITTEN_AFTER => {
@@ -266,11 +270,15 @@ fn r13_damage_of_the_files_of_a_redis_is_reported_or_gives_an_earlier_state() {
         };
         *tally.entry((damage, shown)).or_default() += 1;
     }
-    tally.iter().for_each(|((damage, fate), count)| println!("{damage:?}: {count} {fate}"));
+    for ((damage, fate), count) in &tally {
+        println!("{damage:?}: {count} {fate}");
+    }
     if damages >= 50 {
         let has_occurred = |wanted| tally.keys().any(|(_, fate)| *fate == wanted);
         let all = ["Redis does not start", "named by the start", "as written", "went back"];
-        all.iter().for_each(|fate| assert!(has_occurred(*fate), "no damage was met of which this is the fate: {fate}"));
+        for fate in all {
+            assert!(has_occurred(fate), "no damage was met of which this is the fate: {fate}");
+        }
     }
 }
 

@@ -50,7 +50,9 @@ fn r13_a_server_killed_at_any_moment_loses_no_acknowledged_write_and_repeats_non
                 while killer.load(Ordering::Acquire) <= writes_before_kill {
                     std::hint::spin_loop();
                 }
-                (0..delay * 50).for_each(|_| std::hint::spin_loop());
+                for _ in 0..delay * 50 {
+                    std::hint::spin_loop();
+                }
                 server.kill();
             });
             loop {

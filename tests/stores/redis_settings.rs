@@ -50,7 +50,9 @@ async fn each_unsafe_setting_is_refused_by_name_with_advice() {
             format!("`redis-cli -s {} CONFIG SET {setting} {needed}`", fixture.server.socket()),
             format!("`redis-cli -s {} CONFIG REWRITE`", fixture.server.socket()),
         ];
-        advice.iter().for_each(|part| assert!(message.contains(part), "{part} is missing in: {message}"));
+        for part in &advice {
+            assert!(message.contains(part), "{part} is missing in: {message}");
+        }
         let accepting = RedisAddress { accept_unsafe: true, ..address.parse().unwrap() };
         assert!(recover(&mut RedisStore::open(accepting, node("A")).unwrap(), &options()).is_ok());
         fixture.server.cli(&["CONFIG", "SET", setting, needed]);

@@ -219,7 +219,9 @@ impl Model {
     /// Returns the state that a restart must recover.
     pub fn state(&self) -> State {
         let mut memory = Memory::new(IDS_MAX);
-        self.horizons.iter().for_each(|(owner, id)| memory.raise_horizon(*owner, *id));
+        for (owner, id) in &self.horizons {
+            memory.raise_horizon(*owner, *id);
+        }
         for (index, operation) in self.entries[..self.watermark()].iter().enumerate() {
             if self.horizons.get(&Some(operation.account())).is_none_or(|horizon| operation.id > *horizon) {
                 let seq = Seq(index as u64 + 1);
@@ -252,7 +254,9 @@ struct ScriptBuilder {
 
 impl ScriptBuilder {
     fn write(&mut self, records: Vec<Record>) {
-        records.iter().for_each(|record| self.model.apply(record));
+        for record in &records {
+            self.model.apply(record);
+        }
         self.steps.push(records);
     }
 
@@ -323,6 +327,8 @@ pub fn run_script(store: &mut dyn Store) {
 /// Returns the state after the whole script.
 pub fn end_of_script() -> State {
     let mut model = Model::new();
-    script().iter().flatten().for_each(|record| model.apply(record));
+    for record in script().iter().flatten() {
+        model.apply(record);
+    }
     model.state()
 }

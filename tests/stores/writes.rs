@@ -81,7 +81,9 @@ fn r8_a_restart_between_any_two_writes_gives_exactly_what_was_written() {
             let mut store = fixture.open().unwrap();
             let recovered = recover(&mut *store, &options()).unwrap();
             assert_eq!(State::of(&recovered), model.state(), "before write {number}");
-            records.iter().for_each(|record| model.apply(record));
+            for record in &records {
+                model.apply(record);
+            }
             let mut journal = recovered.journal;
             store.write(&journal.write(records)).unwrap();
         }

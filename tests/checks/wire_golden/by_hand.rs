@@ -80,7 +80,9 @@ impl Value {
             }
             Self::Array(items) => {
                 length(to, 0xdd, items.len());
-                items.iter().for_each(|item| item.write(to));
+                for item in items {
+                    item.write(to);
+                }
             }
             Self::Map(fields) => {
                 length(to, 0xdf, fields.len());

@@ -66,7 +66,9 @@ async fn cut_off_c(bank: &Bank) {
 }
 
 fn hide_a_and_b(bank: &Bank) {
-    ["A", "B"].into_iter().for_each(|name| bank.client_way(name).set(Way::Cut));
+    for name in ["A", "B"] {
+        bank.client_way(name).set(Way::Cut);
+    }
 }
 
 #[tokio::test]

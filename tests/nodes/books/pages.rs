@@ -28,14 +28,18 @@ async fn a_node_that_is_behind_does_not_end_a_list_early() {
     assert_eq!(first["next"], "card-0@A", "{first}");
 
     // The site reaches no other node at all. It continues only lists that may be its own.
-    ["A", "B"].into_iter().for_each(|name| bank.client_way(name).set(Way::Cut));
+    for name in ["A", "B"] {
+        bank.client_way(name).set(Way::Cut);
+    }
     let page_at_c = async |query: &str| at_c.get(&format!("/v1/accounts?prefix=card-&{query}")).await;
     for query in ["after=card-2@A".to_owned(), format!("after=card-0@A&seen={}&within_ms=500", first["height"])] {
         let (status, page) = page_at_c(&query).await;
         assert_eq!(status, 503, "{query}: {page}");
     }
     assert_eq!(column(&page_at_c("after=card-0@A").await.1["accounts"], "account"), json!(["card-1@A"]));
-    ["A", "B"].into_iter().for_each(|name| bank.client_way(name).set(Way::Open));
+    for name in ["A", "B"] {
+        bank.client_way(name).set(Way::Open);
+    }
 
     let (_, newest) = at_a.get("/v1/accounts/C/statement?count=1").await;
     let (_, older) = at_c.get(&format!("/v1/accounts/C/statement?before={}", newest["next"])).await;

@@ -107,7 +107,9 @@ async fn a7_a_site_that_is_cut_off_names_the_missing_sites_and_lists_its_own_sal
     }
     let elsewhere = succeeds(&bank, &format!("payments --nodes {}", bank.client_address("A"))).await;
     assert_eq!(columns(&json!([elsewhere["incomplete"]]), &["not_heard", "cut_off"]), json!([[["C"], false]]));
-    ["A", "B"].into_iter().for_each(|name| bank.client_way(name).set(Way::Frozen));
+    for name in ["A", "B"] {
+        bank.client_way(name).set(Way::Frozen);
+    }
 
     let report = format!("report?{ALWAYS_MS}");
     for path in ["accounts", "payments", "accounts/ann@A/statement", "accounts/ann@A/statement?before=3", &report] {
@@ -156,7 +158,9 @@ async fn a7_a_site_that_is_cut_off_names_the_missing_sites_and_lists_its_own_sal
     // Blocks settle the sales between two pages of a list.
     let page = async |before: &str| http.get(&format!("/v1/payments?payee=C&unsettled=true&count=2{before}")).await.1;
     let first = page("").await;
-    ["A", "B"].into_iter().for_each(|name| bank.client_way(name).set(Way::Open));
+    for name in ["A", "B"] {
+        bank.client_way(name).set(Way::Open);
+    }
     bank.set_around("C", Way::Open);
     bank.all_ready().await;
     bank.settled().await;

@@ -95,7 +95,9 @@ async fn a_statement_is_the_same_after_kills_under_load_and_after_its_file_was_d
 async fn an_unwritable_index_stops_no_payment_and_is_reported_until_it_recovers() {
     let mut bank = Bank::prepared(Stores::Redb, 100).await;
     let places = NAMES.map(|name| bank.store_directory(name).join(format!("{name}.redb.index")));
-    places.iter().for_each(|place| std::fs::create_dir_all(place).unwrap());
+    for place in &places {
+        std::fs::create_dir_all(place).unwrap();
+    }
     for name in NAMES {
         bank.run(name).await;
     }
@@ -105,7 +107,9 @@ async fn an_unwritable_index_stops_no_payment_and_is_reported_until_it_recovers(
     let (status, output) = bank.json(&["statement", "A"]).await;
     let message = output["error"]["message"].as_str().unwrap();
     assert!(status == 2 && output["error"]["code"] == "store" && message.contains(".redb.index: "), "{output}");
-    places.iter().for_each(|place| std::fs::remove_dir(place).unwrap());
+    for place in &places {
+        std::fs::remove_dir(place).unwrap();
+    }
     let began = Instant::now();
     while bank.json(&["statement", "A"]).await.0 != 0 {
         assert!(began.elapsed() < PATIENCE, "the index does not come back");

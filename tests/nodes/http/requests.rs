@@ -61,7 +61,9 @@ impl Http {
     pub async fn post_with(&self, path: &str, body: &Value, headers: &[&str]) -> Response {
         let body = body.to_string();
         let mut arguments = vec!["--header", "Content-Type: application/json", "--data", &body];
-        headers.iter().for_each(|header| arguments.extend(["--header", header]));
+        for header in headers {
+            arguments.extend(["--header", header]);
+        }
         self.ask(path, &arguments).await
     }
 }
@@ -206,7 +208,7 @@ impl Stream {
             if let Some(name) = line.strip_prefix("event: ") {
                 is_position = name == "position";
             }
-            if let Some(data) = line.strip_prefix("data: ").filter(|_| !is_position) {
+            if !is_position && let Some(data) = line.strip_prefix("data: ") {
                 return Some((id.unwrap(), serde_json::from_str(data).unwrap()));
             }
         }

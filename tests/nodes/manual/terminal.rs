@@ -146,7 +146,9 @@ impl Terminal {
 
         loop {
             let Reply { is_success, stdout, stderr } = self.run(command).await?;
-            if let Some(ids) = compare(shown, &stdout).filter(|_| is_success || may_fail) {
+            if let Some(ids) = compare(shown, &stdout)
+                && (is_success || may_fail)
+            {
                 self.replacements.extend(ids);
                 return Ok(());
             }

@@ -66,7 +66,9 @@ impl Shops {
         let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_paxbank"));
         command.args(line.split(' ')).env("PAXBANK_NODES", first).current_dir(self.directory.path());
         let waits = ["members ", "transfer "].iter().any(|word| line.starts_with(word)) && !line.contains("--output");
-        command.args(["--deadline", "50s"].iter().filter(|_| waits && !line.contains("--deadline")));
+        if waits && !line.contains("--deadline") {
+            command.args(["--deadline", "50s"]);
+        }
         let output = timeout(PATIENCE, command.output()).await.expect("it ends in bounded time").unwrap();
         (output.status.code().unwrap(), String::from_utf8([output.stdout, output.stderr].concat()).unwrap())
     }

@@ -27,9 +27,9 @@ fn rows(seed: u64, prefix: &str) -> Vec<Row> {
     let mut rows: Vec<Row> = Vec::new();
     while rows.len() < ROWS {
         let site = NAMES[below(3)];
-        let (from, amount) = match rows.last().filter(|_| below(3) == 0) {
-            Some(last) => (last.to.clone(), last.amount + below(2) as u64),
-            None => (format!("{prefix}{}@{site}", [0, 1, 1, 1, 2, 3][below(6)]), 1 + below(20) as u64),
+        let (from, amount) = match rows.last() {
+            Some(last) if below(3) == 0 => (last.to.clone(), last.amount + below(2) as u64),
+            _ => (format!("{prefix}{}@{site}", [0, 1, 1, 1, 2, 3][below(6)]), 1 + below(20) as u64),
         };
         let to_site = if below(2) == 0 { from.split_once('@').unwrap().1 } else { site };
         let to = format!("{prefix}{}@{to_site}", [1, 2, 3, 3, 3, 4, 4, 4, 5][below(9)]);

@@ -15,8 +15,9 @@ async fn with_shop_cut_off() -> (Bank, Http) {
     let accounts = [("C", 0), ("one@C", 30), ("two@C", 100), ("ann@A", 15), ("bob@B", 50), ("float@C", 100)];
     for name in NAMES {
         let mut arguments = bank.arguments_with(name, &accounts);
-        let of_shop = ["--advance=float@C=20", "--http-listen=127.0.0.1:0"];
-        arguments.extend(of_shop.into_iter().filter(|_| name == "C").map(str::to_owned));
+        if name == "C" {
+            arguments.extend(["--advance=float@C=20", "--http-listen=127.0.0.1:0"].map(str::to_owned));
+        }
         bank.run_with(name, &arguments).await;
     }
     bank.all_ready().await;

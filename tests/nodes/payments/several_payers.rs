@@ -83,7 +83,9 @@ async fn assert_story((bank, http): (&Bank, &Http), payers: &[&str], expected: &
         }
     }
     assert!(answers[1..].iter().all(|answer| answer["others"].is_null()), "{answers:?}");
-    answers.iter().for_each(|answer| assert_eq!(story(answer), story(expected), "{answer}"));
+    for answer in &answers {
+        assert_eq!(story(answer), story(expected), "{answer}");
+    }
 }
 
 #[tokio::test]

@@ -61,7 +61,9 @@ async fn r13_a_redis_whose_disk_fails_or_is_full_exits_and_no_approval_is_lost()
 async fn r13_a_redis_that_syncs_slowly_delays_payments_and_loses_none() {
     let (bank, disks) = on_faulty_disks(100_000).await;
     let load = Load::start(&bank);
-    disks.values().for_each(|disk| disk.syncs_in(Duration::from_millis(200)));
+    for disk in disks.values() {
+        disk.syncs_in(Duration::from_millis(200));
+    }
     load.wait_for_more(&NAMES, 3).await;
     disks.values().for_each(FaultyDisk::works);
     disks["A"].syncs_in(Duration::from_secs(2));

@@ -49,7 +49,9 @@ async fn start_on(bank: &mut Bank, files: &Files) {
     let directory = bank.redis["C"].log_directory();
     std::fs::remove_dir_all(&directory).unwrap();
     std::fs::create_dir(&directory).unwrap();
-    files.iter().for_each(|(path, bytes)| std::fs::write(path, bytes).unwrap());
+    for (path, bytes) in files {
+        std::fs::write(path, bytes).unwrap();
+    }
     bank.redis["C"].restart();
     bank.run("C").await;
 }
@@ -148,7 +150,9 @@ async fn r13_a_log_that_was_cut_stops_its_node_or_loses_only_what_no_peer_has_se
         let there: Vec<u64> = runs.flat_map(|run| run.entries().map(|entry| entry.seq.0).collect::<Vec<_>>()).collect();
         let expected: Vec<u64> = approvals.iter().map(|(seq, _)| *seq).collect();
         assert_eq!(there, expected, "cut at {at}: {before}, {logged}, {witnessed}");
-        approvals.iter_mut().for_each(|(_, length)| *length = 0);
+        for (_, length) in &mut approvals {
+            *length = 0;
+        }
         let verified = bank.paxbank(&["verify"]).await;
         assert_eq!(verified.status.code(), Some(0), "{}", String::from_utf8_lossy(&verified.stderr));
     }

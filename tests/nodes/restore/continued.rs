@@ -120,7 +120,8 @@ impl Load {
             };
             // An heir knows no id of the node that has left, and answers `expired` (R18).
             let is_inherited = client.heirs().contains_key(&request.from.home());
-            assert_eq!(approved, settled.filter(|_| !is_inherited), "{request:?}");
+            let expected = if is_inherited { None } else { settled };
+            assert_eq!(approved, expected, "{request:?}");
         }
         assert_eq!(settled_ids(bank).await, before);
     }
@@ -132,7 +133,9 @@ async fn settled_ids(bank: &Bank) -> BTreeMap<TransferId, Height> {
     bank.until("A", |status| status.height >= height).await;
     let mut ids = BTreeMap::new();
     for block in bank.chain("A").await {
-        block.entries().for_each(|(entry, ..)| assert_eq!(ids.insert(entry.operation.id, block.height()), None));
+        for (entry, ..) in block.entries() {
+            assert_eq!(ids.insert(entry.operation.id, block.height()), None);
+        }
     }
     ids
 }

@@ -169,9 +169,10 @@ async fn the_recipe_of_a_till_pays_each_order_once_through_an_outage_and_a_crash
     let mut bank = Bank::prepared(Stores::Redb, 0).await;
     let accounts = [("alice@A", 5_000), ("cash@C", 10_000), ("sales@C", 0), ("float@C", 10_000)];
     let with_till = |bank: &Bank, name: &'static str| {
-        let more = ["--advance=float@C=2000", "--http-listen=127.0.0.1:0"].map(str::to_owned);
         let mut arguments = bank.arguments_with(name, &accounts);
-        arguments.extend(more.into_iter().filter(|_| name == "C"));
+        if name == "C" {
+            arguments.extend(["--advance=float@C=2000", "--http-listen=127.0.0.1:0"].map(str::to_owned));
+        }
         arguments
     };
     for name in NAMES {

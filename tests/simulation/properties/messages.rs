@@ -33,7 +33,11 @@ fn v1_most_new_voters_have_promised(record: &Record, Outgoing { from, epoch, mes
     let has_earlier_vote = record.votes.get(&(height, hash)).is_some_and(|votes| votes.keys().any(|at| *at < ballot));
     let is_adopted = has_earlier_vote || record.voted_for.contains(&hash);
     let last = record.collections.get(&(*from, *epoch)).filter(|last| (last.asked.0, last.asked.1) == (ballot, height));
-    let Some(Collection { promised_in_round: promised, .. }) = last.filter(|_| !is_adopted) else { return Ok(()) };
+    let Some(Collection { promised_in_round: promised, .. }) = last else { return Ok(()) };
+    if is_adopted {
+        return Ok(());
+    }
+
     let present = voters.iter().filter(|voter| *voter == from || promised.contains(voter)).count();
     ensure(2 * present > voters.len(), || format!("V1: {from} names {voters:?}; only {promised:?} have promised"))
 }
@@ -241,8 +245,10 @@ fn r6_a_majority_has_answered_the_last_collection(record: &mut Record, outgoing:
     };
     let Some(last) = last.filter(|last| (last.asked.0, last.asked.1) == over) else { return Ok(()) };
     let ends_the_one_before = matches!(message, Message::Idle(_)) && !last.asked_of.contains(to);
-    let promised = last.promised_before.as_ref().filter(|_| ends_the_one_before).unwrap_or(&last.promised);
-    let promised = promised.clone();
+    let promised = match &last.promised_before {
+        Some(before) if ends_the_one_before => before.clone(),
+        _ => last.promised.clone(),
+    };
     ensure(are_a_majority(record, over.1, promised.iter().chain([from])), || {
         format!("R6: {from} says {message:?}; its last collection was answered by {promised:?} only")
     })
@@ -328,7 +334,11 @@ fn known_incarnations(record: &Record, node: NodeId, peer: NodeId) -> Vec<Incarn
                 | Change::Add(Addition { known: reported, .. })
                 | Change::Remove(Removal { known: reported, .. })
                 | Change::Voters(Election { known: reported, .. }),
-            ) => known.splice(..0, reported.get(&peer).copied()).for_each(drop),
+            ) => {
+                if let Some(incarnation) = reported.get(&peer) {
+                    known.insert(0, *incarnation);
+                }
+            }
             _ => {}
         }
     }

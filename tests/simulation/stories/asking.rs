@@ -129,14 +129,19 @@ impl Inquiry {
 
     fn expect_refunds(&mut self, way: &str, rows: impl Iterator<Item = (TransferId, Option<Amount>)>) {
         let mut sums = BTreeMap::<_, u64>::new();
-        rows.for_each(|(id, refunded)| *sums.entry(id).or_default() += units(refunded));
+        for (id, refunded) in rows {
+            *sums.entry(id).or_default() += units(refunded);
+        }
         for (id, sum) in sums.into_iter().filter(|(id, sum)| *sum != self.facts.refunded(*id)) {
             self.contradictions.push(format!("{way}: {sum} of {id} refunded, not {}", self.facts.refunded(id)));
         }
     }
 
     fn payments_of(&self, leg: &Leg) -> Vec<Row> {
-        self.facts.of(leg).iter().filter(|_| leg.kind != Kind::Hold).flat_map(|one| one.rows.clone()).collect()
+        if leg.kind == Kind::Hold {
+            return Vec::new();
+        }
+        self.facts.of(leg).iter().flat_map(|one| one.rows.clone()).collect()
     }
 
     /// Returns the execution whose id, entry and amount a receipt has.
@@ -201,7 +206,9 @@ impl Inquiry {
             is_made && leg.is_short && leg.kind == Kind::Refund,
             is_made && leg.is_short && leg.kind != Kind::Refund,
         ];
-        COUNTED.into_iter().zip(cases).for_each(|(what, is_met)| self.counts.add_many(what, is_met.into()));
+        for (what, is_met) in COUNTED.into_iter().zip(cases) {
+            self.counts.add_many(what, is_met.into());
+        }
     }
 
     /// Searches for a reference. Of the payments that are not refunded in full, all but one must be duplicates.

@@ -40,8 +40,8 @@ impl Dice {
     pub fn changed(&mut self, leg: &Leg, made: &Execution, field: Field) -> Leg {
         let Leg { mut from, mut to, .. } = leg.clone();
         let mut amount = made.amount();
-        let mut sale = leg.related.filter(|_| leg.kind == Kind::Refund);
-        let mut hold = leg.related.filter(|_| leg.kind == Kind::Charge);
+        let mut sale = if leg.kind == Kind::Refund { leg.related } else { None };
+        let mut hold = if leg.kind == Kind::Charge { leg.related } else { None };
         match field {
             Field::Payers => from.retain(|payer| *payer != made.rows[made.rows.len() - 1].from),
             Field::Payee => to = vec![AccountId::new("float", to[0].home()).unwrap()],

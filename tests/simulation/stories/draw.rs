@@ -147,7 +147,7 @@ struct Visit {
 
 impl Visit {
     fn till(self) -> Option<NodeId> {
-        self.site.filter(|_| self.is_at_till)
+        if self.is_at_till { self.site } else { None }
     }
 
     /// Returns the accounts as the sender names them.
@@ -180,6 +180,11 @@ impl Dice {
         self.below(count) == 0
     }
 
+    /// Returns the value in one of `count` cases. Draws no number if there is no value.
+    fn keep_one_in<T>(&mut self, count: u64, value: Option<T>) -> Option<T> {
+        if value.is_some() && self.one_in(count) { value } else { None }
+    }
+
     pub fn pick<T: Clone>(&mut self, all: &[T]) -> T {
         all[usize::try_from(self.below(all.len() as u64)).unwrap()].clone()
     }
@@ -207,8 +212,10 @@ impl Dice {
 
     /// Returns a payment that has only a reference, as the till of any site would repeat it (S11).
     pub fn at_another_site(&mut self, story: &Story) -> Option<Story> {
-        let mut legs = story.legs.iter().filter(|_| story.form != Form::Group);
-        let leg = legs.find(|leg| leg.kind == Kind::Payment && leg.id.is_none())?;
+        if story.form == Form::Group {
+            return None;
+        }
+        let leg = story.legs.iter().find(|leg| leg.kind == Kind::Payment && leg.id.is_none())?;
         Some(Story::of(&leg.alone_at(self.pick(&sites()))))
     }
 
@@ -257,8 +264,8 @@ impl Dice {
             _ => {
                 refill.every = self.pick(&[Period::Day, Period::Week, Period::Month]);
                 refill.zone = ZoneName::new(self.pick(&["UTC", "Asia/Kolkata"])).unwrap();
-                refill.start_ms = soon.ms().filter(|_| self.one_in(2));
-                refill.wanted_next_ms = soon.ms().filter(|_| self.one_in(3));
+                refill.start_ms = self.keep_one_in(2, soon.ms());
+                refill.wanted_next_ms = self.keep_one_in(3, soon.ms());
                 Order::refill(card, refill)
             }
         };
@@ -352,7 +359,7 @@ impl Dice {
                 if self.one_in(7) { (Kind::Hold, order.until(now_ms() + 3_600_000)) } else { (Kind::Payment, order) }
             }
         };
-        let payee_site = visit.site.filter(|_| self.one_in(4));
+        let payee_site = self.keep_one_in(4, visit.site);
         let order = self.with_options(payee_site.into_iter().fold(order, Order::to_at), visit);
         let till = visit.till();
         let is_of_till = |site: &NodeId| kind == Kind::Payment && from.iter().all(|payer| payer.home() == *site);
@@ -367,7 +374,7 @@ impl Dice {
         if !is_short {
             return Order::refund(sale.id, sale.leg.to[0], list(&sale.leg.from), amount);
         }
-        let name = sale.leg.reference.clone().filter(|_| self.one_in(2)).unwrap_or_else(|| sale.id.to_string());
+        let name = self.keep_one_in(2, sale.leg.reference.clone()).unwrap_or_else(|| sale.id.to_string());
         let order = Order::refund_of(&name, self.pick(&[Some(amount), None]));
         match self.below(3) {
             0 => order.paid_by(list(&sale.leg.from)),
@@ -377,7 +384,9 @@ impl Dice {
     }
 
     fn with_options(&mut self, mut order: Order, visit: Visit) -> Order {
-        if let Some(site) = visit.site.filter(|_| !visit.is_at_till) {
+        if !visit.is_at_till
+            && let Some(site) = visit.site
+        {
             order = order.at(site);
         }
         if visit.is_alone && !visit.is_at_till {

@@ -276,7 +276,9 @@ async fn resume_under_faults(seed: u64) -> (Counts, u64) {
         let mut counts = Counts::default();
         let lost_stores = world.record.borrow().exempt.destroyed.clone();
         counts.add_many("lost stores", lost_stores.len() as u64);
-        files.iter().for_each(|file| check(file, &payments, &lost_stores, &mut counts));
+        for file in &files {
+            check(file, &payments, &lost_stores, &mut counts);
+        }
         counts
     };
     let counts = machine.run(Box::pin(checked)).await;
@@ -334,7 +336,9 @@ async fn run_undisturbed(seed: u64) -> Counts {
     let mut dice = Dice(world.entropy.split());
     let mut file = dice.file("sales".into(), 80, &sites());
     // A list that has enough does not wait for a credit from another site, so no single database predicts its split.
-    file.lines.iter_mut().for_each(|line| line.from.truncate(1));
+    for line in &mut file.lines {
+        line.from.truncate(1);
+    }
     machine.run(file.run(&mut dice, "30s", pending::<()>())).await;
     settle_all(&world).await;
 

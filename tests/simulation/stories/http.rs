@@ -103,7 +103,9 @@ async fn run(seed: u64) -> RunSummary {
     let attempts = &courier.diary.borrow().attempts;
     let mut hasher = DefaultHasher::new();
     world.record.borrow().trace().hash(&mut hasher);
-    attempts.iter().flat_map(|attempt| &attempt.heard).for_each(|(response, _)| response.body.hash(&mut hasher));
+    for (response, _) in attempts.iter().flat_map(|attempt| &attempt.heard) {
+        response.body.hash(&mut hasher);
+    }
     RunSummary { counts, fields: attempts.iter().flat_map(decided_fields).collect(), trace: hasher.finish() }
 }
 
@@ -191,7 +193,9 @@ fn r20_every_answer_over_http_is_true_and_final() {
 
     println!("{} runs: {:#?}", seeds.count(), all.counts);
     if seeds.is_default() {
-        COUNTED.iter().for_each(|what| assert!(all.counts.get(what) > 0, "no {what}"));
+        for what in COUNTED {
+            assert!(all.counts.get(what) > 0, "no {what}");
+        }
         let documented = simulate(documented_fields());
         let differing: Vec<_> = documented.symmetric_difference(&all.fields).collect();
         assert!(differing.is_empty(), "requests.rs must draw exactly the documented fields: {differing:?}");

@@ -32,7 +32,7 @@ impl Boxes {
     }
 
     async fn switch_on(&mut self, shop: &'static str) {
-        let released = std::env::var("PAXBANK_RELEASED").ok().filter(|_| shop == "old");
+        let released = if shop == "old" { std::env::var("PAXBANK_RELEASED").ok() } else { None };
         self.chain.run_program(released, shop, shop, &format!("--config {shop}.toml")).await;
     }
 

@@ -138,7 +138,9 @@ fn chosen(state: &State) -> BTreeSet<(Height, Hash)> {
     let mut counts: BTreeMap<&Vote, usize> = BTreeMap::new();
     for local in state.nodes.iter().map(|local| &local.value) {
         let has_vote = |vote: &&Vote| named_voters(state, vote.height).is_none_or(|named| named.contains(&local.me));
-        local.votes.iter().filter(has_vote).for_each(|vote| *counts.entry(vote).or_default() += 1);
+        for vote in local.votes.iter().filter(has_vote) {
+            *counts.entry(vote).or_default() += 1;
+        }
     }
     counts.retain(|vote, count| 2 * *count > named_voters(state, vote.height).map_or(3, BTreeSet::len));
     counts.into_keys().map(|vote| (vote.height, vote.hash)).collect()

@@ -142,7 +142,11 @@ fn welcome() -> impl Strategy<Value = Welcome> {
         cluster,
         homes,
         heirs: BTreeMap::from([(node, node)]),
-        unit: Some(if version % 2 == 0 { Unit::NONE } else { "EUR:2".parse().unwrap() }).filter(|_| version % 3 > 0),
+        unit: match version % 6 {
+            0 | 3 => None,
+            2 | 4 => Some(Unit::NONE),
+            _ => Some("EUR:2".parse().unwrap()),
+        },
     })
 }
 

@@ -112,7 +112,8 @@ proptest! {
             }
         };
         let (mut call, mut block) = (encoded(&call), block.bytes().to_vec());
-        [&mut call, &mut block].into_iter().for_each(change);
+        change(&mut call);
+        change(&mut block);
         prop_assert_eq!(Call::from_bytes(&call).ok(), codec::decode(&call).ok());
         prop_assert_eq!(Block::from_bytes(&block).ok(), codec::decode(&block).ok());
     }

@@ -170,17 +170,21 @@ impl Reference {
         if is_opening && balances.contains_key(&from) {
             return Some(self.refuse(&operation, Reason::AccountExists { height, account: from }));
         }
+        if is_opening {
+            return Some(self.approve(home, operation));
+        }
+
         let missing: Vec<_> = [from, to].into_iter().filter(|account| !balances.contains_key(account)).collect();
-        for &account in missing.iter().filter(|_| !is_opening) {
+        for &account in &missing {
             // A later block may still open an account that belongs to another home.
             if account.home() == home {
                 return Some(self.refuse(&operation, Reason::UnknownAccount { height, account }));
             }
         }
-        if !is_opening && !missing.is_empty() {
+        if !missing.is_empty() {
             return None;
         }
-        if !is_opening && self.spendable(home)[&from] < i128::from(amount.units()) {
+        if self.spendable(home)[&from] < i128::from(amount.units()) {
             return None;
         }
         Some(self.approve(home, operation))

@@ -119,7 +119,10 @@ impl Closing<'_> {
     /// Repeats an order with a list that shares only one payer with it. The judge then finds a second payment (L15).
     async fn change_payers(&mut self, PaidOrder { request, row, .. }: &PaidOrder) {
         let is_of_list = row.from.len() > 1 && row.hold.is_none() && row.body["all"].is_null();
-        let Some(reference) = row.reference.as_ref().filter(|_| is_of_list) else { return };
+        if !is_of_list {
+            return;
+        }
+        let Some(reference) = &row.reference else { return };
 
         let from = vec![self.dice.pick(&row.from), account("line", row.from[0].home())];
         let mut changed = Row { from, id: None, ..row.clone() }.in_full();
@@ -164,9 +167,10 @@ impl Closing<'_> {
     /// Gives up on a paid order with another amount. A refusal would tell the cashier that nothing was paid.
     async fn give_up_with_a_typo(&mut self, PaidOrder { request, row, .. }: &PaidOrder) {
         let is_first_order = request.rows.len() == 1 && row.hold.is_none() && row.kind != Kind::Refund;
-        let Some(amount) = row.body["amount"].as_u64().filter(|_| is_first_order && self.dice.one_in(3)) else {
+        let Some(amount) = row.body["amount"].as_u64() else { return };
+        if !is_first_order || !self.dice.one_in(3) {
             return;
-        };
+        }
 
         let mut mistyped = Request::clone(request);
         mistyped.rows[0].body["amount"] = json!(amount + 1);

@@ -68,9 +68,10 @@ impl Facts {
             // Advances and moves between sites belong to no order.
             let part = Part { id: operation.id, from: from.whole(), to: to.whole(), amount: amount.units() };
             let is_paid = part.amount > 0 && part.from != part.to && details.debt.is_none();
-            let Some((name, attempt)) =
-                details.note.as_deref().filter(|_| is_paid).and_then(|note| note.split_once('/'))
-            else {
+            if !is_paid {
+                continue;
+            }
+            let Some((name, attempt)) = details.note.as_deref().and_then(|note| note.split_once('/')) else {
                 continue;
             };
             if let Some(payment) = details.refund_of {
@@ -121,7 +122,9 @@ pub fn describe(name: &str, attempts: &[Attempt], facts: &Facts) -> String {
 pub fn judge(attempts: &[Attempt], facts: &Facts, forgets_ids: bool, counts: &mut Counts) -> Vec<String> {
     let mut by_order = BTreeMap::<&str, Vec<&Attempt>>::new();
     for attempt in attempts {
-        attempt.request.rows.iter().for_each(|row| by_order.entry(&row.name).or_default().push(attempt));
+        for row in &attempt.request.rows {
+            by_order.entry(&row.name).or_default().push(attempt);
+        }
     }
 
     let mut violations = Vec::new();
@@ -261,10 +264,13 @@ impl Case<'_> {
         }
 
         // A request with other payers is refused as a different one.
-        let is_changed = |attempt: &Attempt| attempt.row(&self.row.name).unwrap().from != self.row.from;
+        if refused.row(&self.row.name).unwrap().from != self.row.from {
+            return Ok(());
+        }
+
         let site = refused.outcome(&self.row.name).and_then(|outcome| outcome["at"].as_str());
-        let stand_in = site.filter(|_| refused.request.place.allows_stand_in());
-        for execution in self.executions().iter().filter(|_| !is_changed(refused)) {
+        let stand_in = if refused.request.place.allows_stand_in() { site } else { None };
+        for execution in self.executions() {
             let paying = execution.attempt;
             let forgets = |site: &str| self.forgets_ids || self.facts.lost_stores.contains(&site.parse().unwrap());
             let is_forgotten = stand_in.is_some_and(|site| site != execution.site.as_str() && forgets(site));

@@ -207,14 +207,18 @@ impl Dice {
             7 => Request::new(TRANSFERS, vec![self.credit(name.to_owned(), shop, payers[0], place)], place),
             _ => Request::new(TRANSFERS, vec![self.sale(name.to_owned(), payers, shop)], place),
         };
-        request.rows.iter_mut().for_each(|row| place.add_to(&mut row.body));
+        for row in &mut request.rows {
+            place.add_to(&mut row.body);
+        }
 
         if request.route == BATCHES && self.one_in(3) {
             request.batch["together"] = json!(true);
         }
         if request.route == BATCHES && matches!(place, Place::AloneAt(_)) {
             request.batch["alone"] = json!(true);
-            request.rows.iter_mut().for_each(|row| drop(row.body.as_object_mut().unwrap().remove("alone")));
+            for row in &mut request.rows {
+                row.body.as_object_mut().unwrap().remove("alone");
+            }
         }
         self.named_request(request)
     }
@@ -310,8 +314,11 @@ impl Dice {
 
     fn refund_row(&mut self, name: String, sale: &Earlier<'_>) -> Row {
         let id = sale.approval.map(|approval| approval.id.to_string());
-        let reference = sale.row.reference.clone().filter(|_| id.is_none() || !self.one_in(4));
-        let mut body = json!({ "of": reference.or(id) });
+        let of = match &sale.row.reference {
+            Some(reference) if id.is_none() || !self.one_in(4) => Some(reference.clone()),
+            _ => id,
+        };
+        let mut body = json!({ "of": of });
         match self.below(4) {
             0 => {}
             1 => body["from"] = one_or_list(&sale.row.from),
@@ -349,7 +356,9 @@ impl Dice {
         for (position, row) in rows.iter_mut().enumerate() {
             if has_references || row.reference.is_some() {
                 row.body["reference"] = json!(row.reference.get_or_insert_with(|| row.name.clone()));
-            } else if let Some(text) = batch["reference"].as_str().or(key.as_deref()).filter(|_| id_key.is_none()) {
+            } else if id_key.is_none()
+                && let Some(text) = batch["reference"].as_str().or(key.as_deref())
+            {
                 row.reference = match route {
                     BATCHES => Some(format!("{text}#{position}")),
                     // The server derives this reference from the key and the old hold.
@@ -360,7 +369,7 @@ impl Dice {
 
             // For a single request that names only its hold, each key is a reference.
             let reads_ids = route == BATCHES || row.hold.is_none() || !row.body["to"].is_null();
-            row.id = id_key.filter(|_| reads_ids);
+            row.id = if reads_ids { id_key } else { None };
             if has_ids {
                 row.body["id"] = json!(row.id.insert(self.id()));
             }

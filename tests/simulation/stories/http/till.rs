@@ -186,7 +186,8 @@ impl Till {
         }
 
         if matches!(verdicts[..], [Some(Verdict::Refused(_))])
-            && let Some(again) = self.dice.new_try(&request).filter(|_| self.dice.one_in(2))
+            && let Some(again) = self.dice.new_try(&request)
+            && self.dice.one_in(2)
         {
             request = again;
             verdicts = self.place(request.clone()).await;
@@ -297,8 +298,10 @@ impl Till {
         };
 
         let position = self.dice.pick(&[0, request.rows.len() - 1]);
-        let only_row = request.only_row(position).filter(|_| self.dice.one_in(3));
-        let request = only_row.map_or_else(|| request.clone(), Rc::new);
+        let request = match request.only_row(position) {
+            Some(only_row) if self.dice.one_in(3) => Rc::new(only_row),
+            _ => request.clone(),
+        };
 
         let courier = self.courier.clone();
         let report = report.clone();
