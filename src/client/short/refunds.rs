@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::StreamExt as _;
 use futures_util::stream::iter;
 
-use super::refund_plan::{Answers, OtherUses, Planner, Question, Stop};
+use super::refund_plan::{Answers, FoundSales, Importance, OtherUses, Planner, Question, SearchBy, Stop};
 use super::sale::Sale;
 use super::{LEGS_AT_ONCE, Lookup, Till, search_time};
 use crate::client::{
@@ -49,7 +49,7 @@ impl Client {
         answers: &Answers,
         delivery: Delivery,
     ) -> OrderError {
-        let has_sales = answers.sales.values().any(|(sales, _)| !sales.is_empty());
+        let has_sales = answers.searches.values().any(|found| !found.sales.is_empty());
         match (&error, leg.id) {
             (OrderError::NotAllHeard(_), _) if !has_sales && !answers.has_missed_node => OrderError::MayBeLost,
             (OrderError::UnknownPayment(_) | OrderError::NotRefundable { .. }, Some(id)) => {
@@ -73,9 +73,10 @@ impl Client {
         delivery: Delivery,
     ) -> Result<(), OrderError> {
         match question {
-            Question::Sales(search @ (site, id)) => {
+            Question::Sales(search) => {
+                let site = search.scope.site();
                 let within = search_time(site, delivery);
-                let (mut sales, heard, silent) = if let Some(id) = id {
+                let (mut sales, heard, silent) = if let SearchBy::Id(id) = search.by {
                     let findings = self.search_id_at(site, id, Payer::Any, within).await?;
                     let is_refused =
                         |found: &Found| matches!(found.verdict, Verdict::Refused(_)) && !found.was_never_seen();
@@ -91,22 +92,27 @@ impl Client {
                 let payers = self.matching_payers(lookup, payers, &heard, within).await?;
                 sales.retain(|sale| sale.named_payers().any(|payer| payers.contains(&payer.whole())));
                 answers.has_missed_node |= silent.values().any(|error| !error.is_lost_store());
-                answers.sales.insert(search, (sales, silent.into_keys().collect()));
+                answers.searches.insert(search, FoundSales { sales, not_heard: silent.into_keys().collect() });
             }
-            Question::OtherUses(site) => {
-                let silent = answers.sales.values().flat_map(|(_, silent)| silent).copied().collect();
+            Question::OtherUses(scope) => {
+                let site = scope.site();
+                let silent = answers.searches.values().flat_map(|found| &found.not_heard).copied().collect();
                 answers.other_uses =
                     Some(self.find_other_uses(site, &silent, lookup, search_time(site, delivery)).await?);
             }
-            Question::Tries { site, is_needed } => {
+            Question::Tries(scope, importance) => {
+                let site = scope.site();
                 let reference = leg.details.reference.as_deref().unwrap_or_default();
-                let within = search_time(site.filter(|_| is_needed), delivery);
+                let within = match importance {
+                    Importance::Required => search_time(site, delivery),
+                    Importance::Optional => search_time(None, delivery),
+                };
                 let entries = match self.find_all_referred(site, reference, &|_| false, within).await {
                     Ok(findings) => findings.found,
-                    Err(error) if is_needed => return Err(error.into()),
+                    Err(error) if importance == Importance::Required => return Err(error.into()),
                     Err(_) => Vec::new(),
                 };
-                answers.tries.insert(site, entries);
+                answers.tries.insert(scope, entries);
             }
             Question::MayDebit(account) => {
                 answers.may_debit.insert(account, self.may_debit(account, leg.site, delivery).await?);
@@ -115,12 +121,12 @@ impl Client {
                 let site = leg.site.unwrap_or(sale.payee.home());
                 answers.has_opened.insert((sale.id, sale.payee), self.has_opened_payee(&sale, site, delivery).await?);
             }
-            Question::IsKnown { sale, site, is_alone } => {
+            Question::AwaitSale { sale, site, is_alone } => {
                 // A site refuses a refund that is given up for being late, whether it knows the sale or not.
                 if !delivery.gives_up {
                     Box::pin(self.await_sale(&sale, site, is_alone, delivery)).await?;
                 }
-                answers.is_known = true;
+                answers.has_awaited_sale = true;
             }
         }
         Ok(())

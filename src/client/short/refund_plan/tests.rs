@@ -78,17 +78,17 @@ impl Bank {
     fn answer(&self, question: Question, answers: &mut Answers) {
         let is_new = match question {
             Question::Sales(search) => {
-                let silent = self.silent.iter().copied().map(site).collect();
-                answers.sales.insert(search, (self.sales.clone(), silent)).is_none()
+                let not_heard = self.silent.iter().copied().map(site).collect();
+                answers.searches.insert(search, FoundSales { sales: self.sales.clone(), not_heard }).is_none()
             }
             Question::OtherUses(_) => answers.other_uses.replace(OtherUses::default()).is_none(),
-            Question::Tries { site, .. } => answers.tries.insert(site, self.tries.clone()).is_none(),
+            Question::Tries(scope, _) => answers.tries.insert(scope, self.tries.clone()).is_none(),
             Question::MayDebit(account) => answers
                 .may_debit
                 .insert(account, self.debits_at.is_none_or(|home| site(home) == account.home()))
                 .is_none(),
             Question::HasOpened(sale) => answers.has_opened.insert((sale.id, sale.payee), self.has_opened).is_none(),
-            Question::IsKnown { .. } => !std::mem::replace(&mut answers.is_known, true),
+            Question::AwaitSale { .. } => !std::mem::replace(&mut answers.has_awaited_sale, true),
         };
         assert!(is_new, "a question is asked twice");
     }
