@@ -153,7 +153,10 @@ pub(super) async fn make_hold(
             Ok(leg) => leg,
             Err(outcome) => return Ok(Recorded::invalid(outcome)),
         };
-        let details = until_ms.into_iter().fold(leg.details, Details::held_until);
+        let details = match until_ms {
+            Some(until_ms) => leg.details.held_until(until_ms),
+            None => leg.details,
+        };
         let leg = OneLeg { kind: LegKind::hold(instead_of), details, ..leg };
         let order = terms.order(leg, Vec::from_iter(key.and_then(Key::into_reference)));
 
@@ -190,49 +193,77 @@ pub(super) async fn make_hold(
 
 /// Makes a hold whose reference is the key of its request.
 ///
-/// Below format level 6, a hold has no reference (K5). The bank then records the key in an entry that pays nothing.
-/// Each retry finds that entry, and derives the same id for the hold from it.
+/// Below format level 6, a hold cannot have a reference (K5), so only its id identifies a retry. Unless the caller has
+/// given an id, the bank then stores the key in a *key record*, which is an entry that pays nothing. Each retry finds
+/// that record, and derives the same id for the hold from it.
 async fn hold_with_key(client: &Client, key: &str, hold: &PreparedLeg<'_>) -> Result<Box<OutcomeJson>, Problem> {
-    let OneLeg { id: given, site, amount, manner, .. } = *hold.leg;
-    let from = hold.leg.from.first();
-    let to = hold.leg.to.first();
-    let record = Details { reference: Some(reference_for(key, "hold").into()), ..Details::default() };
+    let key_record = Details { reference: Some(reference_for(key, "hold").into()), ..Details::default() };
 
-    // The first try may have come before the bank had that level.
-    let mut id = given;
-    if id.is_none() {
-        let part = site.and_then(|site| from.at(site).ok()).unwrap_or(from);
-        id = client.find_use(part, &record, hold.delivery.left()).await?.map(|(record, _)| id_at(record, 0));
-    }
-    if id == given {
-        match send(client, hold).await {
-            Err(problem) if problem.has_code(FailureCode::Version.name()) => {}
-            result => return result,
-        }
+    // A retry follows its first try, which may have stored a key record before the bank reached level 6.
+    if hold.leg.id.is_none()
+        && let Some(record_id) = find_key_record(client, hold, &key_record).await?
+    {
+        return send(client, &identified_by(hold, hold_id_from(record_id))).await;
     }
 
-    if id.is_none() {
-        let manner = Manner { pays_part: false, ..manner };
-        let nothing = OneLeg::new(from.into(), to.into(), Amount::ZERO);
-        let mut recording = hold.clone();
-        recording.leg = Cow::Owned(OneLeg { kind: LegKind::Record, site, manner, details: record, ..nothing });
-        recording.delivery.wait = Wait::Local;
-
-        let outcome = send(client, &recording).await?;
-        let derived = id_at(outcome.id, 0);
-        if outcome.outcome != OutcomeCode::Approved {
-            return Ok(Box::new(
-                OutcomeJson { id: derived, ..*outcome }.asked(&Action::Hold { from, to, amount }, None),
-            ));
-        }
-        id = Some(derived);
+    // The usual case ends here, because the bank can store the reference.
+    match send(client, hold).await {
+        Err(problem) if problem.has_code(FailureCode::Version.name()) => {}
+        result => return result,
     }
 
+    // The level is too low, so an id takes the place of the reference.
+    if let Some(given_id) = hold.leg.id {
+        return send(client, &identified_by(hold, given_id)).await;
+    }
+
+    let recorded = send(client, &key_record_order(hold, key_record)).await?;
+    let id = hold_id_from(recorded.id);
+    if recorded.outcome != OutcomeCode::Approved {
+        // The caller knows nothing of the record, so its outcome is reported as that of the hold.
+        let asked = Action::Hold { from: hold.leg.from.first(), to: hold.leg.to.first(), amount: hold.leg.amount };
+        return Ok(Box::new(OutcomeJson { id, ..*recorded }.asked(&asked, None)));
+    }
+    send(client, &identified_by(hold, id)).await
+}
+
+/// Returns the id of the key record, if an earlier try of this hold has stored it.
+async fn find_key_record(
+    client: &Client,
+    hold: &PreparedLeg<'_>,
+    key_record: &Details,
+) -> Result<Option<TransferId>, Problem> {
+    let payer = hold.leg.from.first();
+    let part = hold.leg.site.and_then(|site| payer.at(site).ok()).unwrap_or(payer);
+    let found = client.find_use(part, key_record, hold.delivery.left()).await?;
+    Ok(found.map(|(id, _amount)| id))
+}
+
+/// Returns the order that stores the key record of a hold.
+fn key_record_order<'a>(hold: &PreparedLeg<'a>, key_record: Details) -> PreparedLeg<'a> {
+    let mut order = hold.clone();
+    order.leg = Cow::Owned(OneLeg {
+        kind: LegKind::Record,
+        site: hold.leg.site,
+        manner: Manner { pays_part: false, ..hold.leg.manner },
+        details: key_record,
+        ..OneLeg::new(hold.leg.from.first().into(), hold.leg.to.first().into(), Amount::ZERO)
+    });
+    order.delivery.wait = Wait::Local;
+    order
+}
+
+fn hold_id_from(record_id: TransferId) -> TransferId {
+    id_at(record_id, 0)
+}
+
+/// Returns the hold with this id instead of its reference.
+fn identified_by<'a>(hold: &PreparedLeg<'a>, id: TransferId) -> PreparedLeg<'a> {
     let mut hold = hold.clone();
     let leg = hold.leg.to_mut();
-    leg.id = id;
+    leg.id = Some(id);
     leg.details.reference = None;
-    send(client, &hold).await
+    hold
 }
 
 /// Parameters of a list of holds.
