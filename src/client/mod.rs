@@ -39,6 +39,69 @@
 //!
 //! An `Err` from [`Client::send`] means that this call has executed nothing. [`render`] formats results as text or
 //! JSON.
+//!
+//! # Hold money, and charge it later
+//!
+//! An [authorization hold](Order::hold) reserves money before the price is known, as at a fuel pump. The charge pays
+//! the price and releases the rest, whereas [`Order::release_hold`] ends the hold without a payment.
+//!
+//! ```no_run
+//! # use paxos_banking::client::{Client, Order, OrderError, OrderResult};
+//! # use paxos_banking::types::{AccountId, Amount};
+//! # async fn refuel(bank: &Client, card: AccountId, shop: AccountId) -> Result<(), OrderError> {
+//! let hold = Order::hold(card, shop, Amount::new(8_000)).reference("F-311");
+//! let receipt = bank.send(&hold).await?;
+//! let (OrderResult::Paid { .. }, Some(hold_id)) = (receipt.result(), receipt.id) else {
+//!     println!("do not start the pump: {:?}", receipt.result());
+//!     return Ok(());
+//! };
+//!
+//! let charge = Order::charge_hold(hold_id, Amount::new(5_230)).reference("F-311");
+//! println!("{:?}", bank.send(&charge).await?.result());
+//! # Ok(()) }
+//! ```
+//!
+//! # Void a sale
+//!
+//! A *void* is a [refund](Order::refund_of) without an amount, which returns all that is left of a payment. It needs a
+//! reference of its own, so that a retry is safe. Name the payer too, because another customer's payment can have the
+//! same reference.
+//!
+//! ```no_run
+//! # use paxos_banking::client::{Client, Order, OrderError, OrderResult};
+//! # use paxos_banking::types::AccountId;
+//! # async fn void_sale(bank: &Client, card: AccountId) -> Result<(), OrderError> {
+//! let void = Order::refund_of("R-1042", None).paid_by(card).reference("V-1042");
+//! match bank.send(&void).await?.result() {
+//!     OrderResult::Paid { amount } => println!("returned {amount} to {card}"),
+//!     OrderResult::Unknown(_) => println!("send the void again"),
+//!     other => println!("not voided: {other:?}"),
+//! }
+//! # Ok(()) }
+//! ```
+//!
+//! # Give up on an order
+//!
+//! If the result is unknown and the customer cannot wait, [give the order up](Order::give_up). Giving up never pays,
+//! and reports whether the earlier attempt has paid. Use the id of that attempt, so that a refusal also covers a
+//! request that is still on its way.
+//!
+//! ```no_run
+//! # use paxos_banking::client::{Client, Order, OrderError, OrderResult};
+//! # use paxos_banking::types::{AccountId, Amount};
+//! # async fn sell(bank: &Client, card: AccountId, shop: AccountId) -> Result<(), OrderError> {
+//! let sale = Order::pay(card, shop, Amount::new(250)).reference("R-1043");
+//! if let OrderResult::Unknown(attempt) = bank.send(&sale).await?.result() {
+//!     let giving_up = sale.id(attempt.id).give_up();
+//!     match bank.send(&giving_up).await.map(|receipt| receipt.result()) {
+//!         Ok(OrderResult::Paid { .. }) => println!("paid after all: hand over the goods, or void the sale"),
+//!         Ok(OrderResult::Refunded { .. }) => println!("paid, and refunded since"),
+//!         Ok(OrderResult::Refused(_)) => println!("not paid, and this attempt never will be"),
+//!         Ok(OrderResult::Unknown(_)) | Err(_) => println!("still unknown: give up again later"),
+//!     }
+//! }
+//! # Ok(()) }
+//! ```
 
 // Rustdoc lists the methods of `Client` in the order of these modules.
 mod paying;
