@@ -111,7 +111,10 @@ impl StatusReport {
     pub fn last_heard(&self, node: NodeId) -> Option<LastHeard> {
         let statuses = || self.nodes.values().flatten();
         let is_linked = statuses().any(|status| status.peers_up.contains(&node));
-        statuses().filter_map(|status| status.last_heard(node)).max().filter(|_| !is_linked)
+        if is_linked {
+            return None;
+        }
+        statuses().filter_map(|status| status.last_heard(node)).max()
     }
 
     /// Returns [`StatusReport::failed`] without the addresses of sites that are switched off.
@@ -249,13 +252,17 @@ impl Client {
             };
             self.record_height_of(status.node, status.height);
 
-            let is_believed = self.directory.believes(status.node);
-            for (node, address) in status.homes.iter().filter(|_| is_believed) {
-                let has_answered = report.nodes.entry(*node).or_default().is_some();
-                let Some(address) = address.clone().filter(|_| !has_answered && *node != status.node) else { continue };
-                let is_asked = survey != Survey::Direct || !is_dial_out(&address);
-                if is_asked && asked.insert(address.clone()) {
-                    asking.push(ask(address, Some(*node)));
+            if self.directory.believes(status.node) {
+                for (node, address) in &status.homes {
+                    let has_answered = report.nodes.entry(*node).or_default().is_some();
+                    if has_answered || *node == status.node {
+                        continue;
+                    }
+                    let Some(address) = address else { continue };
+                    let is_asked = survey != Survey::Direct || !is_dial_out(address);
+                    if is_asked && asked.insert(address.clone()) {
+                        asking.push(ask(address.clone(), Some(*node)));
+                    }
                 }
             }
 

@@ -357,7 +357,10 @@ impl NodeConnection {
     /// Returns a call whose amounts were parsed with this number of further units.
     fn call(&self, tag: u64, ask: CallBody, parsed_with: Option<u8>) -> CallFrame {
         // A node that knows no further units has none.
-        let units_known = parsed_with.filter(|_| self.protocol_version >= KNOWS_FURTHER_UNITS && ask.has_amounts());
+        let units_known = match parsed_with {
+            Some(units) if self.protocol_version >= KNOWS_FURTHER_UNITS && ask.has_amounts() => Some(units),
+            _ => None,
+        };
         CallFrame::new(tag, ask, units_known)
     }
 
@@ -400,14 +403,20 @@ impl NodeConnection {
 
     /// Closes the connection because of `why`. Returns the first reason if it was closed before.
     pub(super) fn close(&self, why: Arc<NodeError>) -> Arc<NodeError> {
-        self.tasks.iter().for_each(AbortHandle::abort);
+        self.abort_tasks();
         self.calls.fail(why)
+    }
+
+    fn abort_tasks(&self) {
+        for task in &self.tasks {
+            task.abort();
+        }
     }
 }
 
 impl Drop for NodeConnection {
     fn drop(&mut self) {
-        self.tasks.iter().for_each(AbortHandle::abort);
+        self.abort_tasks();
     }
 }
 

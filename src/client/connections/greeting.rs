@@ -144,7 +144,10 @@ impl Greeter {
         let is_limited = shown.as_ref().is_some_and(|shown| shown.is_limited);
         let is_distrusted = is_limited && !is_given;
         // A thief could use the token at other nodes. The voter that forwards the connection vouches for it instead.
-        let token = tls_identity.as_ref().and_then(|(identity, _)| identity.token()).filter(|_| !is_distrusted);
+        let token = match &tls_identity {
+            Some((identity, _)) if !is_distrusted => identity.token(),
+            _ => None,
+        };
         let tag = 0;
         let ask = greeting(token.or(self.own_token.get().map(String::as_str)));
         let written = match forward_to {

@@ -36,8 +36,11 @@ impl TestClock {
     /// Returns the time of this machine, plus the offset of a demo.
     pub(in crate::client) fn now_ms(&self) -> u64 {
         // In the demo's own process, the wall clock includes the offset.
-        let offset_ms = locked(&self.0).filter(|_| test_clock_offset_ms().is_none());
-        wall_clock_ms().saturating_add_signed(offset_ms.unwrap_or_default())
+        if test_clock_offset_ms().is_some() {
+            return wall_clock_ms();
+        }
+        let offset_ms = locked(&self.0).unwrap_or_default();
+        wall_clock_ms().saturating_add_signed(offset_ms)
     }
 }
 

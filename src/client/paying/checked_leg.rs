@@ -92,8 +92,12 @@ impl CheckedLeg {
             account => account.at(part.home()).unwrap_or(payer),
         };
         let mut leg = self.clone();
-        let others = if self.is_refund() { &mut [][..] } else { &mut leg.others[..] };
-        others.iter_mut().chain([&mut leg.payment.from]).for_each(|payer| *payer = moved(*payer));
+        if !self.is_refund() {
+            for payer in &mut leg.others {
+                *payer = moved(*payer);
+            }
+        }
+        leg.payment.from = moved(leg.payment.from);
         leg
     }
 
@@ -139,7 +143,8 @@ impl CheckedLeg {
 
     /// Returns each account that pays, once.
     pub(crate) fn payers(&self) -> impl Iterator<Item = AccountId> {
-        std::iter::once(self.payment.from).chain(self.others.iter().copied().filter(|_| !self.is_refund()))
+        let other_payers: &[AccountId] = if self.is_refund() { &[] } else { &self.others };
+        std::iter::once(self.payment.from).chain(other_payers.iter().copied())
     }
 
     /// Returns true if the leg has a reference and names a site, which need not be the one that makes it (S10).

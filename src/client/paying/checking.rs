@@ -22,10 +22,12 @@ pub(crate) struct CheckedLegs {
 impl CheckedLegs {
     fn new(results: impl ExactSizeIterator<Item = Result<CheckedLeg, OrderError>>) -> Self {
         let mut legs = Self { sendable: Vec::with_capacity(results.len()), errors: BTreeMap::new() };
-        results.for_each(|result| match result {
-            Ok(leg) => legs.sendable.push(leg),
-            Err(error) => drop(legs.errors.insert(legs.sendable.len() + legs.errors.len(), error)),
-        });
+        for (position, result) in results.enumerate() {
+            match result {
+                Ok(leg) => legs.sendable.push(leg),
+                Err(error) => drop(legs.errors.insert(position, error)),
+            }
+        }
         legs
     }
 }
@@ -52,7 +54,7 @@ impl Client {
 
     /// Checks the legs of a batch or a group.
     pub(super) async fn check_legs(&self, legs: &[OneLeg], together: bool, within: Duration) -> CheckedLegs {
-        let funded = self.known_till().filter(|_| together).map(|till| till.fund_later_legs(legs));
+        let funded = if together { self.known_till().map(|till| till.fund_later_legs(legs)) } else { None };
         let legs = funded.as_deref().unwrap_or(legs);
         let is_group_alone = together && legs.iter().any(|leg| leg.manner.is_alone);
         let check = |leg: &OneLeg| match leg {
@@ -102,18 +104,22 @@ impl Client {
         } else if asked.kind.is_hold() && leg.payment.details.until_ms.is_none() {
             leg.payment.details = leg.payment.details.held_until(self.end_of_hold(asked.id, from, within).await?);
         }
-        let ended_hold = leg.payment.details.from_hold.or(leg.kind.replaced_hold()).filter(|_| asked.site.is_none());
-        match ended_hold {
-            Some(hold) if is_in_group => {
-                let site = self.site_of_hold(hold, asked.id, from, to, within).await?;
-                Ok(site.and_then(|site| from.at(site).ok()).map_or(leg.clone(), |part| leg.at_site_of(part)))
+
+        let ended_hold = leg.payment.details.from_hold.or(leg.kind.replaced_hold());
+        if asked.site.is_none()
+            && let Some(hold) = ended_hold
+        {
+            if !is_in_group {
+                // The site of the hold is found later.
+                return Ok(leg);
             }
-            // The site of the hold is found later.
-            Some(_) => Ok(leg),
-            None => match self.find_two_homes(&leg.payers().collect::<Vec<_>>(), within).await {
-                Some([one, other]) => Err(OrderError::Homes(one, other)),
-                None => Ok(leg),
-            },
+            let site = self.site_of_hold(hold, asked.id, from, to, within).await?;
+            return Ok(site.and_then(|site| from.at(site).ok()).map_or(leg.clone(), |part| leg.at_site_of(part)));
+        }
+
+        match self.find_two_homes(&leg.payers().collect::<Vec<_>>(), within).await {
+            Some([one, other]) => Err(OrderError::Homes(one, other)),
+            None => Ok(leg),
         }
     }
 

@@ -19,7 +19,9 @@ impl Client {
         Box::pin(async move {
             // Nothing is stored now, so a site that would reject the metadata can still give its final answer.
             let mut legs = legs.to_vec();
-            legs.iter_mut().for_each(|leg| leg.payment.details.metadata = Metadata::default());
+            for leg in &mut legs {
+                leg.payment.details.metadata = Metadata::default();
+            }
             let legs = legs.as_slice();
 
             let too_late = Delivery { until: Instant::now(), ..delivery };

@@ -136,8 +136,9 @@ impl OneLeg {
     fn possible_parts(&self) -> impl Iterator<Item = AccountId> {
         let first_home = self.from.iter().map(|payer| payer.home()).min();
         self.from.iter().flat_map(move |payer| {
-            let homes = [Some(payer.home()), first_home].into_iter().flatten().filter(|_| !self.manner.is_alone);
-            self.site.into_iter().chain(homes).map(move |site| payer.at(site).unwrap_or(payer))
+            let homes = if self.manner.is_alone { [None, None] } else { [Some(payer.home()), first_home] };
+            let sites = self.site.into_iter().chain(homes.into_iter().flatten());
+            sites.map(move |site| payer.at(site).unwrap_or(payer))
         })
     }
 }
@@ -148,7 +149,9 @@ fn hash_of(legs: &[OneLeg]) -> u64 {
     for OneLeg { from, to, amount, price, manner, details, kind, lookup, .. } in legs {
         for accounts in [from, to] {
             hasher.number(accounts.others().len() as u64);
-            accounts.iter().for_each(|account| account.hash_into(&mut hasher));
+            for account in accounts.iter() {
+                account.hash_into(&mut hasher);
+            }
         }
         let price = match price {
             Price::Fixed => 0,

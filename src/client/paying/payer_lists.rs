@@ -104,11 +104,13 @@ impl Client {
     /// Gives a release that names some payers of a hold all of them. Returns any other leg unchanged.
     pub(super) async fn with_payers_of_hold<'a>(&self, leg: &'a OneLeg, within: Duration) -> Cow<'a, OneLeg> {
         let is_release = leg.amount == Amount::ZERO && leg.price.is_fixed() && !leg.knows_hold;
-        let Some(hold) = leg.details.from_hold.filter(|_| is_release) else { return Cow::Borrowed(leg) };
-        match self.payers_if_lacking(hold, leg, LOOKUP_WITHIN.min(within / 4)).await {
-            Ok(Some(from)) => Cow::Owned(OneLeg { from, ..leg.clone() }),
-            _ => Cow::Borrowed(leg),
+        if is_release
+            && let Some(hold) = leg.details.from_hold
+            && let Ok(Some(from)) = self.payers_if_lacking(hold, leg, LOOKUP_WITHIN.min(within / 4)).await
+        {
+            return Cow::Owned(OneLeg { from, ..leg.clone() });
         }
+        Cow::Borrowed(leg)
     }
 
     /// Returns all payers that have money in a hold, if a leg names only some of them.
@@ -122,7 +124,8 @@ impl Client {
         within: Duration,
     ) -> Result<Option<AccountList>, ClientError> {
         let Ok(payers) = Payer::of_list(&leg.from, leg.site) else { return Ok(None) };
-        let all = self.search_hold(leg.site.filter(|_| leg.manner.is_alone), hold, payers[0], within).await?;
+        let only_site = if leg.manner.is_alone { leg.site } else { None };
+        let all = self.search_hold(only_site, hold, payers[0], within).await?;
         let own = self.narrow(&all, &payers);
         let Some(first) = own.holds().next() else {
             return own.not_heard.values().next().map_or(Ok(None), |error| Err(ClientError::of(error.clone())));

@@ -292,7 +292,9 @@ impl PreparedLegs<'_> {
 
             let (of_ended, mut results) =
                 join(client.give_up(&ended, *delivery), client.send_legs(&others, *delivery)).await;
-            given_up.iter().zip(of_ended).for_each(|(position, result)| results.insert(*position, result));
+            for (position, result) in given_up.iter().zip(of_ended) {
+                results.insert(*position, result);
+            }
             results
         })
     }

@@ -285,9 +285,18 @@ impl Receipt {
     pub(super) fn add_amounts(&mut self, leg: &CheckedLeg) {
         let asked = leg.payment.amount;
         self.is_payment = !self.was_paid_before() || leg.payment.details.reference_kind.is_payment();
-        self.amount = self.is_approved().then(|| self.paid.filter(|_| leg.may_pay_less()).unwrap_or(asked));
-        self.paid = self.amount.filter(|_| leg.may_pay_less());
-        self.rest = self.paid.filter(|_| leg.price.is_fixed()).and_then(|paid| asked.checked_sub(paid));
+
+        if self.is_approved() && leg.may_pay_less() {
+            let paid = self.paid.unwrap_or(asked);
+            self.amount = Some(paid);
+            self.paid = Some(paid);
+            self.rest = if leg.price.is_fixed() { asked.checked_sub(paid) } else { None };
+        } else {
+            self.amount = self.is_approved().then_some(asked);
+            self.paid = None;
+            self.rest = None;
+        }
+
         if let Some(Refusal::CutOff { total, .. }) = self.refusal() {
             self.would_suffice = Some(total >= if leg.manner.pays_part { Amount::new(1) } else { asked });
         }
@@ -300,8 +309,10 @@ impl Receipt {
     fn add_kept(&mut self) {
         self.kept_may_be_outdated |= self.lacks_refunds && self.amount.is_some_and(|amount| amount > Amount::ZERO);
 
-        let amount = self.amount.filter(|_| !self.lacks_refunds);
-        self.kept = amount.map(|amount| amount.saturating_sub(self.refunded.unwrap_or_default()));
+        self.kept = match self.amount {
+            Some(amount) if !self.lacks_refunds => Some(amount.saturating_sub(self.refunded.unwrap_or_default())),
+            _ => None,
+        };
     }
 
     /// Takes the refunds of an earlier payment from a search, unless its site has reported more. `None` if the node

@@ -101,7 +101,9 @@ impl Client {
 
             // All legs of a group have one outcome.
             if together && let Some(error) = searches.into_iter().find_map(Result::err) {
-                legs.iter().zip(results).for_each(|(leg, result)| *result = Ok(maybe_refunded(leg, &error)));
+                for (leg, result) in legs.iter().zip(results) {
+                    *result = Ok(maybe_refunded(leg, &error));
+                }
             }
         })
     }
@@ -215,7 +217,10 @@ impl Client {
         let Payment { from, to, .. } = leg.payment;
         let asks_payee = !self.is_unresponsive(to.home());
         let is_needed = receipt.lacks_refunds || receipt.kept_may_be_outdated && asks_payee;
-        let Some(id) = receipt.id.filter(|_| is_needed) else { return Ok(()) };
+        if !is_needed {
+            return Ok(());
+        }
+        let Some(id) = receipt.id else { return Ok(()) };
 
         let payer = Payer::Account(receipt.parts.first().map_or(from, |part| part.from).whole());
         let site = if asks_payee { to.home() } else { from.home() };

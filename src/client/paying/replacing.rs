@@ -86,7 +86,7 @@ fn release_leg(old: TransferId, hold: &CheckedLeg) -> CheckedLeg {
     let Payment { id, from, to, ref details, .. } = hold.payment;
     // The release repeats the hold's reference, so that both legs recognize a retry under a new id (L7). On a hold, a
     // reference of the kind `Payment` is only a text, and identifies no retry (K2).
-    let reference = details.reference.clone().filter(|_| !details.reference_kind.is_payment());
+    let reference = if details.reference_kind.is_payment() { None } else { details.reference.clone() };
     let release_details = Details { reference, ..Details::default() }.naming(ReferenceKind::Release);
     let payment = Payment::new(release_id(id), from, to, Amount::ZERO).with(release_details).out_of(old);
     let manner = Manner { pays_part: false, ..hold.manner };

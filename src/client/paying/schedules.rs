@@ -76,8 +76,9 @@ impl Client {
     ) -> Result<Receipt, ClientError> {
         let account = request.account;
         let send = |account, left| self.decide_change(AccountRequest { account, ..request }, delivery.wait, left);
-        let Some(&Schedule::End(end)) = request.schedule.filter(|_| !request.opens) else {
-            return send(account, delivery.left()).await;
+        let end = match request.schedule {
+            Some(&Schedule::End(end)) if !request.opens => end,
+            _ => return send(account, delivery.left()).await,
         };
 
         let receipt = match part.or(self.part_at_bound_site(account, Instant::now() + READ_WITHIN).await) {

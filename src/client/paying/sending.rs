@@ -80,7 +80,9 @@ impl Client {
             self.send_legs(std::slice::from_ref(leg), Delivery { tells_balance, tells_accounts, ..delivery }).await;
         let mut result = results.pop().unwrap_or_else(|| Ok(interrupted(leg.id())));
 
-        result.iter_mut().for_each(|receipt| receipt.complete_accounts(till.as_ref()));
+        if let Ok(receipt) = &mut result {
+            receipt.complete_accounts(till.as_ref());
+        }
         result
     }
 
@@ -120,8 +122,8 @@ impl Client {
         let Delivery { wait, together, tells_balance, tells_accounts, .. } = delivery;
         // Requests for a node that has left the bank wait until its heir has taken over the accounts (R18).
         let has_left = |home: &NodeId| self.directory.serving_node(*home) != *home;
-        let homes = legs.iter().filter(|_| together).map(|leg| leg.payment.from.home());
-        let group_home = homes.max_by_key(has_left);
+        let homes = legs.iter().map(|leg| leg.payment.from.home());
+        let group_home = if together { homes.max_by_key(has_left) } else { None };
         let requests: Vec<_> =
             legs.iter().map(|leg| LegRequest { leg, group_home, tells_balance, tells_accounts }).collect();
         let mut results = self.orders(&requests, wait, delivery.left(), delivery.is_enforced).await;

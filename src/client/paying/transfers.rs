@@ -143,7 +143,9 @@ impl Client {
         wants_enforcement: bool,
     ) -> Vec<Result<Receipt, ClientError>> {
         let mut by_home: BTreeMap<NodeId, Vec<T>> = BTreeMap::new();
-        orders.iter().for_each(|order| by_home.entry(order.home()).or_default().push(*order));
+        for order in orders {
+            by_home.entry(order.home()).or_default().push(*order);
+        }
 
         let new_queue = |orders| RequestQueue::new(self, orders, wait, began, deadline, wants_enforcement);
         let mut queues: Vec<_> = by_home.values().map(Vec::as_slice).map(new_queue).collect();

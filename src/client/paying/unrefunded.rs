@@ -42,7 +42,8 @@ impl Client {
         for (leg, result) in legs.iter().zip(results) {
             let payment = &leg.payment;
             if let Ok(receipt) = result
-                && let Some(id) = receipt.id.filter(|_| is_worth_asking(receipt, legs.len(), is_fallback))
+                && let Some(id) = receipt.id
+                && is_worth_asking(receipt, legs.len(), is_fallback)
                 && leg.can_be_refunded()
                 && leg.others.is_empty()
                 && self.is_unresponsive(payment.to.home()) == is_fallback
@@ -50,8 +51,10 @@ impl Client {
                 let earlier = Transfer(id, payment.from, payment.to, payment.amount);
                 let sites = if is_fallback {
                     [Some(payment.from.home()), None]
+                } else if receipt.lacks_refunds {
+                    [Some(payment.to.home()), leg.other_refunding_site()]
                 } else {
-                    [Some(payment.to.home()), leg.other_refunding_site().filter(|_| receipt.lacks_refunds)]
+                    [Some(payment.to.home()), None]
                 };
                 by_site.entry(sites).or_default().push((earlier, receipt));
             }

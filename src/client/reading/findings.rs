@@ -328,13 +328,18 @@ impl Client {
         };
 
         let not_heard = self.ask_each(nodes.into_iter(), until, ask, take).await;
-        let failure = not_heard.values().next().filter(|_| site.is_some()).cloned();
+        let failure = not_heard.values().next().cloned();
         self.ask_undecided_again(id, &mut found).await;
 
         // A site that was asked by name must answer, unless it reports that its store was lost.
         let findings = Findings::new(with_divided_refunds(found.into_values().collect()), heard, not_heard);
-        let failure = failure.filter(|_| findings.lost_stores().next().is_none());
-        failure.map_or(Ok(findings), Err)
+        if site.is_some()
+            && let Some(failure) = failure
+            && findings.lost_stores().next().is_none()
+        {
+            return Err(failure);
+        }
+        Ok(findings)
     }
 
     /// Returns the need for further answers after an approval was found. The payee's home knows its refunds first.
@@ -372,7 +377,8 @@ fn with_divided_refunds(mut found: Vec<Found>) -> Vec<Found> {
         let is_settled = matches!(found.verdict, Verdict::Approved(approval) if approval.height.is_some());
         let time_ms = found.time_ms.unwrap_or(found.id.unix_ms());
         let entry = PaidEntry::new(found.id, Debit::of_part(found.from), found.to, found.amount, time_ms);
-        PaidEntry { refunded: found.refunded.filter(|_| is_settled), ..entry }
+        let refunded = if is_settled { found.refunded } else { None };
+        PaidEntry { refunded, ..entry }
     };
     let entries: Vec<_> = found.iter().map(paid_entry).collect();
 

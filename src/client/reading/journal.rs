@@ -124,7 +124,9 @@ impl MovementPages {
         let after = Some(ReportCursor { height, ..ReportCursor::default() });
         let call = ReportCall { from_ms, to_ms, after, ..ReportCall::default() };
         let pages = client.visit_report_pages(node, call, self.page_within, |page| {
-            page.lines.iter().for_each(|(account, sums)| visit(*account, sums));
+            for (account, sums) in &page.lines {
+                visit(*account, sums);
+            }
         });
         pages.await
     }

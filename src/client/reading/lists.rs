@@ -73,7 +73,7 @@ impl Client {
         let ask = || CallBody::Accounts(AccountsQuery { seen: self.seen().max(query.seen), ..query.clone() });
         match self.ask_for_list(ask, query.seen, until).await? {
             FromNode { node, told: ReplyBody::Accounts(page) } if page.next.is_none() || page.next > query.after => {
-                if let Some(after) = query.after.filter(|_| may_be_behind) {
+                if may_be_behind && let Some(after) = query.after {
                     self.check_knows(node, after, until).await?;
                 }
                 self.record_height_of(node, page.height);
@@ -114,7 +114,9 @@ impl Client {
     /// query.payee = Some("shop@B".parse()?);
     /// loop {
     ///     let page = bank.list_payments(&query, std::time::Duration::from_secs(10)).await?.told;
-    ///     page.payments.iter().for_each(|payment| println!("{} paid {}", payment.from, payment.amount));
+    ///     for payment in &page.payments {
+    ///         println!("{} paid {}", payment.from, payment.amount);
+    ///     }
     ///     let Some(next) = page.next else { return Ok(()) };
     ///     query.before = Some(next);
     /// }
@@ -220,9 +222,9 @@ impl Client {
 fn retain_wanted(accounts: &mut Vec<ListedAccount>, query: &AccountsQuery) {
     let part = query.contains.as_deref().map(SearchText::new);
     accounts.retain(|ListedAccount { account, state, expires_ms, is_expired, .. }| {
-        let coming_end_ms = expires_ms.filter(|_| !is_expired);
+        let expires_by = |limit_ms| !is_expired && expires_ms.is_some_and(|end_ms| end_ms <= limit_ms);
         query.state.is_none_or(|wanted| wanted == *state)
-            && query.expires_before_ms.is_none_or(|limit_ms| coming_end_ms.is_some_and(|end_ms| end_ms <= limit_ms))
+            && query.expires_before_ms.is_none_or(expires_by)
             && part.as_ref().is_none_or(|part| part.is_in(&format!("{}@{}", account.name(), account.home())))
     });
 }

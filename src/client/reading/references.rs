@@ -246,7 +246,7 @@ fn merge(pages: Vec<Page>) -> (Vec<Referred>, Option<PaymentCursor>) {
 /// that payment alone.
 fn divide_settled_refunds(found: &mut [Referred]) {
     let entries = found.iter().map(|entry| {
-        let refunded = entry.refunded.filter(|_| entry.is_settled());
+        let refunded = if entry.is_settled() { entry.refunded } else { None };
         PaidEntry { refunded, ..entry.paid_entry() }
     });
     let shares = divide_refunds(&entries.collect::<Vec<_>>());

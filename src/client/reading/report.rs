@@ -84,7 +84,9 @@ impl PeriodReport {
     /// Returns the sums of all lines of a unit, as a line with the name `all`.
     pub fn total(&self, unit: Unit) -> ReportLine {
         let mut sums = PeriodSums::default();
-        self.lines.iter().filter(|line| line.unit == unit).for_each(|line| sums.add(&line.sums));
+        for line in self.lines.iter().filter(|line| line.unit == unit) {
+            sums.add(&line.sums);
+        }
         ReportLine { name: "all".to_owned(), unit, sums }
     }
 

@@ -70,7 +70,7 @@ impl Client {
     pub async fn prepare(&self, draft: Draft, within: Duration) -> Result<Payment, DraftError> {
         let Draft { id, from, to, mut site, amount, details, is_in_batch, is_alone } = draft;
         let needs_one_site = site.is_none() && (is_in_batch || details.reference.is_some());
-        if let Some(hold) = details.from_hold.filter(|_| needs_one_site) {
+        if needs_one_site && let Some(hold) = details.from_hold {
             // Boxed, because a batch holds thousands of these futures, and few need this one.
             site = Box::pin(self.site_of_hold(hold, id, from, to, within)).await?;
         }

@@ -188,7 +188,9 @@ impl Client {
             }
         }
 
-        till.into_iter().for_each(|till| till.complete(leg));
+        if let Some(till) = till {
+            till.complete(leg);
+        }
         Ok(())
     }
 
@@ -196,9 +198,12 @@ impl Client {
     fn look_up<'a>(&'a self, till: Option<&'a Till>, leg: &'a mut OneLeg, delivery: Delivery) -> BoxFuture<'a, ()> {
         Box::pin(async move {
             let Some(lookup) = leg.lookup.take() else { return };
-            let result = match leg.kind.replaced_hold().or(leg.details.from_hold).filter(|_| lookup.payment.is_none()) {
-                Some(hold) => self.complete_end_of_hold(leg, hold, lookup.lacks_amount, till, delivery).await,
-                None => self.plan_refund(leg, &lookup, till, delivery).await.map(|planned| *leg = planned),
+            let result = if lookup.payment.is_none()
+                && let Some(hold) = leg.kind.replaced_hold().or(leg.details.from_hold)
+            {
+                self.complete_end_of_hold(leg, hold, lookup.lacks_amount, till, delivery).await
+            } else {
+                self.plan_refund(leg, &lookup, till, delivery).await.map(|planned| *leg = planned)
             };
             leg.record_fault(result);
         })

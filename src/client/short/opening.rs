@@ -39,8 +39,11 @@ impl Client {
     ) -> BoxFuture<'a, Vec<LegResult>> {
         Box::pin(async move {
             let openings = self.open_payees(legs, delivery).await;
-            let failure_of_group =
-                openings.iter().filter(|_| delivery.together).find_map(|opening| opening.clone().break_value());
+            let failure_of_group = if delivery.together {
+                openings.iter().find_map(|opening| opening.clone().break_value())
+            } else {
+                None
+            };
 
             let mut results = Vec::new();
             if failure_of_group.is_none() {
@@ -64,7 +67,7 @@ impl Client {
     /// Opens the payees of the legs that ask for it.
     async fn open_payees(&self, legs: &[CheckedLeg], delivery: Delivery) -> Vec<AfterOpening> {
         // The first opening of a group has all its legs checked, so the other openings wait for it.
-        let lead = legs.iter().position(CheckedLeg::opens_payee).filter(|_| delivery.together);
+        let lead = if delivery.together { legs.iter().position(CheckedLeg::opens_payee) } else { None };
         let mut of_lead = Continue(None);
         if let Some(lead) = lead {
             of_lead = self.open_payee(&legs[lead], legs, delivery).await;

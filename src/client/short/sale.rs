@@ -31,7 +31,11 @@ impl Sale {
         let sale = |first: &Found| {
             let is_refund = first.details.as_ref().is_some_and(|details| details.refund_of.is_some());
             let is_payment = !is_refund && matches!(first.action(), Action::Transfer { .. });
-            let whole = findings.receipt_with(first).filter(|_| is_payment)?;
+            if !is_payment {
+                return None;
+            }
+
+            let whole = findings.receipt_with(first)?;
             let others = first.parts.iter().skip(1).map(|part| part.from);
             Some(Self {
                 id: first.id,
@@ -79,8 +83,10 @@ impl Sale {
         sales.dedup_by(|other, one| {
             let (shared, more): (Vec<_>, Vec<AccountId>) = other.payers.iter().partition(|part| one.is_paid_by(**part));
             let is_duplicate = (one.id, one.payee) == (other.id, other.payee) && !shared.is_empty();
-            one.payers.extend(more.into_iter().filter(|_| is_duplicate));
-            one.is_unrefunded &= other.is_unrefunded || !is_duplicate;
+            if is_duplicate {
+                one.payers.extend(more);
+                one.is_unrefunded &= other.is_unrefunded;
+            }
             is_duplicate
         });
         sales

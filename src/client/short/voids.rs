@@ -39,7 +39,9 @@ impl Client {
         Box::pin(async move {
             let mut legs = legs.to_vec();
             let order_len = if delivery.together { legs.len() } else { 1 };
-            legs.chunks_mut(order_len).for_each(deduct_earlier_refunds);
+            for order in legs.chunks_mut(order_len) {
+                deduct_earlier_refunds(order);
+            }
             let mut results = self.dispatch(&legs, delivery).await;
             for (legs, results) in legs.chunks_mut(order_len).zip(results.chunks_mut(order_len)) {
                 if legs.iter().all(|leg| !leg.is_id_given) {
@@ -96,7 +98,9 @@ impl Client {
             };
 
             if is_changed {
-                legs.iter_mut().for_each(|leg| leg.payment.id = self.new_id_for(leg.payment.from));
+                for leg in legs.iter_mut() {
+                    leg.payment.id = self.new_id_for(leg.payment.from);
+                }
                 results.clone_from_slice(&self.dispatch(legs, delivery).await);
             } else {
                 sleep(delays.next().unwrap_or_default().min(delivery.left())).await;

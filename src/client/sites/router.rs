@@ -354,7 +354,11 @@ impl<S: Sites> Router<'_, S> {
     /// Returns true unless an account is known not to exist. That is known if all sites that can decide say that their
     /// chains lack it, and at least one of them is not cut off.
     async fn may_exist(&self, account: AccountId) -> bool {
-        let sites: Vec<_> = self.survey.able_sites().filter(|_| !self.patience.is_zero()).collect();
+        if self.patience.is_zero() {
+            return true;
+        }
+
+        let sites: Vec<_> = self.survey.able_sites().collect();
         let until = self.until();
         let is_missing = |error: ClientError| error.code() == "unknown_account" || is_impossible_part(account, &error);
         for site in &sites {
@@ -391,9 +395,11 @@ impl<S: Sites> Router<'_, S> {
     ) -> Conclusion {
         // No other site can have the request if its id is new, or if it is a hold: each try of a hold goes to the site
         // that it names.
-        let Some(id) = request.sent_id.filter(|_| request.kind != SiteRequestKind::Hold) else {
+        let Some(id) = request.sent_id else { return Conclusion::Stands };
+        if request.kind == SiteRequestKind::Hold {
             return Conclusion::Stands;
-        };
+        }
+
         let is_doubtful = match result {
             Ok(receipt) => may_be_contradicted(receipt, request.kind, part),
             Err(error) => {

@@ -220,7 +220,7 @@ impl Client {
     /// leg goes to the site that it names.
     fn site_requests(&self, leg: &CheckedLeg, kind: Option<SiteRequestKind>, delivery: Delivery) -> Vec<SiteRequest> {
         let Some(kind) = kind else { return Vec::new() };
-        let sent_id = self.sent_id(leg.id()).filter(|_| !delivery.has_new_ids);
+        let sent_id = if delivery.has_new_ids { None } else { self.sent_id(leg.id()) };
         if kind == SiteRequestKind::Hold && sent_id.is_none() {
             return Vec::new();
         }

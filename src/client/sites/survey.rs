@@ -259,7 +259,9 @@ impl Client {
         let questions = &Questions::new(BTreeSet::new(), self.options.connect_within);
         let mut survey = Survey::default();
         let answers = join_all(sites.map(|site| async move { (site, self.ask_site(site, questions).await) })).await;
-        answers.into_iter().for_each(|(site, answer)| survey.record(site, answer));
+        for (site, answer) in answers {
+            survey.record(site, answer);
+        }
         survey
     }
 
@@ -294,7 +296,9 @@ impl Client {
         while !is_enough(&survey) {
             let is_skipped = |site: &NodeId| questions.skip(self.directory.serving_node(*site), &survey);
             // The other sites are asked once the preferred ones have answered, or have used up their head start.
-            head_start = head_start.filter(|_| !awaited.is_empty());
+            if awaited.is_empty() {
+                head_start = None;
+            }
             if head_start.is_none() {
                 for site in self.sites(&survey).into_iter().filter(|site| !is_skipped(site) && asked.insert(*site)) {
                     awaited.insert(site);

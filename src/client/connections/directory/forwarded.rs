@@ -44,7 +44,11 @@ impl Directory {
         expected: Option<NodeId>,
         until: Instant,
     ) -> Opened {
-        let Some(node) = expected.filter(|_| !self.is_given(address)) else { return direct.await };
+        let node = match expected {
+            Some(node) if !self.is_given(address) => node,
+            _ => return direct.await,
+        };
+
         let mut direct = pin!(direct);
         let forwarded = || self.forwarded(node, address, until);
         match timeout(HEAD_START, &mut direct).await {

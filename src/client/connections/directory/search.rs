@@ -72,7 +72,9 @@ impl Directory {
         mut best_error: Option<(u8, Arc<NodeError>)>,
     ) -> NotFound {
         let knows_no_node = self.homes().is_empty();
-        if let Some((_, error)) = best_error.as_mut().filter(|_| knows_no_node && tried.len() > 1)
+        if knows_no_node
+            && tried.len() > 1
+            && let Some((_, error)) = best_error.as_mut()
             && let NodeError::Unreachable { why, .. } = &**error
         {
             // No node answers at any address, so the error names all of them.

@@ -66,7 +66,9 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
                 self.pause();
             }
             // Keep the original order.
-            to_retry.into_iter().rev().for_each(|index| self.waiting.push_front(index));
+            for index in to_retry.into_iter().rev() {
+                self.waiting.push_front(index);
+            }
         }
         if defers_rest {
             self.defer_waiting();
@@ -204,7 +206,9 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
             if !state.is_done && !state.is_unsettled {
                 *result = self.best_known(order.id(), *state).map(Receipt::from);
             }
-            result.iter_mut().for_each(|receipt| receipt.add_id(order.id()));
+            if let Ok(receipt) = result {
+                receipt.add_id(order.id());
+            }
         }
         results
     }

@@ -220,7 +220,7 @@ impl ClientOrder for LegRequest<'_> {
         let balance = orders[0].tells_balance && version >= ORDERS;
         let accounts = orders[0].tells_accounts && version >= RECEIPTS;
         // An older home sells no card again, so the order that has opened a card needs no condition there.
-        let sale = |order: &Self| order.leg.sale().filter(|_| version >= CARD_SALES);
+        let sale = |order: &Self| if version >= CARD_SALES { order.leg.sale() } else { None };
         if !balance && !accounts && orders.iter().all(|order| order.leg.is_ordinary() && sale(order).is_none()) {
             return call_of_ordinary_legs(orders, together, terms);
         }
@@ -248,7 +248,9 @@ fn call_of_ordinary_legs(orders: &[LegRequest<'_>], together: bool, terms: Terms
         }
     }
     if version < ORDERS {
-        details.iter_mut().for_each(|(_, one)| *one = details_for(version, one).into_owned());
+        for (_, one) in &mut details {
+            *one = details_for(version, one).into_owned();
+        }
         details.retain(|(index, one)| (together && *index == 0) || !one.is_empty());
     }
     let Some((_, first)) = details.first_mut() else { return Transfer::ask(&transfers, terms) };
@@ -334,7 +336,7 @@ impl ClientOrder for AccountRequest<'_> {
             return CallBody::Schedule { id, account, schedule, opens, reference, wait, within_ms };
         }
         // An older home gets the request without its reference (K5).
-        let reference = reference.filter(|_| version >= ORDERS);
+        let reference = if version >= ORDERS { reference } else { None };
         if reference.is_some() || successor.is_some() {
             // An empty reference stands for none.
             let reference = reference.unwrap_or_default().into();

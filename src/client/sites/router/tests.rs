@@ -148,7 +148,9 @@ impl Attempt {
                 return Vec::new();
             }
             Route::Ended(result) => {
-                result.iter().for_each(|receipt| self.check_is_true(receipt));
+                if let Ok(receipt) = &*result {
+                    self.check_is_true(receipt);
+                }
                 return Vec::new();
             }
         };
@@ -175,7 +177,9 @@ impl Attempt {
             return Vec::new();
         }
 
-        self.before.approvers().for_each(|first| self.check_second_approval(first, site));
+        for first in self.before.approvers() {
+            self.check_second_approval(first, site);
+        }
         [Known::Refused, Known::Pending, Known::Approved].map(|known| self.before.with(site, known)).into()
     }
 

@@ -28,16 +28,18 @@ impl Client {
         let condition = status.condition_of_older_node();
 
         let mut by_id = BTreeMap::new();
-        for &(id, part) in ids.iter().filter(|_| matches!(condition, Condition::Ready | Condition::Drained)) {
-            let mut known = Known::New;
-            if ids.len() <= TRACED_MAX {
-                let reply = connection.ask(until, |_| CallBody::Trace { id }).await.map_err(ClientError::of)?;
-                let ReplyBody::Traces { traces, .. } = reply else {
-                    return Err(self.unexpected_response(connection.node(), "traces"));
-                };
-                known = traces.iter().find(|found| found.from == part).map_or(known, Known::of);
+        if matches!(condition, Condition::Ready | Condition::Drained) {
+            for &(id, part) in ids {
+                let mut known = Known::New;
+                if ids.len() <= TRACED_MAX {
+                    let reply = connection.ask(until, |_| CallBody::Trace { id }).await.map_err(ClientError::of)?;
+                    let ReplyBody::Traces { traces, .. } = reply else {
+                        return Err(self.unexpected_response(connection.node(), "traces"));
+                    };
+                    known = traces.iter().find(|found| found.from == part).map_or(known, Known::of);
+                }
+                by_id.insert((id, part), known);
             }
-            by_id.insert((id, part), known);
         }
 
         Ok(SiteReport {
