@@ -64,7 +64,10 @@ pub(super) async fn open_account(
     let NewAccount { account, id, reference, expires_ms, never_expires } = account.0;
     let (id, reference) = names_of(&request, id, reference.as_deref())?;
     let account = caller.full_name(account).await?;
-    let order = end_of(expires_ms, never_expires)?.into_iter().fold(Order::open(account), Order::expires);
+    let mut order = Order::open(account);
+    if let Some(end) = end_of(expires_ms, never_expires)? {
+        order = order.expires(end);
+    }
     let order = settling.apply(order, id, reference.as_deref());
 
     let open = async move |client: &Client, order: &Order<AccountChange>| {

@@ -94,7 +94,11 @@ pub(super) async fn make_transfers(
     let terms = waiting.terms(&request);
     let NewPayments { transfers, together, alone, reference } = payments.0;
     let mut transfers: Vec<_> = transfers.into_iter().map(|Object(new)| new).collect();
-    transfers.iter_mut().for_each(|new| new.alone = alone.then_some(true).or(new.alone));
+    if alone {
+        for new in &mut transfers {
+            new.alone = Some(true);
+        }
+    }
     let reference = checked_reference(reference.as_deref())?.map(|text| Key::Reference(text.into()));
     let key = Key::of_any_age(&request)?;
     check_limits(&transfers, together)?;

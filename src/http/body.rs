@@ -109,8 +109,10 @@ fn check_content_type(request: &HttpRequest) -> Result<(), Problem> {
 /// Decodes UTF-16, which some Windows programs write.
 fn utf_16(text: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, Problem> {
     let (units, rest) = text.as_chunks();
-    let text = String::from_utf16(&units.iter().copied().map(unit).collect::<Vec<_>>()).ok();
-    text.filter(|_| rest.is_empty()).ok_or_else(|| Problem::usage("The body is not valid text. Send it as UTF-8."))
+    match String::from_utf16(&units.iter().copied().map(unit).collect::<Vec<_>>()) {
+        Ok(text) if rest.is_empty() => Ok(text),
+        _ => Err(Problem::usage("The body is not valid text. Send it as UTF-8.")),
+    }
 }
 
 /// Returns the problem with a body that could not be read.

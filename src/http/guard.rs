@@ -147,7 +147,9 @@ pub(super) async fn check(
         if let Err(problem) = guard.check(request.path(), request.headers().get(HOST), request.headers().get(ORIGIN)) {
             // The console's files are the same everywhere. They must load, so that the console can show the problem.
             if !(matches!(*request.method(), Method::GET | Method::HEAD) && super::page::is_file(request.path())) {
-                audited.iter_mut().for_each(|audited| audited.status = Some(problem.status_code()));
+                if let Some(audited) = &mut audited {
+                    audited.status = Some(problem.status_code());
+                }
                 return Err(problem.into());
             }
             request.extensions_mut().insert(Unverified);

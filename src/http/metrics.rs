@@ -227,6 +227,7 @@ impl Numbers {
 
     fn bank(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         let Some(status) = &self.status else { return Ok(()) };
+
         let mut states = encoder.encode_descriptor("state", "1 for the state of this node", None, MetricType::Gauge)?;
         let state = match self.hindrance {
             Some(hindrance) if status.state == State::Ready => hindrance,
@@ -241,11 +242,13 @@ impl Numbers {
             let mut reasons = encoder.encode_descriptor("reason", help, None, MetricType::Gauge)?;
             reasons.encode_family(&[("reason", reason.as_str())])?.encode_gauge(&1_i64)?;
         }
+
         links(encoder, status)?;
         allowances(encoder, status)?;
         shops::encode(encoder, status)?;
         due::encode(encoder, status)?;
         warnings::encode(encoder, status)?;
+
         let height = Some(to_f64(status.height.0));
         gauge(encoder, "height", "The height of this node's chain", height)?;
         gauge(encoder, "blocks_behind", "Blocks that this node is known to be missing", Some(to_f64(status.behind)))?;
@@ -253,6 +256,7 @@ impl Numbers {
         let help = "Total amount of the unsettled payments in the bank's own unit";
         gauge(encoder, UNSETTLED_AMOUNT, help, self.unsettled.map(to_f64))?;
         counter(encoder, "store_writes", "Synced writes since the store was created", status.writes)?;
+
         let ends = status.access.as_ref().and_then(|access| access.ends_s);
         let help = "Expiry time of this node's certificate, in seconds since 1970";
         gauge(encoder, "certificate_end_seconds", help, ends.map(to_f64))
@@ -293,16 +297,21 @@ impl Numbers {
             ("float_advanced_amount", "Money that this node has advanced", |float| Some(float.advanced.units())),
             ("float_repaid_amount", "Money that this node has collected", |float| Some(float.repaid.units())),
         ];
+
+        if self.floats.is_empty() {
+            return Ok(());
+        }
+
         let values = |read: Read| {
             self.floats.iter().filter_map(move |float| Some(([("float", float.float.to_string())], read(float)?)))
         };
-        for (name, help, read) in GAUGES.into_iter().filter(|_| !self.floats.is_empty()) {
+        for (name, help, read) in GAUGES {
             let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
             for (labels, value) in values(read) {
                 family.encode_family(&labels)?.encode_gauge(&to_f64(value))?;
             }
         }
-        for (name, help, read) in COUNTERS.into_iter().filter(|_| !self.floats.is_empty()) {
+        for (name, help, read) in COUNTERS {
             let mut family = encoder.encode_descriptor(name, help, None, MetricType::Counter)?;
             for (labels, value) in values(read) {
                 family.encode_family(&labels)?.encode_counter::<NoLabelSet, _, u64>(&value, None)?;
@@ -368,14 +377,17 @@ fn allowances(encoder: &mut DescriptorEncoder<'_>, status: &Status) -> fmt::Resu
         ("site_daily_used_amount", "The used part of a site's daily money", |money| money.used),
         ("site_daily_limit_amount", "Money that a site may move in a day", |money| money.limit),
     ];
+
     let sites = status.access.as_ref().map(|access| &access.allowances);
     let Some(sites) = sites.filter(|sites| !sites.is_empty()) else { return Ok(()) };
+
     for (name, help, read) in ENTRIES {
         let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
         for (site, allowance) in sites {
             family.encode_family(&[("site", site.as_str())])?.encode_gauge(&to_f64(read(allowance)))?;
         }
     }
+
     for (name, help, read) in MONEY {
         let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
         for (site, allowance) in sites {

@@ -190,7 +190,7 @@ impl LegAttempt<'_> {
 
     /// Returns the caller's id, if the attempt can be refused before a site has seen that id.
     fn refusable_id(self) -> Option<TransferId> {
-        self.sent.id.filter(|_| self.sent.lookup.is_some() || self.sent.opens_payee)
+        if self.sent.lookup.is_some() || self.sent.opens_payee { self.sent.id } else { None }
     }
 }
 

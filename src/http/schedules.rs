@@ -150,7 +150,10 @@ pub(super) async fn set_end(
 ) -> Result<HttpResponse, Problem> {
     let NewEnd { expires_ms, never_expires, at, id, reference } = new.0;
     let end = end_of(expires_ms, never_expires)?.ok_or_else(|| Problem::usage("give expires_ms, or never_expires"))?;
-    let order = at.into_iter().fold(Order::expire(*account, end), Order::<AccountChange>::at);
+    let mut order = Order::expire(*account, end);
+    if let Some(site) = at {
+        order = order.at(site);
+    }
     send(caller, &request, order, names_of(&request, id, reference.as_deref())?, &settling).await
 }
 

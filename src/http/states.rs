@@ -127,7 +127,8 @@ async fn change_state(
 ) -> Result<HttpResponse, Problem> {
     let (id, reference) = names_of(request, id, reference.as_deref())?;
     let order = successor.map_or_else(|| Order::set_state(account, state), |new| Order::replace(account, new));
-    let order = settling.apply(at.into_iter().fold(order, Order::<AccountChange>::at), id, reference.as_deref());
+    let order = if let Some(site) = at { order.at(site) } else { order };
+    let order = settling.apply(order, id, reference.as_deref());
     let details = Details { reference, successor: successor.map(Into::into), ..Details::default() };
 
     let set = async move |client: &Client, order: &Order<AccountChange>| send_change(client, order, &details).await;

@@ -223,9 +223,11 @@ impl Stage {
     }
 
     async fn blocks(&self, after: Height) -> Result<Vec<BlockJson>, ClusterError> {
-        let Some(node) = self.cluster.nodes().first().copied().filter(|_| self.height > after) else {
+        if self.height <= after {
             return Ok(Vec::new());
-        };
+        }
+        let Some(node) = self.cluster.nodes().first().copied() else { return Ok(Vec::new()) };
+
         let read = self.cluster.node(node)?.blocks(after.next(), self.height, usize::MAX).await?;
         let form = |block: &Arc<ledger::Block>| BlockJson::from(&**block);
         Ok(read.unwrap_or_default().iter().map(form).collect())

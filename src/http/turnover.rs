@@ -151,7 +151,9 @@ pub(super) async fn get_turnover(
     };
 
     let mut totals = BTreeMap::<_, Turnover>::new();
-    page.lines.iter().for_each(|line| *totals.entry(line.word).or_default() += line.sums);
+    for line in &page.lines {
+        *totals.entry(line.word).or_default() += line.sums;
+    }
     Ok(web::Json(TurnoverResponse {
         height: page.height,
         node,

@@ -226,7 +226,10 @@ impl Turn {
             let others = queue.pass_on(self.arrival, &self.orders, &refused);
 
             // A batch with an undecided row keeps its turn, so nothing behind it can end now.
-            let Some(own) = queue.by_arrival.get_mut(&self.arrival).filter(|_| !self.may_be_approved) else { return };
+            if self.may_be_approved {
+                return;
+            }
+            let Some(own) = queue.by_arrival.get_mut(&self.arrival) else { return };
             own.unsent_refusals = Some(refused);
             own.end().close();
             others
@@ -299,10 +302,9 @@ impl NameHasher<'_> {
                     (Some(hold), _) => visit(name, self.state.hash_one((name, hold))),
                     // A till may omit the site of an account.
                     (None, Some(payers)) if !payment.is_refund() => {
-                        payers
-                            .0
-                            .iter()
-                            .for_each(|payer| visit(name, self.state.hash_one((name, payer.whole().name()))));
+                        for payer in payers.0.iter() {
+                            visit(name, self.state.hash_one((name, payer.whole().name())));
+                        }
                     }
                     // The account that pays a refund is known only after a search.
                     (None, _) => visit(name, name),
@@ -334,7 +336,10 @@ impl NameHasher<'_> {
 
         let mut hasher = self.state.build_hasher();
         for payment in request.payments {
-            let id = payment.id.or(key).filter(|_| payment.to.is_some() && !payment.open)?;
+            if payment.to.is_none() || payment.open {
+                return None;
+            }
+            let id = payment.id.or(key)?;
             (id, payment.at).hash(&mut hasher);
         }
         Some(hasher.finish())
