@@ -208,10 +208,14 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("ids");
         let mut ranges = IdRanges::default();
-        (1..=300).for_each(|height| ranges.learn(&block(height, &[height.into()])));
+        for height in 1..=300 {
+            ranges.learn(&block(height, &[height.into()]));
+        }
         let (mut file, _) = IdRangesFile::open(path.clone(), Height(0));
         file.write(0, &ranges.spans).unwrap();
-        (301..=600).for_each(|height| ranges.learn(&block(height, &[height.into()])));
+        for height in 301..=600 {
+            ranges.learn(&block(height, &[height.into()]));
+        }
         file.write(1, &ranges.spans[1..]).unwrap();
         let read = |height| IdRangesFile::open(path.clone(), Height(height)).1;
         assert_eq!(read(600), ranges.spans);

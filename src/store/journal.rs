@@ -297,6 +297,7 @@ impl Journal {
                 draft.extras.append(to_usize(offset_in_write), to_usize(count), extras);
             }
             Record::Block(block) => self.add_block(block, draft),
+
             Record::Promise(ballot) => self.raise_promise(ballot),
             Record::Accepted(slot) => {
                 self.raise_promise(slot.ballot);
@@ -306,6 +307,7 @@ impl Journal {
                     draft.vote = VoteChange::Store(slot);
                 }
             }
+
             Record::Refused { number, refusals } => {
                 assert_eq!(number, self.head.refused_last + 1, "records of refusals are numbered densely");
                 self.head.refused_last = number;
@@ -319,6 +321,7 @@ impl Journal {
                 draft.horizons.push((owner, Horizon { id: self.horizons.raise(owner, id) }));
                 self.head.horizons = self.horizons.len() as u64;
             }
+
             Record::Peer { node, incarnation, newest } => {
                 let peer = Peer { incarnation, newest };
                 self.add_peer_field(node, peer, draft);

@@ -220,9 +220,9 @@ impl Disk {
     pub fn truncate(&self, stream: Stream, count: usize) {
         let mut image = self.snapshot();
         let records = image.streams.entry(stream).or_default();
-        (0..count).for_each(|_| {
+        for _ in 0..count {
             records.pop_last();
-        });
+        }
         self.restore(image);
     }
 

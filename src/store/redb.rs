@@ -372,7 +372,9 @@ impl Store for RedbStore {
         self.database.run(StoreError::NotWritten, |open| {
             open.change(|tables| tables.set_field(field::EPOCH, Some(&encode_epoch(epoch))))
         })?;
-        self.blocks.iter().for_each(SettledBlocks::allow_repairs);
+        if let Some(blocks) = &self.blocks {
+            blocks.allow_repairs();
+        }
         if self.is_moving_blocks {
             info!(store = self.name, "moving settled blocks into a separate file while the store is idle");
         }
@@ -382,7 +384,9 @@ impl Store for RedbStore {
     fn check_epoch(&mut self, _: Epoch) -> Result<(), StoreError> {
         // No other process can take a locked file. The node calls this regularly, so it is a good time for background
         // work.
-        self.wal.iter_mut().for_each(Wal::sync_seal);
+        if let Some(wal) = &mut self.wal {
+            wal.sync_seal();
+        }
         self.scrub.refill_budget();
         Ok(())
     }

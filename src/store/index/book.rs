@@ -242,10 +242,12 @@ impl ChainIndex {
             Row::Transfer { id, time_ms, sides, .. } => {
                 self.keys.add(SearchKey::Payment(sides[1].account, *id).hash(), position);
                 self.zones.add(position, *time_ms);
+
                 for side in sides {
                     let Some(account) = self.accounts.nth_mut(side.account) else { return false };
                     account.add(position, *time_ms, side.balance);
                 }
+
                 if let [Some((from, _)), Some((to, _))] = sides.map(|side| self.accounts.nth(side.account as usize))
                     && may_be_move(&from, &to)
                 {

@@ -275,8 +275,12 @@ impl Drop for KeyTable {
     /// Waits for the threads, because the next owner of the index deletes unfinished files.
     fn drop(&mut self) {
         self.is_cancelled.store(true, Ordering::Relaxed);
-        let jobs = self.writing.take().into_iter().chain(self.merging.take().map(|(job, _)| job));
-        jobs.for_each(|job| drop(job.join()));
+        if let Some(job) = self.writing.take() {
+            drop(job.join());
+        }
+        if let Some((job, _)) = self.merging.take() {
+            drop(job.join());
+        }
     }
 }
 

@@ -130,7 +130,8 @@ impl ChainIndex {
                 return Ok(HoldRows { state: Some(HoldState::Ended), ..rows });
             };
 
-            if let Some(payment) = entry.id.filter(|_| entry.other == Some(hold.payee) && entry.debit > Amount::ZERO) {
+            let pays_payee = entry.other == Some(hold.payee) && entry.debit > Amount::ZERO;
+            if pays_payee && let Some(payment) = entry.id {
                 let details = self.read_entry(at.position, false)?.details_with_row();
                 match details.map_or(Source::Unrecorded, |(row, _)| row.source) {
                     source if source == Source::Hold(id) => {

@@ -101,17 +101,25 @@ impl ReferenceSearch {
             let mut used = details.keys(Amount::ZERO);
             used.find_map(|(used, _)| self.keys.iter().find(|(key, _)| *key == used)).map(|(_, how)| *how)
         };
-        let how = self.match_payment(details).filter(|_| is_transfer).or_else(by_key)?;
+        let as_payment = if is_transfer { self.match_payment(details) } else { None };
+        let how = as_payment.or_else(by_key)?;
         Some(labelled(entry(), how, is_transfer))
     }
 
     /// Matches the reference of a payment, which is the text itself, or `TEXT#NUMBER` in a batch.
     fn match_payment(&self, details: &Details) -> Option<Match> {
-        let used = details.reference_key().filter(|_| details.reference_kind.is_payment())?;
+        if !details.reference_kind.is_payment() {
+            return None;
+        }
+        let used = details.reference_key()?;
         if used == self.reference {
             return Some(Match::Reference(ReferenceKind::Payment));
         }
-        let number: usize = used.rsplit_once('#').filter(|_| self.options.any_request)?.1.parse().ok()?;
+
+        if !self.options.any_request {
+            return None;
+        }
+        let number: usize = used.rsplit_once('#')?.1.parse().ok()?;
         (used == self.reference_in_batch(number)).then_some(Match::Batch)
     }
 

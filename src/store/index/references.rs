@@ -172,7 +172,11 @@ impl ChainIndex {
     /// entry's own keys are added. A payment with several payers is recorded once.
     pub(super) fn check_paid_twice(&mut self, id: TransferId, from: AccountId, details: &Details) -> io::Result<()> {
         let has_other_sites = self.has_references_of_remote_parts || from.is_remote_part();
-        let Some(reference) = details.reference.as_ref().filter(|_| has_other_sites) else { return Ok(()) };
+        if !has_other_sites {
+            return Ok(());
+        }
+        let Some(reference) = &details.reference else { return Ok(()) };
+
         let others =
             self.uses(from, reference)?.filter(|used| Debit::of_part(used.from).duplicates(Debit::of_part(from)));
         let Some(other) = others.min_by_key(|used| used.height) else { return Ok(()) };

@@ -240,8 +240,10 @@ pub(super) fn decode_details(rows: &[Row]) -> Option<(DetailsRow, Details)> {
     let Some(Row::Details(head)) = rows.first().copied() else { return None };
     let mut all = Vec::with_capacity(head.rows() * TEXT_BYTES);
     all.extend_from_slice(&head.text);
-    let more = rows[1..].iter().map_while(|row| if let Row::Text(text) = row { Some(text) } else { None });
-    more.for_each(|text| all.extend_from_slice(text));
+    for row in &rows[1..] {
+        let Row::Text(text) = row else { break };
+        all.extend_from_slice(text);
+    }
 
     let (reference, rest) = all.split_at_checked(head.lengths[0].into())?;
     let (note, rest) = rest.split_at_checked(head.lengths[1].into())?;
@@ -252,7 +254,8 @@ pub(super) fn decode_details(rows: &[Row]) -> Option<(DetailsRow, Details)> {
     };
 
     let details = Details::as_stored(text(reference)?, text(note)?, head.refund_of).ok()?;
-    Some((head, Details { debt: head.debt, due: head.due.filter(|_| !head.returns_sweep()), metadata, ..details }))
+    let due = if head.returns_sweep() { None } else { head.due };
+    Some((head, Details { debt: head.debt, due, metadata, ..details }))
 }
 
 // The first byte of each kind of row.
@@ -467,8 +470,8 @@ impl Row {
             kind @ (DETAILS | LINKED_DETAILS) => {
                 // A number is stored plus 1, and 0 is `None`. The old kind of row has other data in these bytes.
                 let mut account = || {
-                    let number = from.number::<5>().checked_sub(1).filter(|_| kind == DETAILS)?;
-                    u32::try_from(number).ok()
+                    let number = from.number::<5>().checked_sub(1)?;
+                    if kind == DETAILS { u32::try_from(number).ok() } else { None }
                 };
                 let sale = SaleAccounts { payer: account(), payee: account() };
                 let metadata_length = if kind == DETAILS { u16::from_le_bytes(from.bytes()) } else { 0 };

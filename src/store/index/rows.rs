@@ -109,8 +109,12 @@ impl Rows {
 
     /// Returns the seal before the position `end`, if the file has one there.
     pub(super) fn seal_before(&self, end: u64) -> Option<SealMark> {
+        if end > self.written {
+            return None;
+        }
+
         let mut bytes = [0; ROW_BYTES];
-        let position = end.checked_sub(1).filter(|_| end <= self.written)?;
+        let position = end.checked_sub(1)?;
         self.read(position, &mut bytes).ok()?;
         let Row::Seal { height, tip, checksum } = Row::decode(&bytes, &[])? else { return None };
         Some(SealMark { end, height, tip, checksum })
@@ -275,7 +279,9 @@ mod tests {
         let mut unhindered = Rows::open(other.path()).unwrap();
         unhindered.seal([1; ROW_BYTES]).unwrap();
         unhindered.push(&[2; ROW_BYTES]);
-        [3, 4].into_iter().for_each(|byte| unhindered.seal([byte; ROW_BYTES]).unwrap());
+        for byte in [3, 4] {
+            unhindered.seal([byte; ROW_BYTES]).unwrap();
+        }
         assert_eq!(std::fs::read(file.path()).unwrap(), std::fs::read(other.path()).unwrap());
 
         rows.left_to_store = u64::MAX;

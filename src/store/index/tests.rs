@@ -119,7 +119,11 @@ impl RandomChain {
             let account = chain.random_account(count);
             (account.home() == home && chain.balances[&account] > 0).then_some(account)
         };
-        let from = (0..100).find_map(|_| payer(self)).filter(|_| self.random_below(50) > 0);
+        let mut from = (0..100).find_map(|_| payer(self));
+        // One operation in 50 opens an account although there is a payer.
+        if from.is_some() && self.random_below(50) == 0 {
+            from = None;
+        }
         let Some(from) = from else {
             let account = AccountId::new(&format!("n{}", self.accounts.len()), home).unwrap();
             self.accounts.push(account);
@@ -447,7 +451,10 @@ fn a_truncated_or_damaged_file_is_rebuilt_to_the_same_bytes() {
             0 => bytes.truncate(position),
             1 => bytes[position] ^= 1,
             // This page never reached the disk.
-            _ => bytes[position..].iter_mut().take(4_096).for_each(|byte| *byte = 0),
+            _ => {
+                let end = bytes.len().min(position + 4_096);
+                bytes[position..end].fill(0);
+            }
         }
         std::fs::write(&path, &bytes).unwrap();
         let mut index = chain.open(&path);

@@ -289,7 +289,9 @@ impl Worker {
     /// Closes the index and marks it as unreadable, until it is opened again.
     fn close_damaged(&mut self) {
         self.filter.publish(None);
-        self.index.take().into_iter().for_each(ChainIndex::close_damaged);
+        if let Some(index) = self.index.take() {
+            index.close_damaged();
+        }
         self.unreadable.store(true, Ordering::Relaxed);
     }
 

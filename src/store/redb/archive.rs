@@ -69,7 +69,9 @@ impl Archive {
 
     /// Begins to verify the file in the background, unless it is verified.
     pub(in crate::store) fn begin_verification(&mut self) {
-        self.verification.iter_mut().for_each(Verification::begin);
+        if let Some(verification) = &mut self.verification {
+            verification.begin();
+        }
     }
 
     /// Returns true if the file is verified, so that [`Archive::append`] does not wait for that.

@@ -165,7 +165,11 @@ impl SettledBlocks {
     ) -> Result<bool, StoreError> {
         let from = from.max(1);
         let to = to.min(settled.height);
-        let Some(file) = self.file.as_ref().filter(|_| from <= to) else { return Ok(true) };
+        if from > to {
+            return Ok(true);
+        }
+        let Some(file) = &self.file else { return Ok(true) };
+
         let failed = |error: io::Error| StoreError::Unread(format!("{}: {error}", self.name));
         let mut window = file.window(settled.end);
         let (mut next, mut at) = self.find(&mut window, settled, from).map_err(failed)?;
@@ -236,10 +240,13 @@ impl SettledBlocks {
         if let Some(frame) = found.filter(|frame| frame.height == height) {
             return Ok((frame, false));
         }
-        let candidates = [FRAME_ALIGNMENT, PAGE as u64].map(|step| at.next_multiple_of(step));
-        for position in candidates.into_iter().filter(|_| self.can_repair.get()) {
-            if let Some(frame) = window.restore_frame(position, height).map_err(failed)? {
-                return Ok((frame, true));
+
+        if self.can_repair.get() {
+            let candidates = [FRAME_ALIGNMENT, PAGE as u64].map(|step| at.next_multiple_of(step));
+            for position in candidates {
+                if let Some(frame) = window.restore_frame(position, height).map_err(failed)? {
+                    return Ok((frame, true));
+                }
             }
         }
         Err(self.report_damage(height, at, "its beginning cannot be read".to_owned()))
@@ -254,10 +261,11 @@ impl SettledBlocks {
                 self.damaged.mark_intact(frame.height);
                 return Ok(None);
             }
+            Err(StoreError::Corrupt { what, .. }) if !self.can_repair.get() => (None, what),
             Err(StoreError::Corrupt { what, .. }) => {
                 let corrected =
                     frame.restore_record(record).filter(|corrected| record::block_bytes(&key, corrected).is_ok());
-                (corrected.filter(|_| self.can_repair.get()), what)
+                (corrected, what)
             }
             Err(error) => return Err(error),
         };

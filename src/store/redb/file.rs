@@ -271,7 +271,9 @@ impl StorageBackend for LockedFile {
 
         // Most of these bytes are never read again, and redb has a cache of its own. The system can reuse their pages
         // for the next writes, which is cheaper than new memory.
-        unsynced.ranges.into_iter().for_each(|range| evict_from_page_cache(&self.file, range));
+        for range in unsynced.ranges {
+            evict_from_page_cache(&self.file, range);
+        }
         Ok(())
     }
 

@@ -8,11 +8,9 @@ use std::sync::Arc;
 use tracing::warn;
 
 use super::RedbStore;
-use super::blocks::SettledBlocks;
 use super::blocks_file::BlocksFile;
 use super::database::OpenDatabase;
 use super::segment::Segment;
-use super::wal::Wal;
 use crate::platform::process::lower_thread_priority;
 use crate::store::record::WalState;
 use crate::store::{Store as _, StoreError, Stream, Write};
@@ -61,10 +59,18 @@ impl RedbStore {
     /// away, because it would be created in the old directory.
     fn blocks_file(&mut self, segment: &Segment) -> Result<Option<BlocksFile>, StoreError> {
         let has_blocks = segment.records(Stream::Chain, 1, u64::MAX).next().is_some();
-        let blocks = self.blocks.as_mut().filter(|_| has_blocks && !self.is_moving_blocks);
-        let blocks = blocks.filter(|blocks| blocks.has_file() || self.database.missing().is_none());
-        self.has_blocks_in_database |= has_blocks && blocks.is_none();
-        blocks.map(SettledBlocks::file).transpose()
+        if !has_blocks {
+            return Ok(None);
+        }
+
+        if !self.is_moving_blocks
+            && let Some(blocks) = &mut self.blocks
+            && (blocks.has_file() || self.database.missing().is_none())
+        {
+            return blocks.file().map(Some);
+        }
+        self.has_blocks_in_database = true;
+        Ok(None)
     }
 
     /// Folds both halves of the log.
@@ -80,7 +86,9 @@ impl RedbStore {
     /// Continues in the other half of the log, and folds the full one.
     pub(super) fn switch_half(&mut self) -> Result<(), StoreError> {
         self.fold_frozen()?;
-        self.wal.iter_mut().for_each(Wal::switch);
+        if let Some(wal) = &mut self.wal {
+            wal.switch();
+        }
         if self.current.is_empty() {
             return Ok(());
         }

@@ -125,7 +125,9 @@ fn sums(record: &[u8]) -> [u64; 2] {
         sum = sum.wrapping_add(u64::from(word));
         weighted = weighted.wrapping_add(position.wrapping_mul(u64::from(word)));
     };
-    words.iter().for_each(|word| add(u32::from_le_bytes(*word)));
+    for word in words {
+        add(u32::from_le_bytes(*word));
+    }
     if !rest.is_empty() {
         add(word(rest));
     }

@@ -35,7 +35,9 @@ impl KeyedHasher {
             Self::Highway(key) => {
                 let (words, _) = key.as_bytes().as_chunks();
                 let mut hasher = HighwayHasher::new(Key(std::array::from_fn(|word| u64::from_le_bytes(words[word]))));
-                parts.into_iter().for_each(|part| hasher.append(part));
+                for part in parts {
+                    hasher.append(part);
+                }
                 let mut hash = [0; 32];
                 let words = hasher.finalize256().map(u64::to_le_bytes);
                 hash.copy_from_slice(words.as_flattened());

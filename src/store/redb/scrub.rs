@@ -37,7 +37,10 @@ impl Scrub {
 impl RedbStore {
     /// Reads some blocks. Returns true if more may be read before the next epoch check.
     pub(super) fn scrub_blocks(&mut self) -> Result<bool, StoreError> {
-        let Some(blocks) = self.blocks.as_ref().filter(|_| self.scrub.budget > 0) else { return Ok(false) };
+        if self.scrub.budget == 0 {
+            return Ok(false);
+        }
+        let Some(blocks) = &self.blocks else { return Ok(false) };
         let settled = self.database.run(StoreError::Unread, |open| open.snapshot()?.blocks_file_end())?;
         if settled.height == 0 {
             self.scrub.budget = 0;

@@ -109,7 +109,9 @@ impl Segment {
         for Append { stream, id, bytes, .. } in &write.appends {
             self.appends.insert((*stream, *id), bytes.clone());
         }
-        write.trims.iter().for_each(|(stream, first_kept)| self.trim(*stream, *first_kept));
+        for (stream, first_kept) in &write.trims {
+            self.trim(*stream, *first_kept);
+        }
         self.fields.extend(write.fields.iter().map(|(name, value)| (name.clone(), value.clone())));
     }
 
@@ -134,7 +136,9 @@ impl Segment {
 
     fn trim(&mut self, stream: Stream, first_kept: u64) {
         let trimmed: Vec<_> = self.appends.range((stream, 0)..(stream, first_kept)).map(|(key, _)| *key).collect();
-        trimmed.iter().for_each(|key| drop(self.appends.remove(key)));
+        for key in &trimmed {
+            self.appends.remove(key);
+        }
         let trim = self.trims.entry(stream).or_default();
         *trim = first_kept.max(*trim);
     }
@@ -215,7 +219,7 @@ impl MergedView<'_> {
             });
             records.map(|()| more)
         };
-        let Some(blocks) = self.blocks.filter(|_| stream == Stream::Chain) else { return in_database(from, to, each) };
+        let (Stream::Chain, Some(blocks)) = (stream, self.blocks) else { return in_database(from, to, each) };
         let settled = self.database.blocks_file_end()?;
         // The database contains the genesis, and perhaps blocks from an older program.
         Ok(in_database(from, 0, each)?

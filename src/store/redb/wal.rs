@@ -191,7 +191,11 @@ impl Wal {
         let half_end = 1 + halves_up_to_page * self.header.half_pages;
         let start = page * PAGE as u64 + MARK_BYTES as u64;
         let fits = length <= half_end * PAGE as u64 - start;
-        let Some(length) = usize::try_from(length).ok().filter(|_| fits) else { return Ok(None) };
+        if !fits {
+            return Ok(None);
+        }
+        let Ok(length) = usize::try_from(length) else { return Ok(None) };
+
         let mut content = vec![0; length];
         self.file.read(start, &mut content)?;
         Ok(Some(content))

@@ -206,7 +206,10 @@ impl Store for ArchivedRedis {
         // A process without the complete chain must not take the store from its owner.
         if let Some(first) = self.first_height()? {
             self.check_gap(1, first)?;
-            if let Some(archive) = self.archive_name.as_ref().filter(|_| self.keeps_blocks && first > 1) {
+            if self.keeps_blocks
+                && first > 1
+                && let Some(archive) = &self.archive_name
+            {
                 warn!("the blocks below {first} are only in {archive}, so copy it to the machine of each replica");
             }
         }
@@ -219,7 +222,9 @@ impl Store for ArchivedRedis {
 
     fn check_epoch(&mut self, epoch: Epoch) -> Result<(), StoreError> {
         // A node calls this once it runs, so the verification takes no time from its start.
-        self.archive.iter_mut().for_each(Archive::begin_verification);
+        if let Some(archive) = &mut self.archive {
+            archive.begin_verification();
+        }
         self.redis.check_epoch(epoch)
     }
 
@@ -283,7 +288,9 @@ impl Store for ArchivedRedis {
         }
         let Some(first) = self.first_height()?.filter(|first| *first <= self.last_movable) else { return Ok(false) };
         if !is_verified {
-            self.archive.iter_mut().for_each(Archive::begin_verification);
+            if let Some(archive) = &mut self.archive {
+                archive.begin_verification();
+            }
             return Ok(false);
         }
 

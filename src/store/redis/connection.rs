@@ -180,9 +180,9 @@ impl RedisConnection {
     ) -> Result<T, RedisError> {
         let mut command = ::redis::cmd("EVALSHA");
         command.arg(digest).arg(keys.len()).arg(keys);
-        arguments.iter().for_each(|argument| {
+        for argument in arguments {
             command.arg(argument.as_slice());
-        });
+        }
         self.query(command)
     }
 
@@ -225,9 +225,14 @@ pub(super) fn connection_error(address: &RedisAddress, error: &RedisError) -> St
 pub(super) fn code(error: &RedisError) -> Option<&str> {
     let code = error.code()?;
     // Redis 6.2 prepends the script's line number: "@user_script: 165: -OOM command not ...".
-    let refused =
-        error.detail().filter(|_| code.starts_with("@user_script")).and_then(|message| message.split_once(": -"));
-    refused.and_then(|(_, message)| message.split_whitespace().next()).or(Some(code))
+    if code.starts_with("@user_script")
+        && let Some(detail) = error.detail()
+        && let Some((_, message)) = detail.split_once(": -")
+        && let Some(inner_code) = message.split_whitespace().next()
+    {
+        return Some(inner_code);
+    }
+    Some(code)
 }
 
 /// Returns the text of an error reply, or a description of another error.

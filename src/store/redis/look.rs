@@ -24,7 +24,9 @@ impl RedisStore {
         // The advice is appended to the needed value of the last setting, after a semicolon.
         let advice = settings.last().and_then(|last| last.needed.split_once("; ")).map(|(_, advice)| advice.to_owned());
         let single_error = |mut setting: UnsafeSetting| {
-            if let Some(advice) = advice.as_ref().filter(|_| !setting.needed.contains("; ")) {
+            if let Some(advice) = &advice
+                && !setting.needed.contains("; ")
+            {
                 setting.needed = format!("{}; {advice}", setting.needed);
             }
             StoreError::Unsafe { address: address.clone(), settings: vec![setting] }

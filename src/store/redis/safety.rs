@@ -162,7 +162,9 @@ impl RedisConnection {
             return Err(not_ready_error(address, "it is rewriting its append-only file", &info));
         }
 
-        if let Some(error) = refused.filter(|_| info.is_on_old_log()) {
+        if let Some(error) = refused
+            && info.is_on_old_log()
+        {
             warn!(
                 "{address}: {}. If its append-only file was truncated in the middle of a write, the server may restart \
                  with half of that write. Run BGREWRITEAOF before you restart it",
@@ -285,9 +287,11 @@ impl RedisConnection {
 
     /// Compares an unused log with the data in the server.
     fn old_log(&mut self, server: &RedisServer<'_>) -> OldLog {
-        let Some(files) = server.files.as_ref().filter(|_| are_files_local(&server.address.place, server.info)) else {
+        let Some(files) = &server.files else { return OldLog::Unreadable };
+        if !are_files_local(&server.address.place, server.info) {
             return OldLog::Unreadable;
-        };
+        }
+
         let database = server.address.database;
         let logs = [&files.log, &files.log_parts].map(|path| stores_in(path, database));
         let [Ok(log), Ok(parts)] = logs else { return OldLog::Unreadable };
@@ -326,9 +330,12 @@ impl RedisConnection {
         let output = self.info(address)?;
         let info = Info::parse(&output);
         let server = self.server(address, &info);
-        let Some(files) = server.files.as_ref().filter(|_| are_files_local(&address.place, &info)) else {
-            self.warn_about_snapshot(address, &info);
-            return Ok(());
+        let files = match &server.files {
+            Some(files) if are_files_local(&address.place, &info) => files,
+            _ => {
+                self.warn_about_snapshot(address, &info);
+                return Ok(());
+            }
         };
 
         let unloaded = match (info.has_log(), info.has_log_in_parts()) {

@@ -48,8 +48,10 @@ fn bits_of(KeyHash(hash): KeyHash) -> impl Iterator<Item = u64> {
 /// Adds a key to its line, as a file has it.
 #[inline]
 pub(super) fn add_to_line(line: &mut [u8; LINE_BYTES], hash: KeyHash) {
-    let words = line.as_chunks_mut().0.iter_mut().zip(bits_of(hash));
-    words.for_each(|(word, bit)| *word = (u64::from_le_bytes(*word) | bit).to_le_bytes());
+    let (words, _) = line.as_chunks_mut();
+    for (word, bit) in words.iter_mut().zip(bits_of(hash)) {
+        *word = (u64::from_le_bytes(*word) | bit).to_le_bytes();
+    }
 }
 
 /// Like [`BloomFilter::may_have`], for the key's line as a file has it.
@@ -70,7 +72,9 @@ impl BloomFilter {
 
     #[inline]
     pub(super) fn add(&self, hash: KeyHash) {
-        self.bits(hash).for_each(|(word, bit)| word.store(word.load(Ordering::Relaxed) | bit, Ordering::Relaxed));
+        for (word, bit) in self.bits(hash) {
+            word.store(word.load(Ordering::Relaxed) | bit, Ordering::Relaxed);
+        }
     }
 
     /// Returns false if a filtered key was certainly not added.
@@ -81,7 +85,8 @@ impl BloomFilter {
     }
 
     pub(super) fn set_line(&mut self, number: usize, bytes: &[u8; LINE_BYTES]) {
-        let words = self.0[number].0.iter_mut().zip(bytes.as_chunks().0);
-        words.for_each(|(word, bytes)| *word.get_mut() = u64::from_le_bytes(*bytes));
+        for (word, bytes) in self.0[number].0.iter_mut().zip(bytes.as_chunks().0) {
+            *word.get_mut() = u64::from_le_bytes(*bytes);
+        }
     }
 }

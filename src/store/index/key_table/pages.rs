@@ -81,7 +81,9 @@ pub(super) fn read_items<const N: usize>(
     for first in (first_page..end).step_by(READ_PAGES) {
         for page in read_pages(file, first..end.min(first + READ_PAGES))?.chunks(PAGE_BYTES) {
             let items = page[..CONTENT_BYTES].as_chunks().0;
-            items.iter().zip(&mut numbers).for_each(|(item, number)| take(number, item));
+            for (item, number) in items.iter().zip(&mut numbers) {
+                take(number, item);
+            }
         }
     }
     Ok(())

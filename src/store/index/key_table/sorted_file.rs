@@ -144,7 +144,9 @@ impl SortedFile {
             Ok(std::mem::replace(&mut next[least], readers[least].next()?))
         })?;
         // If a file cannot be deleted now, the next start deletes it.
-        files.iter().for_each(|file| drop(fs::remove_file(file.head.path_beside(&settings.rows_path))));
+        for file in files {
+            drop(fs::remove_file(file.head.path_beside(&settings.rows_path)));
+        }
         Ok(merged)
     }
 

@@ -112,7 +112,8 @@ fn large_files_keep_nothing_in_memory_and_all_their_keys_are_found() {
 
 #[test]
 fn a_flipped_bit_never_hides_a_key() {
-    [RESIDENT_BYTES_MAX, 0].into_iter().for_each(assert_damage_is_noticed);
+    assert_damage_is_noticed(RESIDENT_BYTES_MAX);
+    assert_damage_is_noticed(0);
 }
 
 fn assert_damage_is_noticed(resident_bytes_max: usize) {
@@ -149,7 +150,9 @@ fn keys_stay_in_memory_until_their_file_can_be_written() {
     table.finish_all();
     assert_matches(&table, &model);
     fs::remove_dir(obstacle).unwrap();
-    (0..RETRY_SEALS).for_each(|_| table.advance());
+    for _ in 0..RETRY_SEALS {
+        table.advance();
+    }
     table.finish_all();
     assert_eq!(file_names(&table), ["0-2800"]);
     assert_matches(&table, &model);
@@ -158,7 +161,9 @@ fn keys_stay_in_memory_until_their_file_can_be_written() {
 #[test]
 fn hardly_any_new_key_passes_a_filter() {
     let (filter, mut entropy) = (BloomFilter::with_room_for(50_000), Entropy::from_seed(2));
-    (0..50_000).for_each(|_| filter.add(KeyHash::filtered(entropy.number())));
+    for _ in 0..50_000 {
+        filter.add(KeyHash::filtered(entropy.number()));
+    }
     let passed = (0..200_000).filter(|_| filter.may_have(KeyHash::filtered(entropy.number()))).count();
     assert!(passed < 20, "{passed}");
 }

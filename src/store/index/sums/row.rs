@@ -73,8 +73,13 @@ impl SumsRow {
                 to.number::<1>(kind);
                 to.bytes(&number.to_le_bytes());
                 to.bytes(format!("{:8}", word.as_ref().map_or("", UnitWord::as_str)).as_bytes());
-                [quarter, sums.payments, sums.refunds].into_iter().for_each(|number| to.number::<6>(number));
-                [sums.amount, sums.refunded].into_iter().for_each(|sum| to.bytes(&sum.to_le_bytes()));
+
+                for number in [quarter, sums.payments, sums.refunds] {
+                    to.number::<6>(number);
+                }
+                for sum in [sums.amount, sums.refunded] {
+                    to.bytes(&sum.to_le_bytes());
+                }
             }
             Self::End(Summary {
                 start,
@@ -88,9 +93,9 @@ impl SumsRow {
                 has_advances,
             }) => {
                 to.number::<1>(END);
-                [start, stretch_end, first_sum, end, previous_end]
-                    .into_iter()
-                    .for_each(|position| to.number::<5>(position));
+                for position in [start, stretch_end, first_sum, end, previous_end] {
+                    to.number::<5>(position);
+                }
                 for number in [earliest_ms, latest_ms, latest_ever_ms, has_advances.into()] {
                     to.number::<8>(number);
                 }
@@ -108,6 +113,7 @@ impl SumsRow {
                     SITE => Subject::Site { site: number.try_into().ok()?, word },
                     _ => Subject::Account(number),
                 };
+
                 let quarter = from.number::<6>();
                 let payments = from.number::<6>();
                 let refunds = from.number::<6>();
@@ -125,6 +131,7 @@ impl SumsRow {
                 let latest_ms = from.number::<8>();
                 let latest_ever_ms = from.number::<8>();
                 let has_advances = from.number::<8>() != 0;
+
                 let summary = Summary {
                     start,
                     stretch_end,

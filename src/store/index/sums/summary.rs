@@ -47,7 +47,8 @@ impl BareTransfer {
     pub(super) fn seller(&self, [from, to]: [Owner; 2]) -> Option<Owner> {
         let is_payment = from.account != to.account && self.special.is_none() && self.amount > Amount::ZERO;
         let seller = if self.is_refund { from } else { to };
-        is_payment.then_some(Owner { word: seller.word.filter(|_| from.word == to.word), ..seller })
+        let word = if from.word == to.word { seller.word } else { None };
+        is_payment.then_some(Owner { word, ..seller })
     }
 }
 

@@ -117,7 +117,9 @@ fn answer(
         let idle = IdleAccounts::of(&call, units(), unsettled.iter().copied().collect());
         let (answer, turns) = finish(Scan::report(call, cursor, idle, Box::new(Everything)), index);
         let ReplyBody::Report(page) = answer else { panic!("{answer:?}") };
-        page.lines.iter().for_each(|(account, sums)| lines.entry(*account).or_default().add(sums));
+        for (account, sums) in &page.lines {
+            lines.entry(*account).or_default().add(sums);
+        }
         (next, all_turns) = (page.next, all_turns + turns);
     }
     (lines, all_turns)
@@ -126,7 +128,9 @@ fn answer(
 /// Returns the lines of a report, added up entry by entry.
 fn lines_of_blocks(chain: &RandomChain, period_ms: &Range<u64>) -> BTreeMap<AccountId, PeriodSums> {
     let mut lines = BTreeMap::<_, PeriodSums>::new();
-    chain.accounts.iter().for_each(|part| lines.entry(part.whole()).or_default().before += 1_000);
+    for part in &chain.accounts {
+        lines.entry(part.whole()).or_default().before += 1_000;
+    }
     for (from, to, amount, time_ms, details) in transfers(chain) {
         let booking = Booking::special(Some(&details)).unwrap_or(Booking::Settled);
         lines.entry(from).or_default().book(period_ms, time_ms, -amount, booking);
@@ -333,7 +337,9 @@ fn turnover_is_that_of_the_chain_for_busy_and_quiet_accounts_also_after_restarts
                     Some(_) => (from, Turnover { refunds: 1, refunded: amount, ..Turnover::default() }),
                     None => (to, Turnover { payments: 1, amount, ..Turnover::default() }),
                 };
-                if let Some(period) = query.period_of(time_ms).filter(|_| of.include(seller)) {
+                if of.include(seller)
+                    && let Some(period) = query.period_of(time_ms)
+                {
                     let word = UnitWord::of(seller).filter(|word| *word == points);
                     expected.add(period, by_site.then(|| seller.home()), word, sums);
                 }

@@ -146,7 +146,9 @@ impl TurnoverScan {
                 }
             }
         }
-        found.into_iter().for_each(|(_, time_ms, sums)| self.add(time_ms, owner.site, owner.word, sums));
+        for (_, time_ms, sums) in found {
+            self.add(time_ms, owner.site, owner.word, sums);
+        }
         Ok(())
     }
 
@@ -157,7 +159,9 @@ impl TurnoverScan {
 
     fn add(&mut self, time_ms: u64, site: u16, word: Option<UnitWord>, sums: Turnover) {
         let word = word.filter(|word| self.units.further().iter().any(|further| further.word == *word));
-        if let Some(period) = self.query.period_of(time_ms).filter(|_| sums != Turnover::default()) {
+        if sums != Turnover::default()
+            && let Some(period) = self.query.period_of(time_ms)
+        {
             *self.found.entry((period, if self.query.by_site { site } else { 0 }, word)).or_default() += sums;
         }
     }

@@ -101,7 +101,9 @@ fn pages_of_payments_skip_and_repeat_nothing_while_blocks_arrive_and_nodes_take_
         assert!(expected.len() > 1, "{query:?}");
         for turn in 0.. {
             let known = usize::try_from(nodes[0].height.0).unwrap();
-            chain.blocks[known..].chunks(1).for_each(|block| nodes[0].add(block).unwrap());
+            for block in chain.blocks[known..].chunks(1) {
+                nodes[0].add(block).unwrap();
+            }
             chain.add_missing_blocks(&mut nodes[1]);
             let page = nodes[turn % 2].payments(&query, &reader, 70).unwrap();
             assert!(page.payments.len() as u64 <= query.count);
