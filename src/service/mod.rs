@@ -624,7 +624,7 @@ fn bad_call(message: impl Into<String>) -> Failure {
 }
 
 fn stopped() -> Failure {
-    failure(FailureCode::Stopped, "This node has stopped. Try again when it is running, or ask another node.")
+    failure(FailureCode::Stopped, "This node has stopped. Run paxbank status to see why, or ask another node.")
 }
 
 /// Address of a connection's actor.
