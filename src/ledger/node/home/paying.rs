@@ -330,14 +330,25 @@ impl Home {
             order.refunds.extend(refunds.map(|refunds| (position, refunds)));
         }
 
-        // The entries of a refund to several payers have derived ids (L16), which the search for retries has not seen.
-        let mut refunds = order.refunds.values().flatten();
-        if refunds.any(|refund| self.pending.find(refund.request.from, refund.request.id).is_some()) {
-            return Err(Attempt::NotNow(Answer::Busy));
-        }
-
+        self.check_derived_ids(&order).map_err(Attempt::NotNow)?;
         self.admit_card_sales(legs)?;
         Ok(order)
+    }
+
+    /// Checks that the derived ids of refunds to several payers are free (L16). The search for retries has not seen them.
+    fn check_derived_ids(&self, order: &AdmittedOrder<'_>) -> Result<(), Answer> {
+        for refund in order.refunds.values().flat_map(|refunds| refunds.iter().skip(1)) {
+            let (id, payer) = (refund.request.id, refund.request.from);
+            if self.pending.find(payer, id).is_some() {
+                return Err(Answer::Busy);
+            }
+
+            let uses = order.parts().filter(|(_, part)| part.request.id == id && part.request.from == payer).count();
+            if uses > 1 || self.memory.find_own(self.local.bank.balances(), (id, payer)).is_some() {
+                return Err(Answer::Conflict);
+            }
+        }
+        Ok(())
     }
 
     /// Refuses a leg that has arrived after its deadline, unless it is malformed, which a new try would be too.

@@ -560,21 +560,25 @@ fn l16_a_closed_payer_refuses_a_refund_unless_it_may_be_smaller() {
 }
 
 #[test]
-fn l16_a_refund_does_not_take_the_id_of_a_pending_payment() {
+fn l16_a_refund_does_not_take_the_id_of_another_payment() {
     let mut till = Till::at_level(crate::ledger::LEVEL_WITH_ADVANCES);
     assert!(is_approved(&till.pay(&fixed(1, "card@A,alice@A", 35))));
     let payment = fixed(2, "shop@A", 100).with(|Described { request, .. }| {
         request.id = refund_part_id(3.into(), 1);
         request.to = account("bob@B");
     });
-    assert_eq!(till.pay(&payment), WAITS);
-
     let refund = fixed(3, "card@A,alice@A", 20).with(|Described { request, details, past, .. }| {
         std::mem::swap(&mut request.from, &mut request.to);
         details.refund_of = Some(1.into());
         past.reached = Height(1);
     });
+    assert_eq!(told(&till.send(&[refund.clone(), payment.clone()], true)), (Answer::Conflict, None));
+
+    assert_eq!(till.pay(&payment), WAITS);
     assert_eq!(till.pay(&refund), (Answer::Busy, None));
+
+    drop(till.home.cancel(ticket(3), account("shop@A"), payment.payment.request.id));
+    assert_eq!(till.pay(&refund), (Answer::Conflict, None));
     assert_eq!(till.has("shop@A"), 35);
 }
 
