@@ -6,10 +6,13 @@
 
 mod keeper;
 
+use std::sync::{Arc, Mutex};
+
 use tokio::sync::Semaphore;
 
 use super::caller::Reads;
 use super::{Service, failure};
+use crate::client::locked;
 use crate::ledger::payment_parts::parts_around;
 use crate::ledger::{Approval, Block, Entry, Found, Verdict};
 use crate::store::id_ranges::{SharedIdRanges, last_of, span_of};
@@ -18,6 +21,9 @@ use crate::wire::client::{Failure, FailureCode};
 
 /// Limit of concurrent searches, because each one keeps the store busy.
 const SEARCHES_MAX: usize = 2;
+
+/// Number of entries in the largest block that stays in memory after a lookup.
+const KEPT_ENTRIES_MAX: usize = 10_000;
 
 /// The uses of an id that a client asks for.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -33,11 +39,12 @@ pub(super) enum TraceScope {
 pub struct ChainSearches {
     permits: Semaphore,
     pub(crate) ranges: SharedIdRanges,
+    last_block: Mutex<Option<Arc<Block>>>,
 }
 
 impl Default for ChainSearches {
     fn default() -> Self {
-        Self { permits: Semaphore::new(SEARCHES_MAX), ranges: SharedIdRanges::default() }
+        Self { permits: Semaphore::new(SEARCHES_MAX), ranges: SharedIdRanges::default(), last_block: Mutex::default() }
     }
 }
 
@@ -56,6 +63,19 @@ impl Service {
             }
         }
         Ok(Vec::new())
+    }
+
+    /// Reads the block of a known entry, and keeps it for the next lookup. The requests that a client retries after a
+    /// lost connection were made together, so most of them are in one block.
+    pub(super) async fn block_of_entry(&self, height: Height) -> Result<Option<Arc<Block>>, Failure> {
+        let kept = locked(&self.searches.last_block).clone();
+        if kept.as_ref().is_some_and(|block| block.height() == height) {
+            return Ok(kept);
+        }
+
+        let block = self.blocks(height, height).await?.pop();
+        *locked(&self.searches.last_block) = block.clone().filter(|block| block.entry_count() <= KEPT_ENTRIES_MAX);
+        Ok(block)
     }
 
     async fn search_blocks(&self, id: TransferId, mut from: Height, last: Height) -> Result<Vec<Found>, Failure> {

@@ -123,8 +123,8 @@ impl Service {
             _ => None,
         };
         for height in traces.iter().filter_map(height).collect::<BTreeSet<_>>() {
-            let blocks = self.blocks(height, height).await?;
-            for settled in blocks.iter().flat_map(|block| traces_in(block, id)) {
+            let Some(block) = self.block_of_entry(height).await? else { continue };
+            for settled in traces_in(&block, id) {
                 match traces.iter_mut().find(|found| found.verdict == settled.verdict) {
                     Some(found) => *found = settled,
                     None if settled.parts.is_empty() => {}

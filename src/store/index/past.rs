@@ -6,6 +6,7 @@ use std::io;
 use super::book::ChainIndex;
 use super::entries::EntryRows;
 use super::row::{Row, SPAN, Span};
+use super::rows::BackwardReader;
 use crate::ledger::{HoldId, HoldState, Source};
 use crate::types::{AccountId, Amount, Height};
 use crate::wire::client::{STATEMENT_PAGE_MAX, StatementEntry, StatementPage, StatementQuery};
@@ -111,11 +112,13 @@ impl ChainIndex {
         let mut rows = HoldRows::default();
         let Some(Cursor { account, mut at }) = self.newest_of(payer) else { return Ok(rows) };
 
+        let mut reader = BackwardReader::new(&self.rows);
         for _ in 0..PAGE_READS {
             // The fast path: the first two rows of an entry show that it has another source, so its texts are not read.
             if !at.number.is_multiple_of(SPAN)
-                && let [Row::Transfer { height, sides: [debit, _], .. }, Row::Details(row)] =
-                    self.rows_at(at.position, 2)?[..]
+                && let Some([first, second]) = reader.pair_at(at.position)?
+                && let Some(Row::Transfer { height, sides: [debit, _], .. }) = Row::decode(first, &self.nodes)
+                && let Some(Row::Details(row)) = Row::decode(second, &self.nodes)
                 && debit.account == account
                 && height >= hold.from_height
                 && ![Source::Hold(id), Source::Unrecorded].contains(&row.source)

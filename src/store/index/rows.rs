@@ -217,6 +217,36 @@ impl Rows {
     }
 }
 
+/// Reads rows from the newest to the oldest, with one read of the file for many of them.
+pub(super) struct BackwardReader<'a> {
+    rows: &'a Rows,
+    /// The position of the first row in `window`.
+    first: u64,
+    window: Vec<[u8; ROW_BYTES]>,
+}
+
+impl<'a> BackwardReader<'a> {
+    /// About one page of the file, which takes hardly longer to read than one row.
+    const WINDOW_ROWS: usize = 56;
+
+    pub(super) fn new(rows: &'a Rows) -> Self {
+        Self { rows, first: 0, window: Vec::new() }
+    }
+
+    /// Returns the row at `position` and the next one, if both exist.
+    pub(super) fn pair_at(&mut self, position: u64) -> io::Result<Option<&[[u8; ROW_BYTES]; 2]>> {
+        let end = position + 2;
+        if position < self.first || end > self.first + self.window.len() as u64 {
+            self.first = end.saturating_sub(Self::WINDOW_ROWS as u64);
+            self.window.resize(Self::WINDOW_ROWS, [0; ROW_BYTES]);
+            let length = self.rows.read(self.first, self.window.as_flattened_mut())?;
+            self.window.truncate(length / ROW_BYTES);
+        }
+
+        Ok(self.window.get((position - self.first) as usize..).and_then(|rows| rows.first_chunk()))
+    }
+}
+
 /// Extends the checksums of a file's chunks to its first `count` rows.
 pub(super) fn extend_chunk_sums(sums: &mut Vec<u64>, path: &Path, count: u64) -> io::Result<()> {
     let file = Lock(File::open(path)?);
@@ -259,6 +289,24 @@ fn require_free_bytes(path: &Path, bytes: u64) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn a_backward_reader_finds_each_pair_in_the_file_and_in_the_buffer() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let mut rows = Rows::open(file.path()).unwrap();
+        for number in 0..200 {
+            match number {
+                150 => rows.seal([number; ROW_BYTES]).unwrap(),
+                _ => rows.push(&[number; ROW_BYTES]),
+            }
+        }
+
+        let mut reader = BackwardReader::new(&rows);
+        for number in (0..=255_u8).rev().chain([198, 0, 55, 199]) {
+            let pair = reader.pair_at(number.into()).unwrap().map(|[row, next]| (row[0], next[0]));
+            assert_eq!(pair, (number < 199).then(|| (number, number + 1)));
+        }
+    }
 
     #[test]
     fn the_index_leaves_the_last_free_disk_space_to_the_store() {
