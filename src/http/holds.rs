@@ -199,7 +199,8 @@ pub(super) async fn make_hold(
 async fn hold_with_key(client: &Client, key: &str, hold: &PreparedLeg<'_>) -> Result<Box<OutcomeJson>, Problem> {
     let key_record = Details { reference: Some(reference_for(key, "hold").into()), ..Details::default() };
 
-    // A retry follows its first try, which may have stored a key record before the bank reached level 6.
+    // An earlier try may have stored a key record. Use it even if the bank has since reached level 6, or the money
+    // would be held twice.
     if hold.leg.id.is_none()
         && let Some(record_id) = find_key_record(client, hold, &key_record).await?
     {
@@ -220,7 +221,7 @@ async fn hold_with_key(client: &Client, key: &str, hold: &PreparedLeg<'_>) -> Re
     let recorded = send(client, &key_record_order(hold, key_record)).await?;
     let id = hold_id_from(recorded.id);
     if recorded.outcome != OutcomeCode::Approved {
-        // The caller knows nothing of the record, so its outcome is reported as that of the hold.
+        // The caller knows nothing of the record, so report the record's outcome as the hold's.
         let asked = Action::Hold { from: hold.leg.from.first(), to: hold.leg.to.first(), amount: hold.leg.amount };
         return Ok(Box::new(OutcomeJson { id, ..*recorded }.asked(&asked, None)));
     }

@@ -24,7 +24,7 @@ const ORDER_SPAN_MS_MAX: u64 = 15 * 60 * 1_000;
 /// The part of a refund's plan that the client must remember.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Planned {
-    /// The short form, if the amount is what seemed to be left. Another refund may have outdated that.
+    /// The short form of a new void, kept to plan again if another refund changes what is left.
     pub(super) void: Option<OneLeg>,
     /// The other sales with the same name that the client may refund.
     pub(in crate::client) other_payments: Vec<TransferId>,
@@ -87,7 +87,7 @@ pub(super) enum Question {
     Tries(Scope, Importance),
     /// The client's permission to debit an account.
     MayDebit(AccountId),
-    /// The origin of the sale's payee: true if the sale has opened it, as the sale of a gift card does (Q5).
+    /// A question whether the sale has opened its payee's account, as the sale of a gift card does (Q5).
     HasOpened(Box<Sale>),
     /// A request to wait until `site` knows a sale that another site has approved.
     AwaitSale { sale: Box<Sale>, site: NodeId, is_alone: bool },
@@ -213,7 +213,8 @@ impl<'a> Planner<'a> {
         let name = self.lookup.name();
         Details::new(name, "", None)?;
 
-        // A ULID counts as an id first, because anybody can use it as a reference. A UUID is a reference more often.
+        // Search for a ULID as an id first, because anybody could copy it into another payment's reference. A UUID is
+        // more often a reference.
         let may_be_uuid = name.contains('-');
         let readings: &[SearchBy] = match name.parse() {
             Ok(id) if may_be_uuid => &[SearchBy::Reference, SearchBy::Id(id)],
@@ -330,7 +331,8 @@ impl<'a> Planner<'a> {
             return Ok(payee);
         }
 
-        // Two cards with one name belong to different people. The site judges the right to the one that was paid.
+        // A card's namesake belongs to somebody else, so keep the card that was paid. The site checks whether the
+        // client may debit it.
         let is_card = self.holder_of(payee) == AccountHolder::Customer
             || self.holder_of(namesake) == AccountHolder::Customer
             || self.has_opened(sale)?;
@@ -379,7 +381,8 @@ impl<'a> Planner<'a> {
         if self.is_void() {
             let refunded = first_try.amount();
             leg.amount = if self.leg.manner.pays_part {
-                // With `up_to`, the first try has skipped what is left. Asking for both reports that as the rest.
+                // The first try may have refunded only some of the sale. Ask for that plus what is left, so that the
+                // receipt reports the same unpaid rest.
                 sum([refunded, sale.left()]).min(sale.amount.max(refunded))
             } else {
                 refunded

@@ -36,7 +36,7 @@ pub(in crate::cli::commands) enum Harm {
     /// The expiry date was counted from a wrong date. `end_ms` is the correct one, or `None` if no rule has a term for
     /// the account any more.
     WrongTerm { end_ms: Option<u64>, zone: ZoneName },
-    /// A sweep has taken money that this part owes. The sweep has the amount to refund.
+    /// A sweep has taken money that this part needs for its debt. `sweep.amount` is the amount to refund.
     SweptDebt { part: AccountId, sweep: Sweep },
     /// This part owes more than was swept.
     BadDebt { part: AccountId, amount: Amount },
@@ -126,7 +126,7 @@ impl<'a> Search<'a> {
         Some(Harm::LateRefill(Refill { wanted_next_ms, ..late }))
     }
 
-    /// Returns the wrong expiry date of an account, followed by the sweeps that can be refunded once it is corrected.
+    /// Returns a `WrongTerm` with the corrected expiry date, followed by the sweeps that can then be refunded.
     async fn wrong_term(&self, account: AccountId, expires_ms: Option<u64>) -> Result<Vec<Harm>, ClientError> {
         let rule = rule_of(self.rules, account);
         let zone = rule.map(|rule| rule.zone.clone()).unwrap_or_default();
