@@ -20,7 +20,7 @@ fn entries(folder: &Path) -> impl Iterator<Item = PathBuf> + use<> {
 
 fn rust_files(folder: &Path) -> Vec<PathBuf> {
     let files = entries(folder).flat_map(|path| if path.is_dir() { rust_files(&path) } else { vec![path] });
-    let is_test = |path: &Path| path.to_string_lossy().ends_with("tests.rs");
+    let is_test = |path: &Path| path.ends_with("tests.rs") || folder.ends_with("tests");
     files.filter(|path| path.extension().is_some_and(|extension| extension == "rs") && !is_test(path)).collect()
 }
 
