@@ -15,7 +15,8 @@ ssh() { (cd "$ROOT/home" && true) && eval "$2"; }
 scp() {
     local to=${*: -1}
     to=${to#*:}
-    cp "${@:1:$#-1}" "${to:-$ROOT/home}"
+    # The machines share their files, so a second copy would empty a file while another node reads it.
+    cp --update "${@:1:$#-1}" "${to:-$ROOT/home}"
 }
 systemctl() {
     [ "$1" = enable ] || return 0
