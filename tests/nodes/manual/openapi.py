@@ -27,6 +27,8 @@ IN_WORDS = [
 def allows(schema: Any, value: Any) -> bool:
     if "$ref" in schema:
         return allows(API["components"]["schemas"][schema["$ref"].rsplit("/", 1)[1]], value)
+    if "allOf" in schema:
+        return all(allows(one, value) for one in schema["allOf"])
     if "anyOf" in schema:
         return any(allows(one, value) for one in schema["anyOf"])
     if "oneOf" in schema:
@@ -67,4 +69,7 @@ for path, body in requests:
 for path, query in re.findall(r"/v1/([\w@/{}.-]+)\?([\w=&.@-]+)", manual):
     known = [{parameter["name"] for parameter in one.get("parameters", [])} for one in operations(path)]
     assert any(set(parse_qs(query, keep_blank_values=True)) <= names for names in known), f"the document forbids {path}?{query}"
+for path, item in API["paths"].items():
+    for parameter in item.get("post", {}).get("parameters", []):
+        assert parameter["name"] != "wait" or allows(parameter["schema"], "local"), f"the document forbids {path}?wait=local"
 print(len(requests))
