@@ -172,7 +172,7 @@ struct FirstTry<'a> {
     id: TransferId,
     /// The part that has paid the refund.
     from: AccountId,
-    /// One entry for each account that has got money back.
+    /// The entries, one for each account that has got money back.
     entries: Vec<&'a Referred>,
 }
 

@@ -120,7 +120,7 @@ impl RandomChain {
             (account.home() == home && chain.balances[&account] > 0).then_some(account)
         };
         let mut from = (0..100).find_map(|_| payer(self));
-        // One operation in 50 opens an account although there is a payer.
+        // Open an account in one operation of 50, although there is a payer.
         if from.is_some() && self.random_below(50) == 0 {
             from = None;
         }

@@ -179,7 +179,7 @@ fn median_voter_lead_ms(report: &StatusReport) -> i64 {
     let mut leads_ms: Vec<_> = of_voters.map(|(_, lead)| lead.least_ms.midpoint(lead.most_ms)).collect();
     leads_ms.sort_unstable();
 
-    // Of two clocks in the middle, a majority has reached only the earlier one.
+    // Take the earlier of two middle clocks, because a majority has reached only that one.
     let lower_median = leads_ms.len().saturating_sub(1) / 2;
     leads_ms.get(lower_median).copied().unwrap_or_default()
 }
