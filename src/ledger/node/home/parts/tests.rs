@@ -5,7 +5,8 @@ use crate::ledger::node::home::{Home, HomeAction, HomeLimits, HomeStart, Step};
 use crate::ledger::requests::cause::Deadline;
 use crate::ledger::requests::request::Wait;
 use crate::ledger::{
-    Action, Answer, ArrivalNumber, Bank, Described, Details, Genesis, LEVEL_WITH_UNIT, Operation, Past, Reason, Ticket,
+    Action, Answer, ArrivalNumber, Bank, Described, Details, Genesis, LEVEL_WITH_REFUNDS_ELSEWHERE, LEVEL_WITH_UNIT,
+    Operation, Paid, Past, Reason, Ticket,
 };
 
 fn account(text: &str) -> AccountId {
@@ -339,4 +340,24 @@ fn s4_a_first_payment_opens_the_remote_part_once() {
     let opened: Vec<_> = home.log().map(|operation| operation.action).collect();
     assert_eq!(opened, [Action::Open { account: account("B..B@A") }]);
     assert_eq!(home.parked_len(), 2);
+}
+
+#[test]
+fn c6_a_refund_of_another_shops_sale_asks_that_shop_for_only_the_missing_amount() {
+    let mut home = home_with(&[("bob@A", 0), ("shop@A", 4), ("shop..A@B", 200)]);
+    drop(home.raise_level(LEVEL_WITH_REFUNDS_ELSEWHERE));
+
+    let [shop, seller, customer] = ["shop@A", "shop..A@B", "bob@A"].map(account);
+    let amount = Amount::new(10);
+    let sale = Paid { by: customer, amount, refunded: Amount::ZERO, by_this: false };
+    let refund = Described {
+        request: Request { id: 2.into(), from: shop, to: customer, amount, wait: Wait::Local },
+        until: Deadline::NEVER,
+        details: Details { refund_of: Some(1.into()), paid_to: Some(Box::new(seller)), ..Details::default() },
+        past: Past { paid: Some(sale), ..Past::default() },
+    };
+    let effects = home.submit_described([(ticket(0), &refund)]);
+
+    let asked = Lack { to: shop, from: seller, has: lack::NEEDS_NO_RESERVE, lacks: Amount::new(6), id: 2.into() };
+    assert!(effects.contains(&Effect::Act(HomeAction::Pull(node("B"), vec![asked]))), "{effects:?}");
 }

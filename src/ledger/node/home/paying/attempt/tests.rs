@@ -1,3 +1,6 @@
+mod card_sales;
+mod receipts;
+
 use std::sync::Arc;
 
 use super::*;
@@ -634,4 +637,68 @@ fn r15_a_charge_is_compared_by_its_hold_even_if_the_index_has_not_recorded_that(
     let forgotten = Used { id: 99.into(), ..used };
     assert_eq!(answers(&mut till, Some(forgotten)).each_ref().map(is_approved), [true, false, true, true]);
     assert_eq!(till.home.log().len(), 0);
+}
+
+#[test]
+fn l7_a_group_that_uses_an_id_or_a_reference_of_a_payer_twice_is_a_conflict_and_pays_nothing() {
+    let same_id = [fixed(1, "card@A", 5), fixed(1, "card@A", 7)];
+    let same_reference = [fixed(1, "card@A", 5).for_order(1), fixed(2, "card@A", 7).for_order(1)];
+
+    for group in [same_id, same_reference] {
+        let mut till = Till::with_terms();
+        let answers = all_told(&till.send(&group, true));
+
+        assert_eq!(answers, [(Answer::Conflict, None), (Answer::Conflict, None)]);
+        assert_eq!(till.has("card@A"), 30);
+    }
+}
+
+#[test]
+fn s5_a_later_payer_asks_for_the_whole_price_if_the_money_of_the_first_is_slow_to_come() {
+    let asked_for_alice = |effects: &[Effect<HomeAction>]| {
+        effects.iter().find_map(|effect| match effect {
+            Effect::Act(HomeAction::Pull(_, lacks)) => {
+                lacks.iter().find(|lack| lack.to == account("alice@A")).map(|lack| lack.lacks.units())
+            }
+            _ => None,
+        })
+    };
+
+    let mut till = Till::at_level(crate::ledger::LEVEL_WITH_ADVANCES);
+    let effects = till.send(&[fixed(1, "bob..B@A,alice@A", 45)], false);
+    assert_eq!(told(&effects), WAITS);
+    assert_eq!(asked_for_alice(&effects), None, "her 40 are enough if bob's 9 come");
+
+    let effects = till.wait(500);
+    assert_eq!(told(&effects), WAITS);
+    assert_eq!(asked_for_alice(&effects), Some(5), "a third of the patience has passed");
+}
+
+#[test]
+fn the_metadata_of_a_charge_is_not_on_the_entry_that_only_frees_a_hold() {
+    let mut till = Till::at_level(crate::ledger::LEVEL_WITH_METADATA);
+    assert!(is_approved(&till.pay(&fixed(1, "card@A,alice@A", 35).held())));
+
+    let metadata = crate::ledger::Metadata::new([("team", "7")]).unwrap();
+    let charge = fixed(2, "card@A,alice@A", 9).out_of(1).for_order(1);
+    assert!(is_approved(&till.pay(&charge.with(|part| part.details.metadata = metadata.clone()))));
+    assert_eq!(till.log()[2..], ["card 9", "alice 0"]);
+
+    let extras = till.home.extras_from(Seq(0), usize::MAX);
+    assert_eq!(extras.details(Seq(3)).unwrap().metadata, metadata);
+    assert!(extras.details(Seq(4)).unwrap().metadata.is_empty());
+}
+
+#[test]
+fn q6_a_receipt_lists_the_balance_of_each_payer_only_if_there_are_several() {
+    let mut till = Till::with_terms();
+    let mut balances_after = |leg: Leg| {
+        let effects = till.send(&[Leg { tells_balance: true, ..leg }], false);
+        replies(&effects).next().unwrap().split().unwrap().balances.clone()
+    };
+
+    let each = BTreeMap::from([(account("card@A"), Amount::ZERO), (account("alice@A"), Amount::new(85))]);
+    assert_eq!(balances_after(fixed(1, "card@A,alice@A", 35)), each);
+
+    assert!(balances_after(fixed(2, "alice@A", 1)).is_empty());
 }

@@ -11,7 +11,7 @@ use crate::ledger::node::home::HomeLimits;
 use crate::ledger::node::home::tests::{
     answer, approved, block, from_b, home, home_with, node, request, submit, ticket,
 };
-use crate::ledger::{Request, Wait};
+use crate::ledger::{Backlog, Obstacle, Request, Wait};
 use crate::types::Height;
 
 #[test]
@@ -99,4 +99,51 @@ fn the_unsettled_log_is_read_from_any_seq_on() {
     assert_eq!((read(0, 9), read(3, 9), read(4, 9), read(4, 1)), (vec![3, 4, 5], vec![3, 4, 5], vec![4, 5], vec![4]));
     assert_eq!((read(3, 0), read(6, 9), read(u64::MAX, 9)), (vec![], vec![], vec![]));
     assert_eq!(home.remembered_len(), 5, "settled or not");
+}
+
+#[test]
+fn only_a_batch_with_an_uncovered_request_waits_for_funds() {
+    let mut home = home();
+    let covered = Request { wait: Wait::Settled, ..request(2, "B", 10) };
+
+    let _ = home.submit([(Ticket { batch: 1, index: 0 }, request(1, "B", 150))]);
+    let _ = home.submit([(Ticket { batch: 2, index: 0 }, covered)]);
+
+    assert!(home.waits_for_funds(1));
+    assert!(!home.waits_for_funds(2), "it waits only for its settlement");
+}
+
+/// Returns the facts of a request's refusal, after a collection that has missed these sites.
+fn facts_of_refusal(mut home: Home, request: Request, not_heard: &[&str]) -> Split {
+    let not_heard: BTreeSet<_> = not_heard.iter().copied().map(node).collect();
+    let mut effects = submit(&mut home, request);
+    effects.extend(home.collection_done(1, Some(&not_heard)));
+    assert!(matches!(answer(&effects), Some(Answer::Refused(_))), "{effects:?}");
+
+    let facts = effects.iter().find_map(|effect| match effect {
+        Effect::Act(HomeAction::Reply(_, answers)) => answers.split().cloned(),
+        _ => None,
+    });
+    facts.unwrap_or_default()
+}
+
+#[test]
+fn t7_a_refusal_names_a_missed_site_as_waiting_only_if_its_entries_wait_for_its_limits() {
+    let waiting = |limited: &str| {
+        let mut home = home();
+        home.add_backlogs(&[(node(limited), Backlog { store_since: Height(0), last_seq: Seq(1) })].into());
+        facts_of_refusal(home, request(1, "B", 150), &["C"]).waiting
+    };
+
+    assert_eq!(waiting("C"), BTreeSet::from([node("C")]));
+    assert!(waiting("B").is_empty(), "B was heard, and C is only out of reach");
+}
+
+#[test]
+fn a8_an_unknown_payee_may_be_new_only_if_its_site_was_not_heard() {
+    let obstacle = |payee: &str| facts_of_refusal(home(), request(1, payee, 5), &["C"]).obstacle;
+
+    assert_eq!(obstacle("nobody@C"), Some(Obstacle::MayBeNew));
+    assert_eq!(obstacle("nobody@B"), None);
+    assert_eq!(obstacle("nobody@A"), None);
 }

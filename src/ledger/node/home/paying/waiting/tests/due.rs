@@ -144,3 +144,17 @@ fn a_copy_that_is_answered_busy_still_sets_its_deadline() {
     assert_eq!(answer(&submit_until(&mut home, request(1, "C", 130), 70)), Some(Answer::Busy));
     assert_eq!(home.next_deadline(), Some(Deadline(70)));
 }
+
+#[test]
+fn r13_a_halted_home_does_not_decide_an_overdue_request_when_it_loses_its_links() {
+    let mut home = home();
+    let _ = submit_until(&mut home, request(1, "C", 130), 100);
+    let effects = home.witness(node("B"), Height(9), Seq(9));
+    assert!(matches!(effects[..], [Effect::Halt(_)]), "{effects:?}");
+
+    home.set_now(Deadline(100));
+    for peer in ["B", "C"] {
+        assert_eq!(home.set_link(node(peer), false), [], "nothing is written or answered");
+    }
+    assert_eq!(home.parked_len(), 1);
+}
