@@ -10,7 +10,8 @@ use super::cancelling::LOOKUP_WITHIN;
 use super::checked_leg::CheckedLeg;
 use super::delivery::Delivery;
 use super::sending::LegResult;
-use crate::client::{Client, ClientError, Metadata, Outcome, Receipt, Unknown, Why};
+use crate::client::{Client, ClientError, Metadata, NodeError, Outcome, Receipt, Unknown, Why};
+use crate::types::NodeId;
 use crate::wire::client::ReferOptions;
 
 impl Client {
@@ -54,13 +55,18 @@ impl Client {
             return results;
         }
 
-        let renew = |leg: &CheckedLeg| if leg.is_id_given { leg.clone() } else { self.with_new_id(leg) };
-        let renewed: Vec<_> = legs.iter().map(renew).collect();
+        let renew = |(leg, result): (&CheckedLeg, &LegResult)| match leg.is_id_given {
+            true => leg.clone(),
+            false => self.with_new_id(leg, rejecting_site(result)),
+        };
+        let renewed: Vec<_> = legs.iter().zip(&results).map(renew).collect();
         self.dispatch(&renewed, too_late).await
     }
 
-    fn with_new_id(&self, leg: &CheckedLeg) -> CheckedLeg {
-        CheckedLeg { is_id_given: false, ..leg.with_id(self.new_id_for(leg.payment.from)) }
+    /// Gives a leg an id from the clock of `site`, or else of the site that the leg names.
+    fn with_new_id(&self, leg: &CheckedLeg, site: Option<NodeId>) -> CheckedLeg {
+        let site = site.unwrap_or(leg.payment.from.home());
+        CheckedLeg { is_id_given: false, ..leg.with_id(self.generate_id(Some(site))) }
     }
 
     /// Asks again under new ids for the legs whose own ids have paid nothing. Such an id keeps its answer even if
@@ -75,7 +81,7 @@ impl Client {
         let is_in_doubt = |at: &usize| is_unpaid(&results[*at]) && (is_group_in_doubt || has_both(&legs[*at..=*at]));
         let in_doubt: Vec<_> = (0..legs.len()).filter(is_in_doubt).collect();
 
-        let renewed: Vec<_> = in_doubt.iter().map(|&at| self.with_new_id(&legs[at])).collect();
+        let renewed: Vec<_> = in_doubt.iter().map(|&at| self.with_new_id(&legs[at], None)).collect();
         for (at, mut result) in in_doubt.into_iter().zip(self.dispatch_late(&renewed, too_late).await) {
             if let Ok(Receipt { outcome: Outcome::Unknown(unknown), .. }) = &mut result {
                 unknown.id = legs[at].id();
@@ -98,6 +104,13 @@ impl Client {
         findings.found.iter().any(|paid| options.payers.contains(&paid.from.whole()))
             || deciders.any(|site| findings.not_heard.contains_key(&site))
     }
+}
+
+/// Returns the site that has not accepted a leg. That may be the payer's home, even if the leg names another site (S10).
+fn rejecting_site(result: &LegResult) -> Option<NodeId> {
+    let Err(ClientError::NotReady(error)) = result else { return None };
+    let NodeError::Failed { node, .. } = **error else { return None };
+    Some(node)
 }
 
 fn is_refusal(result: &LegResult) -> bool {

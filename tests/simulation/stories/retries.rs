@@ -7,14 +7,14 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use paxos_banking::actors::message::AdminCommand;
-use paxos_banking::client::Client;
+use paxos_banking::client::{Client, Order, Refusal};
 use paxos_banking::ledger::HomeLimits;
-use paxos_banking::types::{NodeId, TransferId};
+use paxos_banking::types::{AccountId, Amount, NodeId, TransferId};
 use paxos_banking::wire::client::{CallBody, Known, ReplyBody};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::{OPENING, WITHIN, client, machine, plan, settle_all, sites, start};
+use super::{OPENING, WITHIN, client, is_approved, machine, plan, settle_all, sites, start};
 use crate::advances::{now_ms, start_clock};
 use crate::clients::ClientContext;
 use crate::faults::Nemesis;
@@ -318,5 +318,27 @@ fn c6_a_retry_counts_the_void_of_its_own_site_once_before_and_after_its_block() 
         scene.nemesis.wait(WITHIN).await;
         settle_all(scene.nemesis.world).await;
         assert_eq!(scene.repeat_all().await["sale 0"]["kept"], 2);
+    });
+}
+
+#[test]
+fn s10_giving_up_at_a_site_with_a_wrong_clock_takes_its_ids_from_the_deciding_home() {
+    play(async |scene| {
+        let named = sites()[2];
+        scene.nemesis.world.set_clock(named, || now_ms() + 600_000);
+        scene.context.update_accesses(scene.nemesis.world);
+        let bank = &scene.ids;
+        let pay =
+            |from: &str| Order::pay(from.parse::<AccountId>().unwrap(), "shop@C".parse().unwrap(), Amount::new(1));
+
+        // A site reports its time for ids only to a client that has paid there.
+        assert!(is_approved(&bank.send(&pay("card@C")).await.unwrap()));
+        bank.status().await.unwrap();
+        assert!(bank.new_id_for("card@C".parse().unwrap()).unix_ms() > now_ms() + 500_000);
+
+        let legs = ["card@B", "promo@B"].map(|payer| pay(payer).at(named).reference(payer).give_up());
+        let receipts = bank.send(&Order::group(legs)).await.unwrap();
+
+        assert_eq!(receipts[0].as_ref().unwrap().refusal(), Some(Refusal::TooLate));
     });
 }
