@@ -26,7 +26,7 @@ use crate::client::paying::forgotten::{Absence, Fate, has_expired};
 use crate::client::reading::asking::is_impossible_part;
 use crate::client::{ClientError, Hold, Outcome, Receipt, Refusal, Unknown, Why};
 use crate::types::{AccountId, NodeId, TransferId};
-use crate::wire::client::Known;
+use crate::wire::client::{FailureCode, Known};
 
 /// The questions that a [`Router`] asks if its survey is not enough.
 pub(in crate::client) trait Sites {
@@ -351,25 +351,37 @@ impl<S: Sites> Router<'_, S> {
         suspects
     }
 
-    /// Returns true unless an account is known not to exist. That is known if all sites that can decide say that their
-    /// chains lack it, and at least one of them is not cut off.
+    /// Returns true unless an account is known not to exist. That is known if each site that can decide lacks it or is
+    /// behind, and at least one site that lacks it is not cut off.
     async fn may_exist(&self, account: AccountId) -> bool {
         if self.patience.is_zero() {
             return true;
         }
 
-        let sites: Vec<_> = self.survey.able_sites().collect();
         let until = self.until();
-        let is_missing = |error: ClientError| error.code() == "unknown_account" || is_impossible_part(account, &error);
-        for site in &sites {
-            if !self.sites.find_account(*site, account, until).await.is_err_and(is_missing) {
-                return true;
+        let is_missing = |error: &ClientError| error.code() == "unknown_account" || is_impossible_part(account, error);
+        let mut lacking = Vec::new();
+        let mut is_any_behind = false;
+        for site in self.survey.able_sites().collect::<Vec<_>>() {
+            match self.sites.find_account(site, account, until).await {
+                Err(error) if is_missing(&error) => lacking.push(site),
+                Err(error) if error.code() == FailureCode::NotReady.name() => is_any_behind = true,
+                _ => return true,
             }
         }
 
         // The other nodes may have opened the account in a block that these sites lack.
         let count = self.survey.members().count();
-        sites.iter().all(|site| self.survey.is_outvoted(*site, count))
+        let Some(witness) = lacking.into_iter().find(|site| !self.survey.is_outvoted(*site, count)) else {
+            return true;
+        };
+        if !is_any_behind {
+            return false;
+        }
+
+        // A site answers only if it has all blocks that this client has seen. So a later answer of the witness covers
+        // the chains of the sites that were behind.
+        !self.sites.find_account(witness, account, until).await.is_err_and(|error| is_missing(&error))
     }
 
     /// Finds the approval of an id for one of these parts, in the chains of the sites that can decide.

@@ -1,5 +1,7 @@
 //! Sends one order three times through a [`Router`], under all conditions of three fake sites.
 
+mod existence;
+
 use std::sync::LazyLock;
 
 use futures_util::FutureExt as _;
