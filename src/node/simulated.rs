@@ -43,9 +43,19 @@ pub struct SimulatedListener {
     connections: Vec<(SocketEnds, Addr<ClientConnection>)>,
     index: IndexThread,
     filter: ReferenceFilter,
-    /// True if the index gets only the blocks that a question demands, so that it is as far behind as the rules allow.
-    index_lags: bool,
+    feeding: Feeding,
     _folder: TempDir,
+}
+
+/// The blocks that the index gets when a question arrives.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Feeding {
+    /// All blocks of the node.
+    All,
+    /// All blocks until the node has caught up, because its Ledger does not remember their references. Then `Demanded`.
+    AllUntilReady,
+    /// Only the blocks that the question demands, so that the index is as far behind as the rules allow.
+    Demanded,
 }
 
 #[derive(actix::Message)]
@@ -69,14 +79,14 @@ impl SimulatedListener {
     /// The index cannot be created.
     pub fn start_for(node: &Node, genesis: Arc<Genesis>, board: &Addr<Board>) -> io::Result<Addr<Self>> {
         board.do_send(node.summary().clone());
-        Self::start_with(node, genesis, board, true)
+        Self::start_with(node, genesis, board, Feeding::AllUntilReady)
     }
 
     pub(super) fn start_with(
         node: &Node,
         genesis: Arc<Genesis>,
         board: &Addr<Board>,
-        index_lags: bool,
+        feeding: Feeding,
     ) -> io::Result<Addr<Self>> {
         let folder = TempDir::new()?;
         let filter = ReferenceFilter::default();
@@ -86,7 +96,7 @@ impl SimulatedListener {
         node.ledger.do_send(KeepBankFacts(ports.facts().clone()));
         let service = Service { node: node.id, genesis, ports, searches: Arc::default() };
         let listener =
-            Self { node: node.clone(), service, connections: Vec::new(), index, filter, index_lags, _folder: folder }
+            Self { node: node.clone(), service, connections: Vec::new(), index, filter, feeding, _folder: folder }
                 .start();
         board.do_send(Serve(listener.clone().recipient()));
         Ok(listener)
@@ -123,8 +133,8 @@ impl Handler<AcceptConnection> for SimulatedListener {
         let own = ctx.address();
         let connection =
             ClientConnection::over(self.service.clone(), socket, 0, own.clone().recipient()).with_grants(grants);
-        // A new index is built by its first question, which the filter must not answer.
-        let filter = if self.index.reached() > Height(0) { self.filter.clone() } else { ReferenceFilter::default() };
+        // A question that the filter answers does not feed the index.
+        let filter = if self.feeding == Feeding::Demanded { self.filter.clone() } else { ReferenceFilter::default() };
         let index = IndexPort { questions: own.recipient(), filter };
         self.connections
             .push((ends, connection.with_clock(Some(self.node.clock())).with_statements(Ok(index)).start()));
@@ -147,16 +157,22 @@ impl Handler<ReadPast> for SimulatedListener {
     type Result = ();
 
     fn handle(&mut self, ReadPast { question, durable }: ReadPast, ctx: &mut Context<Self>) {
-        let node = self.node.clone();
+        let (node, service, feeding) = (self.node.clone(), self.service.clone(), self.feeding);
         let indexed = self.index.reached();
         let needed = durable.unwrap_or_default().max(question.seen());
-        // A new index is built up to the present.
-        let catches_up = !self.index_lags || indexed == Height(0);
         let missing = async move {
-            let last = if catches_up { node.bank().await.ok()?.height } else { needed };
+            let last = if feeding == Feeding::Demanded { needed } else { node.bank().await.ok()?.height };
             if last <= indexed { None } else { node.blocks(indexed.next(), last, usize::MAX).await.ok()?.ok() }
         };
-        ctx.spawn(missing.into_actor(self).map(move |blocks, actor, _| {
+        let read = async move {
+            let has_caught_up = feeding == Feeding::AllUntilReady && service.check_ready().await.is_ok();
+            (has_caught_up, missing.await)
+        };
+
+        ctx.spawn(read.into_actor(self).map(move |(has_caught_up, blocks), actor, _| {
+            if has_caught_up && blocks.is_some() {
+                actor.feeding = Feeding::Demanded;
+            }
             if blocks.map_or(indexed, |blocks| actor.feed(blocks)) < needed {
                 return question.fail(Failure { code: FailureCode::NotReady, message: "the index is behind".into() });
             }

@@ -374,7 +374,7 @@ impl Service {
         })
     }
 
-    pub(super) async fn check_ready(&self) -> Result<(), Failure> {
+    pub(crate) async fn check_ready(&self) -> Result<(), Failure> {
         let Status { state, reason, .. } = self.board_status().await?;
         match state {
             State::Ready => Ok(()),
