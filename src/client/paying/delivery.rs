@@ -21,6 +21,9 @@ pub(crate) struct Delivery {
     pub(in crate::client) gives_up: bool,
     /// True if no site has seen the ids, although this client has not generated them.
     pub(crate) has_new_ids: bool,
+    /// True if the caller may also have sent the legs under later ids. Then only the caller can find out what an expired
+    /// id means.
+    pub(crate) has_later_ids: bool,
     /// True if receipts have the balance of the payers.
     pub(in crate::client) tells_balance: bool,
     /// True if receipts have the payers and the payees (Q6).
@@ -37,6 +40,7 @@ impl Delivery {
             is_enforced: true,
             together: false,
             has_new_ids: false,
+            has_later_ids: false,
             tells_balance: false,
             tells_accounts: false,
         }

@@ -68,7 +68,8 @@ impl Client {
             for (leg, result) in legs.iter().zip(&mut *results) {
                 let Ok(receipt) = result else { continue };
                 // A caller who looks up ids itself compares only actions.
-                let is_wanted = self.resolves_ids() || delivery.is_enforced && !leg.is_told_by_action();
+                let is_left_to_caller = !delivery.is_enforced || delivery.has_later_ids || leg.is_told_by_action();
+                let is_wanted = self.resolves_ids() || !is_left_to_caller;
 
                 if receipt.lacks_parts_of(leg) {
                     *result = self.complete_parts(leg, receipt.clone(), delivery.left()).await;

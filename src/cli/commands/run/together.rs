@@ -110,6 +110,7 @@ impl<'a> LineGroup<'a> {
             let legs: Vec<_> = lines.iter().zip(&self.ids).map(|(line, id)| line.leg(*id)).collect();
             let mut delivery = Delivery::new(Wait::Local, *within).together(true);
             delivery.has_new_ids = has_new_ids;
+            delivery.has_later_ids = true;
             let replies = client.prepare_rows(&legs, delivery).send().await;
 
             // The usual case: no id has expired, so the replies are the results.
