@@ -62,7 +62,9 @@ impl Closing<'_> {
     /// Checks that each parked row needs an operator: a store was lost, and another attempt changes nothing.
     async fn check_parked(&mut self, attempt: &Attempt) {
         for row in attempt.request.rows.iter().filter(|row| step_in_doubt(attempt, row) == "person") {
-            let may_be_lost = row.id.is_some() && !self.lost_stores().is_empty();
+            // The lost store may have had the row's own id, or that of its hold or sale.
+            let sale = row.body["of"].as_str().and_then(|of| of.parse::<TransferId>().ok());
+            let may_be_lost = row.id.or(row.hold).or(sale).is_some() && !self.lost_stores().is_empty();
             self.expect(may_be_lost, &row.name, "is parked, but needs no operator");
 
             let again = self.send(attempt.request.clone(), attempt.gives_up).await;
