@@ -14,6 +14,7 @@ use tokio::time::{Instant, sleep};
 use super::{ACCOUNTS, OPENING, WITHIN, client, is_approved, machine, plan, settle_all, sites, start};
 use crate::advances::start_clock;
 use crate::clients::ClientContext;
+use crate::lines::{Line, Lines};
 use crate::network::Set;
 use crate::seeds::Seeds;
 use crate::world::{World, simulate};
@@ -43,8 +44,16 @@ async fn check_statement(bank: &Client) {
     assert!(statement.next().await.unwrap().is_none());
 }
 
+/// Returns links that keep the order of messages, like TCP. If an ACCEPT overtook the COMMIT before it, its receiver
+/// would have to fetch that block, and the home would wait for its vote.
+fn ordered_lines() -> Lines {
+    let line = Line { delay: Duration::from_millis(3), lost_percent: 0, bytes_per_second: 100_000_000 };
+    Lines::new(sites().into_iter().flat_map(|from| sites().map(|to| ((from, to), line))).collect())
+}
+
 async fn return_from_outage(world: &mut World) {
     let [home, others @ ..] = sites();
+    world.set(Set::Lines(ordered_lines())).await;
     settle_all(world).await;
     world.set(Set::Cut(others.into_iter().flat_map(|other| [(home, other), (other, home)]).collect())).await;
 
