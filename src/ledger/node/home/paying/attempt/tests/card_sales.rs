@@ -1,8 +1,8 @@
 //! A gift card is sold only while nobody owns it (Q5).
 
 use super::*;
-use crate::ledger::Opening;
 use crate::ledger::card_sale::{CardSale, SaleKind, mark_for_sale};
+use crate::ledger::{Opening, Removal};
 
 const GIFT_CARD: &str = "gift@A";
 
@@ -46,6 +46,23 @@ fn q5_an_unsold_card_is_sold_by_another_order_once_no_payment_to_it_is_pending()
     assert!(is_refused_as_taken(&too_early), "{too_early:?}");
 
     drop(till.home.cancel(ticket(1), account("alice@A"), 1.into()));
+    assert!(is_approved(&till.pay(&sale(3, SaleKind::Resale, 10))));
+    assert_eq!((till.has("alice@A"), till.has(GIFT_CARD)), (30, 10));
+}
+
+#[test]
+fn q5_an_unsold_card_is_sold_after_its_home_has_opened_an_inherited_part() {
+    let mut till = Till::with_terms();
+    let removal = Change::Remove(Removal::new(node("C"), node("A"), 0.into(), [].into()));
+    let bank = till.home.bank();
+    till.apply(Block::of_change(Height(2), bank.tip(), bank.state(), removal).unwrap().into());
+    till.restart();
+
+    for (id, name) in [(mark_for_sale(1.into()), GIFT_CARD), (2.into(), "gift..A@C")] {
+        let opening = Opening { id, account: account(name), wait: Wait::Local };
+        assert_eq!(codes(&till.home.open(ticket(0), opening)), ["approved"], "{name}");
+    }
+
     assert!(is_approved(&till.pay(&sale(3, SaleKind::Resale, 10))));
     assert_eq!((till.has("alice@A"), till.has(GIFT_CARD)), (30, 10));
 }
