@@ -49,18 +49,24 @@ impl Client {
     /// Sends legs whose deadline has passed. If a site rejects a generated id for its time, sends them once more with ids
     /// from that site's clock, which is safe because giving up never pays.
     async fn dispatch_late(&self, legs: &[CheckedLeg], too_late: Delivery) -> Vec<LegResult> {
-        let results = self.dispatch(legs, too_late).await;
+        let mut results = self.dispatch(legs, too_late).await;
         let is_rejected = |at: usize| !legs[at].is_id_given && matches!(results[at], Err(ClientError::NotReady(_)));
         if self.is_out_of_time() || !(0..legs.len()).any(is_rejected) {
             return results;
         }
 
-        let renew = |(leg, result): (&CheckedLeg, &LegResult)| match leg.is_id_given {
-            true => leg.clone(),
-            false => self.with_new_id(leg, rejecting_site(result)),
+        // The other legs of a batch keep their answers, because their new ids could be rejected in turn.
+        let resent: Vec<_> = (0..legs.len()).filter(|at| too_late.together || is_rejected(*at)).collect();
+        let renew = |&at: &usize| match legs[at].is_id_given {
+            true => legs[at].clone(),
+            false => self.with_new_id(&legs[at], rejecting_site(&results[at])),
         };
-        let renewed: Vec<_> = legs.iter().zip(&results).map(renew).collect();
-        self.dispatch(&renewed, too_late).await
+        let renewed: Vec<_> = resent.iter().map(renew).collect();
+
+        for (at, result) in resent.into_iter().zip(self.dispatch(&renewed, too_late).await) {
+            results[at] = result;
+        }
+        results
     }
 
     /// Gives a leg an id from the clock of `site`, or else of the site that the leg names.

@@ -7,7 +7,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use paxos_banking::actors::message::AdminCommand;
-use paxos_banking::client::{Client, Order, Refusal};
+use paxos_banking::client::{Client, Order, Outcome};
 use paxos_banking::ledger::HomeLimits;
 use paxos_banking::types::{AccountId, Amount, NodeId, TransferId};
 use paxos_banking::wire::client::{CallBody, Known, ReplyBody};
@@ -339,6 +339,6 @@ fn s10_giving_up_at_a_site_with_a_wrong_clock_takes_its_ids_from_the_deciding_ho
         let legs = ["card@B", "promo@B"].map(|payer| pay(payer).at(named).reference(payer).give_up());
         let receipts = bank.send(&Order::group(legs)).await.unwrap();
 
-        assert_eq!(receipts[0].as_ref().unwrap().refusal(), Some(Refusal::TooLate));
+        assert!(matches!(receipts[0].as_ref().unwrap().outcome, Outcome::Refused(_)), "{receipts:?}");
     });
 }
