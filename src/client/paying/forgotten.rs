@@ -68,8 +68,7 @@ impl Client {
             for (leg, result) in legs.iter().zip(&mut *results) {
                 let Ok(receipt) = result else { continue };
                 // A caller who looks up ids itself compares only actions.
-                let is_left_to_caller = !delivery.is_enforced || delivery.has_later_ids || leg.is_told_by_action();
-                let is_wanted = self.resolves_ids() || !is_left_to_caller;
+                let is_wanted = self.resolves_ids() || delivery.is_enforced && !leg.is_told_by_action();
 
                 if receipt.lacks_parts_of(leg) {
                     *result = self.complete_parts(leg, receipt.clone(), delivery.left()).await;
@@ -81,6 +80,9 @@ impl Client {
                         false => self.fate_of_leg(leg, leg.id(), delivery.left()).await,
                     };
                     if let Fate::Absent(absence) = &fate {
+                        if delivery.has_later_ids {
+                            continue;
+                        }
                         absences.push((absence.clone(), ids_from_ms));
                     }
                     *result = self.answer_to_leg(leg, leg.id(), fate).map(|receipt| with_horizon(receipt, ids_from_ms));

@@ -3,6 +3,8 @@
 //! The command's own sender runs random files. Under all faults, an operator interrupts and resumes them, while tills
 //! use the same accounts and make the sites forget the ids of the run.
 
+mod groups;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::future::pending;
@@ -316,41 +318,6 @@ async fn resume_while_lines_wait(world: &mut World, dice: &mut Dice) -> File {
     file
 }
 
-/// Resumes a refused group after a top-up, and once more after it is paid. Each time, its home has forgotten its ids.
-async fn resume_a_group_with_a_list(has_reference: bool) {
-    let mut plan = plan(0);
-    plan.limits.ids_remembered_max = 20;
-    let (mut world, context) = start_bank(&plan, 0).await;
-    let machine = machine(context, world.entropy.split());
-    let mut dice = Dice(world.entropy.split());
-
-    let [x, y, shop] = ["x", "y", "shop"].map(|name| account(name, sites()[0]));
-    let first = Line { from: if has_reference { vec![x] } else { vec![x, y] }, to: shop, amount: 1, has_reference };
-    let list = Line { from: vec![x, y], to: shop, amount: 2 * OPENING, has_reference: false };
-    let flags = vec!["--together".to_owned()];
-    let mut file = File { name: "group".into(), lines: vec![first, list], flags, outputs: Vec::new() };
-
-    let runs = async {
-        let bank = client(&mut world);
-        for expected in ["refused", "approved", "approved"] {
-            file.run(&mut dice, "30s", pending::<()>()).await;
-            let lines = &file.outputs.last().unwrap().lines;
-            assert!(lines.iter().all(|line| line["outcome"] == expected), "not {expected}: {lines:?}");
-
-            bank.send(&Order::all(shop, x)).await.unwrap();
-            settle_all(&world).await;
-            for payer in [x, y].repeat(50) {
-                bank.cancel(bank.new_id(), payer, WITHIN).await.unwrap();
-            }
-        }
-    };
-    machine.run(Box::pin(runs)).await;
-
-    let mut counts = Counts::default();
-    check(&file, &read_payments(&world.record.borrow().chain), &BTreeSet::new(), &mut counts);
-    assert_eq!(counts.get("lines paid under a later id"), 2);
-}
-
 /// Returns the amount that each line pays in a single database, which decides the lines one at a time.
 fn one_at_a_time(file: &File, balances: &mut BTreeMap<AccountId, u64>) -> Vec<u64> {
     let pay = |line: &Line| {
@@ -398,13 +365,6 @@ fn a_resumed_file_pays_no_line_twice_and_reports_each_as_the_chain_has_it() {
     println!("{} runs: {counts:#?}", seeds.count());
     for what in COUNTED {
         assert!(!seeds.is_default() || counts.get(what) > 0, "no {what}");
-    }
-}
-
-#[test]
-fn a_group_with_a_list_of_payers_is_paid_under_later_ids_and_then_reported_as_paid() {
-    for has_reference in [true, false] {
-        simulate(resume_a_group_with_a_list(has_reference));
     }
 }
 

@@ -145,20 +145,32 @@ impl ForgottenPayments {
                 false => probes.extend(payers.iter().map(|payer| (*payer, id))),
             }
         }
-        if !probes.is_empty() {
-            let unknown_payee = self.unknown_payee().await?;
-            let transfers: Vec<_> =
-                probes.iter().map(|(from, id)| Transfer(*id, *from, unknown_payee, Amount::new(1))).collect();
-            let replies = self.client.submit_transfers(&transfers, Wait::Local, self.within).await;
-            for ((payer, id), reply) in probes.into_iter().zip(replies) {
-                match reply {
-                    Ok(Outcome::Unknown(Unknown { why: Why::Expired, .. })) => expired.push((payer, id)),
-                    Ok(Outcome::Refused(_)) | Err(ClientError::Conflict(_)) => {}
-                    other => return Err(format!("{payer} cannot be looked up: {other:?}").into()),
-                }
+        expired.extend(self.probe(probes).await?);
+        self.learn(expired.into_iter()).await
+    }
+
+    /// Returns those of these ids that have expired for their payers. The others are used up, and pay nothing new.
+    pub(super) async fn probe(
+        &self,
+        ids: Vec<(AccountId, TransferId)>,
+    ) -> Result<Vec<(AccountId, TransferId)>, SearchError> {
+        if ids.is_empty() {
+            return Ok(ids);
+        }
+
+        let unknown_payee = self.unknown_payee().await?;
+        let probes: Vec<_> = ids.iter().map(|(from, id)| Transfer(*id, *from, unknown_payee, Amount::new(1))).collect();
+        let replies = self.client.submit_transfers(&probes, Wait::Local, self.within).await;
+
+        let mut expired = Vec::new();
+        for ((payer, id), reply) in ids.into_iter().zip(replies) {
+            match reply {
+                Ok(Outcome::Unknown(Unknown { why: Why::Expired, .. })) => expired.push((payer, id)),
+                Ok(Outcome::Refused(_)) | Err(ClientError::Conflict(_)) => {}
+                other => return Err(format!("{payer} cannot be looked up: {other:?}").into()),
             }
         }
-        self.learn(expired.into_iter()).await
+        Ok(expired)
     }
 
     /// Finds out how to go on after homes have answered that these ids have expired. [`Self::next`] then returns the

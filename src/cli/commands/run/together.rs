@@ -13,7 +13,7 @@ use super::lines::{TransferLine, TransferLines};
 use super::sender::ResultSink;
 use super::slice::Homes;
 use crate::cli::CommandFailure;
-use crate::client::{Client, ClientError, Delivery, OrderError, Transfer};
+use crate::client::{CheckedLeg, Client, ClientError, Delivery, OrderError, Receipt, Transfer};
 use crate::input::triplets::Triplet;
 use crate::ledger::Wait;
 use crate::ledger::extras::TOGETHER_MAX;
@@ -121,6 +121,9 @@ impl<'a> LineGroup<'a> {
                 return Ok(lines.iter().zip(replies).map(|(line, reply)| End::of_line(line, reply)).collect());
             }
 
+            let sent: Vec<_> = legs.iter().zip(&replies).map(|(leg, reply)| at_deciding_site(leg, reply)).collect();
+            self.use_up_first_ids(&sent).await;
+
             // The home does not say for which payer an id has expired. Any one is enough to stop the whole group.
             let answered = lines.iter().zip(&replies).zip(&self.ids);
             let ids_of_payers = answered
@@ -142,8 +145,8 @@ impl<'a> LineGroup<'a> {
             self.ids = next.iter().map(|(Next::Ask(id) | Next::Paid(id, _))| *id).collect();
             if next.iter().any(|next| matches!(next, Next::Paid(..))) {
                 let mut ends = Vec::new();
-                for (line, next) in lines.iter().zip(next) {
-                    ends.push(self.end_in_paid_group(line, next).await);
+                for ((line, leg), next) in lines.iter().zip(&sent).zip(next) {
+                    ends.push(self.end_in_paid_group(line, leg, next).await);
                 }
                 return Ok(ends);
             }
@@ -151,13 +154,28 @@ impl<'a> LineGroup<'a> {
         }
     }
 
+    /// Uses up the first ids of an expired group. They may still be new for some payers, so
+    /// a later process that sends a line without the rest of the group would pay it again, unless it has a reference.
+    async fn use_up_first_ids(&self, sent: &[CheckedLeg]) {
+        let forgotten = &self.homes.forgotten;
+        let mut ids = Vec::new();
+        for (line, leg) in self.lines.iter().zip(sent) {
+            if leg.payment.id == forgotten.first_id(line) && line.details.reference.is_none() {
+                ids.push((leg.payment.from, leg.payment.id));
+            }
+        }
+
+        // The group itself is safe without this, so a client that may not send probes can still resume it.
+        drop(forgotten.probe(ids).await);
+    }
+
     /// Returns the result of a line whose group was paid under ids that have expired since.
-    async fn end_in_paid_group(&self, line: &TransferLine, next: Next) -> End {
+    async fn end_in_paid_group(&self, line: &TransferLine, sent: &CheckedLeg, next: Next) -> End {
         let Homes { client, within, .. } = self.homes;
         match next {
             // The bank has chosen the amounts, so only the chain has them.
             Next::Paid(id, _) if line.balancing.is_some() => {
-                End::of_line(line, client.find_made(&line.leg(id), *within).await)
+                End::of_line(line, client.find_made(&sent.with_id(id), *within).await)
             }
             Next::Paid(_, approval) => End::Approved(approval),
             Next::Ask(_) => End::conflict(
@@ -165,6 +183,14 @@ impl<'a> LineGroup<'a> {
                     .to_owned(),
             ),
         }
+    }
+}
+
+/// Returns a leg at the site that has answered. A group with a reference may go to its home, whichever site it names.
+fn at_deciding_site(leg: &CheckedLeg, reply: &Result<Receipt, ClientError>) -> CheckedLeg {
+    match reply {
+        Ok(Receipt { payer: Some(part), .. }) => leg.at_site_of(*part),
+        _ => leg.clone(),
     }
 }
 
