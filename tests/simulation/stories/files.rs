@@ -3,7 +3,7 @@
 //! The command's own sender runs random files. Under all faults, an operator interrupts and resumes them, while tills
 //! use the same accounts and make the sites forget the ids of the run.
 
-mod groups;
+mod forgotten;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;

@@ -14,7 +14,7 @@ use paxos_banking::wire::client::{CallBody, Known, ReplyBody};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::{OPENING, WITHIN, client, is_approved, machine, plan, settle_all, sites, start};
+use super::{OPENING, WITHIN, client, machine, plan, settle_all, sites, start};
 use crate::advances::{now_ms, start_clock};
 use crate::clients::ClientContext;
 use crate::faults::Nemesis;
@@ -322,23 +322,39 @@ fn c6_a_retry_counts_the_void_of_its_own_site_once_before_and_after_its_block() 
 }
 
 #[test]
-fn s10_giving_up_at_a_site_with_a_wrong_clock_takes_its_ids_from_the_deciding_home() {
+fn s10_giving_up_takes_its_ids_from_the_clock_of_the_deciding_home() {
     play(async |scene| {
-        let named = sites()[2];
-        scene.nemesis.world.set_clock(named, || now_ms() + 600_000);
+        scene.nemesis.world.set_clock(home(), || now_ms() - 600_000);
         scene.context.update_accesses(scene.nemesis.world);
         let bank = &scene.ids;
-        let pay =
-            |from: &str| Order::pay(from.parse::<AccountId>().unwrap(), "shop@C".parse().unwrap(), Amount::new(1));
-
-        // A site reports its time for ids only to a client that has paid there.
-        assert!(is_approved(&bank.send(&pay("card@C")).await.unwrap()));
+        // The client learns the right time from the site that the order names.
         bank.status().await.unwrap();
-        assert!(bank.new_id_for("card@C".parse().unwrap()).unix_ms() > now_ms() + 500_000);
 
-        let legs = ["card@B", "promo@B"].map(|payer| pay(payer).at(named).reference(payer).give_up());
+        let legs = ["card@B", "promo@B"].map(|payer| {
+            let order = Order::pay(payer.parse::<AccountId>().unwrap(), "shop@C".parse().unwrap(), Amount::new(1));
+            order.at(sites()[2]).reference(payer).give_up()
+        });
         let receipts = bank.send(&Order::group(legs)).await.unwrap();
 
         assert!(matches!(receipts[0].as_ref().unwrap().outcome, Outcome::Refused(_)), "{receipts:?}");
     });
+}
+
+async fn retry_a_replacement_at_the_home(scene: &mut Scene<'_>) {
+    let funds = json!({ "from": "A", "to": "card@B", "to_at": "A", "amount": 50 });
+    assert_eq!(scene.post("transfers?wait=settled", &funds).await["outcome"], "approved");
+    let hold = scene.approve("hold", "holds", sale(&json!({ "at": "A", "alone": true }))).await;
+    let replacement = sale(&json!({ "at": "A", "alone": true, "instead_of": hold }));
+    let id = scene.approve("replacement", "holds", replacement.clone()).await;
+    settle_all(scene.nemesis.world).await;
+    scene.make_home_forget().await;
+
+    let retry = scene.post("holds", &with(replacement, &json!({ "at": "B", "id": id }))).await;
+
+    assert_eq!([&retry["outcome"], &retry["origin"]], ["approved", "A"], "{retry}");
+}
+
+#[test]
+fn l10_a_forgotten_replacement_is_found_at_the_site_of_its_hold() {
+    crate::campaign::scripted("a_forgotten_replacement", || play(retry_a_replacement_at_the_home));
 }

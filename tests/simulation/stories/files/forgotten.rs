@@ -1,4 +1,4 @@
-//! `run --together` resumes a group whose ids its home has forgotten.
+//! Schedules for resuming a file whose ids are forgotten, which random faults rarely produce.
 
 use super::*;
 
@@ -92,4 +92,31 @@ fn a_line_that_its_group_has_paid_under_a_later_id_is_not_paid_again_without_the
         assert_ne!(scene.run().await, ["refused"]);
         assert_eq!(scene.payments()[&scene.file.note(0)].len(), 1);
     });
+}
+
+/// Resumes a file in which a slice learns of the later ids while the next slice still waits for another site.
+async fn resume_beside_a_slow_site(scene: &mut Scene) {
+    let [x, y, shop] = accounts();
+    let [a, slow, c] = sites();
+    let slow_payer = account("x", slow);
+
+    // The first line of each home is sent alone, and the others in slices of two.
+    scene.file.lines = vec![sale(&[slow_payer], 1), Line { to: x, ..sale(&[shop], 1) }];
+    scene.run().await;
+    scene.forget_ids_of(&[x, y]).await;
+    scene.file.lines.extend([1, 2, 3].map(|amount| sale(&[x, y], amount)));
+    assert_eq!(scene.run().await, ["approved"; 5]);
+
+    scene.file.lines.push(sale(&[slow_payer], OPENING));
+    scene.world.set(Set::Cut([(a, slow), (slow, a), (c, slow), (slow, c)].into())).await;
+    scene.file.run(&mut scene.dice, "10s", pending::<()>()).await;
+
+    let lines = &scene.file.outputs[2].lines;
+    assert!(lines[..5].iter().all(|line| line["outcome"] == "approved"), "a paid line is not found: {lines:?}");
+    assert_eq!(lines[5]["outcome"], "unknown");
+}
+
+#[test]
+fn a_slow_slice_finds_its_lines_under_their_later_ids() {
+    crate::campaign::scripted("a_slow_slice", || play(Vec::new(), "--window=8", resume_beside_a_slow_site));
 }
