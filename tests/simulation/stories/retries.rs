@@ -16,6 +16,7 @@ use tokio::time::Instant;
 
 use super::{OPENING, WITHIN, client, machine, plan, settle_all, sites, start};
 use crate::advances::{now_ms, start_clock};
+use crate::campaign::scripted;
 use crate::clients::ClientContext;
 use crate::faults::Nemesis;
 use crate::network::Set;
@@ -321,23 +322,25 @@ fn c6_a_retry_counts_the_void_of_its_own_site_once_before_and_after_its_block() 
     });
 }
 
+async fn give_up_at_a_home_with_a_slow_clock(scene: &mut Scene<'_>) {
+    scene.nemesis.world.set_clock(home(), || now_ms() - 600_000);
+    scene.context.update_accesses(scene.nemesis.world);
+    let bank = &scene.ids;
+    // The client learns the right time from the site that the order names.
+    bank.status().await.unwrap();
+
+    let legs = ["card@B", "promo@B"].map(|payer| {
+        let order = Order::pay(payer.parse::<AccountId>().unwrap(), "shop@C".parse().unwrap(), Amount::new(1));
+        order.at(sites()[2]).reference(payer).give_up()
+    });
+    let receipts = bank.send(&Order::group(legs)).await.unwrap();
+
+    assert!(matches!(receipts[0].as_ref().unwrap().outcome, Outcome::Refused(_)), "{receipts:?}");
+}
+
 #[test]
 fn s10_giving_up_takes_its_ids_from_the_clock_of_the_deciding_home() {
-    play(async |scene| {
-        scene.nemesis.world.set_clock(home(), || now_ms() - 600_000);
-        scene.context.update_accesses(scene.nemesis.world);
-        let bank = &scene.ids;
-        // The client learns the right time from the site that the order names.
-        bank.status().await.unwrap();
-
-        let legs = ["card@B", "promo@B"].map(|payer| {
-            let order = Order::pay(payer.parse::<AccountId>().unwrap(), "shop@C".parse().unwrap(), Amount::new(1));
-            order.at(sites()[2]).reference(payer).give_up()
-        });
-        let receipts = bank.send(&Order::group(legs)).await.unwrap();
-
-        assert!(matches!(receipts[0].as_ref().unwrap().outcome, Outcome::Refused(_)), "{receipts:?}");
-    });
+    scripted("s10_giving_up", || play(give_up_at_a_home_with_a_slow_clock));
 }
 
 async fn retry_a_replacement_at_the_home(scene: &mut Scene<'_>) {
@@ -356,5 +359,5 @@ async fn retry_a_replacement_at_the_home(scene: &mut Scene<'_>) {
 
 #[test]
 fn l10_a_forgotten_replacement_is_found_at_the_site_of_its_hold() {
-    crate::campaign::scripted("a_forgotten_replacement", || play(retry_a_replacement_at_the_home));
+    scripted("a_forgotten_replacement", || play(retry_a_replacement_at_the_home));
 }

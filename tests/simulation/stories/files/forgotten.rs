@@ -1,6 +1,7 @@
 //! Schedules for resuming a file whose ids are forgotten, which random faults rarely produce.
 
 use super::*;
+use crate::campaign::scripted;
 
 struct Scene {
     world: World,
@@ -53,8 +54,7 @@ fn play(lines: Vec<Line>, flags: &str, schedule: impl AsyncFnOnce(&mut Scene)) {
     });
 }
 
-#[test]
-fn a_group_with_a_list_of_payers_is_paid_under_later_ids_and_then_reported_as_paid() {
+fn resume_groups_with_lists() {
     let [x, y, shop] = accounts();
     let invoice = Line { has_reference: true, ..sale(&[x], 1) };
     for (first, flags) in
@@ -77,7 +77,11 @@ fn a_group_with_a_list_of_payers_is_paid_under_later_ids_and_then_reported_as_pa
 }
 
 #[test]
-fn a_line_that_its_group_has_paid_under_a_later_id_is_not_paid_again_without_the_group() {
+fn a_group_with_a_list_of_payers_is_paid_under_later_ids_and_then_reported_as_paid() {
+    scripted("a_group_with_a_list", resume_groups_with_lists);
+}
+
+fn resume_a_line_without_its_group() {
     let [busy, quiet, _] = accounts();
     play(vec![sale(&[busy], 1)], "--together", async |scene| {
         // The first process only begins the run. No site sees the group before the busy payer has forgotten its ids.
@@ -92,6 +96,11 @@ fn a_line_that_its_group_has_paid_under_a_later_id_is_not_paid_again_without_the
         assert_ne!(scene.run().await, ["refused"]);
         assert_eq!(scene.payments()[&scene.file.note(0)].len(), 1);
     });
+}
+
+#[test]
+fn a_line_that_its_group_has_paid_under_a_later_id_is_not_paid_again_without_the_group() {
+    scripted("a_line_that_its_group", resume_a_line_without_its_group);
 }
 
 /// Resumes a file in which a slice learns of the later ids while the next slice still waits for another site.
@@ -118,5 +127,5 @@ async fn resume_beside_a_slow_site(scene: &mut Scene) {
 
 #[test]
 fn a_slow_slice_finds_its_lines_under_their_later_ids() {
-    crate::campaign::scripted("a_slow_slice", || play(Vec::new(), "--window=8", resume_beside_a_slow_site));
+    scripted("a_slow_slice", || play(Vec::new(), "--window=8", resume_beside_a_slow_site));
 }
