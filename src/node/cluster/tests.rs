@@ -190,7 +190,7 @@ async fn an_unused_id_is_refused_as_expired_once_its_home_has_forgotten_newer_on
 #[actix_rt::test]
 #[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
 async fn a_second_client_pays_more_references_than_the_ledger_remembers() {
-    let genesis = Genesis::with_equal_openings(["A", "B"].map(|name| name.parse().unwrap()), Amount::new(100_000));
+    let genesis = Genesis::with_equal_openings(["A", "B", "C"].map(|name| name.parse().unwrap()), Amount::new(100_000));
     let config = ClusterConfig::new(genesis.unwrap(), StoreAddress::Memory);
     let cluster = Cluster::start(config, Entropy::from_seed(1), Box::new(|_| true)).await.unwrap();
     cluster.wait_until_connected().await.unwrap();
