@@ -124,6 +124,8 @@ async fn r10_lines_that_are_paid_together_go_on_after_their_ids_have_expired() {
                     CallBody::Log { from } => {
                         vec![Act::Send(ReplyBody::Log(logged.filter(|entry| entry.0 >= from).collect()))]
                     }
+                    // The probes that use up the first ids.
+                    CallBody::Transfers { .. } => vec![all(call, &Answer::Expired)],
                     _ => vec![nothing_paid(call)],
                 };
             };

@@ -80,7 +80,7 @@ impl Client {
                         false => self.fate_of_leg(leg, leg.id(), delivery.left()).await,
                     };
                     if let Fate::Absent(absence) = &fate {
-                        if delivery.has_later_ids {
+                        if delivery.has_later_ids && matches!(absence, Absence::Lost) {
                             continue;
                         }
                         absences.push((absence.clone(), ids_from_ms));

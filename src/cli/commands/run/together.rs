@@ -13,7 +13,7 @@ use super::lines::{TransferLine, TransferLines};
 use super::sender::ResultSink;
 use super::slice::Homes;
 use crate::cli::CommandFailure;
-use crate::client::{CheckedLeg, Client, ClientError, Delivery, OrderError, Receipt, Transfer};
+use crate::client::{CheckedLeg, Client, ClientError, Delivery, OrderError, Receipt, Refusal, Transfer};
 use crate::input::triplets::Triplet;
 use crate::ledger::Wait;
 use crate::ledger::extras::TOGETHER_MAX;
@@ -21,6 +21,8 @@ use crate::types::text::followed_by;
 use crate::types::text::printable;
 use crate::types::{AccountId, TransferId};
 use crate::wire::client::ReferOptions;
+
+type Reply = Result<Receipt, ClientError>;
 
 /// Returns all lines, or fails if they cannot be paid together.
 pub(super) async fn all(
@@ -102,7 +104,7 @@ impl<'a> LineGroup<'a> {
     /// A home that got a new store, or forgot ids, answers that they have expired. Then its chain and its log show
     /// whether the lines were paid. If not, they are sent with their next ids.
     async fn pay(&mut self) -> Result<Vec<End>, CommandFailure> {
-        let Homes { client, within, forgotten, is_new_run, .. } = self.homes;
+        let Homes { client, within, is_new_run, .. } = self.homes;
         let lines = self.lines;
         // No site can have seen the first ids of a new run.
         let mut has_new_ids = *is_new_run;
@@ -112,46 +114,73 @@ impl<'a> LineGroup<'a> {
             delivery.has_new_ids = has_new_ids;
             delivery.has_later_ids = true;
             let replies = client.prepare_rows(&legs, delivery).send().await;
+            let sent: Vec<_> = legs.iter().zip(&replies).map(|(leg, reply)| at_deciding_site(leg, reply)).collect();
 
-            // The usual case: no id has expired, so the replies are the results.
+            // The usual case: no id is left in doubt, so the group is not sent again.
             if !replies.iter().any(has_expired) {
-                if replies.iter().any(|reply| matches!(reply, Err(ClientError::Conflict(_)))) {
-                    check_references(client, lines, *within).await?;
-                }
-                return Ok(lines.iter().zip(replies).map(|(line, reply)| End::of_line(line, reply)).collect());
+                return self.conclude(&sent, replies).await;
             }
 
-            let sent: Vec<_> = legs.iter().zip(&replies).map(|(leg, reply)| at_deciding_site(leg, reply)).collect();
             self.use_up_first_ids(&sent).await;
-
-            // The home does not say for which payer an id has expired. Any one is enough to stop the whole group.
-            let answered = lines.iter().zip(&replies).zip(&self.ids);
-            let ids_of_payers = answered
-                .flat_map(|((line, reply), id)| deciding_parts(line, reply).into_iter().map(|part| (part, *id)));
-            let next = match forgotten.learn(ids_of_payers).await {
-                // All ids that the clock of the home allows have expired, so the group cannot be sent now.
-                Ok(payers_without_id) if !payers_without_id.is_empty() => {
-                    return Ok(lines.iter().map(|line| End::without_id(line.triplet.from.home())).collect());
-                }
-                Ok(_) => forgotten.next_together(lines),
-                Err(error) => Err(error),
-            };
-            let next = match next {
-                Ok(next) => next,
-                Err(error) => return Ok(vec![End::forgotten(&error.to_string()); lines.len()]),
-            };
-
-            // If any line was paid, the group must not be sent again.
-            self.ids = next.iter().map(|(Next::Ask(id) | Next::Paid(id, _))| *id).collect();
-            if next.iter().any(|next| matches!(next, Next::Paid(..))) {
-                let mut ends = Vec::new();
-                for ((line, leg), next) in lines.iter().zip(&sent).zip(next) {
-                    ends.push(self.end_in_paid_group(line, leg, next).await);
-                }
+            if let Some(ends) = self.take_next_ids(&sent, &replies).await {
                 return Ok(ends);
             }
             has_new_ids = false;
         }
+    }
+
+    /// Returns the results of the last attempt.
+    async fn conclude(&mut self, sent: &[CheckedLeg], replies: Vec<Reply>) -> Result<Vec<End>, CommandFailure> {
+        if replies.iter().any(|reply| matches!(reply, Err(ClientError::Conflict(_)))) {
+            check_references(&self.homes.client, self.lines, self.homes.within).await?;
+        }
+
+        // The client refuses an expired id that is in no block, but an earlier process may have paid under a later one.
+        if replies.iter().flatten().any(|receipt| receipt.refusal() == Some(Refusal::Expired)) {
+            let sent_ids = self.ids.clone();
+            let has_paid_line = replies.iter().flatten().any(Receipt::is_approved);
+            match self.take_next_ids(sent, &replies).await {
+                Some(ends) if has_paid_line || self.ids != sent_ids => return Ok(ends),
+                // No later id is known to have paid, so the refusal stands.
+                _ => self.ids = sent_ids,
+            }
+        }
+        Ok(self.lines.iter().zip(replies).map(|(line, reply)| End::of_line(line, reply)).collect())
+    }
+
+    /// Replaces the expired ids by those under which the lines were paid, or else by their next ones. Returns the results
+    /// if the group must not be sent again. The ids stay if the search fails.
+    async fn take_next_ids(&mut self, sent: &[CheckedLeg], replies: &[Reply]) -> Option<Vec<End>> {
+        let forgotten = &self.homes.forgotten;
+        let lines = self.lines;
+
+        // The home does not say for which payer an id has expired. Any one is enough to stop the whole group.
+        let answered = lines.iter().zip(replies).zip(&self.ids);
+        let ids_of_payers =
+            answered.flat_map(|((line, reply), id)| deciding_parts(line, reply).into_iter().map(|part| (part, *id)));
+        let next = match forgotten.learn(ids_of_payers).await {
+            // All ids that the clock of the home allows have expired, so the group cannot be sent now.
+            Ok(payers_without_id) if !payers_without_id.is_empty() => {
+                return Some(lines.iter().map(|line| End::without_id(line.triplet.from.home())).collect());
+            }
+            Ok(_) => forgotten.next_together(lines),
+            Err(error) => Err(error),
+        };
+        let next = match next {
+            Ok(next) => next,
+            Err(error) => return Some(vec![End::forgotten(&error.to_string()); lines.len()]),
+        };
+
+        self.ids = next.iter().map(|(Next::Ask(id) | Next::Paid(id, _))| *id).collect();
+        if !next.iter().any(|next| matches!(next, Next::Paid(..))) {
+            return None;
+        }
+
+        let mut ends = Vec::new();
+        for ((line, leg), next) in lines.iter().zip(sent).zip(next) {
+            ends.push(self.end_in_paid_group(line, leg, next).await);
+        }
+        Some(ends)
     }
 
     /// Uses up the first ids of an expired group. They may still be new for some payers, so
@@ -187,7 +216,7 @@ impl<'a> LineGroup<'a> {
 }
 
 /// Returns a leg at the site that has answered. A group with a reference may go to its home, whichever site it names.
-fn at_deciding_site(leg: &CheckedLeg, reply: &Result<Receipt, ClientError>) -> CheckedLeg {
+fn at_deciding_site(leg: &CheckedLeg, reply: &Reply) -> CheckedLeg {
     match reply {
         Ok(Receipt { payer: Some(part), .. }) => leg.at_site_of(*part),
         _ => leg.clone(),

@@ -58,7 +58,7 @@ fn resume_groups_with_lists() {
     let [x, y, shop] = accounts();
     let invoice = Line { has_reference: true, ..sale(&[x], 1) };
     for (first, flags) in
-        [(sale(&[x, y], 1), "--together"), (invoice.clone(), "--together"), (invoice, "--together --at B")]
+        [(sale(&[x], 1), "--together"), (invoice.clone(), "--together"), (invoice, "--together --at B")]
     {
         play(vec![first, sale(&[x, y], 2 * OPENING)], flags, async |scene| {
             assert_eq!(scene.run().await, ["refused"; 2], "{flags}");
