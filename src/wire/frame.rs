@@ -20,6 +20,7 @@ pub(crate) const LENGTH_BYTES: usize = 4;
 const READ_BUFFER_INITIAL_BYTES: usize = 1 << 13;
 
 /// Maximum number of bytes in one read: many small frames, or the beginning of a large one.
+#[cfg(feature = "node")]
 pub(crate) const READ_BYTES: usize = 1 << 13;
 
 /// Limits for the frames of the other side.

@@ -20,7 +20,7 @@ use crate::wire::client::{
     common_version,
 };
 use crate::wire::forward::{ForwardCall, Forwarded};
-use crate::wire::frame::{FrameError, READ_BYTES, read_frame, write_frame};
+use crate::wire::frame::{FrameError, read_frame, write_frame};
 use crate::wire::socket::{ReadHalf, Socket, WriteHalf};
 
 /// Number of nodes that may forward a connection: the client's own shop, and a voter.
@@ -140,7 +140,7 @@ impl Greeter {
             (Some(_), _) => return Err(unreachable("TLS needs a TCP connection".to_owned())),
         };
         let (reader, mut writer) = socket.into_split();
-        let mut reader = BufReader::with_capacity(READ_BYTES, reader);
+        let mut reader = BufReader::with_capacity(1 << 16, reader);
         let is_limited = shown.as_ref().is_some_and(|shown| shown.is_limited);
         let is_distrusted = is_limited && !is_given;
         // A thief could use the token at other nodes. The voter that forwards the connection vouches for it instead.
