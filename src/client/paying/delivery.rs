@@ -21,7 +21,7 @@ pub(crate) struct Delivery {
     pub(in crate::client) gives_up: bool,
     /// True if no site has seen the ids, although this client has not generated them.
     pub(crate) has_new_ids: bool,
-    /// True if the caller goes on with later ids where a lost store may have had these, and so needs the answer `expired`.
+    /// True if the caller replaces expired ids itself. An id that a lost store may have had then stays `expired`.
     pub(crate) has_later_ids: bool,
     /// True if receipts have the balance of the payers.
     pub(in crate::client) tells_balance: bool,
