@@ -1,4 +1,4 @@
-//! Runs the examples of all pages for users, as their markers say. `docs/internals/testing.md` describes the markers.
+//! Runs the examples of all pages for users, following the markers that `docs/internals/testing/suites.md` describes.
 //!
 //! `PAGE=guides/holds.md` runs only that page.
 
