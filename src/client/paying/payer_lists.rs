@@ -6,13 +6,10 @@
 use std::borrow::Cow;
 use std::time::Duration;
 
-use futures_util::future::join_all;
-
 use super::cancelling::LOOKUP_WITHIN;
 use super::holds::holders;
 use super::leg::OneLeg;
-use super::payments::interrupted;
-use crate::client::{Client, ClientError, Findings, Outcome, Payer, Receipt};
+use crate::client::{Client, ClientError, Findings, Payer, Receipt};
 use crate::ledger::{Action, Found, LEVEL_WITH_PAYMENTS_OF_NOTHING, LEVEL_WITH_UNIT, Verdict};
 use crate::types::{AccountId, AccountList, Amount, TransferId};
 
@@ -43,46 +40,7 @@ impl Client {
         payers: &AccountList,
         deadline: Duration,
     ) -> Result<Receipt, ClientError> {
-        self.cancel_whole(id, &payers.iter().map(Payer::from).collect::<Vec<_>>(), deadline).await
-    }
-
-    /// Cancels an id for the payers of one payment, and completes the receipt with the entries of all its payers.
-    pub(super) async fn cancel_whole(
-        &self,
-        id: TransferId,
-        payers: &[Payer],
-        deadline: Duration,
-    ) -> Result<Receipt, ClientError> {
-        let receipt = self.cancel_each(id, payers, deadline).await?;
-        match (&receipt.outcome, receipt.payer) {
-            (Outcome::Approved(_), Some(part)) if receipt.amount.is_none() => {
-                Ok(self.find_approval(id, Payer::Part(part)).await.unwrap_or(receipt))
-            }
-            // Below format level 5, this payer may be in a list that the others have paid alone.
-            (Outcome::Refused(_), Some(part)) if payers.len() == 1 && self.leaves_payers_out(part).await => {
-                let all = self.search_id(id, payers[0], LOOKUP_WITHIN).await?;
-                if could_have_named(&all, payers).is_some() { Err(ClientError::Conflict(id)) } else { Ok(receipt) }
-            }
-            _ => Ok(receipt),
-        }
-    }
-
-    /// Cancels an id for each payer. One approval decides, and a refusal needs those of all payers.
-    pub(crate) async fn cancel_each(
-        &self,
-        id: TransferId,
-        payers: &[Payer],
-        deadline: Duration,
-    ) -> Result<Receipt, ClientError> {
-        let results = join_all(payers.iter().map(|payer| self.cancel_of(id, *payer, deadline))).await;
-        // The result with the lowest rank wins, so a refusal counts only if all results are refusals.
-        let rank = |result: &Result<Receipt, ClientError>| match result.as_ref().map(|receipt| &receipt.outcome) {
-            Ok(Outcome::Approved(_)) => 0,
-            Ok(Outcome::Unknown(_)) => 1,
-            Err(_) => 2,
-            Ok(Outcome::Refused(_)) => 3,
-        };
-        results.into_iter().min_by_key(rank).unwrap_or_else(|| Ok(interrupted(id)))
+        self.cancel_and_describe(id, &payers.iter().map(Payer::from).collect::<Vec<_>>(), deadline).await
     }
 
     /// Returns true if an id that is refused for a single payer may belong to a list which others have paid.
@@ -95,7 +53,7 @@ impl Client {
     }
 
     /// Returns true if the site of `part` makes payments with several payers, and records only those that paid.
-    async fn leaves_payers_out(&self, part: AccountId) -> bool {
+    pub(super) async fn leaves_payers_out(&self, part: AccountId) -> bool {
         let status = self.status_of(self.directory.serving_node(part.home()), LOOKUP_WITHIN).await;
         let levels = status.ok().and_then(|status| status.levels);
         levels.is_some_and(|levels| (LEVEL_WITH_UNIT..LEVEL_WITH_PAYMENTS_OF_NOTHING).contains(&levels.chain))
@@ -140,7 +98,7 @@ impl Client {
 }
 
 /// Returns an approved entry of another account whose payment could have named these payers, too.
-fn could_have_named<'a>(all: &'a Findings, payers: &'a [Payer]) -> Option<&'a Found> {
+pub(super) fn could_have_named<'a>(all: &'a Findings, payers: &'a [Payer]) -> Option<&'a Found> {
     let own = || all.found.iter().filter(|found| payers.iter().any(|payer| payer.includes(found.from)));
     // A site that has seen the request of the payer knows its payee.
     all.approved_for_others(payers).find(|other| own().all(|own| own.was_never_seen() || own.to == other.to))
