@@ -111,10 +111,10 @@ mod short;
 mod reading;
 
 mod administration;
+mod attempt;
 mod connections;
 mod error;
 mod options;
-mod order_scope;
 mod released;
 mod sites;
 
@@ -132,6 +132,7 @@ pub(crate) use administration::faults::Fault;
 pub(crate) use administration::members;
 pub(crate) use administration::shops::Concern;
 pub use administration::status::{ClockLead, STATUS_WITHIN, StatusReport};
+use attempt::Attempt;
 pub(crate) use connections::connection::{OwnNode, locked};
 use connections::directory::Directory;
 use connections::greeting::Greeter;
@@ -194,7 +195,7 @@ pub use crate::wire::client::{
 use crate::types::entropy::Entropy;
 use crate::types::{AccountId, Hash, Height, NodeId, TransferId};
 use crate::wire::access::Identity;
-use crate::wire::client::{CallLeg, TRANSFERS_MAX};
+use crate::wire::client::TRANSFERS_MAX;
 
 /// Maximum number of addresses that a client accepts.
 pub const ADDRESSES_MAX: usize = 64;
@@ -227,18 +228,10 @@ pub struct Client {
     /// The number of further units with which the amounts of the next calls were parsed (U5).
     parsed_with: Arc<Mutex<Option<u8>>>,
     own_node: Option<OwnNode>,
-    /// True if sites defer the payments of this client instead of keeping them pending.
-    is_at_once: bool,
-    /// The time of the lost approvals that the orders of this client repeat (R19).
-    repeated_ms: Option<u64>,
-    /// True if those approvals were refills.
-    repeats_refill: bool,
-    /// Set in the clone that opens a payee: the legs that will pay it.
-    followed_by: Option<Arc<[CallLeg]>>,
     /// The site whose till this client is, whatever the access file says.
     till_site: Option<NodeId>,
-    /// Set in the clone that sends one order.
-    order: Option<order_scope::OrderScope>,
+    /// The request for which this handle works.
+    attempt: Attempt,
 }
 
 // Earlier releases promised these. Only the function in `own_node` lacks them, and it has no state of its own.
@@ -293,12 +286,8 @@ impl Client {
             stalled: StalledSites::default(),
             parsed_with: Arc::default(),
             own_node: None,
-            is_at_once: false,
-            repeated_ms: None,
-            repeats_refill: false,
-            followed_by: None,
             till_site: None,
-            order: None,
+            attempt: Attempt::default(),
         })
     }
 
@@ -314,21 +303,21 @@ impl Client {
     #[doc(hidden)]
     #[must_use]
     pub fn repeating(&self, time_ms: u64) -> Self {
-        Self { repeated_ms: Some(time_ms), ..self.clone() }
+        self.with_attempt(|attempt| attempt.repeated_ms = Some(time_ms))
     }
 
     /// Like [`Client::repeating`], for the payment of a refill.
     #[doc(hidden)]
     #[must_use]
     pub fn repeating_refill(&self, time_ms: u64) -> Self {
-        Self { repeats_refill: true, ..self.repeating(time_ms) }
+        self.repeating(time_ms).with_attempt(|attempt| attempt.repeats_refill = true)
     }
 
     /// Returns a client whose batches each site decides in order, until a payment would have to wait. That payment and
     /// the site's later ones are *deferred*: they end with the error `busy`. It needs `calls_in_flight` of 1.
     #[cfg(feature = "cli")]
     pub(crate) fn at_once(&self) -> Self {
-        Self { is_at_once: true, ..self.clone() }
+        self.with_attempt(|attempt| attempt.is_at_once = true)
     }
 
     /// Returns the protocol version of each site with which the client is connected.
@@ -391,7 +380,7 @@ impl Client {
     /// # Errors
     /// [`ClientError::NoNode`] and [`ClientError::WrongPlace`].
     pub async fn nodes(&self, deadline: Duration) -> Result<BTreeMap<NodeId, Option<String>>, ClientError> {
-        let until = self.within_order(moment_after(Instant::now(), deadline));
+        let until = self.attempt.limit(moment_after(Instant::now(), deadline));
         self.directory.connection(None, until).await.map_err(|missing| ClientError::of(missing.error))?;
         Ok(self.directory.homes())
     }

@@ -307,9 +307,9 @@ impl NodeConnection {
         ask: impl FnOnce(Duration) -> CallBody,
     ) -> BatchResult {
         let call = |tag| CallFrame {
-            repeated_ms: client.repeated_ms,
-            repeats_refill: client.repeats_refill,
-            followed_by: client.followed_by.clone(),
+            repeated_ms: client.attempt.repeated_ms,
+            repeats_refill: client.attempt.repeats_refill,
+            followed_by: client.attempt.followed_by.clone(),
             ..self.call(tag, ask(within(until)), client.parsed_with())
         };
         let Some(shortcut) = self.shortcut(client, until).await else {

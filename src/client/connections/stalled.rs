@@ -55,7 +55,7 @@ impl Client {
     /// Records that a request has waited for a site in vain, and probes the site until it responds.
     pub(in crate::client) fn record_stall(&self, site: NodeId) {
         let Some(last_use) = self.stalled.insert(site) else { return };
-        let client = Self { order: None, ..self.clone() };
+        let client = self.detached();
 
         drop(tokio::spawn(async move {
             // The second condition is false if the program has dropped all its clients.

@@ -68,14 +68,14 @@ impl Client {
             for (leg, result) in legs.iter().zip(&mut *results) {
                 let Ok(receipt) = result else { continue };
                 // A caller who looks up ids itself compares only actions.
-                let is_wanted = self.resolves_ids() || delivery.is_enforced && !leg.is_told_by_action();
+                let is_wanted = self.attempt.resolves_ids || delivery.is_enforced && !leg.is_told_by_action();
 
                 if receipt.lacks_parts_of(leg) {
                     *result = self.complete_parts(leg, receipt.clone(), delivery.left()).await;
                 } else if has_expired(receipt) && is_wanted {
                     let ids_from_ms = self.ids_from_ms(leg.payment.from.home()).await;
                     // Each search may read the whole chain, so a batch begins none after its time is over.
-                    let fate = match legs.len() > 1 && !delivery.together && self.is_out_of_time() {
+                    let fate = match legs.len() > 1 && !delivery.together && self.attempt.is_out_of_time() {
                         true => Fate::Absent(Absence::NotHeard(None)),
                         false => self.fate_of_leg(leg, leg.id(), delivery.left()).await,
                     };
@@ -99,7 +99,7 @@ impl Client {
     /// ids are new, or because the site still remembers their refusals.
     fn share_absence(&self, legs: &[CheckedLeg], results: &mut [LegResult], absences: Vec<(Absence, Option<u64>)>) {
         let must_stay = |result: &LegResult| match result {
-            Ok(receipt) => receipt.is_approved() || has_expired(receipt) && !self.resolves_ids(),
+            Ok(receipt) => receipt.is_approved() || has_expired(receipt) && !self.attempt.resolves_ids,
             Err(error) => matches!(error, ClientError::Conflict(_)),
         };
         if results.iter().any(must_stay) {
@@ -193,7 +193,9 @@ impl Client {
         let (entries, has_heard_payee) = match fate {
             Fate::Made { entries, has_heard_payee } => (entries, has_heard_payee),
             // After `expired`, this caller would search again, and take the payment of a part for a conflict.
-            Fate::Absent(Absence::Lost | Absence::Shadowed) if !self.resolves_ids() => return Ok(not_heard(id, None)),
+            Fate::Absent(Absence::Lost | Absence::Shadowed) if !self.attempt.resolves_ids => {
+                return Ok(not_heard(id, None));
+            }
             Fate::Absent(absence) => return Ok(self.receipt_without_entry(id, &absence)),
         };
         let mut parts: Vec<_> = entries.iter().map(|one| PaymentPart::new(one.from, one.to, one.amount)).collect();
@@ -225,7 +227,7 @@ impl Client {
     /// Sends a change to the site of its account, and looks up its id if that site has forgotten it.
     pub(super) async fn decide_change(&self, request: AccountRequest<'_>, wait: Wait, within: Duration) -> LegResult {
         let receipt = self.send_account_request(request, wait, within).await?;
-        if !has_expired(&receipt) || !self.resolves_ids() {
+        if !has_expired(&receipt) || !self.attempt.resolves_ids {
             return Ok(receipt);
         }
 

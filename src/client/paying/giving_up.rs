@@ -51,7 +51,7 @@ impl Client {
     async fn dispatch_late(&self, legs: &[CheckedLeg], too_late: Delivery) -> Vec<LegResult> {
         let mut results = self.dispatch(legs, too_late).await;
         let is_rejected = |at: usize| !legs[at].is_id_given && matches!(results[at], Err(ClientError::NotReady(_)));
-        if self.is_out_of_time() || !(0..legs.len()).any(is_rejected) {
+        if self.attempt.is_out_of_time() || !(0..legs.len()).any(is_rejected) {
             return results;
         }
 

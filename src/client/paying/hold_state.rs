@@ -92,7 +92,7 @@ impl Client {
 
         // The site knows whether the hold is open, and its end, which a retry may have named differently. It is asked even
         // after a long search for the id, or no retry would ever get a state.
-        if receipt.hold_state != Some(HoldState::Ended) && !self.is_unresponsive(site) {
+        if receipt.hold_state != Some(HoldState::Ended) && !self.attempt.is_unresponsive(site) {
             let client = if receipt.hold_state.is_none() { &self.without_time_limit() } else { self };
             if let Ok(until_ms) = client.end_if_open(id, &holders, leg.payment.to).await {
                 let listed = if until_ms.is_some() { HoldState::Open } else { HoldState::Ended };
@@ -105,7 +105,7 @@ impl Client {
         }
 
         // Only a search finds the charge. If the site cannot answer, another node may have the end in a block.
-        let state = if !self.is_unresponsive(site)
+        let state = if !self.attempt.is_unresponsive(site)
             && let Ok(state) = self.ask_for_state(site, id, &holders, WITHIN).await
         {
             state

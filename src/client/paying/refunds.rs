@@ -11,8 +11,8 @@ use futures_util::stream::iter;
 
 use super::checked_leg::CheckedLeg;
 use super::payments::Payment;
+use crate::client::attempt::GRACE;
 use crate::client::error::NodeError;
-use crate::client::order_scope::GRACE;
 use crate::client::{Client, ClientError, Outcome, Payer, Receipt, Referred, Unknown, Why};
 use crate::ledger::order_history::{OrderHistory, Reported};
 use crate::ledger::{Cause, PaymentPart};
@@ -127,7 +127,7 @@ impl Client {
         }
 
         // The site has recognized the id, and has added the refunds that it knows.
-        let can_ask_payee = receipt.kept_may_be_outdated && !self.is_unresponsive(leg.payment.to.home());
+        let can_ask_payee = receipt.kept_may_be_outdated && !self.attempt.is_unresponsive(leg.payment.to.home());
         let may_have_duplicate = has_reference && receipt.refunded > Some(Amount::ZERO);
         receipt.is_repeated && (can_ask_payee || may_have_duplicate)
     }
@@ -215,7 +215,7 @@ impl Client {
     /// node up to release 0.8.0 returns only the newest 1,000 payments of all payers.
     async fn add_refunds_by_id(&self, leg: &CheckedLeg, receipt: &mut Receipt) -> Result<(), ClientError> {
         let Payment { from, to, .. } = leg.payment;
-        let asks_payee = !self.is_unresponsive(to.home());
+        let asks_payee = !self.attempt.is_unresponsive(to.home());
         let is_needed = receipt.lacks_refunds || receipt.kept_may_be_outdated && asks_payee;
         if !is_needed {
             return Ok(());
@@ -299,7 +299,7 @@ impl Client {
         // has refunded nothing.
         let payee_home = self.directory.serving_node(to.home());
         let mut at_payee = EarlierPayments::default();
-        if !self.is_unresponsive(payee_home)
+        if !self.attempt.is_unresponsive(payee_home)
             && let Ok(heard) = self.referred_from(Some(payee_home), reference, leg.payers(), WITHIN).await
             && heard.node == payee_home
         {

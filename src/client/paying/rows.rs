@@ -38,7 +38,7 @@ impl PreparedRows<'_> {
 
     /// Returns a result for each row.
     pub(crate) async fn send(&self) -> Vec<LegResult> {
-        match self.client.repeated_ms {
+        match self.client.attempt.repeated_ms {
             // A lost approval has no choice of site (R19).
             Some(_) => self.client.deliver(self.legs, self.delivery).await,
             None => self.client.send_legs(self.legs, self.delivery).await,

@@ -122,7 +122,7 @@ impl Client {
 
         // The fast path: the account has these terms, so no node needs to search for the id.
         let mut default_zone = None;
-        if !self.is_unresponsive(approval.origin) {
+        if !self.attempt.is_unresponsive(approval.origin) {
             let question = CallBody::WholeBalance { account, read: ReadLevel::Local, seen: Height(0), within_ms: 0 };
             match self.try_once(approval.origin, Instant::now() + READ_WITHIN, question).await {
                 Ok(ReplyBody::WholeBalance { balance, .. }) if is_in_force(asked, &balance) => return Ok(receipt),

@@ -25,10 +25,10 @@ use tokio::time::{Instant, sleep_until};
 use tracing::debug;
 
 use super::receipt::Receipt;
+use crate::client::attempt::GRACE;
 use crate::client::connections::calls::BatchResult;
 use crate::client::connections::connection::NodeConnection;
 use crate::client::error::{ClientError, NodeError, Outcome, Unknown, Why};
-use crate::client::order_scope::GRACE;
 use crate::client::{Client, Transfer, millis, moment_after};
 use crate::ledger::{Deadline, Wait};
 use crate::types::{Height, NodeId, TransferId};
@@ -198,7 +198,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
 
     /// Returns the time at which the client stops asking.
     fn asking_ends_at(&self) -> Instant {
-        if self.is_enforced { self.client.within_order(self.until + GRACE) } else { self.until }
+        if self.is_enforced { self.client.attempt.limit(self.until + GRACE) } else { self.until }
     }
 
     /// Returns true if the deadline had passed before anything was sent. The home is then asked to refuse the requests,
@@ -356,7 +356,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
                 // Giving up must never pay, so it does not rely on an estimate of the site's clock.
                 true if is_too_late => Some(0),
                 true => Some(connection.deadline(until).await),
-                false => (client.is_at_once && version >= DECIDES_AT_ONCE).then_some(Deadline::AT_ONCE.0),
+                false => (client.attempt.is_at_once && version >= DECIDES_AT_ONCE).then_some(Deadline::AT_ONCE.0),
             };
             let ask = |within: Duration| {
                 // If a request is approved, but not settled by the deadline, the home reports that soon afterwards.

@@ -46,7 +46,7 @@ impl Client {
                 && is_worth_asking(receipt, legs.len(), is_fallback)
                 && leg.can_be_refunded()
                 && leg.others.is_empty()
-                && self.is_unresponsive(payment.to.home()) == is_fallback
+                && self.attempt.is_unresponsive(payment.to.home()) == is_fallback
             {
                 let earlier = Transfer(id, payment.from, payment.to, payment.amount);
                 let sites = if is_fallback {

@@ -73,7 +73,7 @@ impl Client {
         mut take: impl FnMut(NodeId, T) -> Result<MoreAnswers, ClientError>,
     ) -> BTreeMap<NodeId, ClientError> {
         let began = Instant::now();
-        let mut end = self.within_order(until);
+        let mut end = self.attempt.limit(until);
         let ask_at = |node, resume, mut delays: Delays| {
             let ask = &ask;
             async move {
@@ -129,7 +129,7 @@ impl Client {
         for (node, error) in &missing {
             // A stalled node that was skipped has not failed this order, whose later steps may still need it.
             if has_waited || waited_for.contains(node) || !self.stalled.contains(*node) {
-                self.record_response(*node, Some(error));
+                self.attempt.record_response(*node, Some(error));
             }
             if has_waited && is_unreachable(error) {
                 self.record_stall(*node);
@@ -142,9 +142,9 @@ impl Client {
         match more {
             MoreAnswers::Needed => true,
             MoreAnswers::Useful => !self.stalled.contains(node),
-            MoreAnswers::OptionalExcept(needed) if needed == node => !self.is_unresponsive(node),
+            MoreAnswers::OptionalExcept(needed) if needed == node => !self.attempt.is_unresponsive(node),
             MoreAnswers::Optional | MoreAnswers::OptionalExcept(_) => {
-                !self.is_unresponsive(node) && !self.stalled.contains(node)
+                !self.attempt.is_unresponsive(node) && !self.stalled.contains(node)
             }
         }
     }
@@ -174,7 +174,7 @@ impl Client {
         until: Instant,
         ask: CallBody,
     ) -> Result<ReplyBody, Missed> {
-        let until = self.directory.reach_shops(&[node], self.within_order(until)).await;
+        let until = self.directory.reach_shops(&[node], self.attempt.limit(until)).await;
         self.try_for(node, until, Instant::now() + self.options.try_within, ask).await
     }
 
@@ -187,12 +187,12 @@ impl Client {
         ask: CallBody,
     ) -> Result<ReplyBody, Missed> {
         // A call without time for its answer would close a sound connection.
-        if self.is_out_of_time() {
+        if self.attempt.is_out_of_time() {
             return Err((ClientError::Late(Arc::new(NodeError::Silent { node })), Retry::Never));
         }
 
-        let result = self.connect_and_ask(node, self.within_order(until), end, ask).await;
-        self.record_response(node, result.as_ref().err().map(|(error, _)| error));
+        let result = self.connect_and_ask(node, self.attempt.limit(until), end, ask).await;
+        self.attempt.record_response(node, result.as_ref().err().map(|(error, _)| error));
         if result.is_ok() {
             self.stalled.remove(node);
         }
@@ -240,7 +240,7 @@ impl Client {
         try_within: Duration,
         ask: impl Fn(Duration) -> CallBody,
     ) -> Result<(NodeId, ReplyBody), ClientError> {
-        let until = self.within_order(moment_after(Instant::now(), deadline));
+        let until = self.attempt.limit(moment_after(Instant::now(), deadline));
         let mut delays = self.delays();
         let mut wanted = node;
         let mut previous = None;

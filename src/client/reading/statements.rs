@@ -197,7 +197,7 @@ impl Client {
         let nodes = self.nodes(within).await?;
         let others = self.directory.direct_nodes().into_iter().filter(|node| Some(*node) != home);
         let mut order: Vec<_> = home.filter(|home| nodes.contains_key(home)).into_iter().chain(others).collect();
-        order.sort_by_key(|node| self.is_unresponsive(*node));
+        order.sort_by_key(|node| self.attempt.is_unresponsive(*node));
 
         let mut delays = self.delays();
         loop {
@@ -220,7 +220,7 @@ impl Client {
             }
             let resume = Instant::now() + delays.next().unwrap_or(self.options.retry_delay_max);
             match (temporary_error, permanent_error) {
-                (Some(error), _) if resume >= self.within_order(until) => return Err(error),
+                (Some(error), _) if resume >= self.attempt.limit(until) => return Err(error),
                 (Some(_), _) => sleep_until(resume).await,
                 (None, Some(error)) => return Err(error),
                 // The bank has no nodes.

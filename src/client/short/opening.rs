@@ -111,7 +111,7 @@ impl Client {
         // Other sites know an account only with its block (A3).
         let wait = if account.home() == from.home() { Wait::Local } else { Wait::Settled };
         let opening = AccountRequest::opening(id, account, reference.as_deref());
-        let announcing = Self { followed_by: Some(order.iter().map(announced).collect()), ..self.clone() };
+        let announcing = self.with_attempt(|attempt| attempt.followed_by = Some(order.iter().map(announced).collect()));
         let kind = match announcing.send_account_request(opening, wait, delivery.left() / 2).await {
             Ok(receipt) if receipt.was_paid_before() => SaleKind::Retry,
             // A repeated id gets the same approval as a new one, although the card may have been resold since.

@@ -134,7 +134,7 @@ impl Client {
         result: &Result<Receipt, ClientError>,
     ) -> Conclusion {
         match router.conclude(request, part, result).await {
-            Conclusion::Overruled(Fate::Absent(_)) if !self.resolves_ids() => Conclusion::Stands,
+            Conclusion::Overruled(Fate::Absent(_)) if !self.attempt.resolves_ids => Conclusion::Stands,
             conclusion => conclusion,
         }
     }

@@ -1,0 +1,102 @@
+//! The state of one request: its time limit, the sites that have not responded, and the extras of its calls.
+//!
+//! All other fields of a [`Client`] outlive its requests. The steps of a request include public reads, so they get its
+//! [`Attempt`] with their handle of the client. The functions in `reading/asking.rs` apply it to every question, so a
+//! step cannot extend the request with a timeout of its own.
+
+use std::collections::BTreeSet;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio::time::Instant;
+use tracing::debug;
+
+use super::reading::asking::is_unreachable;
+use super::{Client, ClientError, locked, moment_after};
+use crate::types::NodeId;
+use crate::wire::client::CallLeg;
+
+/// Time after an order's deadline in which the client still gets the site's decision, and completes the receipt.
+pub(super) const GRACE: Duration = Duration::from_secs(5);
+
+/// One attempt at a request. The default is that of a plain read, which has only the time limit in its arguments.
+#[derive(Clone, Default)]
+pub(super) struct Attempt {
+    /// The end of an order's grace period, or `None` during a search that has its own limit.
+    end: Option<Instant>,
+    /// The sites that have not responded to their last question. All steps of an order share them.
+    unresponsive: Option<Arc<Mutex<BTreeSet<NodeId>>>>,
+    /// True if the client looks up every id that a site has forgotten.
+    pub(super) resolves_ids: bool,
+
+    /// True if sites defer the payments instead of keeping them pending.
+    pub(super) is_at_once: bool,
+    /// The time of the lost approvals that the order repeats (R19).
+    pub(super) repeated_ms: Option<u64>,
+    /// True if those approvals were refills.
+    pub(super) repeats_refill: bool,
+    /// The legs that will pay the account which this attempt opens.
+    pub(super) followed_by: Option<Arc<[CallLeg]>>,
+}
+
+impl Attempt {
+    fn begin_order(&mut self, deadline: Instant, resolves_ids: bool) {
+        self.end = Some(moment_after(deadline, GRACE));
+        self.unresponsive = Some(Arc::default());
+        self.resolves_ids = resolves_ids;
+    }
+
+    /// Returns `until`, or the end of the order if that comes first.
+    pub(super) fn limit(&self, until: Instant) -> Instant {
+        self.end.map_or(until, |end| end.min(until))
+    }
+
+    pub(super) fn is_out_of_time(&self) -> bool {
+        self.end.is_some_and(|end| end <= Instant::now())
+    }
+
+    /// Returns true if a site has not responded to the last question of this order.
+    pub(super) fn is_unresponsive(&self, site: NodeId) -> bool {
+        self.unresponsive.as_ref().is_some_and(|sites| locked(sites).contains(&site))
+    }
+
+    /// Records how a question to a site has ended. A site that answers with a failure has responded.
+    pub(super) fn record_response(&self, site: NodeId, error: Option<&ClientError>) {
+        let Some(unresponsive) = &self.unresponsive else { return };
+        let mut unresponsive = locked(unresponsive);
+        match error.filter(|error| is_unreachable(error)) {
+            Some(error) if unresponsive.insert(site) => debug!(%site, %error, "a site is unreachable"),
+            Some(_) => {}
+            None => _ = unresponsive.remove(&site),
+        }
+    }
+}
+
+impl Client {
+    /// Returns a handle for the steps that need this change of the attempt.
+    pub(super) fn with_attempt(&self, change: impl FnOnce(&mut Attempt)) -> Self {
+        let mut client = self.clone();
+        change(&mut client.attempt);
+        client
+    }
+
+    /// Returns a handle for one order with this deadline.
+    pub(super) fn for_order(&self, deadline: Instant) -> Self {
+        self.with_attempt(|attempt| attempt.begin_order(deadline, true))
+    }
+
+    /// Like [`Client::for_order`], for a caller who looks up expired ids itself, as `run` and the deprecated calls do.
+    pub(super) fn for_order_without_lookups(&self, deadline: Instant) -> Self {
+        self.with_attempt(|attempt| attempt.begin_order(deadline, false))
+    }
+
+    /// Returns a handle for a search that may outlast the order.
+    pub(super) fn without_time_limit(&self) -> Self {
+        self.with_attempt(|attempt| attempt.end = None)
+    }
+
+    /// Returns a handle for work that outlives the request.
+    pub(crate) fn detached(&self) -> Self {
+        self.with_attempt(|attempt| *attempt = Attempt::default())
+    }
+}
