@@ -394,12 +394,12 @@ impl PeerLinkActor {
     }
 
     fn send_shop_message(&mut self, message: ShopMessage) {
-        // A repeated request is a shop's only sign that its connection has become slow. With the timeouts for a near
-        // voter, the shop would keep turning to other voters, whose rounds would then compete.
+        // A repeated request is a shop's only sign that its connection has become slow. With the old distance, the shop
+        // would decline a customer whose money is on its way (A10), and turn to other voters, whose rounds would compete.
         if let ShopMessage::Settle(settle) = &message {
             let is_repeated = self.last_settle.replace(settle.number) == Some(settle.number);
-            if is_repeated && self.round_trips.is_near() {
-                self.restart_measurement();
+            if is_repeated {
+                self.measure_again();
             }
         }
 
@@ -445,6 +445,17 @@ impl PeerLinkActor {
         // The peer answers this request without a write, so a slow disk does not distort the measurement.
         self.probes.unanswered_since = Some(Instant::now());
         self.core.send(Message::ReconcileRequest(ReconcileRequest {}))
+    }
+
+    /// Probes at once, and then at the full rate.
+    fn measure_again(&mut self) {
+        if self.round_trips.is_near() {
+            self.round_trips.forget();
+        }
+        self.probes.times_due = 0;
+
+        let probe = self.probe_if_due();
+        self.enqueue(probe);
     }
 
     fn restart_measurement(&mut self) {

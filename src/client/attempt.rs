@@ -1,10 +1,11 @@
-//! The state of one request: its time limit, the sites that have not responded, and the extras of its calls.
+//! The state of one request: its time limits, the sites that have not responded, and the extras of its calls.
 //!
 //! All other fields of a [`Client`] outlive its requests. The steps of a request include public reads, so they get its
 //! [`Attempt`] with their handle of the client. The functions in `reading/asking.rs` apply it to every question, so a
 //! step cannot extend the request with a timeout of its own.
 
 use std::collections::BTreeSet;
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -15,6 +16,7 @@ use super::reading::asking::is_unreachable;
 use super::{Client, ClientError, locked, moment_after};
 use crate::types::NodeId;
 use crate::wire::client::CallLeg;
+use crate::wire::reach::{Awaited, Budget};
 
 /// Time after an order's deadline in which the client still gets the site's decision, and completes the receipt.
 pub(super) const GRACE: Duration = Duration::from_secs(5);
@@ -24,6 +26,10 @@ pub(super) const GRACE: Duration = Duration::from_secs(5);
 pub(super) struct Attempt {
     /// The end of an order's grace period, or `None` during a search that has its own limit.
     end: Option<Instant>,
+    /// The limit of all waiting for other sites, if a till has sent the request to its site's HTTP server (A10).
+    pub(super) budget: Option<Budget>,
+    /// The greatest height that the server has returned to that till, also for requests without a budget.
+    pub(super) seen_by_till: Option<Arc<AtomicU64>>,
     /// The sites that have not responded to their last question. All steps of an order share them.
     unresponsive: Option<Arc<Mutex<BTreeSet<NodeId>>>>,
     /// True if the client looks up every id that a site has forgotten.
@@ -53,6 +59,27 @@ impl Attempt {
 
     pub(super) fn is_out_of_time(&self) -> bool {
         self.end.is_some_and(|end| end <= Instant::now())
+    }
+
+    /// Returns the site that answers a request with a budget.
+    pub(super) fn own_site(&self) -> Option<NodeId> {
+        self.budget.as_ref().map(|budget| budget.site)
+    }
+
+    /// Returns the budget if `node` is the till's own site, which applies it to its own waits.
+    pub(super) fn budget_at(&self, node: NodeId) -> Option<&Budget> {
+        self.budget.as_ref().filter(|budget| budget.site == node)
+    }
+
+    /// Returns true if the request may still wait for an answer of this site.
+    pub(super) fn may_ask(&self, site: NodeId) -> bool {
+        self.budget.as_ref().is_none_or(|budget| budget.allows(Awaited::Site(site)))
+    }
+
+    /// Returns `until`, or the end of a running budget if that comes first.
+    pub(super) fn limit_to_budget(&self, until: Instant) -> Instant {
+        let end = self.budget.as_ref().map(Budget::end).filter(|end| *end > Instant::now());
+        end.map_or(until, |end| end.min(until))
     }
 
     /// Returns true if a site has not responded to the last question of this order.
@@ -92,7 +119,10 @@ impl Client {
 
     /// Returns a handle for a search that may outlast the order.
     pub(super) fn without_time_limit(&self) -> Self {
-        self.with_attempt(|attempt| attempt.end = None)
+        self.with_attempt(|attempt| {
+            attempt.end = None;
+            attempt.budget = None;
+        })
     }
 
     /// Returns a handle for work that outlives the request.

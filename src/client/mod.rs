@@ -354,7 +354,8 @@ impl Client {
 
     /// Returns the greatest block height in any answer so far. Later reads never return an earlier state.
     pub fn seen(&self) -> Height {
-        Height(self.seen.load(Ordering::Relaxed))
+        // The reads of a till have their own rule, in `reading/in_time.rs`.
+        if self.attempt.budget.is_some() { Height(0) } else { Height(self.seen.load(Ordering::Relaxed)) }
     }
 
     /// Returns the id of the bank, or `None` until a node was reached.
@@ -445,6 +446,9 @@ impl Client {
 
     fn record_height(&self, height: Height) {
         self.seen.fetch_max(height.0, Ordering::Relaxed);
+        if let Some(seen) = &self.attempt.seen_by_till {
+            seen.fetch_max(height.0, Ordering::Relaxed);
+        }
     }
 
     /// Returns the pauses between attempts. They grow by up to a factor of two, and are random, so that clients that

@@ -81,7 +81,7 @@ pub(super) async fn open_account(
         };
         Ok(Box::new(OutcomeJson { open: Some(account), ..outcome }))
     };
-    let mut outcome = change_account(&caller, &request, &settling, order, open).await?;
+    let mut outcome = change_account(caller, &request, &settling, order, open).await?;
 
     if let (OutcomeCode::Approved, Some(unsettled)) = (outcome.outcome, &mut outcome.reason) {
         unsettled.message = Some("The account is opened. Other nodes can use it once the opening is settled.".into());
@@ -137,7 +137,9 @@ pub(super) async fn get_balance(
         Read::Settled => ReadLevel::Settled,
         Read::Fresh => ReadLevel::Fresh,
     };
+    let caller = if read == ReadLevel::Fresh { caller } else { caller.in_time() };
     let client = caller.client().await?;
+
     let (heard, gaps) = client.balance_with_gaps(*account, read, params.within_ms.0).await?;
     let incomplete = gaps.and_then(|gaps| GapsJson::of(gaps.node, Some(&gaps.told)));
     Ok(web::Json(BalanceJson { incomplete, ..BalanceJson::whole(&heard, read) }))
@@ -226,7 +228,7 @@ pub(super) async fn get_whole_statement(
     account: PathAccount,
     period: web::Query<Period>,
 ) -> Result<web::Json<AccountStatement>, Problem> {
-    let client = caller.client().await?;
+    let client = caller.in_time().client().await?;
     let query = client.whole_query(*account, period.within_ms.0).await?;
     statement_page(&client, query, period.into_inner()).await
 }
@@ -245,7 +247,7 @@ pub(super) async fn get_statement(
     account: PathAccount,
     period: web::Query<Period>,
 ) -> Result<web::Json<AccountStatement>, Problem> {
-    let client = caller.client().await?;
+    let client = caller.in_time().client().await?;
     statement_page(&client, StatementQuery::new(*account), period.into_inner()).await
 }
 

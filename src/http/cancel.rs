@@ -60,6 +60,7 @@ pub(super) async fn cancel_transfer(
 ) -> Result<HttpResponse, Problem> {
     let PayerBody { from, at } = payer.0;
     let id = *id;
+    let caller = if at.is_none() || at == caller.till_site() { caller.in_time() } else { caller };
     let from = caller.full_names(from).await?;
     let payers = payments::payers(&from, at)?;
     let within = timeout.within_ms.0;

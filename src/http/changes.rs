@@ -14,7 +14,7 @@ use crate::service::TimedOrder;
 
 /// Runs `send` to its end, and completes the outcome that it returns.
 pub(super) async fn change_account(
-    caller: &HttpCaller,
+    mut caller: HttpCaller,
     request: &HttpRequest,
     settling: &SettleParams,
     mut order: Order<AccountChange>,
@@ -25,7 +25,12 @@ pub(super) async fn change_account(
     let timed = TimedOrder::start(wanted, order.legs.id, reference);
     let changes_state = matches!(order.action(), Action::Set { .. });
 
-    let offline = settling.wait.is_none().then(|| cut_off::is_offline(request));
+    if caller.till_site().is_some_and(|site| order.legs.is_local_to(site)) {
+        caller = caller.in_time_unless_settling(settling.wait.map(Wait::from));
+    }
+
+    // Without a budget, only an outage that the node has noticed by now ends the default wait.
+    let offline = (settling.wait.is_none() && !caller.has_budget()).then(|| cut_off::is_offline(request));
     let change = move |client: Borrowed| async move {
         if let Some(is_offline) = offline
             && is_offline.await

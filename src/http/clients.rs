@@ -4,8 +4,9 @@
 //! *order* is a request that moves money or changes an account. Each order in progress has one of [`ORDERS_MAX`]
 //! *slots*.
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::future::{Ready, ready};
+use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -24,12 +25,15 @@ use super::pool::{Borrowed, ClientPool, Login, Sharing};
 use super::turns::{OrderNames, Turn, Turns};
 use super::{ServerState, Watched, till, timing};
 use crate::client::locked;
+use crate::ledger::Wait;
+use crate::ledger::home::WAIT_MS_MAX;
 use crate::service::TimedOrder;
 use crate::types::{ClientName, NodeId};
 use crate::wire::access::Access;
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::rights::Grants;
 use crate::wire::client::{CallBody, FailureCode};
+use crate::wire::reach::{Budget, Readiness};
 
 /// Maximum number of requests in progress that move money or change an account.
 pub(crate) const ORDERS_MAX: usize = 1_024;
@@ -37,12 +41,17 @@ pub(crate) const ORDERS_MAX: usize = 1_024;
 /// How long a request waits for a slot if all are taken.
 const FREE_WITHIN: Duration = Duration::from_secs(1);
 
+/// How long a till's order waits for its earlier attempts. Those end a little sooner, unless they have no budget.
+const TURN_WITHIN: Duration = Duration::from_millis(WAIT_MS_MAX + 200);
+
 pub(super) struct Clients {
     pool: Arc<ClientPool>,
     access: Option<Access>,
     monitor: Watched,
     slots: Arc<Semaphore>,
     turns: Arc<Turns>,
+    /// The greatest height that each till has been told. Without an access file, all tills count as one.
+    seen_by_tills: Mutex<BTreeMap<Option<ClientName>, Arc<AtomicU64>>>,
     /// Running work whose callers have disconnected, the oldest first. New requests can take its slots.
     abandoned: Mutex<VecDeque<(OwnedSemaphorePermit, AbortHandle)>>,
 }
@@ -50,7 +59,15 @@ pub(super) struct Clients {
 impl Clients {
     pub(super) fn new(pool: Arc<ClientPool>, access: Option<Access>, monitor: Watched) -> Arc<Self> {
         let slots = Arc::new(Semaphore::new(ORDERS_MAX));
-        Arc::new(Self { pool, access, monitor, slots, turns: Arc::default(), abandoned: Mutex::default() })
+        Arc::new(Self {
+            pool,
+            access,
+            monitor,
+            slots,
+            turns: Arc::default(),
+            seen_by_tills: Mutex::default(),
+            abandoned: Mutex::default(),
+        })
     }
 
     /// Admits a caller that has a token of this bank, or needs none. The node that decides a request checks the
@@ -59,7 +76,7 @@ impl Clients {
         let clients = self.clone();
         let token = token.map(Box::<str>::from);
         match &self.access {
-            None => Ok(HttpCaller { clients, name: None, token: None, till_site: None, trace_id: None }),
+            None => Ok(HttpCaller { clients, name: None, token: None, till_site: None, trace_id: None, budget: None }),
             Some(access) => {
                 let token = token.ok_or_else(|| {
                     Problem::unauthorized(
@@ -79,6 +96,7 @@ impl Clients {
                         token: Some(token),
                         till_site: None,
                         trace_id: None,
+                        budget: None,
                     }),
                     None => Err(Problem::unauthorized(rights.no_owner(fingerprint))),
                 }
@@ -109,6 +127,8 @@ pub(super) struct HttpCaller {
     till_site: Option<NodeId>,
     /// The trace in the header `traceparent`.
     trace_id: Option<u128>,
+    /// Set by [`HttpCaller::in_time`] for a till of this site.
+    budget: Option<Budget>,
 }
 
 impl HttpCaller {
@@ -120,6 +140,24 @@ impl HttpCaller {
     /// Returns the site at which the caller is a till, by its header or by the access file.
     pub(super) fn till_site(&self) -> Option<NodeId> {
         self.till_site.or_else(|| self.clients.access.as_ref()?.now().restrictions().site_of_till(self.name?))
+    }
+
+    /// Starts the budget of this request, if the caller is a till of this site (A10). Every route that a customer waits
+    /// for calls this.
+    pub(super) fn in_time(self) -> Self {
+        let Some(site) = self.till_site() else { return self };
+        let budget = (self.clients.monitor)().service().budget_from(Instant::now());
+        let applies = budget.site == site && budget.signal.now().readiness != Readiness::Unavailable;
+        Self { budget: applies.then_some(budget), ..self }
+    }
+
+    /// Like [`HttpCaller::in_time`], unless the caller has asked to wait for a block.
+    pub(super) fn in_time_unless_settling(self, wait: Option<Wait>) -> Self {
+        if wait == Some(Wait::Settled) { self } else { self.in_time() }
+    }
+
+    pub(super) fn has_budget(&self) -> bool {
+        self.budget.is_some()
     }
 
     /// Returns the patterns of the accounts that pay at tills, by the access file.
@@ -164,17 +202,33 @@ impl HttpCaller {
     /// a slow sender occupies no client.
     pub(super) async fn client(&self) -> Result<Borrowed, Problem> {
         let permit = self.clients.pool.wait_for_turn().await?;
-        Ok(self.clients.pool.lend(self.login()?, permit)?.with_till_site(self.till_site))
+        let client = self.adapt(self.clients.pool.lend(self.login()?, permit)?);
+        client.catch_up_with_till().await;
+        Ok(client)
+    }
+
+    /// Makes a borrowed client act for this caller.
+    fn adapt(&self, mut client: Borrowed) -> Borrowed {
+        client.set_till_site(self.till_site);
+        if self.has_budget() || self.till_site().is_some() {
+            let seen = locked(&self.clients.seen_by_tills).entry(self.name).or_default().clone();
+            client.serve_till(seen, self.budget.clone());
+        }
+        client
     }
 
     /// Returns the client that the caller's sales share, for work that asks no node.
     pub(super) fn shared_client(&self) -> Result<Borrowed, Problem> {
-        Ok(self.clients.pool.lend_for_order(self.login()?, Sharing::Always)?.with_till_site(self.till_site))
+        Ok(self.adapt(self.clients.pool.lend_for_order(self.login()?, Sharing::Always)?))
     }
 
     /// Queues a request behind the earlier attempts of its orders. Handlers call this before they await anything.
     pub(super) fn queue(&self, payments: &[Box<NewPayment>], key: Option<&Key>, deadline: Instant) -> Turn {
-        self.clients.turns.enter(&OrderNames { client: self.name, payments, key }, deadline)
+        let mut turn = self.clients.turns.enter(&OrderNames { client: self.name, payments, key }, deadline);
+        if let Some(budget) = &self.budget {
+            turn.wait_at_most_until(budget.arrived + TURN_WITHIN);
+        }
+        turn
     }
 
     /// Runs `work`, which moves money, to its end even if the caller disconnects: many programs send a payment and do
@@ -198,7 +252,7 @@ impl HttpCaller {
     ) -> Result<F::Output, Problem> {
         let busy = || Problem::busy(format!("The limit of {ORDERS_MAX} concurrent requests is reached. Try again."));
         let slot = wait_for_slot(|| self.clients.take_slot()).await.ok_or_else(busy)?;
-        let client = self.clients.pool.lend_for_order(self.login()?, sharing)?.with_till_site(self.till_site);
+        let client = self.adapt(self.clients.pool.lend_for_order(self.login()?, sharing)?);
 
         // The target is that of the order's span, so that one filter enables both.
         let span_of =

@@ -68,7 +68,7 @@ pub(super) async fn get_debts(
     }
 
     // Only an offline site knows its latest advances, so it answers even if a longer chain was seen at another node.
-    let borrowed = caller.client().await?;
+    let borrowed = caller.in_time().client().await?;
     let mut client = Client::clone(&borrowed);
     let gaps = server_state.streams.feed.gaps().await;
     if gaps.is_some_and(|gaps| gaps.told.is_cut_off && gaps.node == account.home()) {

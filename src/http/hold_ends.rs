@@ -196,6 +196,7 @@ pub(super) async fn release_hold(
     let names =
         NewPayment { from_hold: Some(hold), reference: reference.clone().map(Into::into), ..NewPayment::default() };
     let names = [Box::new(names)];
+    let caller = caller.in_time_unless_settling(terms.wait);
     let turn = caller.queue(&names, key.as_ref(), terms.deadline);
     let timed = timing::start(&names, key.as_ref(), terms);
     let release = async move |client: Borrowed, refusals: &mut Refusals| {

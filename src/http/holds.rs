@@ -139,6 +139,7 @@ pub(super) async fn make_hold(
         reason = "an invalid time becomes one in the past, or too far ahead"
     )]
     let until_ms = until_ms.map(|until_ms| until_ms as u64);
+    let caller = caller.in_time_unless_settling(terms.wait);
     let turn = caller.queue(std::slice::from_ref(&payment), key.as_ref(), terms.deadline);
     let timed = timing::start(std::slice::from_ref(&payment), key.as_ref(), terms);
     check_unambiguous(&caller, payment.units().into_iter()).await?;
@@ -328,7 +329,7 @@ pub(super) async fn get_holds(
         return Err(Problem::usage(format!("count must be between 1 and {HOLDS_TOLD_MAX}")));
     }
     let FromNode { node, told: page } =
-        caller.client().await?.hold_page(*account, after, count, params.within_ms.0).await?;
+        caller.in_time().client().await?.hold_page(*account, after, count, params.within_ms.0).await?;
     Ok(web::Json(AccountHolds {
         account: *account,
         holds: page.holds.iter().map(HoldJson::from).collect(),

@@ -105,7 +105,7 @@ pub(super) async fn list_accounts(
     let Queries(conditions, AccountPaging { after, seen, count, within_ms }) = params;
     let all = conditions.query()?;
     let query = AccountsQuery { after, seen: Height(seen.0), count: check_count(count.unwrap_or(all.count))?, ..all };
-    let client = caller.client().await?;
+    let client = caller.in_time().client().await?;
     check_in_chain(&client, "seen", query.seen, within_ms.0).await?;
     let FromNode { node, told: page } = client.list_accounts(&query, within_ms.0).await?;
     let accounts = page.accounts.iter().map(ListedAccountJson::from).collect();
@@ -261,7 +261,7 @@ pub(super) async fn list_payments(caller: HttpCaller, request: HttpRequest) -> R
     let within = within_ms.0;
     let all = PaymentConditions::read(params, &caller).await?;
     let query = PaymentsQuery { before, count: check_count(count.unwrap_or(all.count))?, ..all };
-    let client = caller.client().await?;
+    let client = caller.in_time().client().await?;
     if let Some(PaymentCursor { height, .. }) = query.before {
         check_in_chain(&client, "before", height, within).await?;
     }

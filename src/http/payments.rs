@@ -74,6 +74,7 @@ pub(super) async fn pay(
         (Some(Key::Id(key)), Some(hold)) if key == hold || payment.is_short() => Key::as_reference(request)?,
         (key, _) => key,
     };
+    let caller = caller.in_time_unless_settling(terms.wait);
     let turn = caller.queue(std::slice::from_ref(&payment), key.as_ref(), terms.deadline);
     let timed = timing::start(std::slice::from_ref(&payment), key.as_ref(), terms);
     check_unambiguous(&caller, payment.units().into_iter()).await?;
@@ -271,7 +272,7 @@ pub(super) async fn get_transfer(
         None => vec![client::Payer::Any],
     };
 
-    let client = caller.client().await?;
+    let client = caller.in_time().client().await?;
     let mut outcome = OutcomeJson::look_up(&client, *id, &payers, within_ms.0).await?;
     outcome.state_next_step(Purpose::Lookup(cut_off::vantage(&request).await));
 
@@ -321,7 +322,7 @@ pub(super) async fn find_transfers(
     caller: HttpCaller,
     query: web::Query<ReferenceQuery>,
 ) -> Result<web::Json<json::PaymentsJson>, Problem> {
-    let client = caller.client().await?;
+    let client = caller.in_time().client().await?;
     let reference = query.reference.trim();
     if reference.is_empty() || reference.len() > REFERENCE_BYTES_MAX {
         return Err(Problem::usage(format!("a reference must have between 1 and {REFERENCE_BYTES_MAX} bytes")));

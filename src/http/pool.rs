@@ -11,7 +11,7 @@
 //! whose id is new or recent.
 
 use std::collections::VecDeque;
-use std::ops::Deref;
+use std::ops::{Deref, DerefMut};
 use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -237,14 +237,6 @@ enum Loan {
     Shared { _share: Arc<()> },
 }
 
-impl Borrowed {
-    /// Makes the client a till of this site, or undoes that for an earlier request.
-    pub(super) fn with_till_site(mut self, site: Option<NodeId>) -> Self {
-        self.client.set_till_site(site);
-        self
-    }
-}
-
 impl Deref for Borrowed {
     type Target = Client;
 
@@ -253,12 +245,18 @@ impl Deref for Borrowed {
     }
 }
 
+impl DerefMut for Borrowed {
+    fn deref_mut(&mut self) -> &mut Client {
+        &mut self.client
+    }
+}
+
 impl Drop for Borrowed {
     fn drop(&mut self) {
         if let Loan::Own { pool, login, .. } = &self.loan
             && !self.client.is_behind()
         {
-            locked(&pool.kept).put_back(PooledClient::new(login.clone(), self.client.clone()));
+            locked(&pool.kept).put_back(PooledClient::new(login.clone(), self.client.detached()));
         }
     }
 }

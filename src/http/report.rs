@@ -109,7 +109,7 @@ pub(super) async fn get_report(
     caller: HttpCaller,
     params: Queries<ReportParams, TimeoutParams>,
 ) -> Result<web::Json<ReportResponse>, Problem> {
-    let FromNode { node, told: report } = make_report(&caller, &params.0, params.1.within_ms.0).await?;
+    let FromNode { node, told: report } = make_report(&caller.in_time(), &params.0, params.1.within_ms.0).await?;
     Ok(web::Json(ReportResponse {
         from_ms: report.query.period_ms.start,
         to_ms: report.query.period_ms.end,

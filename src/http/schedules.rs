@@ -65,7 +65,7 @@ pub(super) async fn get_rules(
     caller: HttpCaller,
     timeout: web::Query<TimeoutParams>,
 ) -> Result<web::Json<RuleList>, Problem> {
-    let client = caller.client().await?;
+    let client = caller.in_time().client().await?;
     let rules = client.expiry_rules(timeout.within_ms.0).await?;
     let incomplete = super::cut_off::incomplete(&client, None).await;
     Ok(web::Json(RuleList { rules: rules.iter().map(RuleJson::from).collect(), incomplete }))
@@ -243,7 +243,7 @@ async fn send(
         }
         Ok(outcome)
     };
-    let outcome = change_account(&caller, request, settling, order, change).await?;
+    let outcome = change_account(caller, request, settling, order, change).await?;
 
     // The entry is a transfer of 0, which means nothing to the caller.
     let outcome = OutcomeJson { from: None, to: None, amount: None, amount_text: None, ..*outcome };

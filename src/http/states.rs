@@ -132,6 +132,6 @@ async fn change_state(
     let details = Details { reference, successor: successor.map(Into::into), ..Details::default() };
 
     let set = async move |client: &Client, order: &Order<AccountChange>| send_change(client, order, &details).await;
-    let outcome = change_account(&caller, request, &settling, order, set).await?;
+    let outcome = change_account(caller, request, &settling, order, set).await?;
     Ok(outcome_response(&outcome))
 }

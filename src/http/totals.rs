@@ -53,7 +53,7 @@ pub(super) async fn get_payment_totals(
     let Ok(Ok(_permit)) = timeout(within_ms.0, TOTALS.acquire()).await else {
         return Err(Problem::busy("Other totals are being computed. Try again."));
     };
-    let client = caller.client().await?;
+    let client = caller.in_time().client().await?;
 
     match client.payment_totals(&query, &group_by, within_ms.0).await {
         Ok(totals) => Ok(web::Json(PaymentTotalsJson::new(&group_by, totals))),

@@ -124,7 +124,7 @@ pub(super) async fn get_turnover(
     params: Queries<TurnoverParams, TimeoutParams>,
 ) -> Result<web::Json<TurnoverResponse>, Problem> {
     let query = params.0.query(caller.full_name_if_given(params.0.account).await?)?;
-    let client = caller.client().await?;
+    let client = caller.in_time().client().await?;
     let FromNode { node, told: page } = client.turnover(&query, params.1.within_ms.0).await?;
     let units = client.units(params.1.within_ms.0).await?;
 

@@ -93,6 +93,8 @@ pub(super) struct Turn {
     orders: Vec<u64>,
     earlier: Vec<Arc<Semaphore>>,
     deadline: Instant,
+    /// The end of the wait for the earlier attempts.
+    waits_until: Instant,
     may_be_approved: bool,
 }
 
@@ -133,7 +135,16 @@ impl Turns {
         queue.by_arrival.insert(arrival, RunningRequest { ids, end: None, refusals_of_others, unsent_refusals: None });
 
         let client = request.client;
-        Turn { turns: self.clone(), client, arrival, orders, earlier, deadline, may_be_approved: false }
+        Turn {
+            turns: self.clone(),
+            client,
+            arrival,
+            orders,
+            earlier,
+            deadline,
+            waits_until: deadline,
+            may_be_approved: false,
+        }
     }
 
     fn leave(&self, arrival: u64, orders: &[u64]) {
@@ -178,6 +189,10 @@ impl TurnQueue {
 }
 
 impl Turn {
+    pub(super) fn wait_at_most_until(&mut self, until: Instant) {
+        self.waits_until = self.deadline.min(until);
+    }
+
     /// Waits for the earlier attempts, and then runs `work`, which must have the deadline of this turn. The work sends its
     /// order through the [`Refusals`].
     ///
@@ -206,7 +221,7 @@ impl Turn {
 
     /// Waits for the earlier attempts, and returns the refusals that they got.
     async fn wait_for_earlier(&mut self) -> Result<Vec<RefusedOrders>, Problem> {
-        if !have_ended(std::mem::take(&mut self.earlier), self.deadline).await {
+        if !have_ended(std::mem::take(&mut self.earlier), self.waits_until).await {
             // The response has no id, because cancelling this attempt would say nothing about the earlier one.
             let why = "The result is unknown, because an earlier request for this order is still in progress. Send the \
                        request again.";

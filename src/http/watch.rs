@@ -170,6 +170,7 @@ pub(super) async fn get_rights(caller: HttpCaller) -> Result<web::Json<CallerRig
     let Grants { read, debit, settle, members, supply, freeze, .. } = &grants;
 
     // The client caches the units, and the bank may have got another one since.
+    let caller = caller.in_time();
     let client_of_bank = caller.client().await?;
     client_of_bank.expect_new_units();
     let units = client_of_bank.units(UNIT_WITHIN).await.unwrap_or_default();

@@ -70,6 +70,7 @@ use crate::service::{ClientPorts, SlowOrders};
 use crate::store::{RecoverOptions, Recovered, StoreError, StoreHost};
 use crate::types::entropy::Entropy;
 use crate::types::{AccountId, Epoch, Height, Incarnation, NodeId, TransferId};
+use crate::wire::reach::ReachSignal;
 use root::{Root, WhenLetIn};
 
 /// Configuration of a node.
@@ -240,6 +241,7 @@ pub struct Node {
     root: Addr<Root>,
     steady: SteadyClock,
     store_health: StoreHealth,
+    reach: Arc<ReachSignal>,
 }
 
 impl fmt::Debug for Node {
@@ -506,6 +508,7 @@ impl Node {
             replacements: self.ledger.clone().recipient(),
             turns_away: self.ledger.clone().recipient(),
             store_health: self.store_health.clone(),
+            reach: self.reach.clone(),
             slow_orders: SlowOrders::default(),
             cannot_write: self.persistence.clone().recipient(),
             collect: self.ledger.clone().recipient(),

@@ -32,6 +32,7 @@ use crate::store::record::Peer;
 use crate::store::{DamagedBlocks, Journal, Recovered, StoreError, StoreHost};
 use crate::types::entropy::Entropy;
 use crate::types::{Ballot, Epoch, Incarnation, NodeId};
+use crate::wire::reach::ReachSignal;
 
 /// State of a node at its start, from which its roles are created.
 pub(crate) struct Start {
@@ -56,6 +57,7 @@ pub(crate) struct Start {
     /// Set if the network supports shops.
     pub(super) shop_network: Option<Recipient<ToShopNetwork>>,
     pub(super) store_health: StoreHealth,
+    pub(super) reach: Arc<ReachSignal>,
 }
 
 /// The ledger's core, and the effects of its creation.
@@ -127,6 +129,7 @@ impl Start {
             strangers,
             shop_network: None,
             store_health: StoreHealth::default(),
+            reach: Arc::default(),
         };
         if start.others.dials_out {
             // A node that has lost its vote is only a way to learn of the present voters.
@@ -209,6 +212,12 @@ impl Start {
         let own = context.address().recipient();
         let actor =
             LedgerActor::new(self.me, home, neighbours, own, self.config.timing.settle_age, self.store_health.clone());
+
+        // An operator who makes the node wait for its peers doubts its store.
+        let trusts_store =
+            self.admitted && self.config.timing.reconcile.give_up <= super::Timing::default().reconcile.give_up;
+        let actor = actor.publishing(self.reach.clone(), trusts_store);
+
         // A single voter gets its first link without a restart.
         let has_links = self.linked_nodes().next().is_some() || self.grows();
         context.run(actor.with_links(has_links).delegating(self.is_shop(self.me)))

@@ -119,6 +119,7 @@ pub(super) fn wire(
         root: addresses.root,
         steady,
         store_health: start.store_health,
+        reach: start.reach,
     })
 }
 

@@ -20,6 +20,7 @@ use crate::types::{AccountId, Amount, Height, NodeId, unreachable_text};
 use crate::wire::client::{
     Balance, Failure, FailureCode, HOLDS_TOLD_MAX, Hold, HoldPage, ReadLevel, ReplyBody, Status,
 };
+use crate::wire::reach::Budget;
 use crate::wire::remarks::waiting_text;
 
 impl AccountView {
@@ -37,11 +38,13 @@ impl Service {
         read: ReadLevel,
         seen: Height,
         within: Duration,
+        budget: Option<&Budget>,
     ) -> Result<ReplyBody, Failure> {
         if read != ReadLevel::Settled {
-            self.check_ready().await?;
+            self.check_readable(budget).await?;
         }
-        let not_heard = self.collect_if_fresh(read, within).await?;
+        let not_heard = self.collect_if_fresh(read, within, budget).await?;
+
         let (reply_to, balance) = oneshot::channel();
         self.ports.whole_balance.send(ReadWholeBalance { account, reply_to }).await.map_err(|_| stopped())?;
         let mut balance = await_reply(balance, PATIENCE).await?;
@@ -75,7 +78,7 @@ impl Service {
                 return Err(failure(FailureCode::NotHome, format!("this account belongs to {home}. Ask that node")));
             }
         }
-        let not_heard = self.collect_if_fresh(read, within).await?;
+        let not_heard = self.collect_if_fresh(read, within, None).await?;
         let AccountView { height, settled, spendable, state } = self.account(account).await?;
         check_height(height, seen)?;
         let is_opened_in_log = spendable.is_some() && read != ReadLevel::Settled;
@@ -110,8 +113,9 @@ impl Service {
         count: u64,
         seen: Height,
         reads: &Reads,
+        budget: Option<&Budget>,
     ) -> Result<ReplyBody, Failure> {
-        self.check_ready().await?;
+        self.check_readable(budget).await?;
         let height = self.check_exists(account, seen).await?;
         let count = usize::try_from(count).unwrap_or(usize::MAX).clamp(1, HOLDS_TOLD_MAX);
         // An extra hold shows whether there is a next page.
@@ -150,8 +154,17 @@ impl Service {
     }
 
     /// Collects the logs of all nodes for a fresh read. Returns the nodes that were not heard.
-    async fn collect_if_fresh(&self, read: ReadLevel, within: Duration) -> Result<BTreeSet<NodeId>, Failure> {
-        Ok(if read == ReadLevel::Fresh { self.collect(within).await?.not_heard } else { BTreeSet::new() })
+    async fn collect_if_fresh(
+        &self,
+        read: ReadLevel,
+        within: Duration,
+        budget: Option<&Budget>,
+    ) -> Result<BTreeSet<NodeId>, Failure> {
+        Ok(if read == ReadLevel::Fresh {
+            self.collect_within(within, budget).await?.not_heard
+        } else {
+            BTreeSet::new()
+        })
     }
 
     pub(super) async fn unknown_account(&self, account: AccountId) -> Failure {

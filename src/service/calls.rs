@@ -94,7 +94,7 @@ impl ClientConnection {
     /// Checks the client's rights, and passes the call on as a question or an order. Returns false if no more calls
     /// are read from this client.
     fn handle_call(&mut self, call: CallFrame, path: ReplyPath, ctx: &mut Context<Self>) -> bool {
-        let CallFrame { ask, units_known, repeated_ms, repeats_refill, followed_by, .. } = call;
+        let CallFrame { ask, units_known, repeated_ms, repeats_refill, followed_by, budget_from, .. } = call;
         let can_be_repeated = || ask.row().route.requests_len().is_some() && !matches!(ask, CallBody::Cancel { .. });
         let repeated_ms = repeated_ms.filter(|_| can_be_repeated());
         let known_units = CallerUnits::of_call(self.pulse.newest_version(), units_known);
@@ -121,7 +121,7 @@ impl ClientConnection {
         }
 
         match ask.row().route.requests_len() {
-            None => return self.queue(path, ask, known_units),
+            None => return self.queue(path, ask, known_units, budget_from),
             Some(count) if count > TRANSFERS_MAX => {
                 let message = format!("{count} transfers in one call; at most {TRANSFERS_MAX} are allowed");
                 self.refuse(path, failure(FailureCode::BadCall, message), ctx);
@@ -129,7 +129,7 @@ impl ClientConnection {
             Some(count) => {
                 let payments_wait = wait_of_payments(&ask);
                 let repetition = repeated_ms.map(|time_ms| self.repetition(&ask, time_ms, repeats_refill));
-                let (order, within) = read_order(ask);
+                let (mut order, within) = read_order(ask);
 
                 let timed = match &order {
                     Ok(order) if path.direct.is_none() => TimedOrder::of_call(order),
@@ -139,6 +139,10 @@ impl ClientConnection {
                 if let Some(wait) = payments_wait {
                     self.count_payments(slot, wait);
                 }
+                if let Ok(order) = &mut order {
+                    self.start_budget(slot, order, budget_from, ctx);
+                }
+
                 match (order, repetition) {
                     (Ok(order), Some(repetition)) if count > 0 => self.take_repeated(slot, order, repetition, ctx),
                     (Ok(order), _) if followed_by.is_some() => {
@@ -186,7 +190,13 @@ impl ClientConnection {
     }
 
     /// Queues a question, which is answered outside this actor. Returns false if nobody answers any more.
-    fn queue(&mut self, ReplyPath { tag, room, direct }: ReplyPath, ask: CallBody, known_units: CallerUnits) -> bool {
+    fn queue(
+        &mut self,
+        ReplyPath { tag, room, direct }: ReplyPath,
+        ask: CallBody,
+        known_units: CallerUnits,
+        budget_from: Option<Instant>,
+    ) -> bool {
         self.pulse.set_greeted();
         self.count_follower(&ask);
         if let Some(audit) = self.audit.take() {
@@ -197,8 +207,18 @@ impl ClientConnection {
             let client_version = self.pulse.newest_version();
             let reads = self.caller.reads().for_version(client_version, self.service.ports.facts());
             let has_sent_orders = self.last_slot > 0;
-            let question =
-                ClientQuestion { tag, ask, client_version, known_units, has_sent_orders, reads, direct, _room: room };
+            let budget = budget_from.map(|arrived| self.service.budget_from(arrived));
+            let question = ClientQuestion {
+                tag,
+                ask,
+                client_version,
+                known_units,
+                has_sent_orders,
+                reads,
+                budget,
+                direct,
+                _room: room,
+            };
             questions.push(question)
         })
     }
@@ -225,6 +245,8 @@ impl ClientConnection {
             timed,
             delays: Delays::new(),
             until,
+            budget: None,
+            budget_timer: None,
             units_known: self.service.ports.facts().units().further().len(),
             given_up_before: self.service.ports.given_up.count(),
             is_given_up: false,

@@ -16,6 +16,7 @@ use crate::ledger::UNKNOWN_LIMIT;
 use crate::ledger::{Float, LEVEL_WITH_ADVANCES};
 use crate::types::{AccountId, Height};
 use crate::wire::client::{Failure, FailureCode, LIST_PAGE_MAX, ReplyBody};
+use crate::wire::reach::Budget;
 
 /// Pause between two tries to raise the format level while the bank starts.
 const RETRY_SOON: Duration = Duration::from_millis(100);
@@ -31,8 +32,9 @@ impl Service {
         after: Option<AccountId>,
         count: u64,
         seen: Height,
+        budget: Option<&Budget>,
     ) -> Result<ReplyBody, Failure> {
-        self.check_ready().await?;
+        self.check_readable(budget).await?;
         let count = usize::try_from(count).unwrap_or(usize::MAX).clamp(1, LIST_PAGE_MAX);
         let (reply_to, page) = oneshot::channel();
         self.ports.debts.send(ReadDebts { float, after, count, reply_to }).await.map_err(|_| stopped())?;

@@ -45,6 +45,7 @@ use crate::wire::access::Access;
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::client::{BALANCES, Failure, FailureCode, ORDERS, ReplyBody, TRANSFERS_MAX, TransferOutcome};
 use crate::wire::delays::{Delay, Delays};
+use crate::wire::reach::Budget;
 use crate::wire::shortcut::DirectReply;
 use crate::wire::socket::Socket;
 use audit::{CallAudit, IntroducedClient};
@@ -56,6 +57,7 @@ use socket::Outcomes;
 
 mod accounts;
 pub(crate) mod audit;
+mod budgets;
 mod caller;
 mod calls;
 mod card_sales;
@@ -150,6 +152,10 @@ struct OpenCall {
     delays: Delays,
     /// End of the client's waiting time.
     until: Instant,
+    /// Set for the order of a till.
+    budget: Option<Budget>,
+    /// Ends the wait for a block together with the budget.
+    budget_timer: Option<Task>,
     /// The number of further units with which the call was checked.
     units_known: usize,
     /// The number of requests to give up that the node had got before this call.

@@ -145,7 +145,7 @@ impl Service {
         if self.ports.facts().level() < LEVEL_WITH_EXTENDED_NAMES {
             return Ok(false);
         }
-        let whole = self.whole_balance(account, ReadLevel::Settled, Height(0), Duration::ZERO).await?;
+        let whole = self.whole_balance(account, ReadLevel::Settled, Height(0), Duration::ZERO, None).await?;
         Ok(matches!(whole, ReplyBody::WholeBalance { balance, .. }
             if balance.parts.iter().any(|part| part.account.is_extended())))
     }

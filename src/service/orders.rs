@@ -132,6 +132,7 @@ fn read_legs(legs: Vec<CallLeg>, wait: Wait, until: Deadline, tells_balance: boo
             key_questions: Vec::new(),
             sale: sale.map(|kind| CardSale::new(kind).into()),
             omits_references_of_zeros: false,
+            arrived: None,
         })
     };
 
@@ -268,13 +269,16 @@ impl ClientConnection {
         match prepared {
             Ok(Prepared::Ready(order)) => self.queued[position].order = Some(order),
             Ok(Prepared::AwaitsSettlement(order, settlement)) => {
+                let mut budget = None;
                 if let Some(call) = self.calls.get_mut(&slot) {
                     call.delays.insert(Delay::Settlement);
+                    budget.clone_from(&call.budget);
                 }
+
                 self.queued.remove(position);
                 let service = self.service.clone();
                 let index = self.statements.clone();
-                let settled = async move { service.settle_for(&index, order, settlement).await };
+                let settled = async move { service.settle_for(&index, order, settlement, budget.as_ref()).await };
                 ctx.spawn(settled.into_actor(self).map(move |order, actor, ctx| actor.submit_late(slot, order, ctx)));
             }
             Ok(Prepared::TurnedAway { requests }) => {

@@ -24,6 +24,7 @@ use crate::ledger::{Fork, Genesis};
 use crate::types::{Incarnation, NodeId};
 use crate::wire::access::BankFacts;
 use crate::wire::access::settings::FloatSources;
+use crate::wire::reach::ReachSignal;
 
 /// Addresses of the roles (actors) of a node, and its constants.
 #[expect(missing_docs, reason = "each field takes the message of its type")]
@@ -53,6 +54,7 @@ pub struct ClientPorts {
     pub(crate) cannot_write: Recipient<IsHindered>,
     pub(crate) turns_away: Recipient<TurnsAway>,
     pub(crate) store_health: StoreHealth,
+    pub(crate) reach: Arc<ReachSignal>,
     pub collect: Recipient<Collect>,
     pub change: Recipient<ChangeBank>,
     pub(crate) propose: Recipient<ProposeChange>,

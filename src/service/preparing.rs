@@ -14,7 +14,7 @@ use super::patience::await_reply;
 use super::{Service, bad_call, stopped};
 use crate::actors::index::{ReadPast, Statements};
 use crate::actors::ledger::TurnsAway;
-use crate::ledger::home::PATIENCE_MS;
+use crate::ledger::home::{PATIENCE_MS, waiting_ms_max};
 use crate::ledger::{
     AccountState, Deadline, Described, Details, LEVEL_FIRST, LEVEL_WITH_EXTENDED_NAMES, LEVEL_WITH_EXTRAS,
     LEVEL_WITH_KEYS, LEVEL_WITH_METADATA, LEVEL_WITH_PAYMENTS_OF_NOTHING, LEVEL_WITH_REFERENCES_ELSEWHERE,
@@ -23,6 +23,7 @@ use crate::ledger::{
 use crate::store::index::{PastQuery, Question};
 use crate::types::{AccountId, Height};
 use crate::wire::client::{Failure, ORDERS, STANDS_IN};
+use crate::wire::reach::Budget;
 use crate::wire::wall_clock_ms;
 
 /// Time limit for an answer of the index.
@@ -49,10 +50,17 @@ pub(super) enum Prepared {
 /// A settlement that must end before the Ledger gets an order.
 #[derive(Clone, Copy)]
 pub(super) struct AwaitedSettlement {
+    /// The time limit. For an optional settlement, the budget of a till replaces it.
     pub(super) within: Duration,
     /// The time from which the Ledger decides the order although the settlement has failed. With 0 it always does, and
     /// with `NEVER` the order fails with the settlement.
     pub(super) optional_from: Deadline,
+}
+
+impl AwaitedSettlement {
+    fn is_optional(self) -> bool {
+        self.optional_from == Deadline(0)
+    }
 }
 
 impl Service {
@@ -152,8 +160,14 @@ impl Service {
         index: &Statements,
         mut order: Order,
         settlement: AwaitedSettlement,
+        budget: Option<&Budget>,
     ) -> Result<Order, Failure> {
-        match (self.collect(settlement.within).await, &mut order) {
+        let collected = match budget {
+            Some(_) if settlement.is_optional() => self.collect_within(self.waiting_time(&order), budget).await,
+            _ => self.collect(settlement.within).await,
+        };
+
+        match (collected, &mut order) {
             (Ok(collected), Order::Legs { legs, .. }) => {
                 for sale in legs.iter_mut().filter_map(|leg| leg.sale.as_mut()) {
                     sale.not_heard = Some(collected.not_heard.clone());
@@ -167,6 +181,12 @@ impl Service {
             self.read_card_histories(index, legs).await?;
         }
         Ok(order)
+    }
+
+    /// Returns how long a till's order can wait without being refused as too late.
+    fn waiting_time(&self, order: &Order) -> Duration {
+        let deadline = order.legs().iter().map(|leg| leg.payment.until).min().unwrap_or(Deadline::NEVER);
+        super::within(waiting_ms_max(deadline.0.saturating_sub(self.ports.steady.now().0)))
     }
 
     /// Returns true if the Ledger would not accept an order, because the store is down and the order is new (R10).

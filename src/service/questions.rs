@@ -34,6 +34,7 @@ use crate::wire::client::{
     LOG_PAGE_MAX, Levels, LogEntry, ReplyBody, State, StatementQuery, Status, TELLS_WALL_CLOCK, Welcome,
 };
 use crate::wire::delays::Delays;
+use crate::wire::reach::Budget;
 use crate::wire::remarks::waiting_text;
 use crate::wire::shortcut::DirectReply;
 use crate::wire::wall_clock_ms;
@@ -49,6 +50,8 @@ pub(super) struct ClientQuestion {
     pub(super) has_sent_orders: bool,
     /// Read access of the client.
     pub(super) reads: Reads,
+    /// Set for the question of a till.
+    pub(super) budget: Option<Budget>,
     /// Takes the reply in place of the socket, if the question came over a shortcut.
     pub(super) direct: Option<oneshot::Sender<DirectReply>>,
     /// Size of the question in the window.
@@ -86,10 +89,10 @@ impl Answerer {
     pub(super) async fn run(mut self) {
         let mut encoder = ReplyEncoder::new(&self.service.ports);
         while let Some(question) = self.asked.recv().await {
-            let ClientQuestion { tag, ask, client_version, known_units, has_sent_orders, reads, direct, _room } =
+            let ClientQuestion { tag, ask, client_version, known_units, has_sent_orders, reads, budget, direct, _room } =
                 question;
             let subject = ask.find_account(|_| true);
-            let response = self.answer_question(ask, client_version, known_units, &reads).await;
+            let response = self.answer_question(ask, client_version, known_units, &reads, budget.as_ref()).await;
 
             // The unit and the account may have arrived since the call was admitted.
             let checked = subject.map(|account| known_units.check(&self.service.ports.facts().units(), account));
@@ -134,6 +137,7 @@ impl Answerer {
         client_version: u32,
         known_units: CallerUnits,
         reads: &Reads,
+        budget: Option<&Budget>,
     ) -> Result<ReplyBody, Failure> {
         // The answer would be about an empty store, or about another bank.
         if self.is_lookup_before_admission(&ask).await {
@@ -143,7 +147,13 @@ impl Answerer {
         match ask {
             CallBody::Statement(query) => self.statement(query, reads).await,
             CallBody::HoldPage { account, after, count, seen } => {
-                self.service.hold_page(account, after, count, seen, reads).await
+                self.service.hold_page(account, after, count, seen, reads, budget).await
+            }
+            CallBody::WholeBalance { account, read, seen, within_ms } => {
+                self.service.whole_balance(account, read, seen, within(within_ms), budget).await
+            }
+            CallBody::Debts { float, after, count, seen } => {
+                self.service.debts(float, after, count, seen, budget).await
             }
             CallBody::Refer { reference } => self.referred(&reference, reads, client_version).await,
             CallBody::ReferPage { reference, options } => self.referred_page(&reference, options, reads).await,
@@ -268,13 +278,13 @@ impl Service {
                 self.balance(account, read, seen, within(within_ms)).await.map(ReplyBody::Balance)
             }
             CallBody::WholeBalance { account, read, seen, within_ms } => {
-                self.whole_balance(account, read, seen, within(within_ms)).await
+                self.whole_balance(account, read, seen, within(within_ms), None).await
             }
             CallBody::Holds { account } => self.holds(account).await,
             CallBody::HoldPage { account, after, count, seen } => {
-                self.hold_page(account, after, count, seen, &Reads::All).await
+                self.hold_page(account, after, count, seen, &Reads::All, None).await
             }
-            CallBody::Debts { float, after, count, seen } => self.debts(float, after, count, seen).await,
+            CallBody::Debts { float, after, count, seen } => self.debts(float, after, count, seen, None).await,
 
             CallBody::Settle { within_ms } => {
                 self.check_ready().await?;

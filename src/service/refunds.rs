@@ -16,7 +16,6 @@ use super::preparing::{AwaitedSettlement, SETTLED_WITHIN};
 use super::{Service, WITHIN_MAX, stopped};
 use crate::actors::index::Statements;
 use crate::actors::message::{ReadReplacements, Recall};
-use crate::ledger::home::PATIENCE_MS;
 use crate::ledger::{Deadline, Described, Found, LEVEL_WITH_REFUNDS_ELSEWHERE, Leg, Verdict};
 use crate::store::index::{PossiblePayer, Question, Replacements, SaleQuery};
 use crate::types::{AccountId, Amount};
@@ -78,10 +77,8 @@ impl Service {
         let Some(until) = self.first_deadline_of_unknown(legs).await? else { return Ok(None) };
         let left = Duration::from_millis(until.0.saturating_sub(self.ports.steady.now().0));
         if legs.iter().any(|leg| leg.manner.is_alone) {
-            // Waits briefly, and leaves half of the time for the decision. If the settlement fails, the Ledger decides
-            // by what it knows, and its refusal is final (A2).
-            let within = Duration::from_millis(PATIENCE_MS).min(left / 2);
-            return Ok((!self.is_cut_off().await?).then_some(AwaitedSettlement { within, optional_from: Deadline(0) }));
+            // If the settlement fails, the Ledger decides by what it knows, and its refusal is final (A2).
+            return self.short_settlement().await;
         }
         let within = match until {
             Deadline::NEVER => SETTLED_WITHIN,

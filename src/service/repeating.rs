@@ -54,7 +54,9 @@ impl ClientConnection {
             }
             let order = match service.prepare(&index, order, version).await? {
                 Prepared::Ready(order) => order,
-                Prepared::AwaitsSettlement(order, settlement) => service.settle_for(&index, order, settlement).await?,
+                Prepared::AwaitsSettlement(order, settlement) => {
+                    service.settle_for(&index, order, settlement, None).await?
+                }
                 Prepared::TurnedAway { .. } => {
                     return Err(failure(FailureCode::Store, "This node cannot write to its store."));
                 }

@@ -41,11 +41,11 @@ pub use amount::{Amount, AmountError};
 pub use ballot::{Ballot, CollectionNumber, Epoch, Height, Incarnation, Seq};
 pub use hash::{Hash, HashError, Hasher};
 pub(crate) use names::packed::{NamePacker, PackedName};
-pub(crate) use names::unreachable_text;
 pub use names::{
     ACCOUNT_NAME_BYTES_MAX, AccountId, ClientName, NODE_NAME_BYTES_MAX, NameError, NodeId, PART_NAME_BYTES_MAX,
     nodes_text,
 };
+pub(crate) use names::{unreachable_text, unresponsive_text};
 #[doc(hidden)]
 pub use pattern::AccountPattern;
 #[doc(hidden)]

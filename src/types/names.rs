@@ -313,12 +313,21 @@ pub fn nodes_text<'a>(nodes: impl IntoIterator<Item = &'a NodeId>) -> String {
     nodes.into_iter().map(NodeId::as_str).collect::<Vec<_>>().join(", ")
 }
 
-/// Returns a clause about sites that did not respond: `C is unreachable`, or `A, B and C are unreachable`.
+/// Returns a clause about sites without a connection: `C is unreachable`, or `A, B and C are unreachable`.
 pub(crate) fn unreachable_text<'a>(sites: impl IntoIterator<Item = &'a NodeId>) -> String {
     let sites = nodes_text(sites);
     match sites.rsplit_once(", ") {
         Some((others, last)) => format!("{others} and {last} are unreachable"),
         None => format!("{sites} is unreachable"),
+    }
+}
+
+/// Returns a clause about sites that may only be slow: `A, B and C did not respond in time`.
+pub(crate) fn unresponsive_text<'a>(sites: impl IntoIterator<Item = &'a NodeId>) -> String {
+    let sites = nodes_text(sites);
+    match sites.rsplit_once(", ") {
+        Some((others, last)) => format!("{others} and {last} did not respond in time"),
+        None => format!("{sites} did not respond in time"),
     }
 }
 

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
+use tokio::time::Instant;
 
 use super::client::{CallBody, CallLeg, ReferOptions, ReplyBody, TransferOutcome};
 use crate::ledger::Fork;
@@ -34,6 +35,9 @@ pub struct CallFrame {
     /// legs for a permission or for the format level (Q5). Nodes up to release 0.10.0 ignore it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) followed_by: Option<Arc<[CallLeg]>>,
+    /// The arrival of the till's request that has caused this call (A10). Only a shortcut carries it.
+    #[serde(skip)]
+    pub(crate) budget_from: Option<Instant>,
 }
 
 /// A [`Reply`](super::client::Reply) with all its fields.
@@ -79,7 +83,7 @@ enum ReferBody {
 impl CallFrame {
     /// Creates a call.
     pub fn new(tag: u64, ask: CallBody, units_known: Option<u8>) -> Self {
-        Self { tag, ask, units_known, repeated_ms: None, repeats_refill: false, followed_by: None }
+        Self { tag, ask, units_known, repeated_ms: None, repeats_refill: false, followed_by: None, budget_from: None }
     }
 
     /// Reads the call in a frame, whose content is not trusted.

@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 use super::remarks::waiting_text;
 use super::status::{State, Status};
 use super::wall_clock_ms;
-use crate::types::{NodeId, nodes_text};
+use crate::types::{NodeId, nodes_text, unresponsive_text};
 
 const HOUR_MS: u64 = 3_600_000;
 const DAY_MS: u64 = 24 * HOUR_MS;
@@ -34,6 +34,9 @@ pub struct Gaps {
     /// The shops that have sales to replay. The answering node may be one of them.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) replaying: BTreeSet<NodeId>,
+    /// The connected sites that did not respond in time to a till's read. Only a client finds these.
+    #[serde(skip)]
+    pub(crate) slow: BTreeSet<NodeId>,
     /// The node reaches no majority, so no block settles its own entries either.
     pub is_cut_off: bool,
     /// The node knows that it lacks blocks, or has not caught up since its start.
@@ -50,7 +53,7 @@ impl Gaps {
         let is_cut_off = !unlinked.is_empty() && !status.are_a_majority(peers_up.iter().chain([node]));
         let is_behind = *behind > 0 || *state != State::Ready;
         let not_heard = unlinked.iter().chain(&waiting).chain(&replaying).copied().collect();
-        let gaps = Self { not_heard, waiting, replaying, is_cut_off, is_behind };
+        let gaps = Self { not_heard, waiting, replaying, slow: BTreeSet::new(), is_cut_off, is_behind };
         (gaps != Self::default()).then_some(gaps)
     }
 
@@ -80,9 +83,12 @@ impl Gaps {
     /// Returns a sentence for people about the answer of this node.
     pub fn text(&self, node: NodeId) -> String {
         let mut clauses = Vec::new();
-        let unlinked = &(&self.not_heard - &self.waiting) - &self.replaying;
+        let unlinked = &(&(&self.not_heard - &self.waiting) - &self.replaying) - &self.slow;
         if !unlinked.is_empty() || self.is_behind || self.not_heard.is_empty() {
             clauses.push(self.text_about_links(node, &unlinked));
+        }
+        if !self.slow.is_empty() {
+            clauses.push(format!("{}, so the newest entries made there may be missing", unresponsive_text(&self.slow)));
         }
         if !self.waiting.is_empty() {
             clauses.push(format!("{}, and are not settled", waiting_text(&self.waiting)));

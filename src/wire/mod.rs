@@ -32,6 +32,7 @@ mod leg;
 pub(crate) mod lists;
 pub(crate) mod members;
 mod outcome;
+pub(crate) mod reach;
 mod recall;
 mod released;
 pub(crate) mod remarks;

@@ -78,6 +78,11 @@ impl CallBody {
     pub(crate) fn takes_shortcut(&self) -> bool {
         matches!(self, Self::TraceHold { .. } | Self::ReferPage { .. })
     }
+
+    /// Returns true for the further questions that take the shortcut for a till, because the node needs its budget.
+    pub(crate) fn needs_budget(&self) -> bool {
+        matches!(self, Self::WholeBalance { .. } | Self::HoldPage { .. } | Self::Debts { .. })
+    }
 }
 
 /// The node's end of a shortcut.

@@ -278,15 +278,17 @@ impl NodeConnection {
         until: Instant,
         ask: CallBody,
     ) -> Result<ReplyBody, Arc<NodeError>> {
-        let shortcut = if ask.takes_shortcut() { self.shortcut(client, until).await } else { None };
+        let budget_from = client.attempt.budget_at(self.node()).map(|budget| budget.arrived);
+        let takes_shortcut = ask.takes_shortcut() || budget_from.is_some() && ask.needs_budget();
+        let shortcut = if takes_shortcut { self.shortcut(client, until).await } else { None };
         let Some(shortcut) = shortcut else { return self.ask_with_amounts(until, client.parsed_with(), |_| ask).await };
 
         // The call is in the table like any other, so that giving it up marks the connection as busy.
         let began = Instant::now();
         let _timer = DelayTimer::start(Delay::Site(self.node()));
         let (tag, answered) = self.calls.wait_for_one()?;
-        let reply =
-            shortcut.send(self.call(tag.number(), ask, client.parsed_with())).ok_or_else(|| self.last_error())?;
+        let call = CallFrame { budget_from, ..self.call(tag.number(), ask, client.parsed_with()) };
+        let reply = shortcut.send(call).ok_or_else(|| self.last_error())?;
         let DirectReply { answer, failure, further_units, .. } = match timeout_at(until, reply).await {
             Ok(reply) => reply.map_err(|_| self.last_error())?,
             Err(_) => return Err(self.give_up(began)),
@@ -310,6 +312,7 @@ impl NodeConnection {
             repeated_ms: client.attempt.repeated_ms,
             repeats_refill: client.attempt.repeats_refill,
             followed_by: client.attempt.followed_by.clone(),
+            budget_from: client.attempt.budget_at(self.node()).map(|budget| budget.arrived),
             ..self.call(tag, ask(within(until)), client.parsed_with())
         };
         let Some(shortcut) = self.shortcut(client, until).await else {

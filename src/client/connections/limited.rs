@@ -41,7 +41,10 @@ pub(super) fn about_itself(site: NodeId, mut reply: ReplyBody) -> ReplyBody {
 impl Client {
     /// Records a height that a node has reported. A false one would make all other nodes seem behind for ever.
     pub(in crate::client) fn record_height_of(&self, node: NodeId, height: Height) {
-        if height > self.seen() && self.directory.believes(node) {
+        // The heights of other sites are not returned to a till, whose reads would otherwise wait for those blocks.
+        let is_returned = self.attempt.own_site().is_none_or(|site| site == node);
+        let may_be_new = height > self.seen() || self.attempt.seen_by_till.is_some();
+        if is_returned && may_be_new && self.directory.believes(node) {
             self.record_height(height);
         }
     }

@@ -81,7 +81,7 @@ impl Client {
         self.unit(deadline).await?;
         let known = &self.directory.units;
         if !known.is_recent()
-            && let Some(connection) = self.directory.live(None)
+            && let Some(connection) = self.directory.live(self.attempt.own_site())
         {
             // Any reply brings the units that are new.
             connection.ask_best_effort(greeting(None), deadline.min(NEW_UNITS_WITHIN)).await;

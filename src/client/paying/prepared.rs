@@ -151,13 +151,16 @@ impl<L> Order<L> {
 
 impl Order {
     pub(crate) async fn prepare(&self, client: &Client) -> PreparedLeg<'_> {
-        let (client, delivery) = self.begin(client);
+        let (mut client, delivery) = self.begin(client);
+        client.attempt.budget.take_if(|budget| !self.legs.is_local_to(budget.site));
         client.follow_test_clock(delivery.left()).await;
         let span = order_span(self.legs.details.reference.as_deref());
 
         let mut leg = Cow::Borrowed(&self.legs);
         if client.may_expand(std::slice::from_ref(&self.legs)) {
             client.expand(std::slice::from_mut(leg.to_mut()), &[], delivery).instrument(span.clone()).await;
+            // The search may have found the hold, or an earlier attempt, at another site.
+            client.attempt.budget.take_if(|budget| !leg.is_local_to(budget.site));
         }
 
         #[cfg(feature = "http")]

@@ -128,6 +128,8 @@ pub struct Receipt {
     pub obstacle: Option<Obstacle>,
     /// The shops whose payments are held back by their daily limits, if that may have caused the refusal.
     pub waiting: BTreeSet<NodeId>,
+    /// The connected sites among those that a refusal has not heard.
+    pub(crate) slow: BTreeSet<NodeId>,
     /// After a new [expiry date](crate::client::Order::expire), the sweeps of the account that have not been refunded,
     /// newest first. Empty if the client may not read the account.
     pub swept: Vec<Sweep>,
@@ -213,6 +215,7 @@ impl Receipt {
             left_behind: None,
             obstacle: None,
             waiting: BTreeSet::new(),
+            slow: BTreeSet::new(),
             swept: Vec::new(),
             is_payment: true,
             lacks_refunds: id.is_some(),
@@ -251,6 +254,7 @@ impl Receipt {
         self.not_heard = facts.not_heard;
         self.obstacle = facts.obstacle;
         self.waiting = facts.waiting;
+        self.slow = facts.slow;
     }
 
     /// Adds the requested id, unless the receipt is about an earlier payment or nothing was approved.

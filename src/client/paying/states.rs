@@ -267,7 +267,7 @@ impl Client {
         }
         let height = approval.height.unwrap_or_default();
         let sites = Vec::from_iter(sites);
-        let until = self.directory.reach_shops(&sites, Instant::now() + SITE_WITHIN).await;
+        let until = self.reach_shops(&sites, Instant::now() + SITE_WITHIN).await;
         let check = |site| self.check_height(site, height, until);
         let mut offline = BTreeSet::new();
         let take = |site, status: Status| {

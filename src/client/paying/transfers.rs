@@ -30,9 +30,11 @@ use crate::client::connections::calls::BatchResult;
 use crate::client::connections::connection::NodeConnection;
 use crate::client::error::{ClientError, NodeError, Outcome, Unknown, Why};
 use crate::client::{Client, Transfer, millis, moment_after};
+use crate::ledger::home::WAIT_MS_MAX;
 use crate::ledger::{Deadline, Wait};
 use crate::types::{Height, NodeId, TransferId};
 use crate::wire::client::{CLIENT_PROTOCOL_NEWEST, FailureCode, KEEPS_DEADLINES};
+use crate::wire::reach::{Awaited, Budget};
 use crate::wire::version::DECIDES_AT_ONCE;
 pub(crate) use orders::AccountRequest;
 pub(in crate::client) use orders::{Cancelling, ClientOrder, LegRequest, NO_METADATA, Terms};
@@ -58,6 +60,9 @@ const NOT_READY: &str = "it is not ready yet, so it has not accepted this attemp
 
 /// Time after the deadline in which a home may answer that a request is approved, but not settled.
 const UNSETTLED_ANSWER_WITHIN: Duration = Duration::from_millis(50);
+
+/// Time limit for a till's call to its own site. A pause before a second call could delay the decision's arrival.
+const TILL_TRY_WITHIN: Duration = Duration::from_millis(WAIT_MS_MAX + 1_000);
 
 /// The requests for one home.
 struct RequestQueue<'a, T> {
@@ -192,6 +197,17 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         }
     }
 
+    /// Returns the budget of a till's request, if its own site decides it.
+    fn budget(&self) -> Option<&'a Budget> {
+        let budget = self.client.attempt.budget.as_ref()?;
+        (budget.site == self.home || budget.site == self.client.directory.serving_node(self.home)).then_some(budget)
+    }
+
+    /// Returns true if an approved request should still wait for its block.
+    fn awaits_block(&self) -> bool {
+        self.wait == Wait::Settled && self.budget().is_none_or(|budget| budget.allows(Awaited::Block))
+    }
+
     fn is_group(&self) -> bool {
         self.orders.first().is_some_and(T::is_together)
     }
@@ -225,7 +241,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         if !self.waiting.is_empty() || self.needs_clock_check {
             Box::pin(self.send_and_retry()).await;
         }
-        if self.wait == Wait::Settled && self.reported > self.client.seen() {
+        if self.wait == Wait::Settled && self.reported > self.client.seen() && self.budget().is_none() {
             self.client.confirm_height(self.reported).await;
         }
         self.finish()
@@ -340,8 +356,9 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
     ) -> impl Future<Output = (Vec<usize>, BatchResult)> + use<'a, T> {
         self.is_enforced = self.wants_enforcement && connection.protocol_version() >= KEEPS_DEADLINES;
         let orders: Vec<T> = chunk.iter().map(|index| self.orders[*index]).collect();
-        let attempt_until =
-            self.asking_ends_at().min(Instant::now() + connection.attempt_limit(self.client.options.try_within));
+        let try_within = if self.budget().is_some() { TILL_TRY_WITHIN } else { self.client.options.try_within };
+        let attempt_until = self.asking_ends_at().min(Instant::now() + connection.attempt_limit(try_within));
+
         let wait = self.wait;
         let until = self.until;
         let is_enforced = self.is_enforced;
@@ -380,7 +397,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
             .get_or_insert_with(|| self.client.delays())
             .next()
             .unwrap_or(self.client.options.retry_delay_max);
-        self.resume = Instant::now() + delay;
+        self.resume = self.client.attempt.limit_to_budget(Instant::now() + delay);
     }
 
     /// Stops sending because of an error that a retry does not resolve.

@@ -11,16 +11,14 @@ use futures_util::future::join_all;
 use tokio::time::{Instant, timeout};
 
 use super::asking::is_too_old;
+use super::in_time::SITES_WITHIN;
 use crate::client::{Client, ClientError, FromNode, Hold, HoldPage, NodeError, ReadLevel, WholeBalance, millis};
 use crate::ledger::PartBalance;
 use crate::types::{AccountId, Height, NodeId, TransferId};
 use crate::wire::client::{CallBody, FailureCode, ReplyBody};
 
-/// Time limit for the other sites. Without their answers, the chain counts.
-const SITES_WITHIN: Duration = Duration::from_secs(1);
-
 /// Maximum number of times that the sites are asked again because their answers are from different chains.
-const REPETITIONS_MAX: usize = 8;
+pub(super) const REPETITIONS_MAX: usize = 8;
 
 /// The latest balance that each node has reported.
 struct SiteBalances {
@@ -41,19 +39,9 @@ impl SiteBalances {
             } else if client.directory.believes(node) {
                 self.others.insert(node, balance);
             } else {
-                self.others.insert(node, self.only_own_part(node, &balance));
+                self.others.insert(node, only_own_part(&self.first, node, &balance));
             }
         }
-    }
-
-    /// Returns the first answer, with the unsettled entries that a limited site reports of its own part (T4).
-    fn only_own_part(&self, site: NodeId, answer: &WholeBalance) -> WholeBalance {
-        let mut balance = self.first.told.clone();
-        for part in balance.parts.iter_mut().filter(|part| part.site == site) {
-            let settled = |part: &PartBalance| (part.account, part.site, part.settled, part.watermark);
-            *part = answer.parts.iter().find(|own| settled(own) == settled(part)).copied().unwrap_or(*part);
-        }
-        balance
     }
 
     fn combine(&self) -> WholeBalance {
@@ -176,7 +164,7 @@ impl Client {
 
     /// Returns the sites to ask for remote parts that no block has yet (A3): the client's own site, whose last sale
     /// must count, and all its given nodes if `node` misses a peer, without which no block may be made.
-    fn sites_with_new_parts(&self, node: NodeId, peers_up: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
+    pub(super) fn sites_with_new_parts(&self, node: NodeId, peers_up: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
         match self.misses_a_site(node, peers_up) {
             true => self.given_nodes(),
             false => self.directory.first_given_node().into_iter().collect(),
@@ -254,13 +242,13 @@ impl Client {
     }
 
     /// Asks these sites at the same time, and returns the answers that come soon.
-    async fn ask_sites(
+    pub(super) async fn ask_sites(
         &self,
         sites: BTreeSet<NodeId>,
         deadline: Duration,
         ask: impl Fn(NodeId, Duration) -> CallBody,
     ) -> Vec<(NodeId, ReplyBody)> {
-        let within = deadline.min(SITES_WITHIN);
+        let within = self.sites_within(deadline);
         let ask = &ask;
         let answer_of = |site| timeout(within, self.ask(Some(site), false, within, move |left| ask(site, left)));
         let answers = sites.into_iter().map(answer_of);
@@ -271,4 +259,14 @@ impl Client {
 /// Returns the time for which the home is asked alone. The client's own site keeps at least half of the deadline.
 fn head_start_within(deadline: Duration) -> Duration {
     SITES_WITHIN.min(deadline / 2)
+}
+
+/// Returns the first answer, with the unsettled entries that a limited site reports of its own part (T4).
+pub(super) fn only_own_part(first: &WholeBalance, site: NodeId, answer: &WholeBalance) -> WholeBalance {
+    let mut balance = first.clone();
+    for part in balance.parts.iter_mut().filter(|part| part.site == site) {
+        let settled = |part: &PartBalance| (part.account, part.site, part.settled, part.watermark);
+        *part = answer.parts.iter().find(|own| settled(own) == settled(part)).copied().unwrap_or(*part);
+    }
+    balance
 }

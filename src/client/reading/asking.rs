@@ -83,7 +83,7 @@ impl Client {
                 }
                 let response = ask(node).await;
                 let resume = Instant::now() + delays.next().unwrap_or(self.options.retry_delay_max);
-                (node, response, resume, delays)
+                (node, response, self.attempt.limit_to_budget(resume), delays)
             }
         };
         let nodes: Vec<NodeId> = nodes.collect();
@@ -174,8 +174,13 @@ impl Client {
         until: Instant,
         ask: CallBody,
     ) -> Result<ReplyBody, Missed> {
-        let until = self.directory.reach_shops(&[node], self.attempt.limit(until)).await;
+        let until = self.reach_shops(&[node], self.attempt.limit(until)).await;
         self.try_for(node, until, Instant::now() + self.options.try_within, ask).await
+    }
+
+    /// Connects with shops that only dial out, and returns the new time limit of the step. A budget is never extended.
+    pub(in crate::client) async fn reach_shops(&self, sites: &[NodeId], until: Instant) -> Instant {
+        if self.attempt.budget.is_some() { until } else { self.directory.reach_shops(sites, until).await }
     }
 
     /// Asks `node` once, with the time limit `end` for this attempt.
@@ -191,7 +196,12 @@ impl Client {
             return Err((ClientError::Late(Arc::new(NodeError::Silent { node })), Retry::Never));
         }
 
-        let result = self.connect_and_ask(node, self.attempt.limit(until), end, ask).await;
+        let until = self.attempt.limit(until);
+        let result = match &self.attempt.budget {
+            Some(budget) => self.ask_in_budget(budget, node, until, end, ask).await,
+            None => self.connect_and_ask(node, until, end, ask).await,
+        };
+
         self.attempt.record_response(node, result.as_ref().err().map(|(error, _)| error));
         if result.is_ok() {
             self.stalled.remove(node);
@@ -199,7 +209,7 @@ impl Client {
         result
     }
 
-    async fn connect_and_ask(
+    pub(super) async fn connect_and_ask(
         &self,
         node: NodeId,
         until: Instant,
@@ -240,6 +250,10 @@ impl Client {
         try_within: Duration,
         ask: impl Fn(Duration) -> CallBody,
     ) -> Result<(NodeId, ReplyBody), ClientError> {
+        if let Some(site) = self.attempt.own_site() {
+            return self.ask_for_till(site, node, may_ask_others, ask(deadline), deadline).await;
+        }
+
         let until = self.attempt.limit(moment_after(Instant::now(), deadline));
         let mut delays = self.delays();
         let mut wanted = node;

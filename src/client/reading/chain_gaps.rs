@@ -10,6 +10,9 @@ use crate::client::{
 use crate::types::{AccountId, NodeId};
 use crate::wire::client::{CallBody, ReplyBody};
 
+/// A balance, and the reasons why it may lack payments.
+pub(crate) type BalanceWithGaps = (FromNode<WholeBalance>, Option<FromNode<Gaps>>);
+
 impl Client {
     /// Returns why the chain of a node that has just answered may lack blocks. Without a `node`, asks one that can
     /// settle, if there is any.
@@ -33,11 +36,23 @@ impl Client {
         account: AccountId,
         read: ReadLevel,
         within: Duration,
-    ) -> Result<(FromNode<WholeBalance>, Option<FromNode<Gaps>>), ClientError> {
+    ) -> Result<BalanceWithGaps, ClientError> {
+        if let Some(budget) = &self.attempt.budget {
+            return self.till_balance(budget, account, read, within).await;
+        }
+
         let (balance, misses_a_site) = self.read_whole_balance(account, read, within).await?;
         // A fresh read lists the unreachable sites itself.
         let may_have_gaps = read == ReadLevel::Settled || read == ReadLevel::Local && misses_a_site;
-        let gaps = if may_have_gaps { self.settled_gaps(balance.node).await } else { None };
+        let mut gaps = if may_have_gaps { self.settled_gaps(balance.node).await } else { None };
+
+        // A till that reaches its own site must not be told that this site is unreachable.
+        if let Some(till) = self.known_till()
+            && gaps.as_ref().is_some_and(|gaps| gaps.not_heard.contains(&till.site))
+            && self.directory.live(Some(till.site)).is_some()
+        {
+            gaps = self.settled_gaps(till.site).await.or(gaps);
+        }
         Ok((balance, gaps))
     }
 

@@ -359,10 +359,11 @@ impl Client {
     async fn ask_undecided_again(&self, id: TransferId, found: &mut BTreeMap<AccountId, Found>) {
         for undecided in found.values_mut().filter(|found| found.verdict == Verdict::Pending) {
             let home = undecided.from.home();
-            let soon = Instant::now() + REMAINING_NODES_WITHIN;
-            if let Ok(connection) = self.directory.connection(Some(home), soon).await
+            let soon = self.attempt.limit_to_budget(Instant::now() + REMAINING_NODES_WITHIN);
+            if self.attempt.may_ask(home)
+                && let Ok(connection) = self.directory.connection(Some(home), soon).await
                 && let Some(ReplyBody::Traces { traces, .. }) =
-                    connection.ask_best_effort(CallBody::Trace { id }, REMAINING_NODES_WITHIN).await
+                    connection.ask_best_effort(CallBody::Trace { id }, soon - Instant::now()).await
                 && let Some(now) = traces.into_iter().find(|now| now.from == undecided.from)
             {
                 *undecided = now;

@@ -58,13 +58,18 @@ impl Client {
     /// Asks the voters and the given nodes for their heights, in a third of `deadline` at most.
     /// No later answer is from a shorter chain.
     pub(crate) async fn learn_heights(&self, deadline: Duration) -> Heights {
+        // All pages of a till come from the chain of its own site.
+        if self.attempt.budget.is_some() { Heights::default() } else { self.read_heights(deadline).await }
+    }
+
+    async fn read_heights(&self, deadline: Duration) -> Heights {
         let until = Instant::now() + HEIGHTS_WITHIN.min(deadline / 3);
         let mut heights = Heights::default();
         let nodes = self.nodes(deadline / 3).await.map(|_| self.directory.central_nodes()).unwrap_or_default();
         let ask = |node| self.try_once(node, until, CallBody::Status);
         let take = |node, response| {
             let ReplyBody::Status(status) = response else { return Err(self.unexpected_response(node, "its status")) };
-            self.record_height(status.height);
+            self.record_height_of(node, status.height);
             heights.0.insert(status.node, status);
             Ok(if heights.is_of_majority() || heights.is_closed() {
                 MoreAnswers::Optional
@@ -79,6 +84,7 @@ impl Client {
     /// Returns true if the bank certainly has no block of this height. A position from before a restore, or from
     /// another bank, may name one.
     pub(crate) async fn lacks_block(&self, height: Height, deadline: Duration) -> bool {
-        height > self.seen() && self.learn_heights(deadline).await.excludes(height)
+        let known = self.attempt.budget.as_ref().map_or(self.seen(), |budget| budget.signal.now().height);
+        height > known && self.read_heights(deadline).await.excludes(height)
     }
 }

@@ -68,8 +68,8 @@ impl Client {
         deadline: Duration,
     ) -> Result<FromNode<AccountsPage>, ClientError> {
         let until = moment_after(Instant::now(), deadline);
-        let may_be_behind =
-            query.after.is_some() && query.seen == Height(0) && !self.learn_heights(deadline).await.is_of_majority();
+        let may_follow_other_chain = query.after.is_some() && query.seen == Height(0) && self.attempt.budget.is_none();
+        let may_be_behind = may_follow_other_chain && !self.learn_heights(deadline).await.is_of_majority();
         let ask = || CallBody::Accounts(AccountsQuery { seen: self.seen().max(query.seen), ..query.clone() });
         match self.ask_for_list(ask, query.seen, until).await? {
             FromNode { node, told: ReplyBody::Accounts(page) } if page.next.is_none() || page.next > query.after => {

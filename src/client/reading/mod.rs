@@ -23,7 +23,10 @@ mod chain_gaps;
 #[cfg(feature = "cli")]
 pub(super) mod clearing;
 mod heights;
+mod in_time;
 #[cfg(feature = "cli")]
 pub(super) mod journal;
 mod older_nodes;
 pub(super) mod pages;
+#[cfg(feature = "cli")]
+mod till_balance;

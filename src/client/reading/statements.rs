@@ -215,13 +215,14 @@ impl Client {
                     // Another node may know an account that this one has not heard of yet.
                     _ if matches!(error, ClientError::Failed(_)) && Some(*node) == home => return Err(error),
                     _ if matches!(error, ClientError::Failed(_)) => permanent_error = Some(error),
+                    _ if !self.attempt.may_ask(*node) => permanent_error = permanent_error.or(Some(error)),
                     _ => temporary_error = Some(error),
                 }
             }
             let resume = Instant::now() + delays.next().unwrap_or(self.options.retry_delay_max);
             match (temporary_error, permanent_error) {
                 (Some(error), _) if resume >= self.attempt.limit(until) => return Err(error),
-                (Some(_), _) => sleep_until(resume).await,
+                (Some(_), _) => sleep_until(self.attempt.limit_to_budget(resume)).await,
                 (None, Some(error)) => return Err(error),
                 // The bank has no nodes.
                 (None, None) => return Err(ClientError::Late(Arc::new(NodeError::Nobody { failed: Vec::new() }))),

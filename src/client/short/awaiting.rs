@@ -12,6 +12,7 @@ use crate::client::{Client, ClientError, Delivery, OrderError, Payer, ReadLevel,
 use crate::ledger::home::PATIENCE_MS;
 use crate::types::{Height, NodeId};
 use crate::wire::client::{CallBody, ReferOptions};
+use crate::wire::reach::Awaited;
 
 impl Client {
     /// Waits until `site` knows a sale that another site has approved.
@@ -28,7 +29,11 @@ impl Client {
     ) -> Result<(), OrderError> {
         // The refund itself needs the rest of the time.
         let within = delivery.left() * 3 / 4;
-        let until = Instant::now() + if is_alone { within.min(Duration::from_millis(PATIENCE_MS)) } else { within };
+        let until = match self.attempt.budget_at(site) {
+            Some(budget) => budget.end().min(Instant::now() + within),
+            None if is_alone => Instant::now() + within.min(Duration::from_millis(PATIENCE_MS)),
+            None => Instant::now() + within,
+        };
         let mut delays = self.delays();
 
         while !self.knows_sale(site, sale, delivery.left() / 2).await? {
@@ -46,7 +51,7 @@ impl Client {
                 let read = CallBody::WholeBalance { account, read: ReadLevel::Fresh, seen: Height(0), within_ms };
                 drop(self.try_once(site, delivery.until, read).await);
             }
-            sleep(delays.next().unwrap_or_default().min(left)).await;
+            sleep(delays.next().unwrap_or_default().min(until.saturating_duration_since(Instant::now()))).await;
         }
         Ok(())
     }
@@ -69,6 +74,9 @@ impl Client {
     }
 
     async fn is_offline(&self, site: NodeId) -> bool {
+        if let Some(budget) = self.attempt.budget_at(site) {
+            return !budget.allows(Awaited::Block);
+        }
         self.survey_of([site].into_iter()).await.is_outvoted(site, self.directory.homes().len())
     }
 }

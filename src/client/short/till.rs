@@ -71,8 +71,30 @@ impl Till {
 }
 
 impl OneLeg {
+    /// Returns true if the till of this site leaves the leg to that site alone. Any other leg must wait for the sites
+    /// that it needs, and so has no budget (A10).
+    pub(in crate::client) fn is_local_to(&self, site: NodeId) -> bool {
+        let is_here = |payer: AccountId| !payer.is_remote_part() || payer.home() == site && self.manner.is_alone;
+        !self.declines_alone
+            && self.price != Price::FillTo
+            && self.site.is_none_or(|named| named == site)
+            && self.from.iter().all(is_here)
+    }
+
     /// Returns false for a hold and for the end of a hold, whose payee a till never changes.
     fn is_plain_payment(&self) -> bool {
         !self.kind.is_hold() && self.details.from_hold.is_none()
+    }
+}
+
+#[cfg(feature = "http")]
+impl crate::client::AccountChange {
+    /// Like [`OneLeg::is_local_to`]. Any site sets a state or an expiry date, but only the home opens and refills.
+    pub(crate) fn is_local_to(&self, site: NodeId) -> bool {
+        use crate::ledger::{AccountState, Schedule};
+
+        let needs_home = self.opens || self.schedule.as_ref().is_some_and(|new| !matches!(new, Schedule::End(_)));
+        let can_decide = self.account.home() == site || !needs_home && self.account.at(site).is_ok();
+        can_decide && self.state != Some(AccountState::Closed) && self.site.is_none_or(|named| named == site)
     }
 }

@@ -31,6 +31,10 @@ pub(crate) struct SiteStatement {
 impl Client {
     /// Returns the node at the first given address, or any other one if that does not respond.
     pub(in crate::client) async fn own_site(&self, within: Duration) -> Result<NodeId, ClientError> {
+        if let Some(site) = self.attempt.own_site() {
+            return Ok(site);
+        }
+
         let until = moment_after(Instant::now(), within);
         if let Some(node) = self.directory.first_given(moment_after(Instant::now(), within / 2)).await {
             return Ok(node);
@@ -46,6 +50,10 @@ impl Client {
         ask: impl Fn() -> CallBody,
         within: Duration,
     ) -> Result<FromNode<ReplyBody>, ClientError> {
+        if let Some(site) = self.attempt.own_site() {
+            return self.ask_own_chain(site, first, ask(), within).await;
+        }
+
         let ask = &ask;
         let until = moment_after(Instant::now(), within);
         tokio::select! {

@@ -102,7 +102,8 @@ impl Client {
             return Ok(());
         }
         // The node may have been added since this client connected.
-        let found = self.directory.connection(Some(node), moment_after(Instant::now(), within)).await;
+        let until = self.attempt.limit_to_budget(moment_after(Instant::now(), within));
+        let found = self.directory.connection(Some(node), until).await;
         match found.map_err(|missing| ClientError::of(missing.error)) {
             Err(unknown @ ClientError::UnknownNode(_)) => Err(unknown),
             _ => Ok(()),

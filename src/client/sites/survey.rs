@@ -268,6 +268,10 @@ impl Client {
     /// Returns a node that can decide now, for a request that any node takes. Prefers a voter, or else a node
     /// that is connected.
     pub(in crate::client) async fn able_node(&self, deadline: Duration) -> Option<NodeId> {
+        if let Some(site) = self.attempt.own_site() {
+            return Some(site);
+        }
+
         let patience = self.patience(deadline);
         let connection = self.directory.connection(None, Instant::now() + patience).await.ok()?;
         let voters = self.directory.voters();
@@ -344,7 +348,7 @@ impl Client {
         }
         let calling = Instant::now();
         let needed = needed.clone().unwrap_or_else(|| self.directory.homes().into_keys().collect());
-        self.directory.reach_shops(&needed, calling + *patience).await;
+        self.reach_shops(&needed, calling + *patience).await;
         began + calling.elapsed()
     }
 

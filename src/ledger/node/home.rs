@@ -115,7 +115,7 @@ pub(crate) use own_entry::is_of_home;
 use parts::{Drain, EarlyLacks};
 pub use parts::{LACKS_MAX, Lack};
 #[cfg(feature = "client")]
-pub(crate) use paying::conclude::PATIENCE_MS;
+pub(crate) use paying::patience::{BUDGET_MS, PATIENCE_MS, WAIT_MS_MAX, waiting_ms_max};
 use paying::pending::PendingOrders;
 pub use paying::tracing::Tracing;
 use references::{Claims, References};

@@ -89,6 +89,8 @@ pub struct Leg {
     pub sale: Option<Box<CardSale>>,
     /// True if a hold's entries of 0 get no reference, because a node of the bank may take it for a payment's (L15).
     pub omits_references_of_zeros: bool,
+    /// The time from which the budget of a till's request counts, if that has reached the node earlier (A10).
+    pub arrived: Option<Deadline>,
 }
 
 impl From<Described> for Leg {
@@ -108,6 +110,7 @@ impl From<Described> for Leg {
             key_questions: Vec::new(),
             sale: None,
             omits_references_of_zeros: false,
+            arrived: None,
         }
     }
 }

@@ -114,6 +114,9 @@ pub struct Split {
     /// The sites whose waiting entries may have caused a refusal (T7).
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub waiting: BTreeSet<NodeId>,
+    /// The connected sites among those that a refusal has not heard.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub slow: BTreeSet<NodeId>,
     /// The payers and then the payees, if the leg has asked for them (Q6).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub accounts: Vec<ReceiptAccount>,

@@ -188,7 +188,17 @@ impl WholeBalance {
     pub fn with_answers(&self, others: &[Self]) -> Self {
         let chains = others.iter().filter(|other| self.continues(other));
         let chain = chains.max_by_key(|other| other.height).unwrap_or(self);
+        self.on_chain(chain, others)
+    }
 
+    /// Like [`WholeBalance::with_answers`], but keeps the chain of this answer even if another one is longer (A10).
+    #[cfg(feature = "cli")]
+    pub(crate) fn with_logs_of(&self, others: &[Self]) -> Self {
+        self.on_chain(self, others)
+    }
+
+    /// Adds the logs in all answers to the chain in one of them.
+    fn on_chain(&self, chain: &Self, others: &[Self]) -> Self {
         let mut parts = chain.parts.clone();
         let is_usable = |answer: &&Self| answer.continues(chain) || answer.has_balances_of(chain);
         for answer in once(self).chain(others).filter(is_usable) {

@@ -9,7 +9,7 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use crate::client::{Outcome, Receipt, Refusal};
 use crate::ledger::{AccountState, Cause, Obstacle, Reason, ReceiptAccount};
-use crate::types::{AccountId, Amount, Unit, unreachable_text};
+use crate::types::{AccountId, Amount, Unit, unreachable_text, unresponsive_text};
 use crate::wire::remarks::waiting_text;
 
 /// The last second of the year 9999. Later times cannot be formatted.
@@ -101,7 +101,10 @@ impl Explanation<'_> {
                 None => "The refund is too large: the payment is already refunded, or less of it is left.".into(),
             },
             Refusal::RefundElsewhere { site } => {
-                format!("Only {site} can refund this payment now. Refund it there, or here once {site} is reachable.")
+                format!(
+                    "Only {site} can refund this payment now. Refund it there, or here once {site} responds. To void \
+                     its own sales offline, a site must keep the takings: use its own sales account, or to_at (--to-at)."
+                )
             }
             Refusal::NotHeld => {
                 "The hold was not found. It has expired, was charged or released, or is for another payee.".into()
@@ -222,6 +225,9 @@ impl Explanation<'_> {
             return None;
         };
         let sites = not_heard - &self.receipt.waiting;
+        if !sites.is_disjoint(&self.receipt.slow) {
+            return Some(unresponsive_text(&sites));
+        }
         (!sites.is_empty()).then(|| unreachable_text(&sites))
     }
 }

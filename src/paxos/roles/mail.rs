@@ -90,6 +90,8 @@ pub enum ToLedger {
     Examine(Examine),
     /// The named node has sent a PROMISE, which goes to the Proposer.
     PromiseFrom(NodeId),
+    /// The named node has this height, according to its HELLO.
+    Announced(NodeId, Height),
     Compose(CollectionNumber, Logs),
     CollectionDone(CollectionOutcome),
     Apply(Arc<Block>, Urgency),

@@ -76,6 +76,7 @@ pub fn route(me: NodeId, message: RoleMessage, mut post: impl FnMut(Mail)) {
         M::HelloHeard(hello) => {
             post(Reconcile(ToReconcile::HelloHeard(hello.clone())));
             post(Liaison(ToLiaison::HelloHeard(hello.clone())));
+            post(Ledger(ToLedger::Announced(hello.peer, hello.height)));
             post(Root(ToRoot::HelloHeard(hello)));
         }
         M::Witness(peer, known) => {

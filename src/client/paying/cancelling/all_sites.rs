@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use tokio::time::{Instant, sleep};
+use tokio::time::{Instant, sleep_until};
 
 use crate::client::paying::decision::{Decision, decision};
 use crate::client::paying::forgotten::has_expired;
@@ -51,7 +51,7 @@ impl Client {
         // A node that responds may name sites that joined or left the bank meanwhile.
         while let Some(sites) = self.sites_to_ask(payer, &answers, retry_until) {
             if !answers.not_heard.is_empty() {
-                sleep(delays.next().unwrap_or_default()).await;
+                sleep_until(self.attempt.limit_to_budget(Instant::now() + delays.next().unwrap_or_default())).await;
             }
 
             let ask = |site| self.ask_to_bar(site, id, &sites[&site], until);
@@ -119,7 +119,9 @@ impl Client {
         }
 
         let may_respond = |site: &NodeId| match not_heard.get(site) {
-            Some(ClientError::NoNode(_) | ClientError::Late(_)) => Instant::now() < retry_until,
+            Some(ClientError::NoNode(_) | ClientError::Late(_)) => {
+                Instant::now() < retry_until && self.attempt.may_ask(*site)
+            }
             Some(_) => false,
             None => true,
         };

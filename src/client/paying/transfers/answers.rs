@@ -9,7 +9,7 @@ use crate::client::Refusal;
 use crate::client::connections::calls::{BatchResult, HomeAnswer};
 use crate::client::error::{ClientError, NodeError, Outcome, Unknown, Why};
 use crate::client::paying::receipt::Receipt;
-use crate::ledger::{Answer, Approval, Wait};
+use crate::ledger::{Answer, Approval};
 use crate::types::TransferId;
 use crate::types::text::followed_by;
 use crate::wire::client::FailureCode;
@@ -136,7 +136,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         }
 
         // The caller waits for the block. Keep the approval in case the deadline comes first, and ask again.
-        if self.wait == Wait::Settled && matches!(home_answer.answer, Answer::Approved(Approval { height: None, .. })) {
+        if self.awaits_block() && matches!(home_answer.answer, Answer::Approved(Approval { height: None, .. })) {
             self.states[index] = RequestState { sent: true, undecided: true, is_unsettled: true, ..Default::default() };
             return Err((FailureCode::TimedOut, "The request is approved, but not settled yet."));
         }

@@ -19,11 +19,19 @@ pub(super) struct Links {
     unheard: BTreeSet<NodeId>,
     /// For each peer, the last order that had arrived before its last response in a collection.
     responses: BTreeMap<NodeId, ArrivalNumber>,
+    /// True while the node lacks more blocks than it can fetch within a till's budget.
+    pub(super) is_far_behind: bool,
+    /// The time within which the peers respond. It is 0 for near peers.
+    pub(super) round_trip_ms: u64,
 }
 
 impl Links {
     pub(super) fn has_link(&self, peer: NodeId) -> bool {
         !self.unlinked.contains(&peer)
+    }
+
+    pub(super) fn unlinked(&self) -> &BTreeSet<NodeId> {
+        &self.unlinked
     }
 
     /// Returns the peers that no collection of this node can hear now.
@@ -58,6 +66,11 @@ impl Links {
     pub(super) fn is_cut_off(&self, local: &LocalBank) -> bool {
         let linked = local.bank.nodes().filter(|node| !self.unheard.contains(node) && local.voters.include(*node));
         linked.count() < local.voters.majority()
+    }
+
+    /// Returns true if a new block can arrive in time for a till (A10).
+    pub(super) fn expects_blocks(&self, local: &LocalBank) -> bool {
+        !self.is_far_behind && !self.is_cut_off(local)
     }
 
     /// Returns true if no settlement of this node can include another site now.

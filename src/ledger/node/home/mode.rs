@@ -95,6 +95,11 @@ impl Home {
         self.local.mode.is_ready()
     }
 
+    /// Returns true if the node will decide requests once it has caught up.
+    pub(crate) fn is_starting(&self) -> bool {
+        matches!(self.local.mode, Mode::Serving { is_ready: false, .. })
+    }
+
     /// Returns true if only requests that were decided before get an outcome: the node is paused, or leaves the bank.
     pub(crate) fn is_paused(&self) -> bool {
         matches!(self.local.mode, Mode::Serving { is_paused: true, .. }) || self.is_leaving()

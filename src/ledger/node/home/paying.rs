@@ -19,6 +19,7 @@ pub(super) mod conclude;
 pub(super) mod earlier;
 pub(super) mod known_ids;
 mod obstacles;
+pub(super) mod patience;
 mod pay_out;
 pub(super) mod pending;
 mod receipt;

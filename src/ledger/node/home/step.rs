@@ -119,7 +119,7 @@ impl Home {
         let Step { appended, extras, refused, actions, funds_requests, settle_all, .. } = step;
         if cfg!(debug_assertions) {
             self.local.assert_invariants(&appended, &self.holds.lists);
-            self.pending.assert_invariants(self.clock.now());
+            self.pending.assert_invariants();
         }
 
         // All records precede the actions, so that no answer leaves the node before its decision is durable (R7, R10).

@@ -13,6 +13,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::bill::{Bill, BillPart, Division, Need, divide};
+use super::patience::Stage;
 use super::rules::{Judge, Judgement, Objection};
 use super::{AdmittedOrder, pay_out};
 use crate::ledger::node::home::advances::Advance;
@@ -39,11 +40,16 @@ pub(in crate::ledger::node::home) struct Waited<'a> {
     pub(super) last_not_heard: Option<&'a BTreeSet<NodeId>>,
     /// True if the order has waited so long that a site which was asked for its money may hang (S5).
     pub(super) is_hedging: bool,
-    /// True if the order waits no longer for other sites, because its patience has ended or this site is offline.
-    pub(in crate::ledger::node::home) is_impatient: bool,
+    pub(in crate::ledger::node::home) stage: Stage,
     /// True if other sites were asked for the money so often that it will not come. A site with an old release or a
     /// full log never sends it.
     pub(super) has_asked_enough: bool,
+}
+
+impl Waited<'_> {
+    fn is_impatient(&self) -> bool {
+        self.stage != Stage::Patience
+    }
 }
 
 /// The result of an attempt.
@@ -183,7 +189,9 @@ impl Judge<'_> {
         match self.judge_request(request, Some(details), accounts) {
             Judgement::Passes => Some(Attempt::Passes(accounts)),
             Judgement::Fails(objection) => Some(objection.against(0)),
-            Judgement::Lacks if waited.not_heard.is_some() || waited.is_impatient || self.local.mode.is_draining() => {
+            Judgement::Lacks
+                if waited.not_heard.is_some() || waited.is_impatient() || self.local.mode.is_draining() =>
+            {
                 None
             }
             Judgement::Lacks => {
@@ -208,11 +216,15 @@ impl Judge<'_> {
         // `silent` is `Some` only if the sites that were heard have no more money to contribute, so that waiting for
         // them is useless. It then lists the sites that were not heard.
         let silent = if reached.as_ref().is_some_and(brings_no_more) { waited.not_heard } else { None };
-        let gives_up = waited.is_impatient || waited.has_asked_enough;
+        let gives_up = waited.is_impatient() || waited.has_asked_enough;
+        let holds_out = is_alone && self.holds_out(divided, silent, waited);
+        let is_acceptable = |division: &Division| !holds_out || !division.is_partial;
         let is_heard = |account| silent.is_some_and(|silent| !silent.contains(&self.local.bank.home_of(account)));
 
         // 1. Wait for the payee's part: the request to open it may have come too late for this collection (A4).
-        if !gives_up && missing.is_some_and(|(_, part)| self.local.is_missing_elsewhere(part) && is_heard(part)) {
+        if (!gives_up || holds_out)
+            && missing.is_some_and(|(_, part)| self.local.is_missing_elsewhere(part) && is_heard(part))
+        {
             return Attempt::Waits(Vec::new());
         }
 
@@ -221,17 +233,18 @@ impl Judge<'_> {
         if is_cut_off
             && missing.is_none()
             && let Some((division, advances)) = self.floats.find_advances(self.local, bills)
+            && is_acceptable(&division)
         {
             return self.plan(divided, &division, advances, silent);
         }
 
         // 3. Pay with the money that is here, if no more is expected.
-        if divided.can_pay() && (silent.is_some() || gives_up) {
+        if divided.can_pay() && (silent.is_some() || gives_up) && is_acceptable(here) {
             return self.plan(divided, here, Vec::new(), silent);
         }
 
         // 4. Wait for the money of other sites, while it may still come.
-        if !is_cut_off && silent.is_none() && !waited.has_asked_enough {
+        if holds_out || !is_cut_off && silent.is_none() && !waited.has_asked_enough {
             let wanted = [Some(anywhere), reached.as_ref()].into_iter().flatten();
             let wanted = wanted.filter(|division| division.short.is_none() && missing.is_none());
             let mut needs: Vec<_> = wanted.flat_map(Division::needs).collect();
@@ -264,6 +277,23 @@ impl Judge<'_> {
         let out_of_reach = self.left_out_of_reach(divided, here, leg, silent);
         let facts = Split { out_of_reach, obstacle, ..Split::default() };
         Attempt::Refused { leg, grounds: grounds.into(), facts: facts.into() }
+    }
+
+    /// Returns true if a till's order goes on waiting rather than be refused or paid in part (A10).
+    fn holds_out(&self, divided: &DividedOrder<'_>, silent: Option<&BTreeSet<NodeId>>, waited: Waited<'_>) -> bool {
+        match waited.stage {
+            _ if waited.has_asked_enough => false,
+            // A connected site that has missed one collection may only be slow.
+            Stage::Patience | Stage::Budget => silent.is_none() || self.has_money_within_reach(divided),
+            Stage::Extension => self.has_money_within_reach(divided),
+            Stage::Over => false,
+        }
+    }
+
+    /// Returns true if the chain shows money at connected sites with which the order would pass, and pay more than now.
+    fn has_money_within_reach(&self, DividedOrder { bills, here, missing, .. }: &DividedOrder<'_>) -> bool {
+        let connected = divide(self.local, bills, |payer| self.reachable(bills, payer, self.links.unheard()));
+        missing.is_none() && connected.short.is_none() && connected.amounts != here.amounts
     }
 
     /// Returns the entries for a division, unless the log has no room for them.

@@ -1,13 +1,14 @@
 //! Carries out the result of an attempt: appends the entries of an order, refuses it, or keeps it pending. A pending
-//! order is attempted again after each block and each collection, and when its patience ends.
+//! order is attempted again after each block and each collection, and at the end of each stage of its wait.
 //!
-//! A *collection* gets the unsettled logs of all nodes, as the first part of a settlement. The *patience* of an order
-//! is the time for which it waits for other sites, before it is decided with the money at this site.
+//! A *collection* gets the unsettled logs of all nodes, as the first part of a settlement. `patience.rs` has the
+//! stages.
 
 use std::collections::BTreeSet;
 
 use super::attempt::{Attempt, Plan, PlannedEntry, PlannedLeg, Waited};
 use super::bill::Need;
+use super::patience::{Stage, Stages, hedge_time};
 use super::pending::{PendingOrder, TimeLimits};
 use super::{AdmittedOrder, Waiter};
 use crate::ledger::node::home::advances::DebtCover;
@@ -17,13 +18,6 @@ use crate::ledger::{
     Answer, Deadline, Described, Details, Grounds, Leg, PaymentPart, Price, RefusedRequest, Request, Split,
 };
 use crate::types::{Amount, NodeId, Seq};
-
-/// The patience of an order that can do without the money of other sites, or may be approved offline, in milliseconds.
-/// It is short because a customer is waiting at the till.
-pub(crate) const PATIENCE_MS: u64 = 1_500;
-
-/// Like [`PATIENCE_MS`], for an order without a fixed price, and for the refund of another shop's sale.
-const LONG_PATIENCE_MS: u64 = 5_000;
 
 /// A collection that has just ended, and has settled all logs that it got.
 #[derive(Clone, Copy)]
@@ -42,8 +36,8 @@ impl Home {
             self.open_payee(step, &part.request);
         }
 
-        let waited =
-            Waited { is_impatient: order.is_alone() && self.links.is_cut_off(&self.local), ..Waited::default() };
+        let stage = if self.waits_in_vain(&order) { Stage::Over } else { Stage::Patience };
+        let waited = Waited { stage, ..Waited::default() };
         let may_wait = order.legs[0].payment.until != Deadline::AT_ONCE;
         match self.judge().attempt(&order, waited) {
             Attempt::Waits(_) if !may_wait || self.pending.undecided_len() >= self.limits.waiting_max => {
@@ -66,24 +60,21 @@ impl Home {
         }
     }
 
-    /// Returns the time limits of an order. The patience takes at most half of the remaining time, so that the answer
-    /// arrives before the deadline.
+    /// Returns true if an order may be approved locally, and no block can arrive in time for it (A10).
+    fn waits_in_vain(&self, order: &AdmittedOrder<'_>) -> bool {
+        order.is_alone() && !self.links.expects_blocks(&self.local)
+    }
+
     fn time_limits(&self, order: &AdmittedOrder<'_>) -> TimeLimits {
         let deadline = order.legs.iter().map(|leg| leg.payment.until).min().unwrap_or(Deadline::NEVER);
-        let now = self.clock.now().0;
-        let after = |ms| Deadline(now.saturating_add(ms));
+        let now = self.clock.now();
 
-        let waits_long = order.legs.iter().any(|leg| !leg.price.is_fixed()) || order.refunds_for_other_shop();
-        let patience_ms = if waits_long { LONG_PATIENCE_MS } else { PATIENCE_MS };
-        let patience_ms = patience_ms.min(deadline.0.saturating_sub(now) / 2);
-
-        let can_stop_waiting = waits_long || order.is_alone() || !order.legs.iter().all(Leg::is_simple);
         let mut payers = order.parts().map(|(_, part)| part.request.from);
         let has_givers = payers.any(|payer| payer.is_remote_part() || self.local.is_shared(payer));
         TimeLimits {
             deadline,
-            patience: if can_stop_waiting { after(patience_ms) } else { Deadline::NEVER },
-            hedge_at: if has_givers { after(patience_ms / 3) } else { Deadline::NEVER },
+            stages: Stages::new(order, now, deadline),
+            hedge_at: if has_givers { hedge_time(order, now, deadline) } else { Deadline::NEVER },
         }
     }
 
@@ -157,13 +148,13 @@ impl Home {
         }
 
         let Some(pending) = self.pending.get(number) else { return };
+        let (stage, _) = pending.stages.at(self.clock.now(), self.links.round_trip_ms);
         let waited = Waited {
             number: Some(number),
             not_heard,
             last_not_heard: not_heard.or(pending.last_not_heard.as_ref()),
             is_hedging: pending.is_hedging,
-            is_impatient: pending.patience <= self.clock.now()
-                || pending.order.is_alone() && self.links.is_cut_off(&self.local),
+            stage: if self.waits_in_vain(&pending.order) { Stage::Over } else { stage },
             has_asked_enough: not_heard.is_some() && pending.failed_rebalances > 2 * self.local.bank.nodes().count(),
         };
 

@@ -16,7 +16,18 @@ impl Judge<'_> {
     /// Completes the facts of a refusal with the sites that this one does not hear now.
     pub(in crate::ledger::node::home) fn facts_of_refusal(&self, grounds: &Grounds, facts: Split) -> Option<Facts> {
         let facts = self.with_possible_sellers(grounds, facts);
-        Facts::new(None, Split { waiting: self.waiting_sites_behind(grounds, &facts), ..facts })
+        let waiting = self.waiting_sites_behind(grounds, &facts);
+        Facts::new(None, Split { waiting, slow: self.slow_sites_behind(grounds), ..facts })
+    }
+
+    /// Returns the sites that a refusal has missed although they are connected.
+    fn slow_sites_behind(&self, grounds: &Grounds) -> BTreeSet<NodeId> {
+        let mut missed = match grounds.refusal() {
+            Refusal::InsufficientFunds { not_heard, .. } | Refusal::CutOff { not_heard, .. } => not_heard,
+            _ => BTreeSet::new(),
+        };
+        missed.retain(|site| !self.links.is_out_of_reach(self.local, *site));
+        missed
     }
 
     /// Returns the sites whose waiting entries may have caused a refusal. If this site's own entries wait, it acts as

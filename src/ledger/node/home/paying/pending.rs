@@ -15,6 +15,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
 use super::bill::Need;
+use super::patience::Stages;
 use super::unanswered::Unanswered;
 use super::{AdmittedOrder, Waiter};
 use crate::ledger::node::home::references::Reserved;
@@ -29,7 +30,7 @@ use crate::types::{AccountId, Amount, NodeId, Seq, TransferId};
 #[derive(Clone, Copy)]
 pub(super) struct TimeLimits {
     pub(super) deadline: Deadline,
-    pub(super) patience: Deadline,
+    pub(super) stages: Stages,
     pub(super) hedge_at: Deadline,
 }
 
@@ -41,8 +42,9 @@ pub(in crate::ledger::node::home) struct PendingOrder {
     pub(in crate::ledger::node::home) waiters: Vec<Waiter>,
     /// The earliest deadline among the order and its retries.
     pub(super) deadline: Deadline,
-    /// The time at which the order stops waiting for other sites, and is decided with the money at this site.
-    pub(super) patience: Deadline,
+    pub(super) stages: Stages,
+    /// The end of the first stage on whose end the home has not acted yet.
+    stage_ends: Deadline,
     /// The time from which the order asks all sites for its money, and no longer only the richest ones (S5).
     hedge_at: Deadline,
     pub(super) is_hedging: bool,
@@ -67,8 +69,8 @@ pub(in crate::ledger::node::home) struct PendingOrders {
     by_need: BTreeMap<(AccountId, TransferId, ArrivalNumber), Amount>,
     /// Orders that have a deadline.
     by_deadline: BTreeSet<(Deadline, ArrivalNumber)>,
-    /// Orders whose patience will end.
-    by_patience: BTreeSet<(Deadline, ArrivalNumber)>,
+    /// Orders whose stage will end.
+    by_stage_end: BTreeSet<(Deadline, ArrivalNumber)>,
     /// Orders that will start to hedge.
     by_hedge: BTreeSet<(Deadline, ArrivalNumber)>,
     /// References and refunds of pending orders, so that no other order uses them.
@@ -89,7 +91,8 @@ pub(in crate::ledger::node::home) struct PendingOrders {
 impl PendingOrders {
     /// Adds an order, and reserves its ids, references and refunds.
     pub(super) fn insert(&mut self, order: AdmittedOrder<'static>, limits: TimeLimits) -> ArrivalNumber {
-        let TimeLimits { deadline, patience, hedge_at } = limits;
+        let TimeLimits { deadline, stages, hedge_at } = limits;
+        let stage_ends = stages.patience_ends;
         self.last_number += 1;
         let number = self.last_number;
 
@@ -97,14 +100,15 @@ impl PendingOrders {
             self.by_id.insert((part.request.from, part.request.id), (number, leg));
             self.reserved.reserve(part);
         }
-        self.by_patience.extend((patience < Deadline::NEVER).then_some((patience, number)));
+        self.by_stage_end.extend((stage_ends < Deadline::NEVER).then_some((stage_ends, number)));
         self.by_hedge.extend((hedge_at < Deadline::NEVER).then_some((hedge_at, number)));
 
         let pending = PendingOrder {
             order,
             waiters: Vec::new(),
             deadline: Deadline::NEVER,
-            patience,
+            stages,
+            stage_ends,
             hedge_at,
             is_hedging: false,
             needs: Vec::new(),
@@ -187,7 +191,7 @@ impl PendingOrders {
             self.reserved.release(part);
         }
         self.by_deadline.remove(&(pending.deadline, number));
-        self.by_patience.remove(&(pending.patience, number));
+        self.by_stage_end.remove(&(pending.stage_ends, number));
         self.by_hedge.remove(&(pending.hedge_at, number));
         for waiter in &pending.waiters {
             self.unanswered.remove_decided(waiter.ticket);
@@ -209,10 +213,16 @@ impl PendingOrders {
         self.remove(number)
     }
 
-    /// Returns the next order whose patience has ended. The order stays pending, but is not returned again.
-    pub(super) fn pop_impatient(&mut self, now: Deadline) -> Option<ArrivalNumber> {
-        self.by_patience.first().filter(|(patience, _)| *patience <= now)?;
-        self.by_patience.pop_first().map(|(_, number)| number)
+    /// Moves the next order whose stage has ended to its next stage, and returns it.
+    pub(super) fn start_next_stage(&mut self, now: Deadline, round_trip_ms: u64) -> Option<ArrivalNumber> {
+        self.by_stage_end.first().filter(|(end, _)| *end <= now)?;
+        let (_, number) = self.by_stage_end.pop_first()?;
+
+        let pending = self.orders.get_mut(&number)?;
+        let (_, end) = pending.stages.at(now, round_trip_ms);
+        pending.stage_ends = end;
+        self.by_stage_end.extend((end < Deadline::NEVER).then_some((end, number)));
+        Some(number)
     }
 
     /// Marks the next order whose time to hedge has come, and returns it.
@@ -306,7 +316,7 @@ impl PendingOrders {
 
     /// Returns the next of all [`TimeLimits`].
     pub(in crate::ledger::node::home) fn next_deadline(&self) -> Option<Deadline> {
-        let firsts = [self.by_deadline.first(), self.by_patience.first(), self.by_hedge.first()];
+        let firsts = [self.by_deadline.first(), self.by_stage_end.first(), self.by_hedge.first()];
         firsts.into_iter().flatten().map(|(time, _)| *time).min()
     }
 

@@ -1,8 +1,8 @@
 //! Ends the waits of orders and their clients: by a collection, by the client itself, or by time.
 //!
 //! A home refuses an order that it has not decided by its deadline, even if it reaches no other node. Some orders also
-//! have a shorter time limit, their *patience*. When that ends, or when the site goes offline, they are decided with
-//! the money at this site (A2).
+//! have shorter time limits, which `patience.rs` describes. When those end, or when the site is offline or far behind,
+//! the orders are decided with the money at this site (A2, A10).
 //!
 //! A *collection* gets the unsettled logs of all nodes for the next block. To *drain* a node (a *site*) is to move the
 //! money of its shared accounts to other nodes.
@@ -144,7 +144,7 @@ impl Home {
 
             // Refuse late orders first, so that the attempts below cannot approve them (R10).
             self.refuse_late(&mut step);
-            while let Some(number) = self.pending.pop_impatient(self.clock.now()) {
+            while let Some(number) = self.pending.start_next_stage(self.clock.now(), self.links.round_trip_ms) {
                 if self.is_ready() {
                     self.attempt_again(&mut step, number, None);
                 }
@@ -160,10 +160,42 @@ impl Home {
     /// Records that the link with a peer is up or down. Without a call of this function, all links count as up.
     pub fn set_link(&mut self, peer: NodeId, is_up: bool) -> Vec<Effect<HomeAction>> {
         let mut step = Step::default();
-        if self.links.set_link(peer, is_up) && !is_up && self.is_ready() && self.links.is_cut_off(&self.local) {
+        if self.links.set_link(peer, is_up) && !is_up && self.is_ready() {
             self.decide_pending(&mut step, None);
         }
         self.finish(step)
+    }
+
+    /// Records whether this node lacks so many blocks that no new one can reach it in time for a till (A10).
+    pub(crate) fn set_far_behind(&mut self, is_far_behind: bool) -> Vec<Effect<HomeAction>> {
+        let was_far_behind = std::mem::replace(&mut self.links.is_far_behind, is_far_behind);
+        if was_far_behind || !is_far_behind || !self.is_ready() {
+            return Vec::new();
+        }
+
+        let mut step = Step::default();
+        self.decide_pending(&mut step, None);
+        self.finish(step)
+    }
+
+    /// Records the time within which the peers respond.
+    pub(crate) fn set_round_trip(&mut self, round_trip_ms: u64) {
+        self.links.round_trip_ms = round_trip_ms;
+    }
+
+    /// Returns false while this site is offline or far behind.
+    pub(crate) fn expects_blocks(&self) -> bool {
+        self.links.expects_blocks(&self.local)
+    }
+
+    /// Returns the sites to which this node has no connection. While a shop's entries wait for its limits, it counts
+    /// all sites among them (T7).
+    pub(crate) fn unlinked_sites(&self) -> &BTreeSet<NodeId> {
+        self.links.unlinked()
+    }
+
+    pub(crate) fn waits_for_own_limits(&self) -> bool {
+        self.limited.has_backlog(self.local.me)
     }
 
     /// Records that a peer has responded while the present orders wait, so that their refusals do not name it (A2).

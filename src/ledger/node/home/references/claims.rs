@@ -13,6 +13,7 @@ use super::refunds::Refunds;
 use crate::ledger::node::home::own_entry::OwnEntry;
 use crate::ledger::node::home::paying::AdmittedOrder;
 use crate::ledger::node::home::paying::attempt::Waited;
+use crate::ledger::node::home::paying::patience::Stage;
 use crate::ledger::node::home::paying::pending::PendingOrders;
 use crate::ledger::node::home::paying::rules::Objection;
 use crate::ledger::node::home::{ArrivalNumber, Clock, Links, LocalBank};
@@ -135,7 +136,7 @@ impl Claims {
                 let is_silent = waited.not_heard.is_some_and(|not_heard| not_heard.contains(&site));
                 // An order that is decided alone keeps waiting for a connected site, which may just have been too slow
                 // for one collection.
-                if waited.is_impatient || links.is_out_of_reach(local, site) || is_silent && !order.is_alone() {
+                if waited.stage == Stage::Over || links.is_out_of_reach(local, site) || is_silent && !order.is_alone() {
                     return ClaimVerdict::Fails { leg, objection: refund_elsewhere(local, site, sale) };
                 }
                 is_clear = false;

@@ -9,11 +9,11 @@ use crate::ledger::node::home::invariants::CHECKED_MAX;
 
 impl PendingOrders {
     /// Panics if an index lacks a row of a pending order, or has any other row.
-    pub(in crate::ledger::node::home) fn assert_invariants(&self, now: Deadline) {
+    pub(in crate::ledger::node::home) fn assert_invariants(&self) {
         if self.orders.len().max(self.by_id.len()) <= CHECKED_MAX {
             self.assert_ids();
             self.assert_needs();
-            self.assert_time_limits(now);
+            self.assert_time_limits();
         }
     }
 
@@ -47,9 +47,9 @@ impl PendingOrders {
     }
 
     /// R10, A2, S5: each time limit has a timer, until the home has acted on it.
-    fn assert_time_limits(&self, now: Deadline) {
+    fn assert_time_limits(&self) {
         let mut by_deadline = BTreeSet::new();
-        let mut by_patience = BTreeSet::new();
+        let mut by_stage_end = BTreeSet::new();
         let mut by_hedge = BTreeSet::new();
 
         for (&number, pending) in &self.orders {
@@ -59,16 +59,13 @@ impl PendingOrders {
             if pending.hedge_at < Deadline::NEVER && !pending.is_hedging {
                 by_hedge.insert((pending.hedge_at, number));
             }
-
-            // Only the index records whether the home has acted on a patience that has ended.
-            let has_acted = pending.patience <= now && !self.by_patience.contains(&(pending.patience, number));
-            if pending.patience < Deadline::NEVER && !has_acted {
-                by_patience.insert((pending.patience, number));
+            if pending.stage_ends < Deadline::NEVER {
+                by_stage_end.insert((pending.stage_ends, number));
             }
         }
 
         assert_eq!(self.by_deadline, by_deadline, "invariant R10: by_deadline differs from the pending orders");
-        assert_eq!(self.by_patience, by_patience, "invariant A2: by_patience differs from the pending orders");
+        assert_eq!(self.by_stage_end, by_stage_end, "invariant A2: by_stage_end differs from the pending orders");
         assert_eq!(self.by_hedge, by_hedge, "invariant S5: by_hedge differs from the pending orders");
     }
 }
@@ -77,7 +74,7 @@ impl PendingOrders {
 mod tests {
     use std::panic::{AssertUnwindSafe, catch_unwind};
 
-    use super::super::{AdmittedOrder, Need, TimeLimits};
+    use super::super::{AdmittedOrder, Need, Stages, TimeLimits};
     use super::*;
     use crate::ledger::Leg;
     use crate::ledger::node::home::tests::request;
@@ -85,7 +82,8 @@ mod tests {
     /// Returns one order, with the number 1 and a row in each index.
     fn one_order() -> PendingOrders {
         let request = request(1, "B", 150);
-        let limits = TimeLimits { deadline: Deadline(30), patience: Deadline(20), hedge_at: Deadline(10) };
+        let limits =
+            TimeLimits { deadline: Deadline(30), stages: Stages::ending_at(Deadline(20)), hedge_at: Deadline(10) };
         let order = AdmittedOrder::new(&[Leg::plain(request, limits.deadline)]).into_owned();
 
         let mut pending = PendingOrders::default();
@@ -101,7 +99,7 @@ mod tests {
             ("by_id", |one, other| std::mem::swap(&mut one.by_id, &mut other.by_id)),
             ("by_need", |one, other| std::mem::swap(&mut one.by_need, &mut other.by_need)),
             ("by_deadline", |one, other| std::mem::swap(&mut one.by_deadline, &mut other.by_deadline)),
-            ("by_patience", |one, other| std::mem::swap(&mut one.by_patience, &mut other.by_patience)),
+            ("by_stage_end", |one, other| std::mem::swap(&mut one.by_stage_end, &mut other.by_stage_end)),
             ("by_hedge", |one, other| std::mem::swap(&mut one.by_hedge, &mut other.by_hedge)),
         ];
 
@@ -111,7 +109,7 @@ mod tests {
             swap(&mut lacks_row, &mut lacks_order);
 
             for broken in [lacks_row, lacks_order] {
-                let panic = catch_unwind(AssertUnwindSafe(|| broken.assert_invariants(Deadline(0)))).unwrap_err();
+                let panic = catch_unwind(AssertUnwindSafe(|| broken.assert_invariants())).unwrap_err();
                 let message = panic.downcast::<String>().unwrap();
                 assert!(message.contains(index), "{index}: {message}");
             }
@@ -122,16 +120,16 @@ mod tests {
     fn the_indexes_agree_while_an_order_passes_its_time_limits() {
         let mut pending = one_order();
         pending.tighten_deadline(1, Deadline(25));
-        pending.assert_invariants(Deadline(0));
+        pending.assert_invariants();
 
         assert_eq!(pending.start_next_hedge(Deadline(20)), Some(1));
-        pending.assert_invariants(Deadline(20));
+        pending.assert_invariants();
 
-        assert_eq!(pending.pop_impatient(Deadline(20)), Some(1));
-        pending.assert_invariants(Deadline(20));
+        assert_eq!(pending.start_next_stage(Deadline(20), 0), Some(1));
+        pending.assert_invariants();
 
         assert!(pending.pop_overdue(Deadline(25)).is_some());
-        pending.assert_invariants(Deadline(25));
+        pending.assert_invariants();
     }
 
     #[test]

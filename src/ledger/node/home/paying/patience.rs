@@ -1,0 +1,151 @@
+//! The time for which an order waits for other sites, before this site decides it with what it has (A2, A10).
+//!
+//! An order that may be approved locally passes these stages. Any other order has only the first and the last one.
+//!
+//! | Stage | End | Reason to go on waiting |
+//! |---|---|---|
+//! | patience | 1.5 s, or 5 s | Another site may change the result. |
+//! | budget | 2.6 s after the request's arrival | The whole price cannot be paid here, not even with an advance. |
+//! | extension | eight round trips, and at most 7.6 s | The chain also shows the missing money at a connected site. |
+//! | over | | None |
+
+use super::AdmittedOrder;
+use crate::ledger::{Deadline, Leg};
+
+/// The time for which a site expects the answers of other sites, and so lends nothing, in milliseconds.
+pub(crate) const PATIENCE_MS: u64 = 1_500;
+
+/// Like [`PATIENCE_MS`], for an order without a fixed price, and for the refund of another shop's sale.
+const LONG_PATIENCE_MS: u64 = 5_000;
+
+/// The time for all waiting of a till's request. It ends before a client's first call does, after 2.7 seconds, because
+/// a repeated refusal has fewer facts.
+pub(crate) const BUDGET_MS: u64 = 2_600;
+
+/// The longest wait of a till. A refund that has searched for its whole budget still has its patience.
+pub(crate) const WAIT_MS_MAX: u64 = BUDGET_MS + LONG_PATIENCE_MS;
+
+/// A first visit takes four round trips, and two more if it arrives during another settlement. The rest allows for a
+/// lost packet, and for the error of the estimate.
+const EXTENSION_ROUND_TRIPS: u64 = 8;
+
+/// The part of an extension that does not depend on the connection.
+const EXTENSION_BASE_MS: u64 = 500;
+
+/// The time before its deadline that an order keeps for its decision and its answer.
+const ANSWER_MS: u64 = 1_000;
+
+/// A stage in the table above.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(in crate::ledger::node::home) enum Stage {
+    #[default]
+    Patience,
+    Budget,
+    Extension,
+    Over,
+}
+
+/// The ends of an order's stages.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(super) struct Stages {
+    began: Deadline,
+    pub(super) patience_ends: Deadline,
+    budget_ends: Deadline,
+    extension_ends_by: Deadline,
+}
+
+impl Stages {
+    /// Returns the stages of an order that begins to wait `now`.
+    pub(super) fn new(order: &AdmittedOrder<'_>, now: Deadline, deadline: Deadline) -> Self {
+        let left_ms = deadline.0.saturating_sub(now.0);
+        let patience_ms = patience_ms(order);
+
+        if !order.is_alone() {
+            let can_stop_waiting = patience_ms == LONG_PATIENCE_MS || !order.legs.iter().all(Leg::is_simple);
+            let end = if can_stop_waiting { after(now, patience_ms.min(left_ms / 2)) } else { Deadline::NEVER };
+            return Self::ending_at(end);
+        }
+
+        // The patience protects the float, so it counts from now, whatever the request has waited for before.
+        let arrived = order.legs[0].arrived.unwrap_or(now);
+        let latest = after(now, waiting_ms_max(left_ms));
+        let patience_ends = after(now, patience_ms).min(latest);
+        Self {
+            began: now,
+            patience_ends,
+            budget_ends: after(arrived, BUDGET_MS).clamp(patience_ends, latest),
+            extension_ends_by: after(arrived, WAIT_MS_MAX).clamp(patience_ends, latest),
+        }
+    }
+
+    /// Returns the stages of an order that has only its patience.
+    pub(super) fn ending_at(end: Deadline) -> Self {
+        Self { began: end, patience_ends: end, budget_ends: end, extension_ends_by: end }
+    }
+
+    /// Returns the stage at this time, and its end. The round trip may be measured only while the order waits.
+    pub(super) fn at(&self, now: Deadline, round_trip_ms: u64) -> (Stage, Deadline) {
+        let extension_ms = EXTENSION_BASE_MS + EXTENSION_ROUND_TRIPS * round_trip_ms;
+        let ends = [
+            (Stage::Patience, self.patience_ends),
+            (Stage::Budget, self.budget_ends),
+            (Stage::Extension, after(self.began, extension_ms).min(self.extension_ends_by)),
+        ];
+        ends.into_iter().find(|(_, end)| now < *end).unwrap_or((Stage::Over, Deadline::NEVER))
+    }
+}
+
+/// Returns the time from which an order asks all sites for its money, and not only the richest ones (S5).
+pub(super) fn hedge_time(order: &AdmittedOrder<'_>, now: Deadline, deadline: Deadline) -> Deadline {
+    after(now, patience_ms(order).min(deadline.0.saturating_sub(now.0) / 2) / 3)
+}
+
+/// Returns how much of the time until its deadline a till's order may wait, so that it is not refused as too late.
+pub(crate) fn waiting_ms_max(left_ms: u64) -> u64 {
+    left_ms.saturating_sub(ANSWER_MS).max(left_ms / 2)
+}
+
+fn patience_ms(order: &AdmittedOrder<'_>) -> u64 {
+    let waits_long = order.legs.iter().any(|leg| !leg.price.is_fixed()) || order.refunds_for_other_shop();
+    if waits_long { LONG_PATIENCE_MS } else { PATIENCE_MS }
+}
+
+fn after(time: Deadline, ms: u64) -> Deadline {
+    Deadline(time.0.saturating_add(ms))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ledger::Manner;
+    use crate::ledger::node::home::tests::request;
+
+    /// Returns the ends of the stages of a till's sale that has arrived at the time 0.
+    fn ends(waits_from: u64, deadline: u64, round_trip_ms: u64) -> Vec<u64> {
+        let plain = Leg::plain(request(1, "B", 150), Deadline(deadline));
+        let legs = [Leg { manner: Manner::default().alone(), arrived: Some(Deadline(0)), ..plain }];
+        let stages = Stages::new(&AdmittedOrder::new(&legs), Deadline(waits_from), Deadline(deadline));
+
+        let next = |now: &u64| Some(stages.at(Deadline(*now), round_trip_ms).1.0).filter(|end| *end < u64::MAX);
+        std::iter::successors(Some(waits_from), next).skip(1).collect()
+    }
+
+    #[test]
+    fn only_a_slow_connection_extends_the_budget() {
+        assert_eq!(ends(0, 10_000, 40), [1_500, 2_600]);
+        assert_eq!(ends(0, 10_000, 600), [1_500, 2_600, 5_300]);
+        assert_eq!(ends(0, 60_000, 4_000), [1_500, 2_600, 7_600]);
+    }
+
+    #[test]
+    fn earlier_waits_use_up_the_budget_but_not_the_patience() {
+        assert_eq!(ends(500, 10_000, 40), [2_000, 2_600]);
+        assert_eq!(ends(2_600, 10_000, 40), [4_100]);
+    }
+
+    #[test]
+    fn all_stages_end_before_the_deadline() {
+        assert_eq!(ends(0, 6_000, 1_600), [1_500, 2_600, 5_000]);
+        assert_eq!(ends(0, 1_000, 1_600), [500]);
+    }
+}
