@@ -35,6 +35,8 @@ pub(super) struct Attempt {
     /// True if the client looks up every id that a site has forgotten.
     pub(super) resolves_ids: bool,
 
+    /// True if the caller still wants the order after its deadline. Otherwise a late call gives it up (R22).
+    pub(super) is_wanted: bool,
     /// True if sites defer the payments instead of keeping them pending.
     pub(super) is_at_once: bool,
     /// The time of the lost approvals that the order repeats (R19).

@@ -23,7 +23,6 @@ use super::answer::Problem;
 use crate::client::{Client, ClientOptions, OwnNode, StalledSites, locked};
 use crate::platform::process::files_max;
 use crate::service::listener::CLIENTS_MAX;
-use crate::types::NodeId;
 use crate::types::entropy::Entropy;
 use crate::wire::access::Credentials;
 

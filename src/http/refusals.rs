@@ -7,11 +7,11 @@
 //!
 //! The work of a turn must return a [`Recorded`] result, so no handler can send an order without these two steps.
 
-use std::collections::{BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
 
 use super::answer::Problem;
-use crate::client::{LegKind, ManyLegs, OneLeg, Order, PreparedLeg, PreparedLegs, locked};
+use crate::client::{LegKind, ManyLegs, OneLeg, Order, PreparedLeg, PreparedLegs, Refusal, locked};
 use crate::ledger::details::canonical;
 use crate::output::json::{Code, NextStep, OutcomeCode, OutcomeJson, Purpose};
 use crate::types::{AccountId, AccountList, Amount, ClientName, TransferId};
@@ -112,8 +112,14 @@ impl Refusals {
         send: impl AsyncFnOnce(&mut PreparedLeg<'a>) -> Result<Box<OutcomeJson>, Problem>,
     ) -> Result<Recorded<Box<OutcomeJson>>, Problem> {
         let sent = &order.legs;
-        let has_ended = self.has_ended(LegAttempt { sent, prepared: &prepared.leg });
-        if has_ended {
+        let attempt = LegAttempt { sent, prepared: &prepared.leg };
+        let is_overdue = self.earlier_refusal(attempt) == Some(IdRefusal::CameLate);
+        let has_ended = !is_overdue && self.has_ended(attempt);
+
+        if is_overdue {
+            // Only the site knows whether somebody has given the order up since.
+            prepared.make_overdue();
+        } else if has_ended {
             // Giving up bars an id for good, and the next try of a release derives the same one from its key.
             prepared.leg.to_mut().id = sent.id;
             prepared.give_up();
@@ -150,8 +156,12 @@ impl Refusals {
     /// Returns true if an attempt must not pay any more.
     fn has_ended(&self, attempt: LegAttempt<'_>) -> bool {
         let is_refused = |order: OrderIdentity| self.of_others.iter().any(|orders| orders.contains(&order));
-        !self.of_others.is_empty() && attempt.identities().any(is_refused)
-            || attempt.refusable_id().is_some_and(|id| locked(&self.ids).all.contains(&(id, self.client)))
+        !self.of_others.is_empty() && attempt.identities().any(is_refused) || self.earlier_refusal(attempt).is_some()
+    }
+
+    fn earlier_refusal(&self, attempt: LegAttempt<'_>) -> Option<IdRefusal> {
+        let id = attempt.refusable_id()?;
+        locked(&self.ids).all.get(&(id, self.client)).copied()
     }
 
     /// Records the outcome that the caller will get.
@@ -163,7 +173,8 @@ impl Refusals {
 
         self.own.extend(attempt.identities());
         if let Some(id) = attempt.refusable_id() {
-            locked(&self.ids).insert((id, self.client));
+            let came_late = outcome.has_code(&Refusal::TooLate) && outcome.next_step == Some(NextStep::NewId);
+            locked(&self.ids).insert((id, self.client), if came_late { IdRefusal::CameLate } else { IdRefusal::Final });
         }
     }
 }
@@ -208,16 +219,23 @@ fn kind_of(leg: &OneLeg) -> OrderKind {
 /// An id, and the client that has chosen it.
 type CallerId = (TransferId, Option<ClientName>);
 
+/// The last answer that a refused id has got.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum IdRefusal {
+    CameLate,
+    Final,
+}
+
 /// The most recent ids that may have been refused without a site.
 #[derive(Default)]
 pub(super) struct RefusedIds {
-    all: BTreeSet<CallerId>,
+    all: BTreeMap<CallerId, IdRefusal>,
     by_age: VecDeque<CallerId>,
 }
 
 impl RefusedIds {
-    fn insert(&mut self, id: CallerId) {
-        if self.all.insert(id) {
+    fn insert(&mut self, id: CallerId, refusal: IdRefusal) {
+        if self.all.insert(id, refusal).is_none() {
             self.by_age.push_back(id);
         }
         if self.by_age.len() > IDS_MAX

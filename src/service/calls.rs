@@ -23,7 +23,7 @@ use super::socket::{CallReader, ReadResult};
 use super::units::CallerUnits;
 use super::{ClientConnection, OpenCall, ReplyPath, TimedOrder, WITHIN_MAX, failure};
 use crate::actors::shared::counts::Counted;
-use crate::ledger::Wait;
+use crate::ledger::{Deadline, Wait};
 use crate::types::Height;
 use crate::wire::FrameError;
 use crate::wire::client::{
@@ -93,7 +93,13 @@ impl ClientConnection {
 
     /// Checks the client's rights, and passes the call on as a question or an order. Returns false if no more calls
     /// are read from this client.
-    fn handle_call(&mut self, call: CallFrame, path: ReplyPath, ctx: &mut Context<Self>) -> bool {
+    fn handle_call(&mut self, mut call: CallFrame, path: ReplyPath, ctx: &mut Context<Self>) -> bool {
+        if call.overdue
+            && let Some(until_ms) = call.passed_deadline()
+        {
+            *until_ms = Deadline::OVERDUE.0;
+        }
+
         let CallFrame { ask, units_known, repeated_ms, repeats_refill, followed_by, budget_from, .. } = call;
         let can_be_repeated = || ask.row().route.requests_len().is_some() && !matches!(ask, CallBody::Cancel { .. });
         let repeated_ms = repeated_ms.filter(|_| can_be_repeated());

@@ -1,12 +1,14 @@
 //! Ends the attempts of an order that is given up while they are still being prepared (R20).
 //!
 //! The Ledger does not know an attempt that waits for a settlement or for the index, so it would refuse the request to
-//! give up, and approve the attempt afterwards. Such an attempt therefore gets a deadline that has passed.
+//! give up, and approve the attempt afterwards. Such an attempt therefore gets a deadline that has passed. An
+//! overdue request ends the earlier attempts in the same way, but those then count as late, and not as given up (R22).
 
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Mutex;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use crate::client::locked;
 use crate::ledger::{Deadline, Leg, Order};
 use crate::types::AccountId;
 
@@ -20,7 +22,8 @@ type PayerReference = (AccountId, Box<str>);
 #[derive(Default)]
 pub(crate) struct GivenUpOrders {
     count: AtomicU64,
-    recent: Mutex<RecentReferences>,
+    given_up: Mutex<RecentReferences>,
+    overdue: Mutex<RecentReferences>,
 }
 
 #[derive(Default)]
@@ -37,15 +40,16 @@ impl GivenUpOrders {
         self.count.load(Ordering::Relaxed)
     }
 
-    /// Remembers the references of an order, if it is a request to give up.
+    /// Remembers the references of an order, if it gives up or is overdue.
     pub(super) fn record(&self, order: &Order) {
         let Order::Legs { legs, .. } = order else { return };
-        if legs.first().is_none_or(|leg| leg.payment.until != Deadline::PASSED) {
-            return;
-        }
+        let mut recent = match legs.first().map(|leg| leg.payment.until) {
+            Some(Deadline::PASSED) => locked(&self.given_up),
+            Some(Deadline::OVERDUE) => locked(&self.overdue),
+            _ => return,
+        };
 
         let number = self.count.fetch_add(1, Ordering::Relaxed) + 1;
-        let mut recent = self.recent();
         for reference in legs.iter().flat_map(references) {
             recent.insert(number, reference);
         }
@@ -59,25 +63,27 @@ impl GivenUpOrders {
             return false;
         }
 
+        locked(&self.overdue).end_legs(legs, seen, Deadline::OVERDUE);
+        locked(&self.given_up).end_legs(legs, seen, Deadline::PASSED)
+    }
+}
+
+impl RecentReferences {
+    /// Gives the legs with a reference that was recorded after `seen` this deadline. Returns true if one had a later one.
+    fn end_legs(&self, legs: &mut [Leg], seen: u64, deadline: Deadline) -> bool {
         // If a reference may have been forgotten, a refusal is the safe answer.
-        let recent = self.recent();
-        let is_given_up = |reference| *recent.last_number.get(&reference).unwrap_or(&recent.forgotten_up_to) > seen;
+        let is_recorded = |reference| *self.last_number.get(&reference).unwrap_or(&self.forgotten_up_to) > seen;
+
         let mut has_ended = false;
-        for leg in legs.iter_mut().filter(|leg| references(leg).any(is_given_up)) {
-            has_ended |= leg.payment.until != Deadline::PASSED;
+        for leg in legs.iter_mut().filter(|leg| leg.payment.until > deadline && references(leg).any(is_recorded)) {
+            has_ended = true;
             for part in leg.parts_mut() {
-                part.until = Deadline::PASSED;
+                part.until = deadline;
             }
         }
         has_ended
     }
 
-    fn recent(&self) -> MutexGuard<'_, RecentReferences> {
-        self.recent.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
-impl RecentReferences {
     fn insert(&mut self, number: u64, reference: PayerReference) {
         self.last_number.insert(reference.clone(), number);
         self.by_number.push_back((number, reference));

@@ -35,6 +35,10 @@ pub struct CallFrame {
     /// legs for a permission or for the format level (Q5). Nodes up to release 0.10.0 ignore it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) followed_by: Option<Arc<[CallLeg]>>,
+    /// With an order whose `until_ms` is 0: its time ran out at the client, which has not given it up (R22). Nodes up to
+    /// release 0.12.0 ignore it.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) overdue: bool,
     /// The arrival of the till's request that has caused this call (A10). Only a shortcut carries it.
     #[serde(skip)]
     pub(crate) budget_from: Option<Instant>,
@@ -83,7 +87,24 @@ enum ReferBody {
 impl CallFrame {
     /// Creates a call.
     pub fn new(tag: u64, ask: CallBody, units_known: Option<u8>) -> Self {
-        Self { tag, ask, units_known, repeated_ms: None, repeats_refill: false, followed_by: None, budget_from: None }
+        Self {
+            tag,
+            ask,
+            units_known,
+            repeated_ms: None,
+            repeats_refill: false,
+            followed_by: None,
+            overdue: false,
+            budget_from: None,
+        }
+    }
+
+    /// Returns the deadline of an order if it is 0, which means either overdue or given up.
+    pub(crate) fn passed_deadline(&mut self) -> Option<&mut u64> {
+        match &mut self.ask {
+            CallBody::Pay { until_ms, .. } | CallBody::Order { until_ms, .. } if *until_ms == 0 => Some(until_ms),
+            _ => None,
+        }
     }
 
     /// Reads the call in a frame, whose content is not trusted.

@@ -308,12 +308,15 @@ impl NodeConnection {
         count: usize,
         ask: impl FnOnce(Duration) -> CallBody,
     ) -> BatchResult {
-        let call = |tag| CallFrame {
-            repeated_ms: client.attempt.repeated_ms,
-            repeats_refill: client.attempt.repeats_refill,
-            followed_by: client.attempt.followed_by.clone(),
-            budget_from: client.attempt.budget_at(self.node()).map(|budget| budget.arrived),
-            ..self.call(tag, ask(within(until)), client.parsed_with())
+        let attempt = &client.attempt;
+        let call = |tag| {
+            let mut call = self.call(tag, ask(within(until)), client.parsed_with());
+            call.repeated_ms = attempt.repeated_ms;
+            call.repeats_refill = attempt.repeats_refill;
+            call.followed_by.clone_from(&attempt.followed_by);
+            call.overdue = attempt.is_wanted && call.passed_deadline().is_some();
+            call.budget_from = attempt.budget_at(self.node()).map(|budget| budget.arrived);
+            call
         };
         let Some(shortcut) = self.shortcut(client, until).await else {
             return self.submit_to_socket(until, count, call).await;

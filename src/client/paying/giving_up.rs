@@ -27,7 +27,10 @@ impl Client {
 
             let too_late = Delivery { until: Instant::now(), ..delivery };
             let mut results = self.dispatch_late(legs, too_late).await;
-            self.ask_by_reference(legs, &mut results, too_late).await;
+            // An overdue copy asks only about its id.
+            if !self.attempt.is_wanted {
+                self.ask_by_reference(legs, &mut results, too_late).await;
+            }
 
             // All legs of a group have one outcome.
             let order_len = if delivery.together { legs.len().max(1) } else { 1 };

@@ -145,7 +145,9 @@ impl<L> Order<L> {
     /// Starts the deadline, and returns the client that enforces it.
     fn begin(&self, client: &Client) -> (Client, Delivery) {
         let delivery = Delivery { gives_up: self.gives_up, ..Delivery::new(self.wait, self.deadline) };
-        (client.for_order(delivery.until), delivery)
+        let mut client = client.for_order(delivery.until);
+        client.attempt.is_wanted = !self.gives_up;
+        (client, delivery)
     }
 }
 
@@ -191,6 +193,13 @@ impl PreparedLeg<'_> {
     /// Turns this attempt into a request to give up.
     #[cfg(feature = "http")]
     pub(crate) fn give_up(&mut self) {
+        self.delivery.gives_up = true;
+        self.client.attempt.is_wanted = false;
+    }
+
+    /// Keeps this attempt from paying, like [`PreparedLeg::give_up`], but does not rule out a new try.
+    #[cfg(feature = "http")]
+    pub(crate) fn make_overdue(&mut self) {
         self.delivery.gives_up = true;
     }
 
@@ -257,6 +266,7 @@ impl PreparedLegs<'_> {
 
         if self.delivery.together && !std::mem::take(&mut self.given_up).is_empty() {
             self.delivery.gives_up = true;
+            self.client.attempt.is_wanted = false;
         }
     }
 
@@ -293,8 +303,9 @@ impl PreparedLegs<'_> {
             let goes_on = |position: &usize| given_up.binary_search(position).is_err();
             let others: Vec<_> = (0..legs.len()).filter(goes_on).map(|position| legs[position].clone()).collect();
 
+            let giving_up = client.with_attempt(|attempt| attempt.is_wanted = false);
             let (of_ended, mut results) =
-                join(client.give_up(&ended, *delivery), client.send_legs(&others, *delivery)).await;
+                join(giving_up.give_up(&ended, *delivery), client.send_legs(&others, *delivery)).await;
             for (position, result) in given_up.iter().zip(of_ended) {
                 results.insert(*position, result);
             }

@@ -114,6 +114,7 @@ use mode::Mode;
 pub(crate) use own_entry::is_of_home;
 use parts::{Drain, EarlyLacks};
 pub use parts::{LACKS_MAX, Lack};
+use paying::late_orders::LateOrders;
 #[cfg(feature = "client")]
 pub(crate) use paying::patience::{BUDGET_MS, PATIENCE_MS, WAIT_MS_MAX, waiting_ms_max};
 use paying::pending::PendingOrders;
@@ -184,6 +185,7 @@ pub struct Home {
     /// References of recent payments. Those of older ones are in the index of the store.
     references: References,
     claims: Claims,
+    late_orders: LateOrders,
     /// Heights of the blocks that contain recent entries of this node.
     settled_at: SettledAt,
     checkpoints: Checkpoints,
@@ -226,6 +228,7 @@ impl Home {
             drain: Drain::default(),
             references: References::since(height),
             claims: Claims::default(),
+            late_orders: LateOrders::default(),
             settled_at,
             checkpoints: Checkpoints::new(saved, read_from, read_bytes, height),
             next_block: NextBlock::default(),

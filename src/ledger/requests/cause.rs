@@ -29,6 +29,10 @@ impl Deadline {
 
     /// The deadline with which a client gives up.
     pub(crate) const PASSED: Self = Self(0);
+
+    /// The deadline of an order that its client could not send in time, and still wants. Like `PASSED`, it ends the
+    /// earlier attempts (R20), but it does not rule out a new try (R22).
+    pub(crate) const OVERDUE: Self = Self(1);
 }
 
 /// The code of [`Cause::CutOff`]. In stores and messages, a colon and the amount follow it.

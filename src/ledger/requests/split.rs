@@ -132,8 +132,8 @@ pub struct Split {
     /// True if the home knew the id from an earlier request.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub id_known: bool,
-    /// True if the home has just refused the request because it arrived after its deadline, or because the home stalled.
-    /// The refusal is stored without this fact, so a retry never gets it (R22).
+    /// True if the home has refused the request because it arrived after its deadline, or because the home stalled. A
+    /// retry gets this fact only while the home remembers that nobody has given the order up (R22).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub came_late: bool,
 }

@@ -154,10 +154,10 @@ impl<'a> Code<'a> {
 
     /// Returns the code of the refusal in a receipt.
     ///
-    /// A new id helps after `too_late` only if this very request came late. If the site knew the id, another process
-    /// may have given the order up, and a hold whose expiry date has passed would be refused again.
+    /// A new id helps after `too_late` only if the site says that the order came late. Otherwise another process may have
+    /// given it up. A hold whose expiry date has passed would be refused again.
     pub(super) fn of_refusal(refusal: &'a Refusal, receipt: &Receipt) -> Self {
-        let needs_only_time = receipt.came_late && !receipt.id_known && receipt.site_clock_ms.is_none();
+        let needs_only_time = receipt.came_late && receipt.site_clock_ms.is_none();
         if *refusal == Refusal::TooLate && needs_only_time {
             return Self::new(refusal.code(), NextStep::NewId);
         }

@@ -18,6 +18,7 @@ mod card_sales;
 pub(super) mod conclude;
 pub(super) mod earlier;
 pub(super) mod known_ids;
+pub(super) mod late_orders;
 mod obstacles;
 pub(super) mod patience;
 mod pay_out;
@@ -232,9 +233,15 @@ impl Home {
         if self.repetitions.is_retry_of_repeated(legs) {
             return step.actions.reply_all(waiters, &Answer::Pending);
         }
+
+        // No copy of a late attempt may ask for a new try once the order is given up, or has had that try (R22).
+        if gives_up(legs) {
+            self.late_orders.erase(legs);
+        }
         if self.answer_as_before(step, legs, waiters) {
             return;
         }
+        self.late_orders.erase(legs);
 
         // The order is new. These checks follow the search for retries, which always get their earlier outcome (R10).
         if self.is_paused() {
@@ -419,6 +426,11 @@ impl Home {
         let Self { local, pending, memory, clock, settled_at, .. } = self;
         Tracer { local, pending, memory, hold_lists: &self.holds.lists, clock, settled_at, ids: self.known_ids() }
     }
+}
+
+/// Returns true if these legs give their order up, or if such a request has ended them.
+fn gives_up(legs: &[Leg]) -> bool {
+    legs.iter().any(|leg| leg.payment.until == Deadline::PASSED)
 }
 
 /// Returns true if a payer has the same id or the same reference in two legs.

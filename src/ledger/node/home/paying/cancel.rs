@@ -36,6 +36,7 @@ impl Home {
             return step.actions.reply(ticket, Answer::Pending);
         }
 
+        self.late_orders.erase_id(account, id);
         let grounds = self.local.grounds(account, Refusal::Cancelled);
 
         // The id is pending: refuse its order, and answer this client together with those that wait for it.

@@ -338,6 +338,10 @@ impl Home {
             }
         }
 
+        if facts.came_late && !super::gives_up(legs) {
+            self.late_orders.mark(legs);
+        }
+
         for waiter in waiters {
             step.actions.reply_refused(waiter.ticket, all_grounds[waiter.leg].clone());
             if waiter.leg == position {

@@ -185,7 +185,8 @@ impl Home {
             }
             Earlier::Refused(ref grounds) => {
                 let obstacle = self.judge().obstacle_to(leg, legs.len() > 1, grounds);
-                self.facts_of_refused_leg(leg, waiter, grounds, Split { obstacle, ..Split::default() })
+                let came_late = grounds.refusal() == Refusal::TooLate && self.late_orders.is_marked(legs);
+                self.facts_of_refused_leg(leg, waiter, grounds, Split { obstacle, came_late, ..Split::default() })
             }
             Earlier::Undecided(_) => None,
         };

@@ -1,0 +1,87 @@
+//! Remembers the orders that were refused only because they came late, so that every copy of such a request learns that
+//! a new id may be paid (R22). The first refusal may have been lost, or have gone to a call that had timed out.
+//!
+//! Only orders with a reference are marked, because two holders of an id could otherwise each renew it and pay. Marks
+//! are not stored. Without its mark, a refusal is final, which is always safe.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+
+use crate::ledger::{Described, Leg};
+use crate::types::{AccountId, TransferId};
+
+/// Maximum number of marks. The oldest one is forgotten first.
+const MARKS_MAX: usize = 16_384;
+
+type PayerId = (AccountId, TransferId);
+
+/// A payer's account, and the form in which its reference is compared.
+type PayerReference = (AccountId, Box<str>);
+
+/// The marks of late orders. Each payer of each leg has one.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
+pub(in crate::ledger::node::home) struct LateOrders {
+    marked: BTreeSet<PayerId>,
+    by_reference: BTreeMap<PayerReference, PayerId>,
+    by_age: VecDeque<(PayerId, Option<PayerReference>)>,
+}
+
+impl LateOrders {
+    /// Marks an order that was just refused for the first time, unless it has no reference.
+    pub(super) fn mark(&mut self, legs: &[Leg]) {
+        if payers(legs).all(|part| reference_of(part).is_none()) {
+            return;
+        }
+
+        for part in payers(legs) {
+            self.marked.insert(id_of(part));
+            self.by_reference.extend(reference_of(part).map(|reference| (reference, id_of(part))));
+            self.by_age.push_back((id_of(part), reference_of(part)));
+        }
+
+        while self.by_age.len() > MARKS_MAX
+            && let Some((id, reference)) = self.by_age.pop_front()
+        {
+            self.marked.remove(&id);
+            if let Some(reference) = reference.filter(|reference| self.by_reference.get(reference) == Some(&id)) {
+                self.by_reference.remove(&reference);
+            }
+        }
+    }
+
+    /// Returns true if a copy of this order may be tried again with a new id. That needs all its marks.
+    pub(super) fn is_marked(&self, legs: &[Leg]) -> bool {
+        payers(legs).all(|part| self.marked.contains(&id_of(part)))
+            && payers(legs).any(|part| reference_of(part).is_some())
+    }
+
+    /// Erases the marks with the ids or the references of these legs.
+    #[inline]
+    pub(super) fn erase(&mut self, legs: &[Leg]) {
+        if self.marked.is_empty() {
+            return;
+        }
+
+        for part in payers(legs) {
+            self.marked.remove(&id_of(part));
+            if let Some(id) = reference_of(part).and_then(|reference| self.by_reference.remove(&reference)) {
+                self.marked.remove(&id);
+            }
+        }
+    }
+
+    pub(super) fn erase_id(&mut self, payer: AccountId, id: TransferId) {
+        self.marked.remove(&(payer, id));
+    }
+}
+
+fn payers(legs: &[Leg]) -> impl Iterator<Item = &Described> {
+    legs.iter().flat_map(Leg::payers)
+}
+
+fn id_of(part: &Described) -> PayerId {
+    (part.request.from, part.request.id)
+}
+
+fn reference_of(part: &Described) -> Option<PayerReference> {
+    Some((part.request.from.whole(), part.details.reference_key()?.into()))
+}
