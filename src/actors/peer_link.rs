@@ -432,7 +432,8 @@ impl PeerLinkActor {
         }
 
         let awaits_response = self.probes.unanswered_since.is_some_and(|since| since.elapsed() < ROUND_TRIP_MAX);
-        if awaits_response || self.round_trips.must_delay_probe() || self.round_trips.is_near() || !self.core.is_up() {
+        let is_still_near = self.round_trips.is_near() && !self.round_trips.has_slowed_down();
+        if awaits_response || self.round_trips.must_delay_probe() || is_still_near || !self.core.is_up() {
             return Vec::new();
         }
 

@@ -230,6 +230,12 @@ impl RoundTripTimer {
     /// Updates the shortest time, and discards the measurements of a stall that has ended. They would make a sale wait
     /// for seconds if the peer hangs again (S5).
     fn record_answer_without_write(&mut self, took: Duration) {
+        // Neither a slow disk nor one stall explains a second slow answer, so the connection has taken another route.
+        if self.has_slowed_down() && took > SLOW {
+            self.shortest = None;
+            self.smoothed = None;
+        }
+
         let shortest = self.shortest.map_or(took, |shortest| shortest.min(took));
         self.shortest = Some(shortest);
 
