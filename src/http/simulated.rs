@@ -83,7 +83,12 @@ impl SimulatedHttp {
 
     /// Sends a GET request.
     pub fn get(&self, path: &str) -> SimulatedCall {
-        self.send(TestRequest::get().uri(path))
+        self.get_with(path, &[])
+    }
+
+    /// Sends a GET request with headers.
+    pub fn get_with(&self, path: &str, headers: &[(&str, String)]) -> SimulatedCall {
+        self.send(headers.iter().cloned().fold(TestRequest::get().uri(path), TestRequest::insert_header))
     }
 
     /// Sends a POST request.

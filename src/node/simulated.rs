@@ -11,16 +11,17 @@ use std::sync::Arc;
 use std::time::Duration;
 use std::{io, task, thread};
 
-use actix::{Actor, ActorFutureExt as _, Addr, AsyncContext as _, Context, Handler, WrapFuture as _};
+use actix::{Actor, ActorFutureExt as _, Addr, AsyncContext as _, Context, Handler, Recipient, WrapFuture as _};
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::io::DuplexStream;
 use tokio::sync::oneshot;
 
 use super::Node;
-use crate::actors::board::{Board, Halted, Serve};
+use crate::actors::board::{Board, Halted, Relayed, Serve};
 use crate::actors::index::{IndexPort, ReadPast};
 use crate::actors::ledger::KeepBankFacts;
+use crate::actors::liaison::ToShopNetwork;
 use crate::client::{Client, ClientError, Payer};
 use crate::ledger::{Block, Genesis};
 use crate::output::json::event::{entries_of, payment_event};
@@ -197,6 +198,29 @@ impl Handler<Halted> for SimulatedListener {
     fn handle(&mut self, halted: Halted, _: &mut Context<Self>) {
         for (_, connection) in &self.connections {
             connection.do_send(halted.clone());
+        }
+    }
+}
+
+/// Passes a shop's messages to a simulated network, and its news about other shops to its Board, as the real network does.
+pub struct ShopNews {
+    /// The shop's Board.
+    pub board: Addr<Board>,
+    /// The receiver of all other messages.
+    pub network: Recipient<ToShopNetwork>,
+}
+
+impl Actor for ShopNews {
+    type Context = Context<Self>;
+}
+
+impl Handler<ToShopNetwork> for ShopNews {
+    type Result = ();
+
+    fn handle(&mut self, message: ToShopNetwork, _: &mut Context<Self>) {
+        match message {
+            ToShopNetwork::Relayed(sites) => self.board.do_send(Relayed(sites)),
+            message => self.network.do_send(message),
         }
     }
 }

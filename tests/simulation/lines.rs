@@ -24,7 +24,7 @@ pub struct Line {
 }
 
 /// Payload of one packet.
-const PACKET_BYTES: usize = 1_400;
+pub const PACKET_BYTES: usize = 1_400;
 
 /// Minimum time before TCP sends a packet again.
 const RETRANSMIT_DELAY: Duration = Duration::from_millis(200);
@@ -56,8 +56,12 @@ impl Lines {
 
     /// Returns the arrival times of a message that is sent now, or `None` if there is no link.
     pub fn carry(&mut self, way: Direction, message: &impl Serialize, entropy: &mut Entropy) -> Option<ArrivalTimes> {
+        let bytes = self.lines.contains_key(&way).then(|| frame_of(message).len())?;
+        self.carry_bytes(way, bytes, entropy)
+    }
+
+    pub fn carry_bytes(&mut self, way: Direction, bytes: usize, entropy: &mut Entropy) -> Option<ArrivalTimes> {
         let line = self.lines.get(&way)?;
-        let bytes = frame_of(message).len();
         let now = Instant::now();
         let (leaves, before) = self.busy.get(&way).copied().unwrap_or((now, now));
         let begins = leaves.max(now);

@@ -100,6 +100,12 @@ pub struct Attach(pub Node);
 #[rtype(result = "()")]
 pub struct Detach(pub NodeId, pub Epoch);
 
+/// Sends bytes of a client connection over a link. Returns the time of their arrival, unless the link is cut or clogged.
+#[cfg(feature = "http")]
+#[derive(ActixMessage)]
+#[rtype(result = "Option<Instant>")]
+pub struct CarryBytes(pub Direction, pub usize);
+
 /// Changes the behaviour of the network.
 #[derive(ActixMessage)]
 #[rtype(result = "()")]
@@ -485,6 +491,18 @@ impl Handler<Set> for SimNetwork {
             Set::Lines(lines) => self.lines = lines,
             Set::Reconnect { peer, node } => self.reconnect(peer, node),
         }
+    }
+}
+
+#[cfg(feature = "http")]
+impl Handler<CarryBytes> for SimNetwork {
+    type Result = Option<Instant>;
+
+    fn handle(&mut self, CarryBytes(way, bytes): CarryBytes, _: &mut Context<Self>) -> Option<Instant> {
+        if self.cut.contains(&way) || self.clogged.contains(&way) {
+            return None;
+        }
+        Some(self.lines.carry_bytes(way, bytes, &mut self.entropy).map_or_else(Instant::now, |arrival| arrival.last))
     }
 }
 

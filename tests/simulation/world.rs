@@ -11,11 +11,12 @@ use std::time::Duration;
 
 use actix::{Actor, Addr, Context, Handler, Recipient};
 use paxos_banking::actors::Board;
+use paxos_banking::actors::liaison::ToShopNetwork;
 use paxos_banking::actors::message::{BankView, NodeEvent};
 use paxos_banking::cluster::RunningNode;
 use paxos_banking::entropy::Entropy;
 use paxos_banking::ledger::{Float, Genesis, HomeLimits, SiteLimits};
-use paxos_banking::node::simulated::SimulatedListener;
+use paxos_banking::node::simulated::{ShopNews, SimulatedListener};
 use paxos_banking::node::{Node, NodeConfig, Others, Seams, Timing};
 use paxos_banking::service::Service;
 #[cfg(feature = "http")]
@@ -361,7 +362,7 @@ impl World {
         let site_limits = self.record.borrow().limited.clone();
         others.is_limited = site_limits.contains_key(&id);
         others.site_limits = site_limits;
-        let shop_network = Some(self.network.clone().recipient());
+        let shop_network = Some(self.shop_network(id, &board));
         let start = Node::start_with_shops(config, seams, others, shop_network);
         let served = self.has_listeners.then(|| (Arc::new(self.genesis.clone()), board.clone()));
         let listen =
@@ -406,6 +407,16 @@ impl World {
             http,
         };
         Ok(Running { process, node, access, paused: false })
+    }
+
+    /// Returns the network of a new process. Only the clients of a shop need its news about other shops.
+    fn shop_network(&self, id: NodeId, board: &Addr<Board>) -> Recipient<ToShopNetwork> {
+        let network = self.network.clone().recipient();
+        if self.has_listeners && self.dialling_out.contains(&id) {
+            ShopNews { board: board.clone(), network }.start().recipient()
+        } else {
+            network
+        }
     }
 
     /// Returns the HTTP server of a new process, and the function that starts it there.

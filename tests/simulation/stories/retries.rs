@@ -2,6 +2,8 @@
 //!
 //! Site B decides every kind of order here, C is the home of the payee, and the requests go to the HTTP server of A.
 
+mod stalls;
+
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;

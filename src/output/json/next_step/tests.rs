@@ -124,14 +124,14 @@ fn the_openapi_document_and_the_manual_explain_each_step() {
 }
 
 #[test]
-fn r22_too_late_asks_for_a_new_id_only_if_this_very_request_came_late() {
+fn r22_too_late_asks_for_a_new_id_only_if_the_site_says_that_the_order_came_late() {
     let step = |receipt, purpose| {
         outcome(OutcomeCode::Refused, Code::of_refusal(&Refusal::TooLate, &receipt)).step_for(purpose)
     };
     assert_eq!(step(late_receipt(), Purpose::Order), NewId);
     assert_eq!(step(late_receipt(), Purpose::GivingUp), Final);
     assert_eq!(step(Receipt { came_late: false, ..late_receipt() }, Purpose::Order), Final);
-    assert_eq!(step(Receipt { id_known: true, ..late_receipt() }, Purpose::Order), Final);
+    assert_eq!(step(Receipt { id_known: true, ..late_receipt() }, Purpose::Order), NewId);
     assert_eq!(step(Receipt { site_clock_ms: Some(1), ..late_receipt() }, Purpose::Order), Final);
 }
 

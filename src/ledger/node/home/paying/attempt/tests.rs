@@ -120,10 +120,10 @@ impl Till {
         told(&self.send(std::slice::from_ref(leg), false))
     }
 
-    /// Sends a leg, and lets its patience end if it waits.
+    /// Sends a leg, and lets its budget end if it waits.
     fn pay_impatiently(&mut self, leg: &Leg) -> Told {
         let first = self.pay(leg);
-        if first == WAITS { told(&self.wait(1_500)) } else { first }
+        if first == WAITS { told(&self.wait(2_600)) } else { first }
     }
 
     fn wait(&mut self, ms: u64) -> Vec<Effect<HomeAction>> {

@@ -1,0 +1,88 @@
+//! Client connections from the till's site to other sites. They share the delay, the bandwidth and the outages of the
+//! links between the nodes. In other campaigns, clients reach every node at once.
+
+use std::time::Duration;
+
+use actix::Addr;
+use futures_util::future::join;
+use paxos_banking::node::simulated::SimulatedListener;
+use paxos_banking::types::NodeId;
+use paxos_banking::wire::simulated::SimulatedMachine;
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, DuplexStream, ReadHalf, WriteHalf, duplex, split};
+use tokio::sync::mpsc;
+use tokio::time::{Instant, sleep, sleep_until};
+
+use crate::advances::now_ms;
+use crate::lines::PACKET_BYTES;
+use crate::network::{CarryBytes, Direction, SimNetwork};
+use crate::world::World;
+
+/// One round trip for TCP, and one for TLS.
+const HANDSHAKE_ROUND_TRIPS: usize = 2;
+const HANDSHAKE_PACKET_BYTES: usize = 500;
+
+/// Returns a machine at `site`. The port of a node is its position.
+pub fn machine(world: &World, site: NodeId) -> SimulatedMachine {
+    let nodes = world.nodes();
+    let accesses = world.accesses();
+    let network = world.network.clone();
+
+    let connect = move |address: std::net::SocketAddr| {
+        let node = nodes[usize::from(address.port())];
+        let listener = accesses[&node][0].listener.clone().unwrap();
+        if node == site {
+            return Ok(SimulatedListener::connect(&listener));
+        }
+
+        let (client, near_end) = duplex(1 << 16);
+        tokio::spawn(relay(network.clone(), (site, node), near_end, listener));
+        Ok(client)
+    };
+    SimulatedMachine { wall_clock_ms: now_ms, connect: Box::new(connect) }
+}
+
+async fn relay(network: Addr<SimNetwork>, there: Direction, near_end: DuplexStream, listener: Addr<SimulatedListener>) {
+    let back = (there.1, there.0);
+    for way in [there, back].repeat(HANDSHAKE_ROUND_TRIPS) {
+        sleep_until(send_packet(&network, way, HANDSHAKE_PACKET_BYTES).await).await;
+    }
+
+    let (from_client, to_client) = split(near_end);
+    let (from_node, to_node) = split(SimulatedListener::connect(&listener));
+    join(pump(&network, there, from_client, to_node), pump(&network, back, from_node, to_client)).await;
+}
+
+/// Copies one direction of a connection, until either end closes it.
+async fn pump(
+    network: &Addr<SimNetwork>,
+    way: Direction,
+    mut from: ReadHalf<DuplexStream>,
+    mut to: WriteHalf<DuplexStream>,
+) {
+    let (sender, mut in_flight) = mpsc::unbounded_channel();
+    let send = async move {
+        let mut packet = [0; PACKET_BYTES];
+        while let Ok(len @ 1..) = from.read(&mut packet).await {
+            drop(sender.send((send_packet(network, way, len).await, packet[..len].to_vec())));
+        }
+    };
+
+    let receive = async move {
+        while let Some((arrival, packet)) = in_flight.recv().await {
+            sleep_until(arrival).await;
+            drop(to.write_all(&packet).await);
+        }
+        drop(to.shutdown().await);
+    };
+    join(send, receive).await;
+}
+
+/// Sends a packet until the link takes it, and returns the time of its arrival. Neither end notices an outage.
+async fn send_packet(network: &Addr<SimNetwork>, way: Direction, bytes: usize) -> Instant {
+    loop {
+        match network.send(CarryBytes(way, bytes)).await {
+            Ok(Some(arrival)) => return arrival,
+            Ok(None) | Err(_) => sleep(Duration::from_secs(1)).await,
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! Every copy of a stalled order learns that a new id may be paid, unless the order has ended meanwhile (R22).
+
+use std::time::Duration;
+
+use serde_json::{Value, json};
+use tokio::time::sleep;
+
+use super::{Scene, home, play, sale};
+use crate::campaign::scripted;
+use crate::stories::sites;
+
+impl Scene<'_> {
+    /// Lets A forward a sale to B, which stalls beyond the deadline. Returns the sale, and the next step of its answer.
+    async fn sell_during_a_stall(&mut self, more: &Value) -> (Value, Value) {
+        assert_eq!(self.post("transfers", &sale(&json!({}))).await["outcome"], "approved");
+        let sale = self.with_id(sale(more));
+
+        self.nemesis.world.pause(home(), true);
+        let call = self.nemesis.world.accesses()[&sites()[0]][0].http.post("/v1/transfers?within_ms=4000", &[], &sale);
+        sleep(Duration::from_secs(6)).await;
+        self.nemesis.world.pause(home(), false);
+
+        let answer = call.response.await.unwrap().body;
+        assert_eq!(answer["reason"]["code"], "too_late", "{answer}");
+        (sale, answer["next_step"].clone())
+    }
+
+    /// Sends a copy of a request to each node, and returns the next steps.
+    async fn steps_of_copies(&self, body: &Value) -> Vec<Value> {
+        let mut steps = Vec::new();
+        for site in sites() {
+            let call = self.nemesis.world.accesses()[&site][0].http.post("/v1/transfers", &[], body);
+            steps.push(call.response.await.unwrap().body["next_step"].clone());
+        }
+        steps
+    }
+}
+
+async fn renew_stalled_sales(scene: &mut Scene<'_>) {
+    let kinds = [
+        json!({ "reference": "plain" }),
+        json!({ "reference": "up to", "up_to": true }),
+        json!({ "reference": "list", "from": ["promo@B", "card@B"] }),
+    ];
+    for kind in kinds {
+        let (sale, step) = scene.sell_during_a_stall(&kind).await;
+        assert_eq!(step, "new_id", "{sale}");
+        assert_eq!(scene.steps_of_copies(&sale).await, ["new_id"; 3], "{sale}");
+
+        let renewed = scene.post("transfers", &scene.with_id(sale.clone())).await;
+        assert_eq!(renewed["outcome"], "approved", "{renewed}");
+        assert_eq!(scene.steps_of_copies(&sale).await, ["final"; 3], "{sale}");
+    }
+
+    // Without a reference, each holder of the id could pay.
+    let (sale, _) = scene.sell_during_a_stall(&json!({})).await;
+    assert_eq!(scene.steps_of_copies(&sale).await, ["final"; 3]);
+}
+
+#[test]
+fn r22_every_copy_of_a_stalled_sale_asks_for_a_new_id() {
+    scripted("every_copy_of_a_stalled_sale", || play(renew_stalled_sales));
+}
+
+async fn end_stalled_sales(scene: &mut Scene<'_>) {
+    for end in ["given up", "given up by reference", "cancelled", "declined"] {
+        let (stalled, _) = scene.sell_during_a_stall(&json!({ "reference": end })).await;
+
+        let cancel = format!("transfers/{}/cancel", stalled["id"].as_str().unwrap());
+        let answer = match end {
+            "given up" => scene.post("transfers?give_up=true", &stalled).await,
+            "given up by reference" => scene.post("transfers?give_up=true", &sale(&json!({ "reference": end }))).await,
+            "cancelled" => scene.post(&cancel, &json!({ "from": "card@B" })).await,
+            _ => scene.post("transfers", &sale(&json!({ "reference": end, "amount": 1_000 }))).await,
+        };
+
+        assert_eq!([&answer["outcome"], &answer["next_step"]], ["refused", "final"], "{answer}");
+        assert_eq!(scene.steps_of_copies(&stalled).await, ["final"; 3], "a sale that was {end} is revived");
+    }
+}
+
+#[test]
+fn r22_a_stalled_sale_that_has_ended_is_never_revived() {
+    scripted("is_never_revived", || play(end_stalled_sales));
+}
