@@ -227,7 +227,8 @@ impl OrderTerms {
 #[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct SettleParams {
-    /// The event to wait for. Without this parameter, a node that is offline does not wait for a block.
+    /// The event to wait for. Without this parameter, a node that is offline does not wait for a block, and a till waits
+    /// for at most three seconds.
     #[param(inline, value_type = Until, required = false, default = "settled")]
     pub(super) wait: Option<Until>,
     /// Timeout in milliseconds.

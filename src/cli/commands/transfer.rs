@@ -65,9 +65,9 @@ payment with a reference is approved by the account's home site instead, unless 
 has just paid the reference or is offline, it can be paid twice, which paxbank find reports. A retry with --id gets
 its answer from the site that knows the id.
 
-With --alone, the site in --at approves the payment locally, even if it has a reference. It waits at most 1.5 seconds
-for funds from other sites, and does not wait at all if it knows that it is offline. Retry such a payment only at the
-same site. For a top-up or a refund, also pass that site to --to-at.
+With --alone, the site in --at approves the payment locally, even if it has a reference. It waits up to 3 seconds for
+funds from other sites, or 8 on a slow connection, and not at all if it knows that it is offline. Retry such a payment
+only at the same site. For a top-up or a refund, also pass that site to --to-at.
 
 If the site has not decided by the deadline, it refuses the payment permanently, even while it is offline. The command
 waits up to 5 seconds longer for that answer.

@@ -199,9 +199,9 @@ impl Order {
         self.with(|leg| leg.payee_site = Some(site))
     }
 
-    /// Lets the site in [`Order::at`] approve the order locally, even while it is offline. The site waits up to 1.5
-    /// seconds for funds from other sites, unless it is offline. Send each retry to the same site, because another site
-    /// could pay the order a second time.
+    /// Lets the site in [`Order::at`] approve the order locally, even while it is offline. The site waits up to 3 seconds
+    /// for funds from other sites, or 8 on a slow connection, unless it is offline. Send each retry to the same site,
+    /// because another site could pay the order a second time.
     pub fn alone(self) -> Self {
         self.with(|leg| leg.manner.is_alone = true)
     }
