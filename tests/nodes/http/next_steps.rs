@@ -89,8 +89,9 @@ async fn a_stall_costs_a_request_only_the_time_since_it_was_sent_and_then_only_i
     assert_eq!(early.summary().await, "refused too_late new_id");
     assert_eq!(late.summary().await, "approved final");
     assert_eq!(undated.summary().await, "refused too_late new_id");
+    assert_eq!(summary(&http.post("/v1/transfers", &order).await.1), "refused too_late new_id");
+    assert_eq!(summary(&http.post("/v1/transfers", &with_id(&bank, order.clone())).await.1), "approved final");
     assert_eq!(summary(&http.post("/v1/transfers", &order).await.1), "refused too_late final");
-    assert_eq!(summary(&http.post("/v1/transfers", &with_id(&bank, order)).await.1), "approved final");
 }
 
 #[tokio::test]

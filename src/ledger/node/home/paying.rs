@@ -236,7 +236,7 @@ impl Home {
 
         // No copy of a late attempt may ask for a new try once the order is given up, or has had that try (R22).
         if gives_up(legs) {
-            self.late_orders.erase(legs);
+            self.late_orders.give_up(legs);
         }
         if self.answer_as_before(step, legs, waiters) {
             return;

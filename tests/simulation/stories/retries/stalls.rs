@@ -77,6 +77,13 @@ async fn end_stalled_sales(scene: &mut Scene<'_>) {
         assert_eq!([&answer["outcome"], &answer["next_step"]], ["refused", "final"], "{answer}");
         assert_eq!(scene.steps_of_copies(&stalled).await, ["final"; 3], "a sale that was {end} is revived");
     }
+
+    // The request to give up overtakes its order.
+    let overtaken = json!({ "reference": "overtaken" });
+    assert_eq!(scene.post("transfers?give_up=true", &sale(&overtaken)).await["outcome"], "refused");
+    let (stalled, step) = scene.sell_during_a_stall(&overtaken).await;
+    assert_eq!(step, "final");
+    assert_eq!(scene.steps_of_copies(&stalled).await, ["final"; 3]);
 }
 
 #[test]

@@ -338,8 +338,12 @@ impl Home {
             }
         }
 
+        let mut facts = facts.clone();
         if facts.came_late && !super::gives_up(legs) {
-            self.late_orders.mark(legs);
+            facts.came_late = !self.late_orders.was_given_up(legs);
+            if facts.came_late {
+                self.late_orders.mark(legs);
+            }
         }
 
         for waiter in waiters {

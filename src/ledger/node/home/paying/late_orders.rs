@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use crate::ledger::{Described, Leg};
 use crate::types::{AccountId, TransferId};
 
-/// Maximum number of marks. The oldest one is forgotten first.
+/// Maximum number of marks, and of references that were given up. The oldest one is forgotten first.
 const MARKS_MAX: usize = 16_384;
 
 type PayerId = (AccountId, TransferId);
@@ -23,6 +23,9 @@ pub(in crate::ledger::node::home) struct LateOrders {
     marked: BTreeSet<PayerId>,
     by_reference: BTreeMap<PayerReference, PayerId>,
     by_age: VecDeque<(PayerId, Option<PayerReference>)>,
+    /// The references that were given up most recently. A delayed attempt can arrive after that request.
+    given_up: BTreeSet<PayerReference>,
+    given_up_by_age: VecDeque<PayerReference>,
 }
 
 impl LateOrders {
@@ -67,6 +70,26 @@ impl LateOrders {
                 self.marked.remove(&id);
             }
         }
+    }
+
+    /// Rules out a new try for the late attempts of an order, whether they have arrived or not.
+    pub(super) fn give_up(&mut self, legs: &[Leg]) {
+        self.erase(legs);
+
+        for reference in payers(legs).filter_map(reference_of) {
+            if self.given_up.insert(reference.clone()) {
+                self.given_up_by_age.push_back(reference);
+            }
+        }
+        while self.given_up_by_age.len() > MARKS_MAX
+            && let Some(oldest) = self.given_up_by_age.pop_front()
+        {
+            self.given_up.remove(&oldest);
+        }
+    }
+
+    pub(super) fn was_given_up(&self, legs: &[Leg]) -> bool {
+        payers(legs).filter_map(reference_of).any(|reference| self.given_up.contains(&reference))
     }
 
     pub(super) fn erase_id(&mut self, payer: AccountId, id: TransferId) {
