@@ -28,6 +28,8 @@ pub(super) struct Attempt {
     end: Option<Instant>,
     /// The limit of all waiting for other sites, if a till has sent the request to its site's HTTP server (A10).
     pub(super) budget: Option<Budget>,
+    /// The budget of a till's order that only another site can decide. It limits only the wait for that decision.
+    forwarding_budget: Option<Budget>,
     /// The greatest height that the server has returned to that till, also for requests without a budget.
     pub(super) seen_by_till: Option<Arc<AtomicU64>>,
     /// The sites that have not responded to their last question. All steps of an order share them.
@@ -71,6 +73,11 @@ impl Attempt {
     /// Returns the budget if `node` is the till's own site, which applies it to its own waits.
     pub(super) fn budget_at(&self, node: NodeId) -> Option<&Budget> {
         self.budget.as_ref().filter(|budget| budget.site == node)
+    }
+
+    /// Returns the budget if `node` is another site than the till's.
+    pub(super) fn budget_for_forwarding_to(&self, node: NodeId) -> Option<&Budget> {
+        self.budget.as_ref().or(self.forwarding_budget.as_ref()).filter(|budget| budget.site != node)
     }
 
     /// Returns true if the request may still wait for an answer of this site.
@@ -124,7 +131,18 @@ impl Client {
         self.with_attempt(|attempt| {
             attempt.end = None;
             attempt.budget = None;
+            attempt.forwarding_budget = None;
         })
+    }
+
+    /// Returns a handle for a question that may outlast the order's deadline, but not its budget.
+    pub(super) fn without_deadline(&self) -> Self {
+        self.with_attempt(|attempt| attempt.end = None)
+    }
+
+    /// Lets another site decide the order of a till, whose own site has neither the hold nor the account.
+    pub(crate) fn forward_for_till(&mut self) {
+        self.attempt.forwarding_budget = self.attempt.budget.take();
     }
 
     /// Returns a handle for work that outlives the request.

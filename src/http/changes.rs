@@ -25,13 +25,18 @@ pub(super) async fn change_account(
     let timed = TimedOrder::start(wanted, order.legs.id, reference);
     let changes_state = matches!(order.action(), Action::Set { .. });
 
-    if caller.till_site().is_some_and(|site| order.legs.is_local_to(site)) {
+    if caller.till_site().is_some_and(|site| !order.legs.asks_for_others_than(site)) {
         caller = caller.in_time_unless_settling(settling.wait.map(Wait::from));
     }
+    let is_forwarded = caller.till_site().is_some_and(|site| !order.legs.is_local_to(site));
 
     // Without a budget, only an outage that the node has noticed by now ends the default wait.
-    let offline = (settling.wait.is_none() && !caller.has_budget()).then(|| cut_off::is_offline(request));
-    let change = move |client: Borrowed| async move {
+    let offline =
+        (settling.wait.is_none() && (is_forwarded || !caller.has_budget())).then(|| cut_off::is_offline(request));
+    let change = move |mut client: Borrowed| async move {
+        if is_forwarded {
+            client.forward_for_till();
+        }
         if let Some(is_offline) = offline
             && is_offline.await
         {

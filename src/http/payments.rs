@@ -131,6 +131,10 @@ pub(super) fn json_response(status: StatusCode, body: &impl Serialize, outcomes:
 /// Sends an order with one leg, and returns its outcome.
 pub(super) async fn send(client: &Client, prepared: &PreparedLeg<'_>) -> Result<Box<OutcomeJson>, Problem> {
     match prepared.send(&|_, _| {}).await {
+        // The home of the new card may be the unreachable site, so the message must not blame that of the payer.
+        Ok((_, (_, Err(error @ ClientError::NoNode(_))))) if prepared.leg.opens_payee => {
+            Err(Problem::new(StatusCode::SERVICE_UNAVAILABLE, &error, format!("The payment was not sent: {error}")))
+        }
         Ok((ref leg, (id, ref result))) => {
             let mut outcome = outcome_of_order(id, asked(leg), prepared.delivery.wait, result)?;
             outcome.keep_to_leg(leg);

@@ -42,6 +42,11 @@ pub(crate) struct Reach {
 }
 
 impl Reach {
+    /// Returns true if asking this site is useless. At the start, a slow connection looks like a dead one.
+    pub(crate) fn rules_out(&self, site: NodeId) -> bool {
+        self.readiness != Readiness::Starting && self.unreachable.contains(&site)
+    }
+
     pub(crate) fn is_catching_up(&self) -> bool {
         self.is_far_behind || self.readiness == Readiness::Starting
     }
@@ -109,11 +114,10 @@ impl Budget {
         let has_time = Instant::now() < self.end();
         let reach = self.signal.now();
 
-        // At the start, a slow connection looks like a dead one.
         let is_starting = reach.readiness == Readiness::Starting;
         match awaited {
             Awaited::Site(site) if site == self.site => true,
-            Awaited::Site(site) => has_time && (is_starting || !reach.unreachable.contains(&site)),
+            Awaited::Site(site) => has_time && !reach.rules_out(site),
             Awaited::Block => has_time && (is_starting || reach.expects_blocks),
             Awaited::Height(height) => has_time && !is_starting && reach.expects_blocks && reach.height < height,
         }

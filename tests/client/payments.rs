@@ -209,7 +209,7 @@ async fn a_site_that_does_not_respond_is_named_and_nothing_is_said_to_be_cancell
     let (status, value) = json_of(&ask).await;
     assert_eq!((status, &value["outcome"], &value["reason"]["not_heard"]), (4, &json!("unknown"), &json!(["C"])));
     let (status, text) = text_of(&ask).await;
-    assert!(status == 4 && text.contains("unknown: C is unreachable"), "{text}");
+    assert!(status == 4 && text.contains("unknown: C did not respond in time"), "{text}");
     // Other sites can also spend the money of an account with a long name (N1).
     let (status, value) = json_of(&["cancel", ID, "a-name-of-thirty-bytes-or-more@A", "--nodes", &home.address]).await;
     assert_eq!((status, &value["reason"]["not_heard"]), (4, &json!(["C"])), "{value}");

@@ -35,6 +35,7 @@ const LONGEST: Duration = Duration::from_secs(8);
 fn time_limit(condition: Condition, visit: &Visit) -> Duration {
     match (condition, visit.needs()) {
         (Condition::Dead, _) | (Condition::FarBehind, Needs::Funds) => AT_ONCE,
+        (_, Needs::Decision) => LONGEST,
         (Condition::Busy | Condition::FarBehind, _) => USUAL,
         (_, Needs::AllFunds | Needs::OtherSale) | (Condition::Slow | Condition::Narrow, Needs::Funds) => LONGEST,
         _ => USUAL,
@@ -45,12 +46,13 @@ fn time_limit(condition: Condition, visit: &Visit) -> Duration {
 fn broken_promise(condition: Condition, visit: &Visit, reply: &Reply) -> Option<&'static str> {
     let is_served = reply.status < 300 && reply.body["outcome"] != "unknown";
     let is_declined = matches!(reply.status, 402 | 404 | 409 | 422) && reply.body["reason"]["code"] != "too_late";
+    let is_put_off = visit.needs() == Needs::Decision && reply.body["next_step"] == "repeat";
     let is_whole = reply.body["rest"].as_u64().unwrap_or(0) == 0;
     let must_serve = visit.needs() == Needs::Nothing || visit.needs() != Needs::Impossible && condition.is_working();
 
     if reply.took > time_limit(condition, visit) {
         Some("is answered too late")
-    } else if !is_served && !is_declined {
+    } else if !is_served && !is_declined && !is_put_off {
         Some("gets an error instead of an answer")
     } else if must_serve && !(is_served && is_whole) {
         Some("is declined")

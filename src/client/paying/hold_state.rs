@@ -93,7 +93,7 @@ impl Client {
         // The site knows whether the hold is open, and its end, which a retry may have named differently. It is asked even
         // after a long search for the id, or no retry would ever get a state.
         if receipt.hold_state != Some(HoldState::Ended) && !self.attempt.is_unresponsive(site) {
-            let client = if receipt.hold_state.is_none() { &self.without_time_limit() } else { self };
+            let client = if receipt.hold_state.is_none() { &self.without_deadline() } else { self };
             if let Ok(until_ms) = client.end_if_open(id, &holders, leg.payment.to).await {
                 let listed = if until_ms.is_some() { HoldState::Open } else { HoldState::Ended };
                 receipt.may_be_charged = *receipt.hold_state.get_or_insert(listed) == HoldState::Ended;

@@ -162,7 +162,9 @@ impl Order {
         if client.may_expand(std::slice::from_ref(&self.legs)) {
             client.expand(std::slice::from_mut(leg.to_mut()), &[], delivery).instrument(span.clone()).await;
             // The search may have found the hold, or an earlier attempt, at another site.
-            client.attempt.budget.take_if(|budget| !leg.is_local_to(budget.site));
+            if client.attempt.own_site().is_some_and(|site| !leg.is_local_to(site)) {
+                client.forward_for_till();
+            }
         }
 
         #[cfg(feature = "http")]

@@ -48,6 +48,20 @@ impl Client {
         }
     }
 
+    /// Waits until a till's site has the block that a position in a list needs. Fails if the budget does not allow that.
+    pub(super) async fn await_own_height(&self, needed: Height) -> Result<(), ClientError> {
+        let Some(budget) = &self.attempt.budget else { return Ok(()) };
+        budget.wait_for(Awaited::Height(needed)).await;
+
+        let has_block = budget.signal.now().height >= needed;
+        let why = "This node is behind. Try again, or start the list again.";
+        if has_block {
+            Ok(())
+        } else {
+            Err(ClientError::of(NodeError::undecided(budget.site, FailureCode::NotReady, why)))
+        }
+    }
+
     /// Returns the number of blocks that the till has seen elsewhere, and that its site lacks.
     pub(super) fn blocks_behind_till(&self, budget: &Budget) -> u64 {
         let seen = self.attempt.seen_by_till.as_ref().map_or(0, |seen| seen.load(Ordering::Relaxed));

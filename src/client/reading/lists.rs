@@ -145,6 +145,9 @@ impl Client {
                 Some(site) => site,
                 None => self.own_site(deadline).await?,
             };
+            if self.attempt.own_site() == Some(site) {
+                self.await_own_height(needed).await?;
+            }
             let (node, told) = self.ask(Some(site), false, deadline, |_| ask()).await?;
             FromNode { node, told }
         } else {
@@ -199,6 +202,16 @@ impl Client {
         until: Instant,
     ) -> Result<FromNode<ReplyBody>, ClientError> {
         self.check_has_block(needed, until).await?;
+        if let Err(behind) = self.await_own_height(needed).await {
+            // The previous page has come from another node.
+            for node in self.directory.central_nodes() {
+                if let Ok(told) = self.try_once(node, until, ask()).await {
+                    return Ok(FromNode { node, told });
+                }
+            }
+            return Err(behind);
+        }
+
         let first = self.given_nodes().first().copied();
         self.ask_reachable_node(first, ask, until.saturating_duration_since(Instant::now())).await
     }

@@ -89,12 +89,15 @@ impl OneLeg {
 
 #[cfg(feature = "http")]
 impl crate::client::AccountChange {
-    /// Like [`OneLeg::is_local_to`]. Any site sets a state or an expiry date, but only the home opens and refills.
-    pub(crate) fn is_local_to(&self, site: NodeId) -> bool {
-        use crate::ledger::{AccountState, Schedule};
+    /// Returns true if a till of this site has asked for a change that must wait for other sites.
+    pub(crate) fn asks_for_others_than(&self, site: NodeId) -> bool {
+        self.state == Some(crate::ledger::AccountState::Closed) || self.site.is_some_and(|named| named != site)
+    }
 
-        let needs_home = self.opens || self.schedule.as_ref().is_some_and(|new| !matches!(new, Schedule::End(_)));
-        let can_decide = self.account.home() == site || !needs_home && self.account.at(site).is_ok();
-        can_decide && self.state != Some(AccountState::Closed) && self.site.is_none_or(|named| named == site)
+    /// Returns true if this site can make the change. Any site sets a state or an expiry date, but only the home opens and
+    /// refills.
+    pub(crate) fn is_local_to(&self, site: NodeId) -> bool {
+        let is_refill = self.schedule.as_ref().is_some_and(|new| !matches!(new, crate::ledger::Schedule::End(_)));
+        self.account.home() == site || !self.opens && !is_refill && self.account.at(site).is_ok()
     }
 }

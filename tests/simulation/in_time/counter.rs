@@ -120,6 +120,10 @@ impl Counter {
         self.approved(site, "/v1/transfers", json!({"from": card, "to": "sales", "amount": amount})).await
     }
 
+    async fn hold(&self, site: NodeId, card: &str) -> String {
+        self.approved(site, "/v1/holds", json!({"from": card, "to": "sales", "amount": 10})).await
+    }
+
     pub async fn sell_card(&self, home: NodeId) -> String {
         let card = self.new_card(home);
         let sale = json!({"from": "cash", "to": card, "amount": CARD_VALUE, "open": true});
@@ -167,14 +171,14 @@ impl Counter {
                 "card" => card.to_owned(),
                 "mistyped" => self.new_card(home),
                 "unsold" => self.new_card(self.site),
+                "other_unsold" => self.new_card(self.other),
                 "spare" => self.sell_card(self.site).await,
                 "float" => "float".to_owned(),
                 "order" => format!("order-{}", self.new_number()),
                 "sale" => self.sell(self.site, card, 5).await,
                 "other_sale" => self.sell(self.other, card, 5).await,
-                "hold" => {
-                    self.approved(self.site, "/v1/holds", json!({"from": card, "to": "sales", "amount": 10})).await
-                }
+                "hold" => self.hold(self.site, card).await,
+                "other_hold" => self.hold(self.other, card).await,
                 "today" => format!("from_ms={hour_ms}&to_ms={}", hour_ms + HOUR_MS),
                 _ => panic!("{template} has an unknown word"),
             };

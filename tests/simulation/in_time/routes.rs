@@ -16,6 +16,8 @@ pub enum Needs {
     AllFunds,
     /// The takings of a sale at another site.
     OtherSale,
+    /// The decision of another site, which has the hold or is the home of the new account.
+    Decision,
     /// No site can help, so the request is declined.
     Impossible,
 }
@@ -39,7 +41,7 @@ const fn post(needs: Needs, path: &'static str, fields: &'static str) -> Sample 
 /// A card has 50, and a site lends up to 20.
 #[rustfmt::skip]
 pub const SAMPLES: &[Sample] = {
-    use Needs::{AllFunds, Funds, Impossible, Nothing, OtherSale};
+    use Needs::{AllFunds, Decision, Funds, Impossible, Nothing, OtherSale};
     &[
         post(Nothing, "/v1/transfers", r#""from": "{card}", "to": "sales", "amount": 5, "reference": "{order}""#),
         post(Funds, "/v1/transfers", r#""from": "{card}", "to": "sales", "amount": 35, "reference": "{order}""#),
@@ -58,8 +60,10 @@ pub const SAMPLES: &[Sample] = {
         post(Nothing, "/v1/holds/{hold}/charge", r#""amount": 5"#),
         post(Nothing, "/v1/holds/{hold}/replace", r#""amount": 5"#),
         post(Nothing, "/v1/holds/{hold}/release", ""),
+        post(Decision, "/v1/holds/{other_hold}/charge", r#""amount": 5"#),
 
         post(Nothing, "/v1/accounts", r#""account": "{unsold}""#),
+        post(Decision, "/v1/accounts", r#""account": "{other_unsold}""#),
         post(Nothing, "/v1/accounts/{card}/state", r#""state": "frozen", "reference": "{order}""#),
         post(Nothing, "/v1/accounts/{card}/replace", r#""to": "{spare}""#),
         post(Nothing, "/v1/accounts/{card}/expiry", r#""never_expires": true"#),
