@@ -9,8 +9,8 @@ use serde_json::json;
 use super::{CommandFailure, RedisLogin, Report};
 use crate::actors::shared::advice::{store_error_lines, store_error_text};
 use crate::input::genesis_file::{self, GenesisFileError};
-use crate::ledger::Genesis;
-use crate::output::render::set_balances;
+use crate::ledger::{Bank, Genesis};
+use crate::output::render::{many_accounts_text, set_balances};
 use crate::store::{
     ArchivedRedis, Audit, RedbStore, RedisAddress, RedisStore, Store as _, StoreAddress, StoreError, audit,
 };
@@ -198,18 +198,13 @@ fn report(audits: &[Audit]) -> Report {
     for audit in audits {
         let bank = &audit.home.bank;
         let log = audit.home.log.len();
-        let balances: Vec<_> = bank
-            .balances()
-            .iter()
-            .map(|(account, amount)| format!("{account} {}", bank.units().of(*account).show(*amount)))
-            .collect();
         let line = writeln!(
             human,
             "{}: intact, height {}, tip {}, {log} unsettled; settled: {}",
             audit.node,
             bank.height(),
             bank.tip().short(),
-            balances.join(", ")
+            settled_text(bank)
         );
         line.expect("writing to a String does not fail");
         let mut node = json!({ "height": bank.height(), "tip": bank.tip(), "unsettled": log });
@@ -218,4 +213,13 @@ fn report(audits: &[Audit]) -> Report {
     }
     human.push_str("The chains agree.\n");
     Report { human, json: json!({ "nodes": nodes }) }
+}
+
+fn settled_text(bank: &Bank) -> String {
+    if let Some(count) = many_accounts_text(bank.balances()) {
+        return format!("{count}; {} in all", bank.totals());
+    }
+    let balances = bank.balances().iter();
+    let texts = balances.map(|(account, amount)| format!("{account} {}", bank.units().of(*account).show(*amount)));
+    texts.collect::<Vec<_>>().join(", ")
 }

@@ -88,6 +88,17 @@ pub(super) fn command_for(word: &str) -> Option<&'static str> {
     })
 }
 
+/// Returns the flag of a command for one that other programs use.
+fn flag_for(command: &str, flag: &str) -> Option<&'static str> {
+    match (command, flag) {
+        ("node" | "config" | "demo" | "chain" | "log" | "check" | "doctor", "--redis" | "--redis-url") => {
+            Some("--store")
+        }
+        ("node" | "config", "--listen") => Some("--peer-listen"),
+        _ => None,
+    }
+}
+
 /// Replaces the flat list of commands: `-h` gets the everyday commands, and `--help` one list for each group.
 pub(super) fn grouped(command: Command) -> Command {
     let everyday = list("Everyday commands (paxbank --help lists all)", EVERYDAY.into_iter());
@@ -119,13 +130,22 @@ pub(super) fn summaries_first(command: Command) -> Command {
     })
 }
 
-/// Adds advice to the error about an unknown `command` or its surplus argument, if another command may have been meant.
+/// Adds advice to the error about an unknown `command`, flag or surplus argument, if another one may have been meant.
 pub(super) fn with_advice(mut error: clap::Error, command: &str) -> clap::Error {
     if let Some(ContextValue::String(word)) = error.get(ContextKind::InvalidSubcommand)
         && (word == command || command == "help" || command.starts_with('-'))
-        && let Some(meant) = command_for(word)
+        && let Some(meant) = command_for(word).or(matches!(word.as_str(), "server" | "serve").then_some("node"))
     {
         error.insert(ContextKind::SuggestedSubcommand, ContextValue::String(meant.to_owned()));
+    }
+
+    if let Some(ContextValue::String(flag)) = error.get(ContextKind::InvalidArg)
+        && error.kind() == ErrorKind::UnknownArgument
+        && let Some(meant) = flag_for(command, flag)
+    {
+        error.insert(ContextKind::SuggestedArg, ContextValue::String(meant.to_owned()));
+        // The usage line would repeat the parser's own guess.
+        error.remove(ContextKind::Usage);
     }
 
     let is_surplus = error.kind() == ErrorKind::UnknownArgument

@@ -10,7 +10,7 @@ pub(crate) mod wording;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-pub(crate) use reasons::{explain_refusal, new_ids_advice, obstacle_text};
+pub(crate) use reasons::{explain_refusal, new_ids_advice, no_quorum_text, obstacle_text};
 pub use reasons::{reason_text, refusal_text};
 #[cfg(feature = "cli")]
 pub(crate) use schedules::{refill_text, rule_text};
@@ -22,7 +22,9 @@ pub use values::{
 pub(crate) use values::{chain_ends_json, set_totals, set_unit};
 
 use self::wording::{RESPONDED, UNREACHABLE};
-use crate::ledger::{AccountState, Action, Block, Change, Details, Entry, Genesis, Metadata, Removal, Replay, Totals};
+use crate::ledger::{
+    AccountState, Accounts, Action, Block, Change, Details, Entry, Genesis, Metadata, Removal, Replay, Totals,
+};
 use crate::output::json::{self, HeldMoney, OutcomeCode};
 pub use crate::types::nodes_text;
 use crate::types::text::printable;
@@ -65,7 +67,20 @@ pub(crate) fn metadata_value_text(value: &str) -> String {
 
 /// Returns the genesis as one line of text.
 pub fn genesis_text(genesis: &Genesis) -> String {
-    format!("{:>6}  {}  genesis: {}", 0, genesis.id().short(), balances_text(genesis.opening()))
+    let balances = match many_accounts_text(genesis.balances()) {
+        Some(count) => format!("{count}; {} in all", genesis.totals()),
+        None => balances_text(genesis.opening()),
+    };
+    format!("{:>6}  {}  genesis: {balances}", 0, genesis.id().short())
+}
+
+/// Maximum number of balances that a summary lists.
+const BALANCES_SHOWN: usize = 20;
+
+/// Returns the number of accounts, such as `3001 accounts`, if they have too many balances to list in a summary.
+pub(crate) fn many_accounts_text(balances: &Accounts<Amount>) -> Option<String> {
+    let accounts = balances.unordered().filter(|(account, _)| !account.is_remote_part());
+    (balances.len() > BALANCES_SHOWN).then(|| format!("{} accounts", accounts.count()))
 }
 
 /// Maximum number of entries in the text of a block.

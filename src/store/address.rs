@@ -6,7 +6,7 @@ use std::time::Duration;
 use std::{env, fmt};
 
 use tokio::time::{Instant, sleep};
-use tracing::info;
+use tracing::{info, warn};
 
 use super::{ArchivedRedis, Disk, RedbStore, RedisAddress, RedisCredentials, RedisStore, RedisTls, Store, StoreError};
 use crate::types::{Hash, NodeId};
@@ -228,7 +228,7 @@ pub async fn patiently<T>(wait: Duration, mut attempt: impl FnMut() -> Result<T,
                 if let Some((finding, _)) = error.unreachable() {
                     // The advice follows with the error, unless the server turns up in time.
                     if logged.replace(Instant::now()).is_none() {
-                        info!("waiting for the store for up to {} s: {finding}", wait.as_secs());
+                        warn!("waiting for the store for up to {} s: {finding}", wait.as_secs());
                     }
                 } else if logged.is_none_or(|logged| logged.elapsed() >= LOG_INTERVAL) {
                     logged = Some(Instant::now());

@@ -18,8 +18,8 @@ const EXAMPLES: &str = "Examples:
   paxbank find --reference R-1042 --output json";
 
 const NOTES: &str = "\
-The command lists the payments of all accounts, newest first. It asks all nodes, because an unsettled payment is known
-only to the node that approved it. A list of more than about 1,000 is cut short, and ends with the command that
+The command lists the payments of all accounts, in reverse chain order. It asks all nodes, because an unsettled payment
+is known only to the node that approved it. A list of more than about 1,000 is cut short, and ends with the command that
 continues it.
 
 The Idempotency-Key of a payment or a batch also finds its payments, and the reference of a hold finds its charge. Holds,

@@ -20,7 +20,7 @@ use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::{Client, ClientError, ClientOptions};
 use crate::ledger::Voters;
 use crate::output::render::wording::UNREACHABLE;
-use crate::output::render::{balances_text, set_balances, set_totals};
+use crate::output::render::{balances_text, many_accounts_text, set_balances, set_totals};
 use crate::types::{Hash, Height, NodeId};
 
 const EXAMPLES: &str = "Examples:
@@ -262,10 +262,11 @@ fn finished(name: &str, archive: &VerifiedArchive, checked: &[Anchor], compared:
     let id = genesis.cluster();
     let anchor = Anchor { height, hash: tip }.to_string();
 
+    let settled = many_accounts_text(bank.balances()).unwrap_or_else(|| balances_text(bank.balances().iter()));
     let mut lines = vec![
         format!("{name}: intact, {height} blocks with {entries} entries, tip {}", tip.short()),
         format!("bank {id}"),
-        format!("settled: {}; {} in all", balances_text(bank.balances().iter()), bank.totals()),
+        format!("settled: {settled}; {} in all", bank.totals()),
     ];
     let mut json = json!({
         "file": name, "cluster": id, "height": height, "tip": tip, "entries": entries,

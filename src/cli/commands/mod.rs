@@ -42,6 +42,7 @@ mod open;
 mod outcome;
 mod payments;
 mod progress;
+mod quorum;
 mod ready;
 mod report;
 mod respelling;

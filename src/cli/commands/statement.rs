@@ -24,7 +24,7 @@ const EXAMPLES: &str = "Examples:
 
 const NOTES: &str = "\
 The first line shows the closing balance of the period, and the last line the opening balance. Between them are the
-entries of the period in chain order, newest first, each with the running balance. Funds that are currently held are
+entries of the period in reverse chain order, each with the running balance. Funds that are currently held are
 shown below the first line, unless --to is another day.
 
 The statement covers all sites of the account, even those that are offline. To see a single site balance, give the

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use super::giving_up::{explain_giving_up, give_up_command};
 use super::metadata::MetadataArgs;
+use super::quorum::advice_on_quorum;
 use super::sending::{
     IdPrinter, Typed, TypedAmount, interrupted_early, look_up_command, nothing_sent, parse_amount, unit_of,
     unless_interrupted,
@@ -271,7 +272,7 @@ pub(super) async fn ask<T>(
     let stand_in =
         result.as_ref().ok().and_then(|receipt| receipt.payer).filter(|payer| is_order && payer.is_remote_part());
     let refusal = result.as_ref().ok().and_then(Receipt::refusal);
-    let advice = match (&result, refusal.clone()) {
+    let mut advice = match (&result, refusal.clone()) {
         (Ok(Receipt { outcome: Outcome::Unknown(unknown), not_heard, .. }), _)
             if unknown.why != Why::Expired && not_heard.is_empty() =>
         {
@@ -286,6 +287,12 @@ pub(super) async fn ask<T>(
         (Ok(Receipt { cause: Some(Cause::PaidBefore(_)), .. }) | Err(_), _) => String::new(),
         (Ok(_), _) => other_site.and_then(|part| stand_in_warning(order, part.home())).unwrap_or_default(),
     };
+    if let Ok(Receipt { outcome: Outcome::Approved(approval), .. }) = &result
+        && wait == Wait::Settled
+        && approval.height.is_none()
+    {
+        advice.extend(advice_on_quorum(client, approval.origin).await);
+    }
 
     let mut finished = match (result, details.reference.as_deref()) {
         (Err(ClientError::Conflict(_)), Some(reference)) if given.is_none() && asked.kind.is_hold() => {

@@ -109,6 +109,7 @@ pub struct Receipt {
     pub out_of_reach: BTreeMap<NodeId, Amount>,
     /// The unreachable sites that matter for this order. If the result is unknown, they may have approved it. After a
     /// pay-out or a change of state, they may not know of it yet. They may also know a payment that a refund did not find.
+    /// After a timeout at a site without a quorum, these are the missing voters.
     pub not_heard: BTreeSet<NodeId>,
     /// After a freeze, the most that the sites in `not_heard` can still pay for the account, including advances. `None`
     /// if the limit of an advance is unknown, or if the client may not read the account.

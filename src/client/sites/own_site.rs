@@ -193,7 +193,7 @@ impl Client {
     }
 
     /// Returns the status of one node.
-    pub(in crate::client) async fn status_of(&self, node: NodeId, within: Duration) -> Result<Status, ClientError> {
+    pub(crate) async fn status_of(&self, node: NodeId, within: Duration) -> Result<Status, ClientError> {
         match self.ask(Some(node), false, within, |_| CallBody::Status).await? {
             (_, ReplyBody::Status(status)) => Ok(status),
             (node, _) => Err(self.unexpected_response(node, "its status")),

@@ -5,11 +5,12 @@
 //! A message consists of whole sentences. The first says what happened, in words that a cashier can read to a customer.
 //! Figures follow, and advice comes last. Block heights and homes are left to the JSON fields.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, UNIX_EPOCH};
 
 use crate::client::{Outcome, Receipt, Refusal};
 use crate::ledger::{AccountState, Cause, Obstacle, Reason, ReceiptAccount};
-use crate::types::{AccountId, Amount, Unit, unreachable_text, unresponsive_text};
+use crate::types::{AccountId, Amount, NodeId, Unit, unreachable_text, unresponsive_text};
 use crate::wire::remarks::waiting_text;
 
 /// The last second of the year 9999. Later times cannot be formatted.
@@ -39,6 +40,11 @@ pub(crate) fn explain_refusal(reason: &Reason, receipt: &Receipt, unit: Unit) ->
 pub(crate) fn new_ids_advice(ids_from_ms: u64) -> String {
     let from = time_text(ids_from_ms.div_ceil(1_000));
     format!("The site accepts ids from {from} on. Wait until then, or omit the id.")
+}
+
+/// Returns a sentence about a site that cannot settle without these voters.
+pub(crate) fn no_quorum_text(missing: &BTreeSet<NodeId>) -> String {
+    format!("The site has no quorum to settle payments, because {}.", unreachable_text(missing))
 }
 
 /// The facts that the message of a refusal is made from.
@@ -178,7 +184,11 @@ impl Explanation<'_> {
         }
         let available = self.spendable.map(|amount| format!(" {} was available at the site.", self.unit.show(amount)));
         let available = available.unwrap_or_default();
-        format!("The request timed out, and will never be executed.{available} To try again, send a new request.")
+        let voters = &self.receipt.not_heard;
+        let quorum = if voters.is_empty() { String::new() } else { format!(" {}", no_quorum_text(voters)) };
+        format!(
+            "The request timed out, and will never be executed.{available}{quorum} To try again, send a new request."
+        )
     }
 
     /// Explains that the `named` account has expired, or else the payer.

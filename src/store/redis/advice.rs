@@ -127,7 +127,8 @@ impl RedisServer<'_> {
             "it no longer contains data of node {node}{directory}. If its files still exist, the store is intact: stop \
              the server with `{} SHUTDOWN NOSAVE`, start it in the directory that has them, and then start the node. \
              Only if they are permanently lost, start the node with this empty store, and admit it (paxbank members \
-             replace)",
+             replace). FLUSHALL or FLUSHDB may also have emptied the server. If this cluster is only a trial, reset \
+             all its nodes together, as the end of docs/start/tutorial.md shows",
             self.cli()
         )
     }

@@ -9,4 +9,5 @@ mod journal;
 mod pages;
 mod sales;
 mod statements;
+mod summaries;
 pub mod webhooks;

@@ -1,6 +1,7 @@
 //! The mistakes of a newcomer. Each gets one line of error, and then advice.
 
-use std::process::Output;
+use std::io::{BufRead as _, BufReader};
+use std::process::{Output, Stdio};
 
 use paxos_banking::client::State;
 use paxos_banking::ledger::Wait;
@@ -140,4 +141,43 @@ async fn a_node_with_the_wrong_store_is_told_once_to_use_its_old_one() {
     bank.kill("C").await;
     bank.run("C").await;
     bank.approved(&bank.client(), "C", "B", 120, Wait::Local).await;
+}
+
+#[test]
+fn the_words_of_other_servers_get_our_flags_and_commands() {
+    for (typed, meant) in
+        [("node --redis x", "'--store'"), ("node --listen=x", "'--peer-listen'"), ("server", "'node'")]
+    {
+        let output = std::process::Command::new(env!("CARGO_BIN_EXE_paxbank")).args(typed.split(' ')).output().unwrap();
+        let lines = error_lines(&output);
+        assert!(lines[2].ends_with(meant) && !lines.concat().contains("--redis-ca"), "{lines:?}");
+    }
+}
+
+#[test]
+fn a_narrating_node_says_that_it_waits_for_its_redis() {
+    let address = format!("redis://{}", crate::common::ports::free_address());
+    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_paxbank"));
+    command.arg("node").args(single_node(&address, &["--narrate"])).env_remove("RUST_LOG");
+    let mut node = command.stderr(Stdio::piped()).spawn().unwrap();
+
+    let first_line = BufReader::new(node.stderr.take().unwrap()).lines().next().unwrap().unwrap();
+    node.kill().unwrap();
+    node.wait().unwrap();
+    assert!(first_line.contains("waiting for the store") && first_line.contains(&address), "{first_line}");
+}
+
+#[tokio::test]
+async fn a_payment_that_times_out_without_a_quorum_names_the_missing_voters() {
+    let mut bank = Bank::start(Stores::Redb, 100).await;
+    bank.kill("B").await;
+    bank.kill("C").await;
+    bank.until("A", |status| status.peers_up.is_empty()).await;
+
+    for (amount, status) in [("5", 4), ("500", 1)] {
+        let output = bank.paxbank(&["transfer", "A", "B", amount, "--wait", "settled", "--deadline", "3s"]).await;
+        let text = String::from_utf8_lossy(&output.stdout);
+        assert!(text.contains("no quorum to settle payments, because B and C are unreachable"), "{output:?}");
+        assert_eq!(output.status.code(), Some(status));
+    }
 }

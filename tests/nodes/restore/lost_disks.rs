@@ -52,6 +52,7 @@ async fn a_redis_that_is_emptied_under_a_running_node_stops_it() {
     };
     let outcome = send_request(&client, request, short).await;
     assert!(!matches!(outcome, Ok(paxos_banking::client::Outcome::Approved(_))), "{outcome:?}");
+    bank.nodes["C"].logged("(paxbank members replace). FLUSHALL").await;
     assert_stopped(&mut bank, "C", "it no longer contains data of node C").await;
     bank.approved(&client, "A", "B", 5, Wait::Settled).await;
 }

@@ -130,7 +130,14 @@ impl<'a> Outlook<'a> {
                 (false, _) => "were",
             };
             lines.push(format!("{} {verb} updated:", count_text(self.updates.len())));
-            lines.extend(self.updates.iter().map(|(account, update)| format!("  {account}  {}", update.text)));
+
+            // A real run lists every update, because a second run could not show the old values again.
+            let shown = if self.is_preview { ACCOUNTS_SHOWN } else { usize::MAX };
+            let updates = self.updates.iter().take(shown);
+            lines.extend(updates.map(|(account, update)| format!("  {account}  {}", update.text)));
+            if self.updates.len() > shown {
+                lines.push(format!("  and {} more; --output json lists all", self.updates.len() - shown));
+            }
         }
         lines
     }

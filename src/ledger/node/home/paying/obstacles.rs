@@ -16,6 +16,7 @@ impl Judge<'_> {
     /// Completes the facts of a refusal with the sites that this one does not hear now.
     pub(in crate::ledger::node::home) fn facts_of_refusal(&self, grounds: &Grounds, facts: Split) -> Option<Facts> {
         let facts = self.with_possible_sellers(grounds, facts);
+        let facts = self.with_missing_voters(grounds, facts);
         let waiting = self.waiting_sites_behind(grounds, &facts);
         Facts::new(None, Split { waiting, slow: self.slow_sites_behind(grounds), ..facts })
     }
@@ -64,6 +65,16 @@ impl Judge<'_> {
         let not_heard: BTreeSet<_> =
             self.local.bank.nodes().filter(|site| self.links.is_out_of_reach(self.local, *site)).collect();
         Split { obstacle: (!not_heard.is_empty()).then_some(Obstacle::MayBeElsewhere), not_heard, ..facts }
+    }
+
+    /// Adds the unreachable voters to the facts of a timeout, if this site has no quorum without them.
+    fn with_missing_voters(&self, grounds: &Grounds, facts: Split) -> Split {
+        if grounds.refusal() != Refusal::TooLate || !self.links.is_cut_off(self.local) {
+            return facts;
+        }
+
+        let voters = self.local.bank.nodes().filter(|node| self.local.voters.include(*node));
+        Split { not_heard: voters.filter(|voter| !self.links.has_link(*voter)).collect(), ..facts }
     }
 
     /// Returns the circumstance of a leg's refusal, by the present state of this site.
