@@ -1,18 +1,22 @@
 //! Reads new accounts from a table of customers and balances, as a spreadsheet saves it.
 
+mod arithmetic;
 mod card_numbers;
 mod columns;
 mod name_forms;
 mod reader;
 mod rows;
 mod sums;
+mod suspects;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::io::Read;
 
+pub(crate) use self::card_numbers::is_bare_number;
 use self::reader::TableReader;
 pub(crate) use self::rows::former_account;
+pub(crate) use self::suspects::SuspectedSum;
 use crate::input::genesis_file::beginning;
 use crate::input::table::{ColumnUses, RoundNumber, SkippedRows, TableOptions, as_text};
 use crate::ledger::{Genesis, GenesisError, ZoneName};
@@ -93,8 +97,12 @@ pub struct GenesisTable {
     pub(crate) doubtful: Vec<(RoundNumber, AccountId)>,
     /// True if all names have points between their thousands. Only accounts that exist may be named so.
     pub(crate) has_dotted_numbers: bool,
-    /// The line of the last row, if only its amount suggests that it is the sum of the others.
-    possible_sum: Option<u64>,
+    /// The prefix that bare card numbers have got, or an empty text.
+    pub(crate) prefix: String,
+    /// The rows that are probably sums. Only accounts that are already loaded may have such a row.
+    pub(crate) suspected_sums: Vec<SuspectedSum>,
+    /// The rows whose amounts match a sum, perhaps by coincidence.
+    possible_sums: Vec<SuspectedSum>,
     /// True if some accounts are listed below a header without a column of balances.
     lacks_balances: bool,
     /// Sentences about lines and amounts that could be read in another way.
@@ -144,24 +152,18 @@ impl GenesisTable {
 
     /// Returns sentences about the parts of the table that may not have been read as its author expects.
     pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
-        let sum = |line| {
-            format!(
-                "line {line} has the sum of the rows above; by its name, it is read as an account. If it is their total, \
-                 pass that in --expect-total"
-            )
-        };
         let address = self.renamed().into_iter().find(|renamed| is_email_address(&renamed.name));
         let address = address.map(|renamed| format!("line {}: {EMAIL_ADVICE}", renamed.line));
         let reading = self.reading_warnings.iter().cloned();
         let no_balances = "there is no column balance, so nothing is loaded; to name one, add --column balance=TITLE";
         let reading = reading.chain(self.lacks_balances.then(|| no_balances.to_owned()));
         let skipped = self.skipped.sentences().into_iter();
-        skipped.chain(self.columns.left_out()).chain(reading).chain(self.possible_sum.map(sum)).chain(address)
+        skipped.chain(self.columns.left_out()).chain(reading).chain(self.sum_warnings()).chain(address)
     }
 
     /// Returns the error for an account of a table that [`Self::has_dotted_numbers`].
     pub(crate) fn dotted_number_error(&self, account: AccountId) -> TableError {
-        let name = account.name();
+        let name = account.name().strip_prefix(&self.prefix).unwrap_or(account.name());
         let what = format!(
             "{name:?} has points between its thousands, so no card would match its account. Write {} in a column that \
              is formatted as text, or write '{name} if the points are part of the name",

@@ -193,9 +193,10 @@ impl Reads {
         }
     }
 
-    /// Removes the allowances and the floats of shops that the client must not see.
+    /// Removes the patterns of cards, the allowances and the floats of shops that the client must not see.
     fn filter_access(&self, access: &mut AccessStatus) {
         if !self.is_granted(|grants, _| grants.may_read_all()) {
+            access.cards.clear();
             for allowance in access.allowances.values_mut() {
                 allowance.daily.clear();
                 allowance.unforwarded.clear();

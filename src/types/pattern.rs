@@ -65,6 +65,11 @@ impl AccountPattern {
         if is_in_range { Ordering::Equal } else { account.name().cmp(&self.name) }
     }
 
+    /// Returns the text before the star of a pattern such as `card-*@*`.
+    pub(crate) fn prefix(&self) -> Option<&str> {
+        (self.is_prefix && !self.name.is_empty()).then_some(&*self.name)
+    }
+
     /// Returns true if the pattern has no star.
     pub fn is_one(&self) -> bool {
         !self.is_prefix && self.home.is_some()

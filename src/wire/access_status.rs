@@ -57,6 +57,9 @@ pub struct AccessStatus {
     /// The sites without `parts` whose tills may take a customer's card for a shop's account (C6). Version 10.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub lack_parts: BTreeSet<NodeId>,
+    /// The patterns of the accounts that can pay at tills, for clients that may read all accounts.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) cards: BTreeSet<String>,
     /// Advice about what has to be fixed.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "text::deserialize_option")]
     pub trouble: Option<String>,

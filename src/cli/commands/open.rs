@@ -5,10 +5,12 @@ mod customers;
 mod earlier_money;
 mod outlook;
 mod plan;
+mod prefixes;
 mod respelled;
 mod schedules;
 mod spelling;
 mod summary;
+mod sums;
 mod table;
 
 use std::cell::{Cell, RefCell};
@@ -43,6 +45,7 @@ const EXAMPLES: &str = "Examples:
   paxbank open promo-7@A --expires 2027-03-31      it can pay until the end of that day
   paxbank open cards.csv --from A      rows such as card-1@A,50: opens each card, and A loads it
   paxbank open cards.csv --from A --expect-total 77.50 --expect-rows 3      sends nothing unless both match
+  paxbank open old.csv --from A --home A --prefix card-      loads the row 1001,50 into card-1001@A
   paxbank open cards.xlsx --from A --update        also updates expiry dates and refills of existing cards
   paxbank open export.csv --from A --home A --column account=Id --amounts-in EUR --dry-run
                                        shows how a shop's export is read, and sends nothing";
@@ -90,6 +93,9 @@ pub(in crate::cli) struct OpenAccount {
     /// With a FILE: the home site of accounts for which the file gives none.
     #[arg(long, value_name = "NODE")]
     home: Option<NodeId>,
+    /// With a FILE: put this before each bare card number, so that 1001 becomes card-1001, as tills may require.
+    #[arg(long, value_name = "TEXT", value_parser = prefixes::parse_prefix)]
+    prefix: Option<String>,
     /// With a FILE: shows how each column is read, the first rows and the sum, and sends nothing.
     #[arg(long)]
     pub(super) dry_run: bool,
@@ -97,7 +103,7 @@ pub(in crate::cli) struct OpenAccount {
     /// spelled.
     #[arg(long)]
     same_customers: bool,
-    /// With a FILE: confirm that other spellings of a number, such as 571 and 000571, are other accounts.
+    /// With a FILE: confirm that other spellings of a number, such as 571, 000571 and card-571, are other accounts.
     #[arg(long)]
     distinct_spellings: bool,
     /// With a FILE: update the expiry dates and refills of existing accounts from their rows.
@@ -156,12 +162,13 @@ impl OpenAccount {
                 if dry_run
                     || same_customers
                     || self.update
+                    || self.prefix.is_some()
                     || self.distinct_spellings
                     || table != TableOptions::default() =>
             {
                 Err(CommandFailure::usage(
-                    "--dry-run, --update, --same-customers and the flags for columns and amounts are for a FILE; \
-                     nothing was sent",
+                    "--dry-run, --update, --prefix, --same-customers and the flags for columns and amounts are for a \
+                     FILE; nothing was sent",
                 ))
             }
             AccountOrTable::Account(account) => {
@@ -226,6 +233,7 @@ impl OpenAccount {
                     allows_schedules: true,
                     may_omit_amounts: true,
                     may_name_existing_accounts: true,
+                    prefix: self.prefix.unwrap_or_default(),
                     ..table
                 };
                 let table = opener.read(&file, &options, dry_run).await?;

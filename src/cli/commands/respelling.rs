@@ -50,7 +50,7 @@ impl SpellingGuard<'_> {
     }
 
     /// Explains why a failed search stops the file.
-    fn unchecked(&self, failure: CommandFailure) -> CommandFailure {
+    pub(super) fn unchecked(&self, failure: CommandFailure) -> CommandFailure {
         let message = format!(
             "{}: cannot check whether the ledger has a row under another spelling: {}. Nothing was sent. Try again, or \
              skip this check with --distinct-spellings.",

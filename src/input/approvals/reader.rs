@@ -140,7 +140,7 @@ fn read_rows(input: impl Read, options: &TableOptions, amounts: &mut Amounts) ->
             header: Some(&header),
             amounts,
             sheet: &sheet,
-            may_be_label: &|_| false,
+            may_be_total: &|_, _, _| false,
         };
         if totals.skip(&candidate, &mut skipped).map_err(at_line)? {
             continue;

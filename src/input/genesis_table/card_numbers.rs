@@ -64,6 +64,18 @@ impl UntitledColumns {
     }
 }
 
+/// Returns true for a number or a code, such as `1001`, `KX7F3HJQ` or `GC-1001`, and false for a name that starts with
+/// a word, such as `gift-1`, `sales` or `Anna-Li`.
+pub(crate) fn is_bare_number(name: &str) -> bool {
+    let first = name.split(['-', '_', ':', '.']).next().unwrap_or_default();
+    let has_digit = first.contains(|c: char| c.is_ascii_digit());
+    let is_word = first.contains(char::is_lowercase) && !has_digit && !first.chars().skip(1).any(char::is_uppercase);
+
+    // The first group of a UUID may happen to have only letters.
+    let is_hexadecimal = first.len() >= 8 && first.bytes().all(|byte| byte.is_ascii_hexdigit());
+    !name.is_empty() && (!is_word || is_hexadecimal)
+}
+
 /// Returns true for a number with two or more points between its thousands, unless an apostrophe confirms it.
 pub(super) fn is_dotted_number(name: &Cell<'_>) -> bool {
     let groups: Vec<_> = name.text.split('.').collect();

@@ -34,6 +34,8 @@ pub(super) struct NameForms {
     /// The letters with which all names begin, such as `gift`.
     shared_stem: Option<String>,
     shared_length: Option<usize>,
+    /// Number of names that look like random ids.
+    random_ids: u64,
     last: String,
 }
 
@@ -58,6 +60,7 @@ impl NameForms {
         }
 
         self.has_lower_case |= name.contains(char::is_lowercase);
+        self.random_ids += u64::from(is_random_id(name));
         self.count += 1;
         name.clone_into(&mut self.last);
     }
@@ -68,6 +71,11 @@ impl NameForms {
         let has_space = name.contains(char::is_whitespace);
         let has_same_prefix = prefix(name).is_some() && prefix(name) == prefix(&self.last);
         if has_same_prefix && !has_space {
+            return Likeness::Alike;
+        }
+
+        // Random ids share nothing but their length, because they may have hyphens anywhere.
+        if self.shared_length == Some(name.len()) && 2 * self.random_ids >= self.count && is_random_id(name) {
             return Likeness::Alike;
         }
 
@@ -106,6 +114,16 @@ impl NameForms {
 /// Returns a name without its home, and without the apostrophe that marks it as text.
 fn bare(written: &str) -> &str {
     written.trim_start_matches('\'').split('@').next().unwrap_or_default()
+}
+
+/// Returns true for a long name whose capitals and digits change more often than in a label such as `Balance2026`.
+fn is_random_id(name: &str) -> bool {
+    let is_change = |pair: &&[u8]| {
+        let changes_case = pair[0].is_ascii_lowercase() && pair[1].is_ascii_uppercase();
+        let changes_kind = pair[0].is_ascii_digit() != pair[1].is_ascii_digit();
+        pair.iter().all(u8::is_ascii_alphanumeric) && (changes_case || changes_kind)
+    };
+    name.len() >= RANDOM_LETTERS_MIN && !name.contains(' ') && name.as_bytes().windows(2).filter(is_change).count() > 1
 }
 
 fn stem(name: &str) -> &str {

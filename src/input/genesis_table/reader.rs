@@ -6,10 +6,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Read;
 
-use super::card_numbers::{UntitledColumns, check_comment, check_not_masked, is_dotted_number};
+use super::card_numbers::{UntitledColumns, check_comment, check_not_masked, is_bare_number, is_dotted_number};
 use super::columns::{GenesisColumnKind, LAYOUT, LAYOUT_WITH_SCHEDULES};
 use super::rows::{AccountCells, account, row, without_apostrophe};
-use super::sums::{SumRows, sum_message};
+use super::sums::SumRows;
+use super::suspects::sum_message;
 use super::{GenesisTable, Renamed, RespelledRow, ScheduleCells, TableError};
 use crate::input::table::{
     Amounts, Cell, CellType, DateColumns, Header, Identifiers, Layout, ProvenMark, RivalColumns, RowReader, RowText,
@@ -39,6 +40,8 @@ pub(super) struct TableReader<'a> {
     /// Notices if the numbers of the cards may be in a column without a title.
     untitled: UntitledColumns,
     sheet: SheetReader,
+    /// True if a workbook marks only some of its texts as typed, so that each mark is an apostrophe of its author.
+    are_marks_deliberate: bool,
     totals: Totals,
 }
 
@@ -51,7 +54,7 @@ impl<'a> TableReader<'a> {
             home,
             options,
             header: None,
-            table: GenesisTable::default(),
+            table: GenesisTable { prefix: options.prefix.clone(), ..GenesisTable::default() },
             line_by_account: BTreeMap::new(),
             names,
             balances,
@@ -60,6 +63,7 @@ impl<'a> TableReader<'a> {
             dates: DateColumns::default(),
             untitled: UntitledColumns::default(),
             sheet: SheetReader::new(options),
+            are_marks_deliberate: options.cells.as_ref().is_some_and(|sheet| sheet.has_untyped_text()),
             totals: Totals::new(&LAYOUT, options),
         }
     }
@@ -94,7 +98,7 @@ impl<'a> TableReader<'a> {
                 header,
                 amounts: &self.balances,
                 sheet: &self.sheet,
-                may_be_label: &|name| self.sums.may_be_label(name),
+                may_be_total: &|name, unit, amount| self.sums.may_be_total(name, unit, amount),
             };
             if self.totals.skip(&candidate, &mut self.table.skipped).map_err(error)? {
                 continue;
@@ -174,34 +178,52 @@ impl<'a> TableReader<'a> {
         let label = match SumLabel::of(written) {
             // Some programs mark every text as typed, so that mark does not make `Total` an account.
             SumLabel::Likely | SumLabel::Possible if row.account.kind == CellType::TypedText => SumLabel::Denied,
+            SumLabel::None if row.account.kind == CellType::TypedText && self.are_marks_deliberate => SumLabel::Denied,
             label => label,
         };
         if label == SumLabel::Certain {
             let has_home = false;
-            self.sums.add(line, written, label, Amount::ZERO, has_home);
+            self.sums.add(line, written, label, None, has_home);
             return Ok(None);
         }
-        let (account, changed_name) = account(row, self.nodes, self.home).map_err(|what| {
+        let (account, changed_name) = self.account_of(row).map_err(|what| {
             // An invalid name may be the label of a sum, which needs other advice.
             let is_sum = Unit::spoken().read(amount).is_ok_and(|balance| self.is_sum_of_rows_above(balance));
-            if is_sum || label == SumLabel::Likely { sum_message("above") } else { what }
+            if is_sum || label == SumLabel::Likely { sum_message() } else { what }
         })?;
         let unit = Unit::of(account);
         let currency = row.currency.as_ref().map_or("", |cell| &cell.text);
         self.balances.check_unit(unit, currency).map_err(|what| format!("{account}: {what}"))?;
         let balance = self.balances.read(line, unit, cell).map_err(|error| format!("{account}: {error}"))?;
         if self.has_sum_label_in_first_cell(row, balance) && label != SumLabel::Denied {
-            return Err(sum_message("above"));
+            return Err(sum_message());
         }
         self.add_name(line, &row.account, account)?;
         self.totals.add(line, written, unit, balance);
         self.rivals.add(&row.cells, balance, |text| self.balances.readings(unit, text).next());
         let has_home = row.home.is_some() || written.contains('@');
-        self.sums.add(line, written, label, balance, has_home);
+        self.sums.add(line, written, label, Some((account, balance)), has_home);
         let (_, total) = self.table.totals.entry(unit.name().to_owned()).or_insert((unit, Amount::ZERO));
         let too_much = || format!("the balances add up to more than {}, the maximum", u64::MAX);
         *total = total.checked_add(balance).ok_or_else(too_much)?;
         self.add_account(line, row, account, changed_name, balance)
+    }
+
+    /// Returns the account of a row, with the prefix if the row has a bare number, and its name if that was changed.
+    fn account_of(&self, row: &AccountCells<'_>) -> Result<(AccountId, Option<String>), String> {
+        let (account, changed_name) = account(row, self.nodes, self.home)?;
+        let prefix = &self.options.prefix;
+        let name = account.name();
+        if name.starts_with(prefix)
+            || !is_bare_number(name)
+            || account.is_short()
+            || Unit::of(account) != Unit::spoken()
+        {
+            return Ok((account, changed_name));
+        }
+
+        let account = AccountId::new(&format!("{prefix}{name}"), account.home()).map_err(|error| error.to_string())?;
+        Ok((account, changed_name.map(|name| format!("{prefix}{name}"))))
     }
 
     fn add_account(
@@ -238,7 +260,7 @@ impl<'a> TableReader<'a> {
         shown.account = Cell::plain(cells.account.shown());
 
         for reading in stored.iter().chain([&shown]) {
-            if let Ok((former, _)) = account(reading, self.nodes, self.home)
+            if let Ok((former, _)) = self.account_of(reading)
                 && former != now
             {
                 self.table.respelled.push(RespelledRow { line, account: now, former });
@@ -250,9 +272,9 @@ impl<'a> TableReader<'a> {
     fn add_row_without_balance(&mut self, line: u64, row: &AccountCells<'_>) -> Result<Option<AccountId>, String> {
         let written = &*row.account.text;
         if SumLabel::of(written) == SumLabel::Certain {
-            return Err(sum_message("above"));
+            return Err(sum_message());
         }
-        let (account, changed_name) = account(row, self.nodes, self.home)?;
+        let (account, changed_name) = self.account_of(row)?;
         self.add_name(line, &row.account, account)?;
         let unit = Unit::of(account);
         self.table.totals.entry(unit.name().to_owned()).or_insert((unit, Amount::ZERO));
@@ -340,30 +362,55 @@ impl<'a> TableReader<'a> {
         Some(format!("{shown:?} is not an account with its balance; {advice}"))
     }
 
+    /// Returns a mismatch with the totals of the file or of the user, together with a row that may explain it.
+    fn mistake_in_totals(&self, units: &[Unit]) -> Option<(u64, String)> {
+        let (line, what) = self.totals.end(&self.balances)?;
+        let has_total = false;
+        let (suspects, _) = self.sums.suspects(units, has_total);
+        let cause = suspects.first().map(|row| format!(". {}", row.text())).unwrap_or_default();
+        Some((line, what + &cause))
+    }
+
     /// Returns the table, unless a whole column shows a mistake.
     fn finish(mut self) -> Result<GenesisTable, TableError> {
         let missing_header = if self.header.is_none() { self.options.check_without_header().err() } else { None };
         let no_accounts = || (1, "the file has no accounts; write rows such as alice@A,250".to_owned());
+        if let Some((line, what)) = self.rivals.doubt("balance").or(missing_header.map(|what| (1, what))) {
+            return Err(TableError { line, what });
+        }
+
         // Report the first mistake in this order.
+        let units: Vec<_> = self.table.totals.values().map(|(unit, _)| *unit).collect();
         let mistake = self
-            .rivals
-            .doubt("balance")
-            .or(missing_header.map(|what| (1, what)))
-            .or(self.sums.mistake(self.totals.has_total()))
-            .or(self.balances.end())
+            .balances
+            .end()
             .or(self.names.changed())
             .or(self.sheet.mistake())
             .or(self.table.accounts.is_empty().then(no_accounts))
-            .or(self.totals.end(&self.balances));
+            .or(self.mistake_in_totals(&units));
+
+        // A sum may have caused that mistake. Without one, `open` decides, because it may have loaded the row before.
+        let (suspected_sums, possible_sums) = self.sums.suspects(&units, self.totals.has_total());
+        if (mistake.is_some() || !self.options.may_name_existing_accounts)
+            && let Some(error) = self.table.sums_error(&suspected_sums)
+        {
+            return Err(error);
+        }
         if let Some((line, what)) = mistake {
             return Err(TableError { line, what });
         }
+
         // A later row may have shown that the column has kept all its digits.
         if self.names.doubtful().is_empty() {
             self.table.doubtful.clear();
         }
         let has_read_hidden = self.sheet.has_read_hidden();
-        let possible_sum = if self.totals.has_total() { None } else { self.sums.possible_sum() };
-        Ok(GenesisTable { has_read_hidden, possible_sum, line_by_account: self.line_by_account, ..self.table })
+        Ok(GenesisTable {
+            has_read_hidden,
+            suspected_sums,
+            possible_sums,
+            line_by_account: self.line_by_account,
+            ..self.table
+        })
     }
 }

@@ -1,30 +1,30 @@
 //! Detects rows in a table of accounts that have the sum of other rows, and are no accounts. These rows are
 //! doubtful, and are refused. `Totals` has skipped the certain ones before.
 //!
-//! The name of a row decides. Its amount only confirms a name that an account could have too, because a formula may
-//! miss a row, and cards of 25, 25 and 50 are common.
-//!
 //! A row is *labelled* if its name has a word for a sum, and *plain* otherwise. A *code* is a name such as a card
 //! number, among which a word stands out.
 //!
-//! There are two checks. Each labelled row is compared with the plain rows around it (`is_sum`). The last row needs no
-//! label: if its amount is the sum of rows above it, its name is compared with theirs (`judge_by_name`).
+//! Any of three checks can reject a row, so a name never overrules the amounts:
+//!
+//! - `arithmetic` finds sums that are too exact for a coincidence, in any row and under any name.
+//! - Each labelled row is compared with the plain rows around it (`is_sum`), and needs no exact sum.
+//! - If the last row is the sum of a few round amounts, its name is compared with theirs (`judge_by_name`).
 
 use std::collections::BTreeSet;
 
+use super::arithmetic::{FundedRow, SumFindings, SumVerdict, Summands};
 use super::name_forms::{Likeness, NameForms};
+use super::suspects::SuspectedSum;
 use crate::input::table::SumLabel;
-use crate::types::Amount;
+use crate::types::{AccountId, Amount, Unit};
 
 /// Number of different amounts whose sum is no coincidence.
 const DIFFERENT_AMOUNTS_MIN: usize = 4;
 
-/// Number of further lines that a message names.
-const LINES_SHOWN: usize = 20;
-
 /// The rows of a table that were read so far.
 #[derive(Default)]
 pub(super) struct SumRows {
+    rows: Vec<WrittenRow>,
     /// The rows whose names have a word for a sum.
     labelled: Vec<LabelledRow>,
     /// The plain rows.
@@ -59,6 +59,13 @@ struct Group {
     largest: u128,
 }
 
+struct WrittenRow {
+    line: u64,
+    name: Box<str>,
+    label: SumLabel,
+    reading: Option<(AccountId, Amount)>,
+}
+
 struct LabelledRow {
     line: u64,
     label: SumLabel,
@@ -76,13 +83,6 @@ struct LastRow {
     verdict: SumVerdict,
 }
 
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum SumVerdict {
-    Sum,
-    /// Only the amount suggests a sum, which may be a coincidence.
-    Unclear,
-}
-
 struct NameForm {
     is_code: bool,
     has_home: bool,
@@ -90,16 +90,19 @@ struct NameForm {
     is_row_number: bool,
 }
 
-/// Returns the message for a row with a sum. `side` says where the rows are that it adds up.
-pub(super) fn sum_message(side: &str) -> String {
-    format!(
-        "is this the sum of the rows {side}, and no account? If so, delete it, or, if it is the last row and the sum of \
-         the others, pass their total in --expect-total. If it is an account, write an apostrophe before its name"
-    )
-}
-
 impl SumRows {
-    pub(super) fn add(&mut self, line: u64, name: &str, label: SumLabel, balance: Amount, has_home: bool) {
+    /// Adds a row. `reading` is its account and its balance, unless its label rules out an account.
+    pub(super) fn add(
+        &mut self,
+        line: u64,
+        name: &str,
+        label: SumLabel,
+        reading: Option<(AccountId, Amount)>,
+        has_home: bool,
+    ) {
+        self.rows.push(WrittenRow { line, name: name.into(), label, reading });
+
+        let balance = reading.map_or(Amount::ZERO, |(_, balance)| balance);
         let amount = u128::from(balance.units());
         let form = NameForm::of(name, has_home, self.all.rows);
         let verdict = self.is_sum_of_all(balance, has_home).then(|| self.judge_by_name(name, label, &form));
@@ -123,7 +126,7 @@ impl SumRows {
         }
 
         // A subtotal such as `10 cards` must not make `20 cards` look like an account.
-        if self.last_line(SumVerdict::Sum).is_none() {
+        if verdict.flatten() != Some(SumVerdict::Sum) {
             self.names.add(name);
         }
         self.plain.add(amount);
@@ -163,14 +166,27 @@ impl SumRows {
         }
     }
 
-    /// Returns true if the name of the next row may be a label, because it does not continue the names above it.
-    pub(super) fn may_be_label(&self, name: &str) -> bool {
-        !name.starts_with('\'')
-            && match self.names.compare(name) {
-                Likeness::Alike => false,
-                Likeness::Unclear => !name.contains('@'),
-                Likeness::Different => true,
-            }
+    /// Returns true if the next row, whose amount is a sum of rows above it, may be a total instead of an account.
+    pub(super) fn may_be_total(&self, name: &str, unit: Unit, amount: u128) -> bool {
+        let is_label = match self.names.compare(name) {
+            Likeness::Alike => false,
+            Likeness::Unclear => !name.contains('@'),
+            Likeness::Different => true,
+        };
+
+        let next = FundedRow { line: u64::MAX, name, amount };
+        let mut findings = SumFindings::default();
+        findings.search(self.funded_rows(Some(unit)).chain([next]).collect());
+        !name.starts_with('\'') && (is_label || matches!(findings.0.get(&next.line), Some((SumVerdict::Sum, _))))
+    }
+
+    /// Returns the rows with money in a unit, or in any unit.
+    fn funded_rows(&self, unit: Option<Unit>) -> impl Iterator<Item = FundedRow<'_>> {
+        self.rows.iter().filter_map(move |row| {
+            let (account, balance) = row.reading?;
+            let is_wanted = balance > Amount::ZERO && unit.is_none_or(|unit| unit == Unit::of(account));
+            is_wanted.then(|| FundedRow { line: row.line, name: &row.name, amount: balance.units().into() })
+        })
     }
 
     /// Returns true if most accounts are known by codes, among which words stand out.
@@ -202,34 +218,44 @@ impl SumRows {
         }
     }
 
-    /// Returns the first row that is a sum, and a message that names all of them. In a file that `has_total`, only
+    /// Returns the rows that need confirmation, and those that only get a warning. In a file that `has_total`, only
     /// clear labels count, because the total decides about the other rows.
-    pub(super) fn mistake(&self, has_total: bool) -> Option<(u64, String)> {
+    pub(super) fn suspects(&self, units: &[Unit], has_total: bool) -> (Vec<SuspectedSum>, Vec<SuspectedSum>) {
+        let mut findings = if has_total { SumFindings::default() } else { self.find_by_amounts(units) };
+
         // The plain rows below a labelled row are the group of the next one, or else the end of the table.
         let below = self.labelled.iter().skip(1).map(|next| next.group).chain([self.since_label]);
-        let sums = self.labelled.iter().zip(below).filter(|(row, below)| self.is_sum(row, *below));
-        let sums = sums.filter(|(row, _)| !has_total || row.label != SumLabel::Possible);
-        let last = if has_total { None } else { self.last_line(SumVerdict::Sum) };
-
-        let mut lines: BTreeSet<u64> = sums.map(|(row, _)| row.line).chain(last).collect();
-        let first = lines.pop_first()?;
-        let is_on_top = self.labelled.first().is_some_and(|row| row.line == first && row.above.rows == 0);
-        let mut message = sum_message(if is_on_top { "below" } else { "above" });
-        if !lines.is_empty() {
-            let shown: Vec<_> = lines.iter().take(LINES_SHOWN).map(u64::to_string).collect();
-            let more = if lines.len() > LINES_SHOWN { ", ..." } else { "" };
-            message.push_str(&format!("; further such lines: {}{more}", shown.join(", ")));
+        for (row, below) in self.labelled.iter().zip(below) {
+            if self.is_sum(row, below) && !(has_total && row.label == SumLabel::Possible) {
+                let summands = if row.above.rows == 0 { Summands::Below } else { Summands::Above };
+                findings.add(row.line, SumVerdict::Sum, summands);
+            }
         }
-        Some((first, message))
+
+        let mut sums = Vec::new();
+        let mut unclear = Vec::new();
+        for row in self.rows.iter().filter(|row| row.label != SumLabel::Denied) {
+            let Some(&(verdict, summands)) = findings.0.get(&row.line) else { continue };
+            let list = if verdict == SumVerdict::Sum { &mut sums } else { &mut unclear };
+            list.push(SuspectedSum { line: row.line, name: row.name.to_string(), summands, reading: row.reading });
+        }
+        (sums, unclear)
     }
 
-    /// Returns the line of the last row, if only its amount suggests that it is a sum.
-    pub(super) fn possible_sum(&self) -> Option<u64> {
-        self.last_line(SumVerdict::Unclear)
-    }
+    fn find_by_amounts(&self, units: &[Unit]) -> SumFindings {
+        let mut findings = SumFindings::default();
+        for unit in units {
+            findings.search(self.funded_rows(Some(*unit)).collect());
+        }
+        // A label has no prefix, so the total of cards in a further unit is read in the bank's own.
+        if units.len() > 1 {
+            findings.search(self.funded_rows(None).collect());
+        }
 
-    fn last_line(&self, verdict: SumVerdict) -> Option<u64> {
-        self.last_sum.as_ref().filter(|last| last.verdict == verdict).map(|last| last.line)
+        if let Some(LastRow { line, verdict }) = self.last_sum {
+            findings.add(line, verdict, Summands::Above);
+        }
+        findings
     }
 }
 

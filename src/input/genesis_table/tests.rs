@@ -330,3 +330,23 @@ fn a_mask_of_hashes_is_neither_a_name_nor_a_comment() {
         assert_eq!(rows_at_a(table), Ok("1234,5".to_owned()), "{table}");
     }
 }
+
+#[test]
+fn a_weak_match_is_decided_by_the_names() {
+    let ids = "V1StGXR8xZ5jdHi6BqmyT,25|ku-3Lq9ZtWc0aPe7RbN2s,25";
+    assert!(rows_at_a(&format!("card,amount|{ids}|p8H_d4YvK1mQ7xTe0LzGa,50")).is_ok());
+    assert!(rows_at_a(&format!("card,amount|{ids}|Year-end-balance-2026,50")).is_err());
+    assert!(rows_at_a("card,amount|1001,25|1002,25|Outstanding,50|Number of cards,2").is_err());
+
+    let cards: Vec<_> = (1..=20).map(|number| format!("gift-{number},25")).collect();
+    assert!(rows_at_a(&format!("card,amount|gift-0,500|{}", cards.join("|"))).is_ok());
+    assert!(rows_at_a(&format!("card,amount|Outstanding,500|{}", cards.join("|"))).is_err());
+}
+
+#[test]
+fn an_amount_near_the_sum_of_many_rows_is_rejected_unless_it_is_round() {
+    let cards: Vec<_> = (1..=20).map(|number| format!("gift-{number},{}", 490 + number)).collect();
+    let with_last = |amount: u64| rows_at_a(&format!("card,amount|{}|gift-21,{amount}", cards.join("|")));
+    assert!(with_last(10_013).unwrap_err().contains("20023 with \"gift-21\", and 10010 without it"));
+    assert!(with_last(10_000).is_ok());
+}

@@ -55,9 +55,12 @@ pub(crate) struct TableOptions {
     /// True if a table of accounts needs no column of balances.
     #[arg(skip)]
     pub may_omit_amounts: bool,
-    /// True if the caller checks names such as `6.004.711` against the accounts of a ledger.
+    /// True if the caller checks names such as `6.004.711`, and rows that look like sums, against a ledger.
     #[arg(skip)]
     pub may_name_existing_accounts: bool,
+    /// The prefix for bare card numbers in a table of accounts.
+    #[arg(skip)]
+    pub prefix: String,
 }
 
 /// A column that the user has named.

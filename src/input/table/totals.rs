@@ -66,8 +66,8 @@ pub(crate) struct TotalsCandidate<'a, K: 'static> {
     pub header: Option<&'a Header<K>>,
     pub amounts: &'a Amounts,
     pub sheet: &'a SheetReader,
-    /// Returns true if a name may be a label even if it has digits or hyphens, such as `20 cards` below card numbers.
-    pub may_be_label: &'a dyn Fn(&str) -> bool,
+    /// Returns true if a row with this name and this sum may be a total, although the name has digits or hyphens.
+    pub may_be_total: &'a dyn Fn(&str, Unit, u128) -> bool,
 }
 
 /// The place of a sum in [`Totals::by_unit`].
@@ -148,8 +148,8 @@ impl Totals {
         if !is_certain
             && self.control.has_total()
             && let Some(key) = self.find_sum(readings)
-            && self.is_doubtful(&cells, &accounts, has_formula, &key, row.may_be_label)
             && self.is_complete(row.amounts)
+            && self.is_doubtful(&cells, &accounts, has_formula, &key, row.may_be_total)
         {
             self.confirmed_total = Some(DoubtfulRow { line: row.line, text: excerpt(row.text) });
             self.cover(&key);
@@ -230,16 +230,16 @@ impl Totals {
         accounts: &[&str],
         has_formula: bool,
         key: &SumKey,
-        may_be_label: &dyn Fn(&str) -> bool,
+        may_be_total: &dyn Fn(&str, Unit, u128) -> bool,
     ) -> bool {
         let Some(sum) = self.by_unit.get(key.unit.name()).map(|(_, sums)| &sums[key.scope]) else { return false };
         let first = cells.iter().map(|cell| &*cell.text).find(|text| !text.is_empty());
         let has_sum_word = accounts.iter().copied().chain(first).any(|name| SumLabel::of(name).has_sum_word());
         let stands_out =
-            accounts.iter().all(|name| self.is_no_account(name) || !self.is_code(name) || may_be_label(name));
+            |name: &&str| self.is_no_account(name) || !self.is_code(name) || may_be_total(name, key.unit, sum.amount);
 
         // The control totals would fit both readings of a row of 0.
-        sum.amount > 0 && (has_formula || has_sum_word || stands_out && sum.rows > 1)
+        sum.amount > 0 && (has_formula || has_sum_word || sum.rows > 1 && accounts.iter().all(stands_out))
     }
 
     /// Returns the line of a row that needs confirmation, and the reason.

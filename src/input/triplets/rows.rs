@@ -105,7 +105,7 @@ impl EarlierRows {
             header: self.header.as_ref(),
             amounts: &self.amounts,
             sheet: &self.sheet,
-            may_be_label: &|name| name.contains(' ') && !name.contains('@'),
+            may_be_total: &|name, _, _| name.contains(' ') && !name.contains('@'),
         };
         self.totals.skip(&row, &mut self.skipped)
     }

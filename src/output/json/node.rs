@@ -166,6 +166,7 @@ impl StatusJson {
             access: known.as_ref().and_then(|status| status.access.clone()).map(|access| AccessStatus {
                 allowances: BTreeMap::new(),
                 site_news: BTreeMap::new(),
+                cards: BTreeSet::new(),
                 ..access
             }),
             store: known.map(|status| status.store),

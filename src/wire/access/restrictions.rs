@@ -38,7 +38,6 @@ impl Restrictions {
 
     /// Returns the patterns of the accounts that pay at tills: the `parts` of all sites, and the groups of accounts that
     /// tills may debit. Without either, any client that may read only some accounts counts as a till.
-    #[cfg(feature = "http")]
     pub(crate) fn card_patterns(&self, rights: &Rights) -> BTreeSet<String> {
         let has_tills = !self.tills.is_empty() || !self.sites.is_empty();
         let tills = rights

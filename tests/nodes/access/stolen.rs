@@ -6,6 +6,7 @@ mod due_work;
 mod files;
 mod fire;
 mod head_office;
+mod imports;
 mod settings;
 mod thief;
 mod waiting;

@@ -21,13 +21,7 @@ impl TableOpener {
         let guard = SpellingGuard { client: &self.client, within: self.within, file };
 
         // A client that may not read the former account still finds its load among the payments of the payer.
-        let load = |to: AccountId| PaymentReading {
-            from: None,
-            to,
-            amount: Amount::ZERO,
-            reference: load_reference(to),
-            home: self.from.map(|from| from.home()),
-        };
+        let load = |to| self.load_reading(to);
         let loaded: BTreeSet<_> =
             table.accounts().iter().filter(|(_, balance)| *balance > Amount::ZERO).map(|(to, _)| to).collect();
         let payments = table.respelled.iter().filter(|row| loaded.contains(&row.account));
@@ -36,6 +30,12 @@ impl TableOpener {
         guard.check_readings(&payments.collect::<Vec<_>>()).await?;
 
         guard.check_accounts(table).await
+    }
+
+    /// Describes the payment with which any payer would have loaded an account.
+    pub(super) fn load_reading(&self, to: AccountId) -> PaymentReading {
+        let home = self.from.map(|from| from.home());
+        PaymentReading { from: None, to, amount: Amount::ZERO, reference: load_reference(to), home }
     }
 
     /// Fails if the table has only names such as `6.004.711`, and the ledger lacks one of them.

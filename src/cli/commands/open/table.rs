@@ -114,6 +114,7 @@ impl TableOpener {
         let table = GenesisTable::read_with_options(input, &nodes, self.home, &options);
         let invalid = |error| CommandFailure::usage(format!("{shown}, {error}"));
         let mut table = table.map_err(invalid)?;
+        self.check_sums(&table, &shown).await?;
 
         let rules = match self.client.expiry_rules(self.within).await {
             // Without such columns, the rules only complete the report.
@@ -132,6 +133,7 @@ impl TableOpener {
         self.check_round_numbers(&table, &shown).await?;
         self.check_respelled(&table, &shown).await?;
         self.check_dotted_numbers(&table, &shown).await?;
+        self.check_prefixes(&table, &shown).await?;
 
         // The user sees how the file was read before being asked to confirm it.
         report_reading(&table, "--output json lists all");
@@ -149,7 +151,7 @@ impl TableOpener {
         let Some(from) = self.from else { return Ok(()) };
         for (number, card) in &table.doubtful {
             let balance = table.accounts().iter().find(|(account, _)| account == card).map(|(_, balance)| *balance);
-            let reference = &|digits: &str| load_reference(format_args!("{digits}@{}", card.home()));
+            let reference = &|digits: &str| load_reference(format_args!("{}{digits}@{}", table.prefix, card.home()));
             let is_alike = &|paid: &Referred| Some(paid.amount) == balance;
             DoubtfulPayment { number, home: from.home(), reference, is_alike }
                 .check(&self.client, self.within, file)

@@ -52,7 +52,7 @@ impl SpellingGuard<'_> {
         Err(self.stop(line, format_args!("this row names {account}, but the ledger already has {twin}")))
     }
 
-    async fn accounts_with_prefix(
+    pub(in crate::cli::commands) async fn accounts_with_prefix(
         &self,
         prefix: String,
         is_wanted: &impl Fn(AccountId) -> bool,

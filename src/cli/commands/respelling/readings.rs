@@ -43,7 +43,10 @@ impl SpellingGuard<'_> {
     }
 
     /// Returns the payment of a reading. Its amount or its payee may have been corrected in the file since.
-    async fn find_payment(&self, row: &PaymentReading) -> Result<Option<Referred>, CommandFailure> {
+    pub(in crate::cli::commands) async fn find_payment(
+        &self,
+        row: &PaymentReading,
+    ) -> Result<Option<Referred>, CommandFailure> {
         let found = self.client.referred_at(row.home, &row.reference, self.within).await;
         let found = found.map_err(|error| self.unchecked(error.into()))?;
         let is_same = |paid: &Referred| match row.from {

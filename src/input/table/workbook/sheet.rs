@@ -117,6 +117,11 @@ impl Sheet {
         self.cells.iter().filter(|(_, cell)| cell.is_computed())
     }
 
+    /// Returns true if any text lacks the mark of an apostrophe.
+    pub(crate) fn has_untyped_text(&self) -> bool {
+        self.cells.values().any(|cell| matches!(cell.value, CellValue::Text { is_typed: false, .. }))
+    }
+
     /// Returns true if a column has a number that is not whole.
     pub(crate) fn has_fraction_in(&self, column: u32) -> bool {
         let is_fraction = |cell: &SheetCell| matches!(&cell.value, CellValue::Number(digits) if digits.contains('.'));

@@ -12,6 +12,7 @@
 //! ```
 
 mod metadata;
+mod prefixes;
 mod random;
 mod spellings;
 mod totals;

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::writer::{Formula, Sheet, number, text, texts};
+use super::writer::{Format, Formula, Sheet, number, text, texts};
 use super::{Desk, OPEN, RUN, bank};
 
 const CARDS: &str = "Card,Balance\ngift-1,25.00\ngift-2,12.50\n";
@@ -125,4 +125,27 @@ async fn each_unit_has_its_own_control_total() {
     desk.assert_refuses_text(&command, &file, "20 PTS, but no --expect-total is in that unit").await;
     desk.assert_accepts_text(&format!("{command} --expect-total 20PTS"), &file).await;
     desk.assert_accepts_text(&format!("{GENESIS} --amounts-in cents --expect-total 250"), "gift-1,250").await;
+}
+
+#[tokio::test]
+async fn an_exact_sum_with_the_name_of_a_card_needs_confirmation_until_it_is_loaded() {
+    let (_bank, desk) = bank().await;
+    let file = "Card,Balance\ngift-1,17.31\ngift-2,43.02\ngift-3,12.50\ngift-4,72.83";
+    for command in [LOAD, GENESIS] {
+        desk.assert_refuses_text(command, file, "145.66 EUR with \"gift-4\", and 72.83 EUR without it").await;
+    }
+
+    let without_it = format!("{OPEN} --expect-total 72.83");
+    assert_eq!(desk.read(&without_it, file).await.rows().len(), 3);
+    desk.assert_refuses_text(&without_it, &format!("{file}\nCards,3.00"), "the rows above \"gift-4").await;
+
+    let names = [text("Card"), text("gift-1"), text("gift-2"), text("gift-3").typed()];
+    let amounts = [text("Balance"), number(17.31), number(43.02), number(60.33)];
+    let marked = Sheet::new(names.into_iter().zip(amounts).map(|(name, amount)| vec![name, amount]));
+    assert_eq!(desk.read(OPEN, marked.write(Format::Xlsx)).await.rows().len(), 3);
+
+    desk.assert_accepts_text(&format!("{LOAD} --expect-total 145.66"), file).await;
+    let again = desk.read(LOAD, file).await;
+    assert!(again.status == 0 && again.said.contains("an earlier import has loaded it"), "{again:?}");
+    assert_eq!(desk.balance("A").await, 10_000_000 - 14_566);
 }
