@@ -50,7 +50,7 @@ jobs:
           node-version: 20
       - uses: mamba-org/setup-micromamba@v3
       # .ci/on-runner does not pass the environment on.
-      - run: .ci/on-runner env "SIM_FIRST_SEED=$FIRST_SEED" .ci/full "$PART"
+      - run: .ci/on-runner env "SIM_FIRST_SEED=$FIRST_SEED" "ORDERS_SEED=$FIRST_SEED" .ci/full "$PART"
         env:
           PART: ${{ matrix.part }}
           FIRST_SEED: ${{ needs.plan.outputs.first-seed }}

@@ -19,7 +19,8 @@ from paxbank.testing import Demo
 from proxy import Proxy
 
 ROOT = Path(__file__).parents[3]
-RELEASES = {"0.9.0": "91cccd9", "0.10.0": "7425ac7", "0.11.0": "6f0738e"}
+COMMITS = dict(line.split()[:2] for line in (ROOT / "tests/releases.txt").read_text().splitlines())
+RELEASES = {version: COMMITS[version] for version in ("0.9.0", "0.10.0", "0.11.0")}
 # The packages repeat an unknown row until their deadline.
 BRIEFLY = {"timeout": 2, "deadline": 3}
 
