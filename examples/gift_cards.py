@@ -50,5 +50,5 @@ if __name__ == "__main__":
     sys.exit(
         "This file no longer extends cards. Run `paxbank upgrade`, and let the ledger renew them with this rule:\n"
         "    paxbank expiry --for 'gift-*' --after 5y --renew --grace 30d --rest-to breakage@A\n"
-        "Keep the previous version of this file running for as long as docs/guides/top-ups.md says."
+        "Keep the previous version of this file running for as long as docs/internals/older-releases.md says."
     )

@@ -155,7 +155,7 @@ mod served {
             match self.http_listen {
                 Some(_) => Err(CommandFailure::usage(
                     "--http-listen needs a build with HTTP support: \
-                     cargo install --locked --path . --features http --profile dist",
+                     cargo install --locked --path . --features http",
                 )),
                 None => Ok(()),
             }

@@ -107,7 +107,7 @@ def test_an_offline_top_up_keeps_a_card_beyond_its_old_date(ledger):
 
 
 def test_the_file_fails_as_a_program_and_names_the_rule_of_the_page(ledger):
-    commands = blocks(PAGE, "sh")[1]
+    commands = blocks("internals/older-releases.md#Replace a follower that extends cards", "sh")[0]
     ledger.shell(commands)
 
     message = ledger.shell(f"! python3 '{ROOT}/examples/gift_cards.py' 5 2>&1")

@@ -113,7 +113,7 @@ async fn a_killed_process_returns_as_a_zombie_from_its_redis() {
 
     terminals.kill("C").await;
     terminals.type_in(without_c).await;
-    terminals.shows("A", "A→C 20 for order-1 approved as entry A:1, A can still spend 80").await;
+    terminals.shows("A", "A→C 20 approved as entry A:1, A can still spend 80").await;
 
     terminals.start("C");
     terminals.shows("C", "C is ready at height ...").await;
@@ -121,14 +121,14 @@ async fn a_killed_process_returns_as_a_zombie_from_its_redis() {
     terminals.shows("C", "C→B 120 approved as entry C:1, C can still spend 0").await;
 
     // The page on Redis continues from here. A node may write a block a moment after it has reported it.
-    terminals.until("paxbank chain A --store redis://127.0.0.1:7777 | grep order-1").await;
+    terminals.until("paxbank chain A --store redis://127.0.0.1:7777 | grep 'A:1 A→C 20'").await;
     let first_example = page(REDIS).split("```").nth(1).unwrap().strip_prefix("console\n").unwrap();
-    assert!(first_example.contains("A:1 A→C 20 for order-1") && first_example.contains("SERVER-BLOCKCHAIN-C"));
+    assert!(first_example.contains("A:1 A→C 20") && first_example.contains("SERVER-BLOCKCHAIN-C"));
     terminals.type_in(first_example).await;
 
     // The number of the block depends on whether C has already settled its payment.
     terminals.run("paxbank transfer A B 500 --nodes 127.0.0.1:8001 || test $? = 1").await;
-    terminals.until("grep 'A→B 500 *A can see only 80: it runs Paxos for block [34]' A.out").await;
+    terminals.until("grep 'A→B 500 *A can see only 80: it runs Paxos for block [23]' A.out").await;
     terminals.until("grep 'A→B 500 *refused: Insufficient funds: 80 available' A.out").await;
 }
 

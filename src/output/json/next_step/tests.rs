@@ -13,6 +13,7 @@ use crate::types::{AccountId, Amount, Hasher, Height, NodeId, Seq};
 use crate::wire::client::Failure;
 
 const CODES_PAGE: &str = include_str!("../../../../docs/reference/codes.md");
+const PAYMENTS_PAGE: &str = include_str!("../../../../docs/guides/payments.md");
 
 fn node() -> NodeId {
     "A".parse().unwrap()
@@ -119,7 +120,7 @@ fn the_openapi_document_and_the_manual_explain_each_step() {
 
     for name in steps.map(NextStep::name) {
         assert!(schema["description"].as_str().unwrap().contains(&format!("- `{name}`: ")), "{name}");
-        assert!(CODES_PAGE.contains(&format!("- `{name}`: ")), "{name}");
+        assert!(PAYMENTS_PAGE.contains(&format!("\n| `{name}` | ")), "{name}");
     }
 }
 
