@@ -12,8 +12,8 @@ FEATURES = {
     2: ["transfer ann@A bob@B 7 --reference order-1 --note thanks", "transfer bob@B ann@A 3 --reference order-2"],
     3: ["hold ann@A bob@B 20", "hold bob@B ann@A 30", "open lost@B", "freeze lost@B", "transfer ann@A C 5 --at B"],
     4: ["unit PTS:0 --for pts-* --yes", "open pts-pool@B", "supply 900 --at pts-pool@B"],
-    5: ["open user:carl@B", "transfer B user:carl@B --fill-to 40"],
-    6: ["open new@B --reference opening-1", "replace user:carl@B new@B"],
+    5: ["open user:carl@B", "transfer B user:carl@B --fill-to 40", "open new@B"],
+    6: ["replace user:carl@B new@B", "open dora@A --reference opening-1"],
     7: [
         "expiry --for gift-* --rest-to A --after 3y",
         "open gift-1@B",

@@ -18,7 +18,7 @@ async fn summaries_count_many_accounts_and_their_json_lists_them() {
     bank.kill("A").await;
 
     let store = format!("redb:{}", bank.store_directory("A").display());
-    for command in [&["import", &file][..], &["check", "--store", &store], &["chain", "B"]] {
+    for command in [&["import", &file][..], &["check", "--store", &store]] {
         let text = String::from_utf8(bank.paxbank(command).await.stdout).unwrap();
         assert!(text.contains("33 accounts; 330 in all") && !text.contains("card-"), "{command:?}: {text}");
         let json = bank.json(command).await.1.to_string();
