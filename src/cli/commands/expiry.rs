@@ -93,8 +93,19 @@ impl SetRule {
         rule.renew = self.renew;
         rule.zone = self.zone.or(&ZoneName::default()).bank_name()?;
         rule.grace_ms = self.grace.map_or(rule.grace_ms, millis);
+
+        let left = self.deadline.start();
+        let replace = async {
+            // The old rule is only for the remark, so the change goes ahead even if it cannot be read.
+            let old_rules = client.expiry_rules(left() / 2).await.unwrap_or_default();
+            let old = old_rules.into_iter().find(|old| old.prefix == rule.prefix && *old != rule);
+            client.set_expiry_rule(rule.clone(), left()).await.map(|_| old)
+        };
         let consequence = "The rule may still be set. Check with paxbank expiry.";
-        unless_interrupted(client.set_expiry_rule(rule.clone(), within), consequence).await?;
+        if let Some(old) = unless_interrupted(replace, consequence).await? {
+            remark(format_args!("The previous rule was: {}.", rule_text(&old)));
+        }
+
         if rule.after.is_some() {
             remark(format_args!(
                 "Every new account {}* gets this term, even a float or a sales account. Open those with paxbank open \

@@ -4,6 +4,7 @@ use std::future::pending;
 use std::time::Duration;
 
 use clap::Args;
+use tokio::time::timeout;
 
 use super::sending::{Typed, TypedAmount, nothing_sent, parse_amount, send_change};
 use super::state::ChangeArgs;
@@ -11,7 +12,7 @@ use super::transfer::finished;
 use crate::cli::moment::{Moment, OtherZone, Zone, moment};
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, remark};
-use crate::client::{AccountChange, Client, Order, Outcome, Receipt, Sweep};
+use crate::client::{AccountChange, Client, Order, Outcome, ReadLevel, Receipt, Sweep};
 use crate::ledger::{End, ExpiryRule, Period, Refill};
 use crate::output::json::{self, ScheduleNotesJson};
 use crate::output::render::{account_text, refill_text};
@@ -107,8 +108,13 @@ impl SetEnd {
         let left = change.deadline.start();
         let account = client.full_name(self.account, left()).await?;
         let (end, text) = end_of(&client, account, self.on.as_ref(), &self.zone, left()).await?;
+        let old_day = last_day_of(&client, account, left()).await;
+
         let order = self.at.into_iter().fold(Order::expire(account, end), Order::<AccountChange>::at).within(left());
         let (finished, notes) = change.send(&client, order, &format!("{} {text}", account_text(account))).await?;
+        if let (0, Some(day)) = (finished.status, old_day) {
+            remark(format_args!("Before this command, {account} was valid through {day}."));
+        }
         if notes.may_be_swept {
             remark(format_args!(
                 "Until this change is settled, the home site of {account} may sweep it by its old expiry date. When \
@@ -118,6 +124,13 @@ impl SetEnd {
         }
         Ok(finished)
     }
+}
+
+/// Returns the last valid day of an account, if it has one and the caller can read it without delaying the change.
+async fn last_day_of(client: &Client, account: AccountId, left: Duration) -> Option<String> {
+    let within = (left / 4).min(Duration::from_secs(1));
+    let balance = timeout(within, client.whole_balance(account, ReadLevel::Local, within)).await.ok()?.ok()?;
+    balance.told.valid_through()
 }
 
 /// Returns the end for the last day or the time of an account, and its text. Without a `moment`, there is none.
@@ -174,6 +187,11 @@ impl SetRefill {
         let (finished, notes) =
             change.send(&client, Order::refill(account, refill.clone()).within(left()), &what).await?;
 
+        if finished.status == 0
+            && let Some(old) = old.as_ref().map(refill_text).filter(|old| *old != refill_text(&refill))
+        {
+            remark(format_args!("The previous refill was {old}."));
+        }
         if let Some(next_ms) = notes.next_refill_ms {
             let other_period = old.filter(|old| old.every != every && self.next.is_none() && old.next_ms < next_ms);
             let advice = other_period.map(|old| earlier_refill_text(account, &refill, old.next_ms, &zone));

@@ -113,6 +113,27 @@ async fn a_site_that_is_cut_off_refuses_an_expired_card_and_its_part_is_swept_la
 }
 
 #[tokio::test]
+async fn a_changed_rule_date_or_refill_names_its_old_values_on_stderr() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    let first = [
+        "expiry --for gift-* --rest-to C --after 3y --grace 30d",
+        "open gift-1@A --expires 2099-03-31",
+        "refill gift-1@A --to 100 --from A --every year",
+    ];
+    run_all(&bank, &first).await;
+
+    for (command, old) in [
+        ("expiry --for gift-* --rest-to C --after 5y", "after 3 years; their money goes to C, 30 days after"),
+        ("expire gift-1@A --never", "was valid through 2099-03-31"),
+        ("refill gift-1@A --to 200 --from A --every month", "was to 100 from A every year"),
+    ] {
+        let output = bank.paxbank(&command.split(' ').collect::<Vec<_>>()).await;
+        let remarks = String::from_utf8(output.stderr).unwrap();
+        assert!(output.status.success() && remarks.contains(old), "{command}: {remarks}");
+    }
+}
+
+#[tokio::test]
 async fn a_refill_out_of_an_empty_account_is_reported_and_paid_when_money_comes() {
     let bank = Bank::start(Stores::Redb, 1_000).await;
     let refill = "refill plan-1@A --to 100 --from plans@A --every year --zone Asia/Tokyo --start 2020-02-29";
