@@ -10,26 +10,30 @@ use super::answer::Problem;
 use super::clients::HttpCaller;
 use crate::client::StatusReport;
 use crate::output::json::{SiteOffJson, StatusJson};
-use crate::types::NodeId;
+use crate::types::{Hash, NodeId};
 
 /// A node's status. Every other site is either in its `peers_up`, which includes the shops that it reaches through a
 /// voter, or in `sites_off`.
 #[derive(Serialize)]
 pub(super) struct OwnSite {
     node: NodeId,
+    /// The id of the ledger. The console resends a stored order only to the ledger that it was made for.
+    ledger: Option<Hash>,
     status: StatusJson,
     sites_off: BTreeMap<String, SiteOffJson>,
 }
 
 /// Reads the status with the caller's token. Callers share nothing, because the node filters it by their permissions.
 pub(super) async fn get(caller: HttpCaller) -> Result<web::Json<OwnSite>, Problem> {
-    let status = caller.client().await?.own_status().await?;
+    let client = caller.client().await?;
+    let status = client.own_status().await?;
     let node = status.node;
     let sites_off = status.unlinked_sites().into_iter().map(|site| (site, status.last_heard(site))).collect();
 
     let report = StatusReport { nodes: [(node, Some(status))].into(), ..StatusReport::default() };
     Ok(web::Json(OwnSite {
         node,
+        ledger: client.cluster(),
         status: StatusJson::new(&report, node),
         sites_off: SiteOffJson::of_sites(&sites_off),
     }))

@@ -1,9 +1,11 @@
 // The page of an account: its balance and its settled entries.
 
+import { isApproximate } from './answers.js';
 import { ask, Failed, failure, newId } from './ask.js';
-import { payOutForm, replaceForm, topUpForm } from './counter.js';
+import { CounterView } from './counter/view.js';
+import { dayOf, nowMs } from './days.js';
 import { accountLink, count, digitsOf, el, lineUp, list, moment, put, sleep, sum, unbroken } from './dom.js';
-import { drawer, taskForm } from './forms.js';
+import { taskForm } from './forms.js';
 import { holdsOf } from './holds.js';
 import { badge, downloadButton } from './list.js';
 import { readBalance } from './lookup.js';
@@ -13,12 +15,15 @@ import { isCashier, mayDebit, mayFreeze, maySchedule } from './rights.js';
 import { endForm, refillForm, scheduleText } from './schedule.js';
 import { till } from './till.js';
 import { uuidIn } from './uuid.js';
-import { isApproximate, notice, warn } from './warnings.js';
+import { notice, warn } from './warnings.js';
 
 /** How often the newest entries are read again. */
 const LOOK_MS = 2000;
 
 const PAGE = 25;
+
+/** How long money is held unless the reader chooses another day. */
+const HOLD_MS = 7 * 24 * 3600 * 1000;
 
 export function account(root, visit) {
     const { rest: name, rights } = visit;
@@ -28,14 +33,14 @@ export function account(root, visit) {
     const table = el('table', { class: 'statement', hidden: true }, el('caption', {}, 'Statement, last recorded first'),
         el('thead', {}, el('tr', {}, heads.map((head) => el('th', { scope: 'col' }, head)))), unsettled, entries);
     const [holds, state, said, warning] = [holdsOf(name, visit), el('div'), resultArea(), notice()];
-    const actions = drawer({
-        'Top up': till.mayPayFrom('cash') && (() => topUpForm(name, visit)),
-        'Pay out': mayDebit(rights, name) && (() => payOutForm(name, visit)),
-        'Replace a lost card': mayDebit(rights, name) && mayFreeze(rights, name) && rights.open.length > 0 && (() => replaceForm(name, visit)),
-        'Place a hold': holds.form && (() => holds.form),
+    const { element: actions } = new CounterView(visit, {
+        'Top up': till.mayPayFrom('cash'),
+        'Pay out': mayDebit(rights, name),
+        'Replace a lost card': mayDebit(rights, name) && mayFreeze(rights, name) && rights.open.length > 0,
+        'Place a hold': mayDebit(rights, name),
         'Expiry': maySchedule(rights, name) && (() => endForm(name)),
         'Refill': maySchedule(rights, name) && rights.debit.length > 0 && (() => refillForm(name, visit)),
-    });
+    }, { account: name, presets: { to: till.account('sales'), until: dayOf(nowMs() + HOLD_MS) } });
     const history = downloadButton({ ...paymentsCsv(async () => ({ account: name, unsettled: 'true' })), name }, () => ({}), 'Download history');
     const rest = el('div', { hidden: true }, warning, state, said, actions, holds.element, el('div', { class: 'wide' }, table), el('p', { class: 'pager' }, older, history));
     root.append(el('h1', {}, unbroken(`Account ${name}`)), balance, rest);
@@ -49,8 +54,8 @@ export function account(root, visit) {
         if (is === known || !mayFreeze(rights, name)) return;
         known = is;
         const [next, text] = is === 'open' ? ['frozen', 'Freeze this account'] : ['open', is === 'frozen' ? 'Unfreeze' : 'Reopen'];
-        const form = taskForm(text, [], async (_, step) => {
-            if (next === 'frozen' && !confirm(`Freeze ${name}? It cannot pay at any site until it is unfrozen.`)) return 'Nothing was changed.';
+        const form = taskForm(text, [], async (_, step, task) => {
+            if (next === 'frozen') await task.confirm(`Freeze ${name}? It cannot pay at any site until it is unfrozen.`, 'Freeze');
             // Only a request that waits for settlement learns which sites were not reached.
             const told = await step(`${path}/state?within_ms=3000`, { state: next, id: newId() });
             await look().catch(() => {});

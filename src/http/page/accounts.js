@@ -1,13 +1,14 @@
 // @ts-check
 // The list of accounts.
 
-import { newCardForm } from './counter.js';
+import { CounterView } from './counter/view.js';
 import { startOf } from './days.js';
 import { accountLink, el, sum } from './dom.js';
-import { choice, drawer, field, valuesOf } from './forms.js';
+import { endText } from './expiry.js';
+import { choice, field, valuesOf } from './forms.js';
 import { badge, pagedList, readPage, table } from './list.js';
 import { findAccounts } from './lookup.js';
-import { endText, rulesPanel } from './schedule.js';
+import { rulesPanel } from './schedule.js';
 import { till } from './till.js';
 import { isUuid } from './uuid.js';
 
@@ -70,5 +71,11 @@ export function accounts(root, visit) {
         const found = search && await findAccounts(search, site, till.prefixes()).catch(() => null);
         if (found && found.accounts.length > 0 && form.isConnected) location.hash = searchFor(search);
     });
-    root.append(el('h1', {}, 'Accounts'), drawer({ 'New card': rights.open.length > 0 && (() => newCardForm(visit)), 'Expiry rules': () => rulesPanel(visit) }), element);
+
+    const counter = new CounterView(visit, {
+        'New card': rights.open.length > 0,
+        'Top up': till.mayPayFrom('cash'),
+        'Expiry rules': () => rulesPanel(visit),
+    });
+    root.append(el('h1', {}, 'Accounts'), counter.element, element);
 }

@@ -2,7 +2,7 @@
 // Open advances: who owes the float of a site what.
 
 import { ask, keepTrying } from './ask.js';
-import { accountLink, count, el, put, sum } from './dom.js';
+import { accountLink, count, el, list, put, sum, unitName } from './dom.js';
 import { choice } from './forms.js';
 import { pagedList, readPage, ROWS, table, tile } from './list.js';
 import { nameAndHome } from './rights.js';
@@ -23,19 +23,77 @@ export async function findFloats(site, nodes) {
     const all = [...Object.values(nodes).flatMap((node) => node.floats ?? []).map((one) => one.float),
         ...rows.map((one) => one.account).filter((account) => account.startsWith('float@'))];
     const own = all.filter((float) => float.endsWith(`@${site}`));
-    return { own: [...new Set(own)], all: [...new Set([...own, ...all])] };
+    return { all: [...new Set([...own, ...all])], rows };
 }
 
-/**
- * Returns a tile for each float whose debts can be read now, and the answers for their warnings.
- * @param {string[]} floats
- */
-export async function openAdvances(floats) {
-    const results = await Promise.allSettled(floats.map((float) => debtsTo(float, { count: '1' })));
-    const answers = results.filter((result) => result.status === 'fulfilled').map(({ value }) => value);
-    const tiles = answers.map(({ float, owed_text: owed, debtors }) => tile('Open advances', sum(owed, float),
-        el('a', { href: `#/advances?${new URLSearchParams({ float })}` }, `${count(debtors, 'customer')} at ${nameAndHome(float)[1]}`)));
-    return { tiles, answers };
+/** A browser has six connections to its node, and the counter must not wait for one. */
+const FLOATS_AT_ONCE = 3;
+
+/** The open advances on Today. Another site is asked again only after its float or its connection has changed. */
+export class OpenAdvances {
+    /** @type {Map<string, { version: string, debts: Debts }>} */
+    #byFloat = new Map();
+    #site;
+
+    /** @param {string} site */
+    constructor(site) {
+        this.#site = site;
+    }
+
+    /**
+     * Returns a tile for each unit, and the answers for their warnings.
+     * @param {string} chosen A site, or '' for all.
+     * @param {Record<string, NodeStatus>} nodes
+     */
+    async read(chosen, nodes) {
+        const { all, rows } = await findFloats(this.#site, nodes).catch((error) => {
+            if (error.isTemporary) throw error;
+            return { all: [], rows: [] };
+        });
+        const floats = all.filter((float) => !chosen || homeOf(float) === chosen);
+
+        /** @param {string} float */
+        const readFloat = (float) => {
+            const settled = rows.find(({ account }) => account === float)?.total_text;
+            return this.#debtsTo(float, settled, nodes[homeOf(float)]?.state === 'connected')
+                .catch((error) => (error.isTemporary ? `The advances of ${homeOf(float)} could not be read.` : ''));
+        };
+        const answers = [];
+        while (floats.length) answers.push(...await Promise.all(floats.splice(0, FLOATS_AT_ONCE).map(readFloat)));
+
+        const debts = answers.filter((answer) => typeof answer !== 'string');
+        const units = [...new Set(debts.map(({ float }) => unitName(float)))];
+        const tiles = units.map((unit) => advancesTile(debts.filter(({ float }) => unitName(float) === unit)));
+        return { tiles, answers };
+    }
+
+    /** @type {(float: string, settled: string | undefined, isConnected: boolean) => Promise<Debts>} */
+    async #debtsTo(float, settled, isConnected) {
+        const version = [settled, isConnected].join();
+        const known = this.#byFloat.get(float);
+        if (known?.version === version && homeOf(float) !== this.#site) return known.debts;
+
+        const debts = await debtsTo(float, { count: '1' });
+        // With `as_of`, another node has answered for the float's site, which may respond next time.
+        if (debts.as_of == null || !isConnected) this.#byFloat.set(float, { version, debts });
+        return debts;
+    }
+}
+
+/** @param {string} float */
+const homeOf = (float) => nameAndHome(float)[1];
+
+/** @param {Debts[]} all The floats of one unit. */
+function advancesTile(all) {
+    const lenders = all.filter(({ debtors }) => debtors > 0);
+    const shown = lenders.length ? lenders : all;
+    const owed = shown.reduce((total, debts) => total + BigInt(debts.owed_text), 0n);
+    const customers = count(shown.reduce((total, { debtors }) => total + debtors, 0), 'customer');
+
+    const [{ float }] = shown;
+    const sites = list([...new Set(shown.map((debts) => homeOf(debts.float)))]);
+    const link = el('a', { href: `#/advances?${new URLSearchParams({ float })}` }, `${customers} at ${sites}`);
+    return tile('Open advances', sum(owed, float), link);
 }
 
 /** @type {Column<Debts['debts'][number]>[]} */

@@ -43,3 +43,9 @@ export function classify(status, body, isInDoubt) {
  * @type {(status: number, body: Body, isInDoubt: boolean) => boolean}
  */
 export const isDenial = (status, body, isInDoubt) => !isInDoubt && [401, 403].includes(status) && body?.error?.next_step === 'person';
+
+/**
+ * Returns true if a balance may lack what has happened at another site.
+ * @param {Answer} balance
+ */
+export const isApproximate = ({ sites = [], incomplete, is_outdated: isOutdated }) => Boolean(isOutdated || incomplete) || sites.some((site) => 'as_of' in site);

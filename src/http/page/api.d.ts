@@ -4,6 +4,8 @@
 interface Unit { name: string; decimals: number }
 
 interface Rights {
+    client?: string | null;
+    unit?: Unit;
     read: string[];
     debit: string[];
     open: string[];
@@ -14,7 +16,7 @@ interface Rights {
     members: boolean;
     till?: boolean;
     cards?: string[];
-    further_units?: { accounts: string }[];
+    further_units?: (Unit & { accounts: string })[];
 }
 
 /** The arguments of each page. */
@@ -90,7 +92,7 @@ interface ReceiptAccount extends AccountCondition {
 interface OrderBody {
     id: string;
     from?: string | string[];
-    to?: string;
+    to?: string | string[];
     amount?: string;
     at?: string;
     open?: boolean;
@@ -105,6 +107,9 @@ interface Outcome {
     id: string;
     outcome: string;
     origin?: string;
+    reference?: string;
+    note?: string;
+    refund_of?: string;
     time_ms?: number;
     height?: number;
     reason?: Reason;
@@ -138,10 +143,23 @@ interface Outcome {
     swept?: { id: string; amount_text: string }[];
 }
 
+/** The fields that a listed payment shares with an outcome. */
+type Payment = Pick<Outcome, 'id' | 'from' | 'to' | 'parts' | 'amount_text' | 'reference'>;
+
+interface ExpiryRule {
+    accounts: string;
+    rest_to: string;
+    after: string | null;
+    zone: string;
+    grace_ms: number;
+    renew?: boolean;
+}
+
 interface AccountSchedule {
+    valid_through?: string;
     expires_ms?: number;
     expired?: boolean;
-    refill?: { total_text: string; from: string; every: string; next_ms: number };
+    refill?: { total_text: string; from: string; every: string; next_ms: number; zone: string; up_to?: boolean };
 }
 
 interface Balance extends Answer, AccountSchedule { available_text: string; total_text: string }

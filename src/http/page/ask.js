@@ -3,7 +3,11 @@
 import { classify, isDenial, isFromNode } from './answers.js';
 import { learnTime, nowMs } from './days.js';
 import { el, pause, put, sentence } from './dom.js';
+import { Failed } from './failure.js';
+import { idOf } from './ids.js';
 import { openWords, plainWords, withoutCommands, withoutFields } from './wording.js';
+
+export { Failed };
 
 /**
  * Returns the key under which the browser stores a value. A proxy may serve the consoles of several sites under one
@@ -16,40 +20,33 @@ const TOKEN = storageKey('token');
 /** Makes a path of the node relative, because a proxy may serve the console under a prefix. */
 const relative = (path) => `.${path}`;
 
-/** The token stays in this tab, until that is closed. */
+/** How long a till's device stays signed in. */
+const REMEMBER_MS = 30 * 86_400_000;
+
+/** Returns the token that this device remembers. An expired one is deleted. */
+function rememberedToken() {
+    const [until, value] = localStorage.getItem(TOKEN)?.split(' ') ?? [];
+    if (Date.now() < Number(until)) return value;
+    localStorage.removeItem(TOKEN);
+    return null;
+}
+
+let current = null;
+
+/** The token stays in this tab until that is closed, unless the device remembers it for all tabs. */
 export const token = {
-    get: () => sessionStorage.getItem(TOKEN),
-    set: (value) => (value ? sessionStorage.setItem(TOKEN, value) : sessionStorage.removeItem(TOKEN)),
+    /** Each view keeps the token that it has loaded, so that another tab cannot change who sends an order. */
+    load() {
+        current = sessionStorage.getItem(TOKEN) ?? rememberedToken();
+    },
+    get: () => current,
+    set: (value) => sessionStorage.setItem(TOKEN, value),
+    remember() {
+        localStorage.setItem(TOKEN, `${Date.now() + REMEMBER_MS} ${current}`);
+        sessionStorage.removeItem(TOKEN);
+    },
+    forget: () => localStorage.removeItem(TOKEN),
 };
-
-/** Why there is no answer. `status` is 0 if the node was not reached. A refusal has its `code`. */
-export class Failed extends Error {
-    constructor(status, message, code = '') {
-        super(message);
-        this.code = code;
-        this.status = status;
-    }
-
-    /** True if the same read may succeed later. */
-    get isTemporary() {
-        return this.status === 0 || this.status >= 500;
-    }
-}
-
-/** A typed `text` has several meanings. Each of the `answers` is a label, and a text for the first of `fields` that has it. */
-export class Question extends Failed {
-    /**
-     * @param {string} message
-     * @param {string} text
-     * @param {string[][]} answers
-     */
-    constructor(message, text, answers, fields = 'input[list]') {
-        super(400, message);
-        this.text = text;
-        this.answers = answers;
-        this.fields = fields;
-    }
-}
 
 /** The fields of a node's status that may advise an operator to run a command. */
 const STATUS_TEXTS = ['reason', 'text', 'trouble'];
@@ -160,19 +157,7 @@ export async function download(path, name) {
     return response.headers.has('Paxbank-Incomplete') ? 'Entries may be missing from the file, because a site is unreachable or behind.' : '';
 }
 
-const letters = '0123456789ABCDEFGHJKMNPQRSTVWXYZ';
-
-/** When an id was drawn, in milliseconds since 1970. */
-export const timeOf = (id) => [...id.slice(0, 10)].reduce((time, letter) => time * 32 + letters.indexOf(letter), 0);
-
 /** A new id for a payment, a ULID: with it, the payment is made once, however often it is sent. */
 export function newId(earliest_ms = 0) {
-    let time = Math.max(nowMs(), earliest_ms);
-    let id = '';
-    for (let at = 0; at < 10; at += 1) {
-        id = letters[time % 32] + id;
-        time = Math.floor(time / 32);
-    }
-    for (const byte of crypto.getRandomValues(new Uint8Array(16))) id += letters[byte % 32];
-    return id;
+    return idOf(Math.max(nowMs(), earliest_ms), crypto.getRandomValues(new Uint8Array(16)));
 }

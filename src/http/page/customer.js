@@ -27,14 +27,15 @@ const totals = (accounts) => [...new Set(accounts.map(({ account }) => unitName(
 /**
  * Changes the state of all accounts at once, so that a slow home leaves no other account paying. Throws unless all have
  * changed. Returns a sentence.
- * @type {(accounts: ListedAccount[], state: string, step: import('./task.js').Step) => Promise<string>}
+ * @type {(accounts: ListedAccount[], state: string, task: import('./task.js').Task) => Promise<string>}
  */
-async function setAll(accounts, state, step) {
+async function setAll(accounts, state, task) {
     // Unfreezing asks too, because one of the accounts may be a card that was lost.
-    if (!confirm(`${state === 'open' ? 'Unfreeze' : 'Freeze'} ${list(accounts.map(({ account }) => account))}?`)) return 'Nothing was changed.';
+    const verb = state === 'open' ? 'Unfreeze' : 'Freeze';
+    await task.confirm(`${verb} ${list(accounts.map(({ account }) => account))}?`, verb);
     const results = await Promise.allSettled(accounts.map(async (one) => {
         // A state may be set twice. An id from an earlier try would be answered without changing the account again.
-        await step(`/v1/accounts/${encodeURIComponent(one.account)}/state?within_ms=4000`, { state, id: newId() });
+        await task.step(`/v1/accounts/${encodeURIComponent(one.account)}/state?within_ms=4000`, { state, id: newId() });
         one.state = state;
     }));
     const failures = results.flatMap((result, number) => (result.status === 'rejected' ? `${accounts[number].account}: ${result.reason.message}` : []));
@@ -51,7 +52,7 @@ function overview(accounts, { rights, query }) {
     const tiles = el('div', { class: 'tiles' });
     const changes = [['Freeze all accounts', 'open', 'frozen'], ['Unfreeze all', 'frozen', 'open']].map(([text, from, to]) => ({
         from,
-        form: taskForm(text, [], (_, step) => setAll(accounts.filter(({ state }) => state === from), to, step).finally(draw), said),
+        form: taskForm(text, [], (_values, _step, task) => setAll(accounts.filter(({ state }) => state === from), to, task).finally(draw), said),
     }));
     const draw = () => {
         put(tiles, totals(accounts));

@@ -1,6 +1,8 @@
 // @ts-check
 // Days in the reader's time zone, written as in a field for dates: 2026-11-30.
 
+export const LOCAL_ZONE = Intl.DateTimeFormat().resolvedOptions().timeZone;
+
 /** The site's time when this page was loaded. Until the node has answered, that of this device. */
 let origin_ms = Date.now() - performance.now();
 

@@ -1,4 +1,8 @@
-// Creates elements, and formats numbers and times. Texts are inserted as text, never as markup.
+// Creates elements. Texts are inserted as text, never as markup.
+
+import { sum, wholeOf } from './format.js';
+
+export * from './format.js';
 
 /** An element with its attributes and children. A function among the attributes is a listener. */
 export function el(tag, attributes = {}, ...children) {
@@ -47,46 +51,11 @@ export function put(parent, ...children) {
     heir.focus({ preventScroll: true });
 }
 
-/** Digits in groups of three, however many there are. */
-export const grouped = (digits) => String(digits).replace(/\B(?=(\d{3})+$)/g, '\u202f');
+/** Returns a listener that ignores the second click of a double click, which may hit a button that is new. */
+export const onSingleClick = (listener) => (event) => event.detail < 2 && listener();
 
-const NO_UNIT = { name: '', decimals: 0 };
-let [own, further] = [NO_UNIT, []];
-
-/** Sets the units in which people count, from the answer about the reader's rights. */
-export const countIn = (rights) => {
-    [own, further] = [rights?.unit ?? NO_UNIT, rights?.further_units ?? []];
-};
-
-/** The unit of an account, by its name, or of an entry, which names a further unit itself. */
-const unitOf = (of = '') => of.unit ?? further.find(({ accounts }) => of.startsWith?.(accounts.slice(0, -1))) ?? own;
-
-export const unitName = (account) => unitOf(account).name;
-
-/** The decimals that a unit shows even if they are zeros: with more than two, those of its currency. */
-function decimalsShown({ name, decimals }) {
-    if (decimals <= 2 || !/^[A-Z]{3}$/.test(name)) return Math.min(decimals, 2);
-    return new Intl.NumberFormat('en', { style: 'currency', currency: name }).resolvedOptions().maximumFractionDigits;
-}
-
-/** An amount of an account, out of the digits of its smallest part: `12.50`. */
-export function digitsOf(amount, account) {
-    const unit = unitOf(account);
-    const [sign, digits] = /^(-?)(.*)$/.exec(amount).slice(1);
-    const all = digits.padStart(unit.decimals + 1, '0');
-    const at = all.length - unit.decimals;
-    const decimals = all.slice(at).replace(/0+$/, '').padEnd(Math.min(decimalsShown(unit), unit.decimals), '0');
-    return `${sign}${grouped(all.slice(0, at))}${decimals && `.${decimals}`}`;
-}
-
-/** With three or more decimals, `1.000` and `1,000` could be one or a thousand. */
-const DOUBTFUL = ' *[1-9][0-9]{0,2}[.,][0-9]{3} *$';
-
-/** Digits as a field for an amount accepts them: `1.2500` for `1.250`. */
-export const certain = (digits) => (new RegExp(`^${DOUBTFUL}`).test(digits) ? `${digits}0` : digits);
-
-/** The same with its unit: `12.50 EUR`. */
-export const sum = (amount, account) => `${digitsOf(amount, account)}${unitName(account) && `\u00a0${unitName(account)}`}`;
+/** Returns true if a key types a character other than Space. AltGr is reported as Ctrl and Alt. */
+export const isCharacter = (event) => /^\S$/u.test(event.key) && event.ctrlKey === event.altKey && !event.metaKey;
 
 /** Puts the decimal points of each column of a table below each other, whatever decimals and units follow them. */
 export function lineUp(table) {
@@ -110,43 +79,6 @@ export function lineUp(table) {
     return table;
 }
 
-/** What can be typed beside the name of the unit: there `50` is 50.00. */
-export const typed = (account) => {
-    const unit = unitOf(account);
-    // `12 50` is rejected: it has no thousands, and could mean 12.50.
-    const whole = '[0-9]+|[0-9]{1,3}([ \\u202f][0-9]{3})+';
-    if (!unit.decimals) return { inputmode: 'numeric', pattern: ` *(${whole}) *`, title: 'a whole number' };
-    const number = (zeros) => ` *(${whole}|[0-9]{1,3}([.,'’][0-9]{3})+(?=[.,]))([.,][0-9]{1,${unit.decimals}}${zeros})? *`;
-    if (unit.decimals <= 2) return { inputmode: 'decimal', pattern: number(''), title: 'such as 12.50' };
-    // The last point of `1.000.000` stands before no decimals.
-    const repeated = '.*(?<mark>[.,]).*\\k<mark>[0-9]* *$';
-    const title = 'such as 12.50. 1.250 could mean two sums: write 1250 or 1.2500';
-    return { inputmode: 'decimal', pattern: `(?!${DOUBTFUL}|${repeated})${number('0*')}`, title };
-};
-
-/** The digits of the smallest part that was typed so. */
-export function smallest(text, account) {
-    // In `1.000,00`, the decimals follow the last separator. The field rejects what would be ambiguous.
-    const [, whole, parts = ''] = /^(.*?)(?:[.,](\d+))?$/.exec(text.replace(/\s/g, ''));
-    const { decimals } = unitOf(account);
-    return `${whole.replace(/\D/g, '')}${parts.padEnd(decimals, '0').slice(0, decimals)}`.replace(/^0+(?=\d)/, '');
-}
-
-/** `1 payment`, `2 payments`. */
-export const count = (number, one, many = `${one}s`) => `${grouped(number)} ${Number(number) === 1 ? one : many}`;
-
-/** A moment, in the reader's own time zone. */
-export const moment = (ms) => new Date(ms).toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'medium' });
-
-/** `A`, `A and B`, `A, B and C`. Of more than eight names, most are only counted. */
-export function list(names) {
-    const shown = names.length > 8 ? [...names.slice(0, 5), `${names.length - 5} more`] : names;
-    return [shown.slice(0, -1).join(', '), ...shown.slice(-1)].filter(Boolean).join(' and ');
-}
-
-/** Ends a message of the node with a full stop, unless it has one. */
-export const sentence = (text = '') => (/[.?!]$/.test(text) ? text : `${text}.`);
-
 /** An account as people call it: `alice..A@B` is what site B can spend of alice@A. */
 export function accountText(account) {
     const [, name, home, site] = /^(.+)\.\.([^@]+)@(.+)$/.exec(account) ?? [];
@@ -161,9 +93,6 @@ export function entryText(entry) {
     if (entry.hold === 0) return `${ends}: a hold ends`;
     return entry.hold ? `${ends}: ${sum(entry.hold_text, entry)} held` : `${ends} ${sum(entry.amount_text, entry)}${entry.debt || entry.due ? ` (${entry.debt ?? entry.due})` : ''}`;
 }
-
-/** The account of which `alice..A@B` is a remote part. */
-export const wholeOf = (account) => account.replace(/^(.+)\.\.([^@]+)@.+$/, (_, name, home) => (name === home ? home : `${name}@${home}`));
 
 /** The longest name that fits into one line on a phone. */
 const UNBROKEN_MAX = 28;

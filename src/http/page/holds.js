@@ -1,21 +1,13 @@
-// The holds of an account, and forms that create, charge and release them.
+// The holds of an account, and forms that charge and release them.
 
-import { ask } from './ask.js';
-import { dayOf, nowMs, startOf } from './days.js';
-import { accountLink, certain, digitsOf, el, isolated, moment, released, smallest, sum, unitName } from './dom.js';
-import { accountField, amountField, field, taskForm } from './forms.js';
-import { accountOf } from './lookup.js';
+import { ask, newId } from './ask.js';
+import { sendOrder } from './counter/driver.js';
+import { accountLink, amountToEdit, el, isolated, moment, released, smallest, sum, unitName } from './dom.js';
+import { amountField, taskForm } from './forms.js';
 import { resultArea } from './result.js';
 import { mayDebit } from './rights.js';
-import { till } from './till.js';
 
-/** How long money is held unless the reader chooses another day. */
-const USUAL_MS = 7 * 24 * 3600 * 1000;
-
-/** The last second of a day. It is counted from the next day, because 23:59:59 comes twice if the clocks go back at midnight. */
-const lastSecondOf = (day) => startOf(day, 1) - 1000;
-
-/** Returns the list of an account's holds, the form for a new one, and `look`, which reads the list again. */
+/** Returns the list of an account's holds, and `look`, which reads the list again. */
 export function holdsOf(account, { rights, site }) {
     const maySpend = (one) => mayDebit(rights, one);
     const [list, said] = [el('ul', { class: 'entries' }), resultArea()];
@@ -40,15 +32,25 @@ export function holdsOf(account, { rights, site }) {
         return told;
     };
     /** Returns a form for a change of holds, after which the list is read again. */
-    const holdForm = (button, fields, run) => taskForm(button, fields, (values, step) => run(values, step).finally(() => look().catch(() => {})), said);
+    const holdForm = (button, fields, run) => taskForm(button, fields, (...input) => run(...input).finally(() => look().catch(() => {})), said);
 
-    const row = ({ id, from, to, amount_text: amount, until_ms: until, note }) => {
+    const row = ({ id, from, to, amount_text: amount, until_ms: until, note, reference }) => {
         // The site of the hold ends it for all its payers.
         const at = from.split('@').pop();
-        const charge = holdForm('Charge', [amountField(certain(digitsOf(amount, from)), from)], async (values, step) => {
+        const charge = holdForm('Charge', [amountField(amountToEdit(amount, from), from)], async (values, _, task) => {
             const charged = smallest(values.amount, from);
-            await step(`/v1/holds/${id}/charge?within_ms=4000`, { amount: charged, unit: unitName(from), at });
-            return `${sum(charged, from)} was charged, and the rest of the hold was released.`;
+            await task.confirmIfCardLike(values.amount, `Charge ${sum(charged, from)}`);
+
+            // Each charge has its own area, so that another form cannot hide an unknown result.
+            const area = resultArea();
+            said.replaceChildren();
+            said.after(area);
+
+            const path = `/v1/holds/${id}/charge?within_ms=4000`;
+            const body = { id: newId(), amount: charged, unit: unitName(from), at };
+            const original = { reference, cards: [account] };
+            await sendOrder({ kind: 'charge', path, body, original }, { rights, site }, area);
+            addEventListener('input', () => area.remove(), { once: true });
         });
         const release = holdForm('Release', [], async (_, step) => {
             // A release takes no id, so its reference makes a retry safe.
@@ -60,12 +62,5 @@ export function holdsOf(account, { rights, site }) {
             el('div', { class: 'actions' }, (maySpend(from) || maySpend(to)) && charge, maySpend(to) && release));
     };
 
-    const form = maySpend(account) && holdForm('Hold', [accountField('For', 'to', { value: till.account('sales'), 'data-keep': true }), amountField('', account),
-        field('Until the end of', 'until', { type: 'date', required: true, min: dayOf(nowMs()), value: dayOf(nowMs() + USUAL_MS), 'data-keep': true })],
-    async ({ to, amount, until }, step) => {
-        const hold = { from: account, to: await accountOf(to, site), amount: smallest(amount, account), unit: unitName(account), until_ms: lastSecondOf(until) };
-        await step('/v1/holds?within_ms=4000', hold);
-        return `${sum(hold.amount, account)} is held for ${hold.to}.`;
-    });
-    return { look, form, element: el('section', {}, said, title, list) };
+    return { look, element: el('section', {}, said, title, list) };
 }

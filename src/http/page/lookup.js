@@ -1,8 +1,9 @@
 // @ts-check
 // Finds the accounts that a typed name or card number can mean. It never chooses between two customers.
 
-import { ask, Failed, Question } from './ask.js';
+import { ask } from './ask.js';
 import { list, unitName } from './dom.js';
+import { Failed, Question } from './failure.js';
 import { readPage } from './list.js';
 import { nameAndHome } from './rights.js';
 
@@ -35,12 +36,21 @@ export const ifOpen = (account) => ask(`/v1/accounts/${encodeURIComponent(accoun
 
 /**
  * Reads a balance as a till of this site, so that the site's own entries count even if the account's home cannot reach it.
- * @type {(account: string, visit: Visit) => Promise<Balance>}
+ * @type {(account: string, visit: Pick<Visit, 'rights' | 'site'>) => Promise<Balance>}
  */
 export function readBalance(account, { rights, site }) {
     // For a till, a name without a site would mean another account.
     const headers = rights.till || !account.includes('@') ? {} : { 'Paxbank-Till': site };
     return ask(`/v1/accounts/${encodeURIComponent(account)}?within_ms=4000`, undefined, undefined, headers);
+}
+
+/**
+ * Reads the outcome of a payment. With its payer and site, no other site is asked.
+ * @type {(payment: Pick<OrderBody, 'id' | 'from' | 'at'>) => Promise<Outcome>}
+ */
+export function lookUpPayment({ id, from, at }) {
+    const payer = from && { from: String(from), ...(at && { at }) };
+    return ask(`/v1/transfers/${id}?${new URLSearchParams({ ...payer, within_ms: '3000' })}`);
 }
 
 /**
@@ -74,14 +84,15 @@ export async function accountOf(text, site, { prefixes = [], unit } = {}) {
     // A site's own account is listed without its home, and would raise the same question again.
     const choices = accounts.map((account) => nameAndHome(account).join('@'));
     /** @param {string} message */
-    const question = (message) => new Question(message, text, choices.map((account) => [account, account]));
+    const question = (message) => new Question(message, choices);
     if (!accounts.length) {
         // The user may be allowed to pay into an account without being allowed to read it.
         if (text.includes('@')) return text;
         throw new Failed(404, [`Unknown account: ${text}.`, ...warnings, 'Check the number.'].join(' '));
     }
     if (accounts.length > 1) throw question(`${text} matches ${list(accounts)}. Which one do you mean?`);
-    if (warnings.length && nameAndHome(accounts[0])[1] !== site) {
+    // Two sites do not draw the same long random number.
+    if (warnings.length && nameAndHome(accounts[0])[1] !== site && !/\d{12}/.test(text)) {
         throw question(`Do you mean ${accounts[0]}? An unreachable site may have issued a card with the same number.`);
     }
     return accounts[0];

@@ -6,10 +6,11 @@ import { accounts } from './accounts.js';
 import { advances } from './advances.js';
 import { ask, keepTrying, storageKey, token } from './ask.js';
 import { counter } from './counter.js';
+import { showRecoveredOrders } from './counter/recovery.js';
 import { customer } from './customer.js';
 import { consoleLinks } from './demo.js';
-import { countIn, el, put, sleep } from './dom.js';
-import { unresolvedOrders } from './orders.js';
+import { countIn, el, isCharacter, put, sleep } from './dom.js';
+import { checkbox } from './forms.js';
 import { payment } from './payment.js';
 import { payments } from './payments.js';
 import { report } from './report.js';
@@ -17,7 +18,6 @@ import { isCashier } from './rights.js';
 import { search } from './search.js';
 import { shops } from './shops.js';
 import { readOwnSite } from './sites.js';
-import { resumeOrders } from './task.js';
 import { configureTill, till } from './till.js';
 import { today } from './today.js';
 import { tour } from './tour.js';
@@ -43,6 +43,7 @@ let sites = [site];
 async function show() {
     close();
     close = () => {};
+    token.load();
     const [, wanted, rest, query] = /^#?\/?([^/?]*)\/?([^?]*)(.*)$/.exec(location.hash);
     const named = PAGES.has(wanted) && (wanted !== 'search' || rest) ? wanted : '';
     const root = el('div');
@@ -55,7 +56,7 @@ async function show() {
     if (named === 'tour') countIn(null);
     const rights = named === 'tour' ? null : await keepTrying(root, () => signedIn(root, named));
     if (!root.isConnected || (named !== 'tour' && !rights)) return;
-    if (rights) put(document.getElementById('unresolved'), resumeOrders());
+    if (rights) showRecoveredOrders(document.getElementById('unresolved'), { rights, site });
 
     const name = named || firstPage(rights);
     for (const link of document.querySelectorAll('nav a')) link.ariaCurrent = link.hash === `#/${name}` ? 'page' : null;
@@ -81,6 +82,9 @@ function decoded(text) {
 
 let isOriginChecked = false;
 
+/** True if "Remember this device" was ticked for a token that the node has not accepted yet. */
+let wantsRemembering = false;
+
 /** Fails if a proxy changes the headers so that the node would allow reads, but no payment. The error names the setting. */
 async function checkOrigin() {
     if (isOriginChecked) return;
@@ -103,6 +107,11 @@ async function signedIn(root, named) {
     for (const control of [searchForm, document.querySelector('nav')]) control.hidden = !rights;
     document.body.toggleAttribute('data-cashier', Boolean(rights && isCashier(rights)));
     if (!rights) return null;
+
+    // Any other token can do too much to be left on a device.
+    if (wantsRemembering && rights.till) token.remember();
+    wantsRemembering = false;
+
     document.querySelector('nav [href="#/counter"]').hidden = !rights.debit.length;
     countIn(rights);
 
@@ -118,8 +127,16 @@ async function signedIn(root, named) {
     return rights;
 }
 
+const signOuts = new BroadcastChannel(storageKey('sign-out'));
+signOuts.addEventListener('message', endSession);
+
 function signOut() {
-    if (unresolvedOrders().length && !confirm('The result of an order is still unknown. Sign out anyway?')) return;
+    signOuts.postMessage(null);
+    endSession();
+}
+
+function endSession() {
+    token.forget();
     for (const key of Object.keys(sessionStorage)) if (key.startsWith(storageKey(''))) sessionStorage.removeItem(key);
     show();
 }
@@ -130,16 +147,21 @@ function signIn(wrong) {
         const said = new FormData(form).get('token').trim();
         // A header can only contain these characters.
         token.set(/^[!-~]+$/.test(said) ? said : 'none');
+        wantsRemembering = form.elements.remember.checked;
         show();
     } },
     el('label', {}, 'Your token', el('input', { name: 'token', type: 'password', autocomplete: 'current-password', required: true, placeholder: 'pxb_…' })),
-    el('button', {}, 'Sign in'));
+    checkbox('Remember this device', 'remember'), el('button', {}, 'Sign in'));
     return el('section', {}, el('h1', {}, 'Sign in'), form, wrong && el('p', { role: 'alert' }, wrong),
-        el('p', { class: 'hint' }, 'Ask your operator for a token. The browser keeps it until you close this tab.'));
+        el('p', { class: 'hint' }, 'Ask your operator for a token. The browser keeps it until you close this tab.'),
+        el('p', { class: 'hint' }, 'Only a till can be remembered, for 30 days. ',
+            'Whoever holds the device can then charge every card, so give it a screen lock.'));
 }
 
-// The result of an earlier order must not pass for that of the next one.
-addEventListener('input', () => document.querySelectorAll('#unresolved :is(.yes, .partial, .no, .voided)').forEach((result) => result.remove()));
+// The Enter at the end of a scan must not press a button or submit a checkbox, even in a view without a counter.
+addEventListener('keydown', (event) => {
+    if (isCharacter(event) && document.activeElement.matches('button, [type=checkbox]')) document.activeElement.blur();
+});
 
 addEventListener('click', ({ target }) => {
     menu.ariaExpanded = String(target === menu && menu.ariaExpanded === 'false');

@@ -1,10 +1,9 @@
 // A form for a payment, which shows its way from the click to the block.
 
-import { ask, Failed, newId, storageKey } from './ask.js';
+import { ask, newId, storageKey } from './ask.js';
+import { sendOrder } from './counter/driver.js';
 import { count, el, pause, put, smallest, sum, unitName } from './dom.js';
 import { amountField } from './forms.js';
-import { resolveOrder } from './orders.js';
-import { refusal } from './refusal.js';
 import { resultArea } from './result.js';
 import { notice } from './warnings.js';
 
@@ -17,7 +16,7 @@ const LOOK_MS = 500;
  * A form to pay. `names` are accounts to choose from, and `sites` where they can be spent. The last approved payment is shown again
  * after a reload. One click pays in a demo; where money is real, somebody says how much.
  */
-export function payForm(names, sites, demo) {
+export function payForm(names, sites, { demo, ...user }) {
     const way = el('ol', { class: 'way', 'aria-live': 'polite', 'aria-label': 'Progress of the payment' });
     const field = (name, label, attributes) => el('label', {}, label, el('input', { name, required: true, autocomplete: 'off', ...attributes }));
     // The amount is typed in the unit of the payer.
@@ -25,12 +24,18 @@ export function payForm(names, sites, demo) {
         const { from, amount } = form.elements;
         amount.closest('label').replaceWith(amountField(amount.value, from.value.trim()));
     };
-    const form = el('form', { class: 'pay', submit: async (event) => {
+    // A scanner ends an account with Enter, which must not pay.
+    const keydown = (event) => {
+        if (event.key !== 'Enter' || !event.target.list) return;
+        event.preventDefault();
+        event.target.select();
+    };
+    const form = el('form', { class: 'pay', keydown, submit: async (event) => {
         event.preventDefault();
         const { from, to, amount, at } = Object.fromEntries(new FormData(form));
         // A second click finds no amount, and makes no payment.
         form.elements.amount.value = '';
-        const paid = await send({ id: newId(), from: from.trim(), to: to.trim(), amount: smallest(amount, from.trim()), unit: unitName(from.trim()), ...(at && { at, alone: true }) }, way);
+        const paid = await send({ id: newId(), from: from.trim(), to: to.trim(), amount: smallest(amount, from.trim()), unit: unitName(from.trim()), ...(at && { at, alone: true }) }, way, user);
         if (!paid && !form.elements.amount.value) form.elements.amount.value = amount;
     } },
     field('from', 'From', { list: 'accounts', value: names[0], input: countForPayer }),
@@ -46,28 +51,26 @@ export function payForm(names, sites, demo) {
 const tell = ({ from, to, amount, at }, way, ...lines) => put(way, el('li', {}, `${from} → ${to} ${sum(amount, from)}${at ? ` at ${at}` : ''}`), lines);
 
 /** Sends a payment until its result is certain, and returns false if it is not paid. The form stays free for others. */
-async function send(payment, way) {
-    const order = { path: '/v1/transfers?within_ms=4000', body: payment };
+async function send(payment, way, user) {
+    const order = { kind: 'other', path: '/v1/transfers?within_ms=4000', body: payment };
     const area = resultArea();
     const began = performance.now();
     sessionStorage.removeItem(KEPT);
     put(way);
     way.after(area);
 
-    try {
-        const { verdict, outcome: told } = await resolveOrder(order, area).finally(() => sessionStorage.removeItem(KEPT));
-        if (verdict === 'not_paid') {
-            tell(payment, way, el('li', { class: 'no' }, order.isGivenUp ? 'Cancelled, and not paid.' : refusal(payment, told.reason), notice(told)));
-            return false;
-        }
-        sessionStorage.setItem(KEPT, JSON.stringify({ payment, told }));
-        follow(payment, way, told, order.isGivenUp ? ' before it could be cancelled' : ` in ${count(Math.max(1, Math.round(performance.now() - began)), 'ms', 'ms')}`);
-    } catch (error) {
-        if (!(error instanceof Failed)) throw error;
-        tell(payment, way, el('li', { class: 'now' }, error.message));
-    } finally {
-        area.remove();
+    const { kind, text, approval: told, answers = [], order: sent } = await sendOrder(order, user, area);
+    area.remove();
+    sessionStorage.removeItem(KEPT);
+    if (!told) {
+        tell(payment, way, el('li', { class: kind === 'no' ? 'no' : 'now' }, text, notice(...answers)));
+        return kind !== 'no';
     }
+
+    // The node may have asked for a new id.
+    sessionStorage.setItem(KEPT, JSON.stringify({ payment: sent.body, told }));
+    const took = count(Math.max(1, Math.round(performance.now() - began)), 'ms', 'ms');
+    follow(sent.body, way, told, sent.isGivenUp ? ' before it could be cancelled' : ` in ${took}`);
     return true;
 }
 

@@ -1,18 +1,22 @@
 // The page with the outcome of a payment, by its id or its reference, and its refund.
 
 import { classify } from './answers.js';
-import { ask, Failed, keepTrying, timeOf } from './ask.js';
+import { ask, Failed, keepTrying } from './ask.js';
+import { printSlip } from './counter/printer.js';
+import { copyOf } from './counter/receipt.js';
 import { accountLink, accountText, count, el, isolated, lineUp, moment, put, sentence, sum, unbroken } from './dom.js';
-import { isId, metadataOf, refundedOrder, wholePayments } from './payments.js';
+import { isId, timeOf } from './ids.js';
+import { lookUpPayment } from './lookup.js';
+import { metadataOf, refundedOrder, wholePayments } from './payments.js';
 import { refundForm, refundList, refundsOf } from './refund.js';
-import { resultArea } from './result.js';
+import { till } from './till.js';
 import { notice } from './warnings.js';
 
 /** Whoever sent a payment that is looked up may still have an attempt on its way. */
 const readingOf = (outcome) => classify(200, outcome, true);
 
 export function payment(root, { rest: name, query, rights, site }) {
-    const [found, said] = [el('div', { role: 'status' }, el('p', {}, 'Searching…')), resultArea()];
+    const [found, said] = [el('div', { role: 'status' }, el('p', {}, 'Searching…')), el('div')];
     root.append(el('h1', {}, 'Payment'), found, said);
     const search = async () => {
         if (!isId(name)) {
@@ -35,7 +39,8 @@ export function payment(root, { rest: name, query, rights, site }) {
             const back = listed > BigInt(one.refunded_text ?? 0) ? listed : BigInt(one.refunded_text ?? 0);
             const now = { ...one, refunded_text: back ? String(back) : undefined };
             const done = (refund) => shown.replaceWith(withRefund({ ...one, refunded_text: String(back + BigInt(refund.amount_text)) }, [refund, ...made]));
-            put(shown, [...card(now).children], back > 0n && refundList(one, refunds, back - listed), notice(answer), refundForm(now, { rights, site }, said, done));
+            put(shown, [...card(now).children], back > 0n && refundList(one, refunds, back - listed), notice(answer),
+                copyButton(now), refundForm(now, { rights, site }, said, done));
         });
         return shown;
     };
@@ -44,6 +49,17 @@ export function payment(root, { rest: name, query, rights, site }) {
         const more = told.cut_short && 'There may be more payments with this order number. Use the list of payments to see them.';
         put(found, notice(told, more), told.payments.length ? told.payments.map((one) => withRefund(one)) : el('p', {}, 'No payment with the order number ', isolated(name), ' was found.'));
     });
+}
+
+/** Returns the button that prints the receipt of a payment again. */
+function copyButton(one) {
+    const click = async () => {
+        // The receipt of a refund has the order number of its payment.
+        const original = one.refund_of && await lookUpPayment({ id: one.refund_of }).catch(() => undefined);
+        printSlip(copyOf(one, original, till.prefixes(), till.account('cash')));
+    };
+    const hasMovedMoney = (one.outcome ?? 'approved') === 'approved' && BigInt(one.amount_text ?? 0) > 0n;
+    return hasMovedMoney && el('p', {}, el('button', { click }, 'Print a copy'));
 }
 
 /** Returns the outcome of a payment that was found by its reference. Only that has its payers in their order. */

@@ -2,9 +2,10 @@
 // The list of payments.
 
 import { ask, Failed } from './ask.js';
-import { period, when } from './days.js';
-import { accountLink, el, isolated, put, smallest, sum, typed, wholeOf } from './dom.js';
+import { LOCAL_ZONE, period, when } from './days.js';
+import { accountLink, el, isAmount, isolated, put, smallest, sum, typed, wholeOf } from './dom.js';
 import { accountField, field, valuesOf } from './forms.js';
+import { isGeneratedReference, isId } from './ids.js';
 import { badge, pagedList, periodButtons, readPage, ROWS, table } from './list.js';
 import { findAccounts } from './lookup.js';
 import { nameAndHome } from './rights.js';
@@ -58,7 +59,7 @@ export async function readPayments(parameters, { ahead = '{ "rows": [], "next": 
 /** @param {(values: Record<string, string>) => Promise<Record<string, string>>} parameters */
 export const paymentsCsv = (parameters) => ({
     list: 'payments',
-    parameters: async (/** @type {Record<string, string>} */ values) => ({ ...await parameters(values), zone: new Intl.DateTimeFormat().resolvedOptions().timeZone }),
+    parameters: async (/** @type {Record<string, string>} */ values) => ({ ...await parameters(values), zone: LOCAL_ZONE }),
 });
 
 /** @type {(payment: WholePayment, side: 'from' | 'to') => unknown[]} */
@@ -101,9 +102,6 @@ export function refundedOrder({ refund_of: id = '', to }) {
  */
 export const metadataOf = ({ metadata = {} }) => Object.entries(metadata).map(([key, value]) => el('span', { class: 'pair' }, `${key}=`, isolated(value)));
 
-/** Returns true for the reference that the console makes up for a refund, or for a card that is sold without an order number. */
-export const isGeneratedReference = (reference = '') => isId(/^(?:refund|card) (.+)/.exec(reference)?.[1] ?? '');
-
 /**
  * Returns the site, the order number, the note and the metadata of a payment, for a row of a list.
  * @param {{ at?: string, reference?: string, note?: string, metadata?: Record<string, string>, refund_of?: string, to: string }} payment
@@ -126,9 +124,6 @@ const COLUMNS = [
 /** @param {WholePayment[]} rows */
 export const paymentTable = (rows) => table(COLUMNS, rows);
 
-/** @param {string} text */
-export const isId = (text) => /^[0-7][0-9A-HJKMNP-TV-Z]{25}$/i.test(text);
-
 /**
  * Returns all accounts that a text can mean, such as the `sales` of each site. A list shows them together.
  * @type {(text: string, site: string) => Promise<string[]>}
@@ -150,7 +145,7 @@ async function parameters({ reference, account, note, first, last, min, max }, s
     if (names.length > ACCOUNTS_MAX) throw new Failed(400, `More than ${ACCOUNTS_MAX} sites have an account ${account}. Add the site, as in ${names[0]}.`);
     const whose = found.length ? '' : names[0] ?? '';
     const amount = (/** @type {string} */ text) => {
-        if (text && !new RegExp(`^(?:${typed(whose).pattern})$`, 'u').test(text)) throw new Failed(400, `An amount is ${typed(whose).title}.`);
+        if (text && !isAmount(text, whose)) throw new Failed(400, `An amount is ${typed(whose).title}.`);
         return text && smallest(text, whose);
     };
     const all = { reference: isCustomer && found.length ? '' : reference, [names.length > 1 ? 'accounts' : 'account']: names.join(), note, min_amount: amount(min), max_amount: amount(max), ...period(first, last), unsettled: 'true' };

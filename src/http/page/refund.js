@@ -1,13 +1,11 @@
 // The refunds of a payment, and the form that gives it back, wholly or in part.
 
 import { ask } from './ask.js';
+import { CounterView } from './counter/view.js';
 import { nowMs, when } from './days.js';
-import { certain, digitsOf, el, isolated, smallest, sum, unitName, wholeOf } from './dom.js';
-import { amountField, field, reasonField, taskForm } from './forms.js';
+import { amountToEdit, el, isolated, sum, wholeOf } from './dom.js';
 import { table } from './list.js';
 import { addressOf, metadataOf, wholePayments } from './payments.js';
-import { refundReceiptAction } from './receipt.js';
-import { Result } from './result.js';
 import { mayDebit, nameAndHome } from './rights.js';
 import { till } from './till.js';
 
@@ -36,7 +34,7 @@ export const refundList = (payment, refunds, rest) => table([
 
 /**
  * The form for a payment, if the reader may pay out of its payee's account, or out of this shop's account of that name.
- * `said` gets the outcome, and `done` each refund that is made.
+ * `done` gets each refund that is made, and `said` its result, which outlives the form.
  */
 export function refundForm(payment, { rights, site: here }, said, done) {
     const left = refundable(payment);
@@ -45,15 +43,24 @@ export function refundForm(payment, { rights, site: here }, said, done) {
     if (till.isLoadedElsewhere(payment)) return el('p', { class: 'hint' }, `Only ${nameAndHome(payment.from)[1]} can refund this, because that site took the money.`);
     // A search by reference does not report the order of the payers. The payment's own page does.
     if (!payment.outcome) return el('p', {}, el('a', { class: 'button', href: `#/payments/${payment.id}` }, 'Refund…'));
-    // The site of that account decides, also while it is offline. The money returns to the site that paid it.
-    const site = from.includes('..') ? {} : { at: nameAndHome(from)[1], alone: true };
-    const payers = payment.parts?.map((part) => part.from) ?? payment.from;
-    const fields = [amountField(certain(digitsOf(left, payment.to)), payment.to), reasonField(),
-        field('To a replacement card', 'card', { placeholder: 'optional', pattern: '.+@.+', title: 'such as card-1002@A' })];
-    return el('details', {}, el('summary', {}, 'Refund this payment'), taskForm('Refund', fields, async ({ amount, card, reason }, step) => {
-        const refund = { from, to: card || payers, amount: smallest(amount, payment.to), unit: unitName(payment.to), refund_of: payment.id, note: reason, ...site };
-        const made = await step('/v1/transfers?within_ms=8000', refund);
-        done({ ...refund, id: made.id, amount_text: refund.amount, time_ms: nowMs() });
-        return new Result('voided', 'Refunded', `${sum(refund.amount, payment.to)} was refunded.`, refundReceiptAction(made, payment.reference));
-    }, said));
+
+    const tab = 'Refund this payment';
+    const setup = { refund: { payment, from }, presets: { amount: amountToEdit(left, from) } };
+    const view = new CounterView({ rights, site: here }, { [tab]: true }, setup);
+    view.driver.onResult = ({ approval, order }) => {
+        if (!approval) return;
+        said.replaceChildren(view.output);
+        done({ ...order.body, amount_text: approval.amount_text, time_ms: nowMs() });
+    };
+
+    const click = (event) => {
+        event.preventDefault();
+        said.replaceChildren();
+        // The form must be visible before it gets the focus, and it stays open while its result is unknown.
+        details.open = true;
+        view.open(view.driver.state.tab ? '' : tab);
+        details.open = Boolean(view.driver.state.tab);
+    };
+    const details = el('details', {}, el('summary', { click }, tab), view.panel);
+    return details;
 }

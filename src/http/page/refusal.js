@@ -1,7 +1,7 @@
 // @ts-check
 // Explains refusals. A site that cannot reach the others never says that an account is empty.
 
-import { list, sentence, sum, wholeOf } from './dom.js';
+import { list, sentence, sum, wholeOf } from './format.js';
 
 /** @type {Record<string, string>} */
 const NO_ADVANCE = {

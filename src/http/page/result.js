@@ -1,7 +1,7 @@
 // @ts-check
 // Shows the result of a form, where the cashier cannot miss it.
 
-import { el, put, unbroken } from './dom.js';
+import { el, onSingleClick, put, unbroken } from './dom.js';
 
 /**
  * Each kind has its own colour and symbol. `yes` is paid or done, `no` is refused or failed, `inquiry` has changed
@@ -28,11 +28,12 @@ export class Result {
 export const resultArea = () => el('div', { class: 'said', role: 'status' });
 
 /**
- * Greys out a final result, so that it cannot pass for that of the next customer.
+ * Greys out a final result, so that it cannot pass for that of the next customer. Withdraws a question.
  * @param {Element} area
  */
 export function markAsPast(area) {
     if (area.matches('.yes, .partial, .no, .voided, .inquiry')) area.classList.add('past');
+    if (area.matches('.question')) area.replaceChildren();
 }
 
 /** @param {HTMLElement} area */
@@ -42,13 +43,11 @@ export function showProgress(area) {
     area.scrollIntoView({ block: 'nearest' });
 }
 
-/** @type {(area: HTMLElement, result: Result, warnings?: HTMLElement) => void} */
-export function showResult(area, { kind, title, text, actions }, warnings) {
-    const buttons = Object.entries(actions).map(([label, click]) => el('button', { click }, label));
-    area.className = `said ${kind}`;
+/** @type {(area: HTMLElement, result: Result, warnings?: HTMLElement, isPast?: boolean) => void} */
+export function showResult(area, { kind, title, text, actions }, warnings, isPast) {
+    const buttons = Object.entries(actions).map(([label, click]) => el('button', { click: onSingleClick(click) }, label));
+    area.className = `said ${kind}${isPast ? ' past' : ''}`;
     put(area, title && el('h2', {}, title), el('p', {}, [text].flat().flatMap(unbroken)), warnings, buttons.length > 0 && el('p', { class: 'actions' }, buttons));
 
-    // An on-screen keyboard would cover the result.
-    if (matchMedia('(pointer: coarse)').matches && document.activeElement instanceof HTMLElement) document.activeElement.blur();
-    area.scrollIntoView({ block: area.offsetHeight > innerHeight ? 'start' : 'nearest' });
+    if (!isPast) area.scrollIntoView({ block: area.offsetHeight > innerHeight ? 'start' : 'nearest' });
 }

@@ -1,66 +1,234 @@
 // @ts-check
-// The expiry date and the refill of an account, and the expiry rules.
+// The forms for an account's expiry date and refill, and for the expiry rules. Each starts from the stored values, and
+// reads them again before it saves, so that an untouched field never changes a setting.
 
 import { ask, Failed, keepTrying } from './ask.js';
-import { dayOf, startOf } from './days.js';
-import { accountLink, el, moment, put, smallest, sum } from './dom.js';
+import { LOCAL_ZONE } from './days.js';
+import { accountLink, el, put } from './dom.js';
+import { DAY_MS, dayText, endOfDay, graceDays, graceText, ruleFor, shortenings, validityText } from './expiry.js';
+import { amountToEdit, moment, smallest, sum } from './format.js';
 import { accountField, amountField, checkbox, choice, field, taskForm } from './forms.js';
 import { badge } from './list.js';
 import { accountOf } from './lookup.js';
+import { till } from './till.js';
 import { notice } from './warnings.js';
 
-const ZONE = Intl.DateTimeFormat().resolvedOptions().timeZone;
-
-/**
- * Returns the last day of an account that expires at midnight, and otherwise the time.
- * @param {number} ms
- */
-export const endText = (ms) => (startOf(dayOf(ms)) === ms ? new Date(ms - 1).toLocaleDateString(undefined, { dateStyle: 'medium' }) : moment(ms));
+/** @typedef {Record<string, string>} Values */
 
 /** @type {(account: string, schedule: AccountSchedule) => unknown[]} */
-export const scheduleText = (account, { expires_ms: end, expired, refill }) => [
-    expired && [' ', badge('expired', 'bad')],
-    end !== undefined && ` It ${expired ? 'was' : 'is'} valid through ${endText(end)}.`,
-    refill && [` Each ${refill.every} it is refilled to ${sum(refill.total_text, account)} from `, accountLink(refill.from), `, next on ${moment(refill.next_ms)}.`],
-].flat();
+export function scheduleText(account, schedule) {
+    const { expired, refill } = schedule;
+    return [
+        expired && [' ', badge('expired', 'bad')],
+        validityText(schedule),
+        refill && [
+            ` Each ${refill.every} it is refilled to ${sum(refill.total_text, account)} from `,
+            accountLink(refill.from),
+            `, next on ${moment(refill.next_ms)}.`,
+        ],
+    ].flat();
+}
 
-/** @type {(account: string, change: string) => string} */
-const pathOf = (account, change) => `/v1/accounts/${encodeURIComponent(account)}/${change}?within_ms=4000`;
+/** @type {(account: string, change?: string) => string} */
+const pathOf = (account, change = '') => `/v1/accounts/${encodeURIComponent(account)}${change}?within_ms=4000`;
+
+/** @type {(account: string) => Promise<AccountSchedule>} */
+const readSchedule = (account) => ask(pathOf(account));
+
+/** @type {() => Promise<Answer & { rules: ExpiryRule[] }>} */
+const readRules = () => ask('/v1/expiry');
+
+/**
+ * Returns an element that gets its content once the stored values have been read.
+ * @param {() => Promise<unknown[]>} draw
+ */
+function whenRead(draw) {
+    const panel = el('div', {}, 'One moment…');
+    keepTrying(panel, async () => put(panel, await draw()));
+    return panel;
+}
+
+/** Tells the fields of a form that the user has changed from those that show a stored value. */
+class Edits {
+    /** @type {Values} */
+    #shown = {};
+    #form;
+
+    /** @param {HTMLElement} parent */
+    constructor(parent) {
+        this.#form = /** @type {HTMLFormElement} */ (parent.querySelector('form'));
+    }
+
+    /** @returns {Values} */
+    get changed() {
+        const data = new FormData(this.#form);
+        const values = Object.keys(this.#shown).map((name) => [name, String(data.get(name) ?? '').trim()]);
+        return Object.fromEntries(values.filter(([name, value]) => value !== this.#shown[name]));
+    }
+
+    /** @type {(stored: Values, kept?: Values) => void} */
+    show(stored, kept = {}) {
+        this.#shown = stored;
+        for (const [name, value] of Object.entries({ ...stored, ...kept })) {
+            const input = /** @type {HTMLInputElement} */ (this.#form.elements.namedItem(name));
+            if (input.type === 'checkbox') input.checked = Boolean(value);
+            else input.value = value;
+        }
+    }
+}
 
 /** @param {string} account */
-export const endForm = (account) => taskForm('Set the expiry date', [field('Valid through (empty for never)', 'day', { type: 'date', 'data-keep': true })], async ({ day }, step) => {
-    const { swept = [] } = await step(pathOf(account, 'expiry'), day ? { expires_ms: startOf(day, 1) } : { never_expires: true });
-    return [day ? `It is valid through ${endText(startOf(day, 1))}.` : 'It never expires.', swept.map(({ id, amount_text: amount }) => [
-        ` ${sum(amount, account)} was swept when it expired. To give it back, `, el('a', { href: `#/payments/${id}` }, 'refund that payment'), '.'])].flat(2);
+export const endForm = (account) => whenRead(async () => {
+    const [stored, { rules }] = await Promise.all([readSchedule(account), readRules()]);
+    const rule = ruleFor(rules, account);
+    if (!rule) return [el('p', {}, 'This account cannot expire, because no expiry rule covers it.')];
+
+    const date = field('Valid through (empty for never)', 'day', { type: 'date', max: '9999-12-31' });
+    const form = taskForm('Set the expiry date', [date], async ({ day }, step, task) => {
+        if (!('day' in edits.changed)) return 'Nothing was changed.';
+
+        const current = await readSchedule(account);
+        const end = day ? endOfDay(day, rule.zone) : Infinity;
+        if (!day) await task.confirm(`Remove the expiry date?${validityText(current)}`, 'Never expires');
+        if (end < (current.expires_ms ?? Infinity)) {
+            const present = validityText(current) || ' It has no expiry date now.';
+            await task.confirm(`Let ${account} expire after ${dayText(day)}?${present}`, 'Expire sooner');
+        }
+
+        const change = day ? { expires_ms: end } : { never_expires: true };
+        const { swept = [] } = await step(pathOf(account, '/expiry'), change);
+        edits.show({ day });
+        return [day ? `It is valid through ${dayText(day)}.` : 'It never expires.', ...swept.flatMap((sweep) => [
+            ` ${sum(sweep.amount_text, account)} was swept when it expired. To give it back, `,
+            el('a', { href: `#/payments/${sweep.id}` }, 'refund that payment'),
+            '.',
+        ])];
+    });
+    const edits = new Edits(form);
+    edits.show({ day: stored.valid_through ?? '' });
+
+    const renewal = rule.renew && ` Each top-up extends it to at least ${rule.after} from that day.`;
+    return [el('p', { class: 'hint' }, `The date is in the time zone ${rule.zone}.`, renewal), form];
 });
 
 /** @type {(account: string, visit: Visit) => HTMLElement} */
-export const refillForm = (account, { site }) => el('div', {},
-    el('p', { class: 'hint' }, 'The account is refilled to this amount now, and once in each period. A change applies from the next period.'),
-    taskForm('Set the refill', [amountField('', account), choice('Every', 'every', { month: 'month', week: 'week', day: 'day', year: 'year' }),
-        accountField('Paid from', 'payer')], async ({ amount, every, payer }, step) => {
-        const { refill } = await ask(`/v1/accounts/${encodeURIComponent(account)}?within_ms=4000`);
-        await step(pathOf(account, 'refill'), { total: smallest(amount, account), from: await accountOf(payer, site), every, zone: refill?.zone ?? ZONE, up_to: refill?.up_to });
+export const refillForm = (account, { site }) => whenRead(async () => {
+    /** @type {(schedule: AccountSchedule) => Values} */
+    const valuesOf = ({ refill }) => ({
+        amount: refill ? amountToEdit(refill.total_text, account) : '',
+        every: refill?.every ?? 'month',
+        payer: refill?.from ?? '',
+    });
+    const periods = { day: 'day', week: 'week', month: 'month', year: 'year' };
+    const fields = [amountField('', account), choice('Every', 'every', periods), accountField('Paid from', 'payer')];
+
+    const form = taskForm('Set the refill', fields, async (typed, step, task) => {
+        const stored = await readSchedule(account);
+        const values = stored.refill ? { ...valuesOf(stored), ...edits.changed } : typed;
+        const { zone = LOCAL_ZONE, up_to, from: payer } = stored.refill ?? {};
+
+        const total = smallest(values.amount, account);
+        await task.confirmIfCardLike(edits.changed.amount ?? '', `Refill to ${sum(total, account)}`);
+        const from = values.payer === payer ? payer : await task.oneAccount(accountOf(values.payer, site));
+        if (from !== payer && till.isCard(from)) await task.confirm(`${from} is a card. Let it pay?`, `Use ${from}`);
+
+        await step(pathOf(account, '/refill'), { total, from, every: values.every, zone, up_to });
+        edits.show(values);
         return 'The refill is set.';
-    }),
-    taskForm('Stop refilling', [], (_, step) => step(pathOf(account, 'refill'), { stop: true }).then(() => 'The refills are stopped.')));
+    });
+    const edits = new Edits(form);
+    edits.show(valuesOf(await readSchedule(account)));
+
+    const stop = taskForm('Stop refilling', [], async (_, step) => {
+        await step(pathOf(account, '/refill'), { stop: true });
+        return 'The refills are stopped.';
+    });
+    const hint = 'The account is refilled to this amount now, and once in each period. '
+        + 'A change applies from the next period.';
+    return [el('p', { class: 'hint' }, hint), form, stop];
+});
+
+/** @type {ExpiryRule} */
+const NEW_RULE = { accounts: '', rest_to: '', after: null, zone: LOCAL_ZONE, grace_ms: DAY_MS };
+
+/**
+ * Returns the rule that a pattern starts from: its own, or else the one that covers its accounts so far.
+ * @type {(rules: ExpiryRule[], pattern: string) => ExpiryRule}
+ */
+function storedRule(rules, pattern) {
+    const prefix = pattern.trim().replace(/\*(@\*)?$/, '');
+    return rules.find(({ accounts }) => accounts === `${prefix}*`) ?? ruleFor(rules, prefix) ?? NEW_RULE;
+}
+
+/** @type {(rule: ExpiryRule) => Values} */
+const ruleValues = (rule) => ({
+    after: rule.after ?? '',
+    rest: rule.rest_to,
+    grace: graceDays(rule),
+    zone: rule.zone,
+    renew: rule.renew ? 'on' : '',
+});
+
+/** @param {ExpiryRule} rule */
+function ruleText(rule) {
+    const { accounts, after, renew } = rule;
+    const term = renew ? `expire ${after} after their last top-up` : after ? `expire after ${after}` : 'can expire';
+    const details = `. The grace period is ${graceText(rule)}, and the time zone is ${rule.zone}. `;
+    return [`${accounts} ${term}, and unspent funds go to `, accountLink(rule.rest_to), details];
+}
+
+/**
+ * Saves the changed fields of a rule, and asks first if cards would lose their money sooner.
+ * @type {(accounts: string, changed: Values, site: string, task: import('./task.js').Task) => Promise<ExpiryRule>}
+ */
+async function saveRule(accounts, changed, site, task) {
+    const old = storedRule((await readRules()).rules, accounts);
+    const { after, zone, renew } = { ...ruleValues(old), ...changed };
+    if (renew && !after) throw new Failed(400, 'Enter the time after which a card expires.');
+
+    const rest_to = changed.rest ? await task.oneAccount(accountOf(changed.rest, site)) : old.rest_to;
+    const grace_ms = changed.grace ? Math.round(Number(changed.grace) * DAY_MS) : old.grace_ms;
+    const rule = { accounts, after: after || null, zone, renew: Boolean(renew), rest_to, grace_ms };
+
+    const risks = old === NEW_RULE ? [] : shortenings(old, rule);
+    if (risks.length) await task.confirm(risks.join(' '), 'Change the rule');
+    await ask('/v1/expiry', rule);
+    return rule;
+}
 
 /** @param {Visit} visit */
-export function rulesPanel({ rights, site }) {
-    const rules = el('div');
-    const show = async () => {
-        /** @type {Answer & { rules: { accounts: string, rest_to: string, after?: string, renew?: boolean }[] }} */
-        const told = await ask('/v1/expiry');
-        put(rules, notice(told), told.rules.map(({ accounts, rest_to: to, after, renew }) => el('p', {}, `${accounts} ${renew ? `expire ${after} after their last top-up` : after ? `expire after ${after}` : 'can expire'}, and unspent funds go to `, accountLink(to), '.')),
-            !told.rules.length && el('p', {}, 'No account can expire, because there is no rule.'));
-    };
-    keepTrying(rules, show);
-    return el('div', {}, rules, rights.members && taskForm('Set the rule', [field('Accounts', 'accounts', { required: true, placeholder: 'gift-*' }),
-        field('Expire after (optional)', 'after', { placeholder: '3 years' }), accountField('Unspent funds go to', 'rest'),
-        checkbox('Each top-up renews the card', 'renew')], async ({ accounts, after, rest, renew }) => {
-        if (renew && !after) throw new Failed(400, 'Enter the time after which a card expires.');
-        await ask('/v1/expiry', { accounts, after: after || null, renew: Boolean(renew), rest_to: await accountOf(rest, site), zone: ZONE });
-        await show();
-        return 'The rule is set. Funds are swept one day after an account expires.';
-    }));
-}
+export const rulesPanel = ({ rights, site }) => whenRead(async () => {
+    const list = el('div');
+    let stored = await readRules();
+
+    const load = () => edits.show(ruleValues(storedRule(stored.rules, pattern.value)), edits.changed);
+    const form = taskForm('Set the rule', [
+        field('Accounts', 'accounts', { required: true, placeholder: 'gift-*', input: load }),
+        field('Expire after (optional)', 'after', { placeholder: '3 years' }),
+        accountField('Unspent funds go to', 'rest'),
+        field('Grace period (days)', 'grace', { required: true, type: 'number', min: 0, step: 'any' }),
+        field('Time zone', 'zone', { required: true }),
+        checkbox('Each top-up renews the card', 'renew'),
+    ], async ({ accounts }, _, task) => {
+        const rule = await saveRule(accounts, edits.changed, site, task);
+        edits.show(ruleValues(rule));
+        stored = await readRules().catch(() => stored);
+        drawList();
+        return `The rule is set. Funds are swept ${graceText(rule)} after an account expires.`;
+    });
+    const pattern = form.querySelector('input');
+    const edits = new Edits(form);
+
+    /** @param {ExpiryRule} rule */
+    const editButton = (rule) => el('button', { click: () => {
+        pattern.value = rule.accounts;
+        edits.show(ruleValues(rule));
+    } }, `Edit ${rule.accounts}`);
+    const drawList = () => put(list, notice(stored),
+        stored.rules.map((rule) => el('p', {}, ruleText(rule), rights.members && editButton(rule))),
+        !stored.rules.length && el('p', {}, 'No account can expire, because there is no rule.'));
+
+    edits.show(ruleValues(NEW_RULE));
+    drawList();
+    return [list, rights.members && form];
+});

@@ -3,8 +3,9 @@
 
 import { keepTrying } from './ask.js';
 import { accountLink, el, isolated, put } from './dom.js';
+import { isId } from './ids.js';
 import { findAccounts } from './lookup.js';
-import { addressOf, isId, paymentTable, readPayments } from './payments.js';
+import { addressOf, paymentTable, readPayments } from './payments.js';
 import { nameAndHome } from './rights.js';
 import { till } from './till.js';
 import { isUuid } from './uuid.js';

@@ -13,14 +13,24 @@ export const STATES = { ready: 'ready', zombie: 'catching up', baby: 'new', stop
 /** @type {(one: string, other: string) => number} */
 export const byNumber = new Intl.Collator('en', { numeric: true }).compare;
 
+/** The id of the ledger, as of the last read of the own site. */
+let ledgerId = '';
+
+/** @param {boolean} isFresh If true, the node is asked even if the id is known. */
+export async function readLedgerId(isFresh) {
+    if (isFresh || !ledgerId) await readOwnSite();
+    return ledgerId;
+}
+
 /**
  * Returns all sites as this console's node knows them. No other site is asked, so one with a link is only `connected`.
  * @returns {Promise<Nodes>}
  */
 export async function readOwnSite() {
-    /** @type {{ node: string, status: NodeStatus, sites_off: Record<string, NodeStatus['off']> }} */
-    const { node, status, sites_off: unlinked } = await ask('/page/site.json');
+    /** @type {{ node: string, ledger: string, status: NodeStatus, sites_off: Record<string, NodeStatus['off']> }} */
+    const { node, ledger, status, sites_off: unlinked } = await ask('/page/site.json');
     if (!status) throw new Failed(0, 'The node is not responding.');
+    ledgerId = ledger;
     return Object.fromEntries([
         [node, status],
         ...(status.peers_up ?? []).map((name) => [name, { state: 'connected' }]),

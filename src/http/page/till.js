@@ -1,8 +1,9 @@
 // @ts-check
 // The accounts that the counter uses. They follow from the permissions of the till's token, so that nobody types them.
 
-import { Question, storageKey } from './ask.js';
+import { storageKey } from './ask.js';
 import { unitName } from './dom.js';
+import { Question } from './failure.js';
 import { accountsNamed, ifOpen } from './lookup.js';
 import { mayDebit, mayOpen, nameAndHome } from './rights.js';
 
@@ -74,7 +75,7 @@ export const till = {
         const fits = (prefix) => mayOpen(rights, prefix + account) && unitName(prefix) === unitName('');
         const ofTills = prefixesIn(rights.cards ?? []).filter(fits);
         const cards = (ofTills.length ? ofTills : till.prefixes().filter(fits)).map((prefix) => prefix + account);
-        if (cards.length > 1) throw new Question(`Which kind of card is ${text}?`, text, cards.map((card) => [card, card]), '[name=card]');
+        if (cards.length > 1) throw new Question(`Which kind of card is ${text}?`, cards);
         return cards[0] ?? account;
     },
 

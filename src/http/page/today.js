@@ -1,14 +1,13 @@
 // @ts-check
-// The first page of a real bank: today's sales, the work at the counter, and the state of the sites. It asks only its
+// The first page of a real bank: today's sales, the work at the counter, and the state of the sites. It polls only its
 // own node, because it may be open all day.
 
-import { findFloats, openAdvances } from './advances.js';
+import { OpenAdvances } from './advances.js';
 import { Failed } from './ask.js';
 import { LastWeek } from './comparison.js';
-import { counterForms } from './counter.js';
+import { shopCounter } from './counter.js';
 import { dayOf, monthsUpTo, nowMs, period, startOf } from './days.js';
 import { el, put, released, sleep } from './dom.js';
-import { drawer } from './forms.js';
 import { downloadButton, tile } from './list.js';
 import { paymentsCsv, paymentTable, readPayments } from './payments.js';
 import { SalesChoice } from './sales.js';
@@ -82,6 +81,7 @@ export function today(root, visit) {
     const { site } = visit;
     const choice = new SalesChoice(visit);
     const lastWeek = new LastWeek();
+    const openAdvances = new OpenAdvances(site);
 
     const date = el('small');
     const whose = choice.form(() => refresh(), choice.siteField());
@@ -94,8 +94,6 @@ export function today(root, visit) {
     const months = el('p', { class: 'actions' }, Object.entries(monthsUpTo(dayOf(nowMs())))
         .map(([text, [first, last]]) => el('a', { href: `#/report?${new URLSearchParams({ first, last })}` }, text)));
 
-    /** @type {string[] | undefined} */
-    let floats;
     /** @type {TurnoverLine[] | undefined} */
     let totals;
 
@@ -106,16 +104,14 @@ export function today(root, visit) {
         if (document.activeElement !== whose.shop) whose.shop.value = sales.name;
         whose.site.value = sales.site;
 
-        floats ??= await findFloats(site, nodes).then(({ own }) => own, (error) => (error.isTemporary ? Promise.reject(error) : []));
-        const [advances, figures] = await Promise.all([openAdvances(floats ?? []), readFigures(day, sales)]);
+        const [advances, figures] = await Promise.all([openAdvances.read(sales.site, nodes), readFigures(day, sales)]);
         totals = figures.totals;
         const compared = totals && await lastWeek.tile(sales, totals);
 
         await released();
         put(date, new Date(nowMs()).toLocaleDateString(undefined, { dateStyle: 'full' }), ` · site ${site}`);
         put(comparison, compared);
-        // Only its own site knows all advances of a float.
-        put(tiles, figures.tiles, comparison, [site, ''].includes(sales.site) && advances.tiles, sitesTile(nodes, site));
+        put(tiles, figures.tiles, comparison, advances.tiles, sitesTile(nodes, site));
         put(pictures, figures.charts);
         put(latest, figures.list);
         warn(warning, ...offlineWarnings(site, nodes), ...figures.answers, ...advances.answers);
@@ -149,7 +145,7 @@ export function today(root, visit) {
         warn(warning, `These figures are not up to date. ${error.message}`);
     }));
 
-    root.append(el('div', { class: 'heading' }, el('h1', {}, 'Today ', date), whose), warning, tiles, drawer(counterForms(visit)),
+    root.append(el('div', { class: 'heading' }, el('h1', {}, 'Today ', date), whose), warning, tiles, shopCounter(visit).element,
         pictures, months, el('div', { class: 'columns' }, latest, states));
     (async () => {
         while (root.isConnected) {

@@ -110,20 +110,3 @@ export function warn(element, ...answers) {
 
 /** @param {Parameters<typeof warningsOf>} answers */
 export const notice = (...answers) => warn(el('p', { class: 'notice', role: 'status' }), ...answers);
-
-/**
- * Returns the funds of a card after an order, such as "about 5.00 EUR available", or '' if the answer lacks the card.
- * @type {(outcome: Outcome, card: string) => string}
- */
-export function fundsAfter({ accounts = [] }, card) {
-    const row = accounts.find(({ account }) => account === card);
-    if (!row) return '';
-    const validity = row.valid_through && !row.expired ? `, valid through ${row.valid_through}` : '';
-    return `${row.incomplete ? 'about ' : ''}${sum(row.available_text, card)} available${validity}`;
-}
-
-/**
- * Returns true if a balance may lack what has happened at another site.
- * @param {Answer} balance
- */
-export const isApproximate = ({ sites = [], incomplete, is_outdated: isOutdated }) => Boolean(isOutdated || incomplete) || sites.some((site) => 'as_of' in site);

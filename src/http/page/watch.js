@@ -113,7 +113,7 @@ export function watch(root, { rights, demo, site }) {
                 'From time to time, or when an account needs more funds, the nodes agree on a block that settles all payments. ',
                 el('a', { href: '#/tour' }, 'Take the tour'), demo ? ', or pay, kill a node, and click a link to disconnect or reconnect it. No money is lost.' : '.'),
             el('div', { class: 'watch' }, scene.stage, scene.talk),
-            ...(demo ? [outage()] : []), scene.homes, others, ...(rights.debit.length && !isCashier(rights) ? [payForm(payers(rights, bank.names), bank.names, demo)] : []), ...(readsAll(rights) ? [scene.chain] : []));
+            ...(demo ? [outage()] : []), scene.homes, others, ...(rights.debit.length && !isCashier(rights) ? [payForm(payers(rights, bank.names), bank.names, { rights, site, demo })] : []), ...(readsAll(rights) ? [scene.chain] : []));
         again(LOOK_MS, look);
         again(100, explain);
     })();

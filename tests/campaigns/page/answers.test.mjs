@@ -77,7 +77,7 @@ test('answers to orders', async (test) => {
         await sell('yes', /^Paid 1/);
 
         assert.deepEqual([new Set(renewed).size, new Set(kept).size, await funds()], [3, 1, before - 2]);
-        assert.deepEqual(await page.evaluate(() => Object.keys(sessionStorage)), []);
+        assert.deepEqual(await page.evaluate(() => Object.keys(localStorage)), ['paxbank-sales']);
     });
 
     await test.test('ids keep the time of the site when the clock of the tablet jumps', async () => {
@@ -88,7 +88,7 @@ test('answers to orders', async (test) => {
             }, hours * 3_600_000);
             const ids = await script();
             await sell('yes', /^Paid 1/);
-            const time = await page.evaluate(async (id) => (await import('./page/ask.js')).timeOf(id), ids[0]);
+            const time = await page.evaluate(async (id) => (await import('./page/ids.js')).timeOf(id), ids[0]);
             assert.ok(Math.abs(time - Date.now()) < 3_600_000, new Date(time).toISOString());
         }
     });
@@ -106,10 +106,10 @@ test('answers to orders', async (test) => {
 
     await test.test('a freeze whose answer was lost stays unknown after a rejection', async () => {
         await page.goto(`${at}/#/accounts/A`);
-        page.on('dialog', (dialog) => dialog.accept());
         for (const [name, advice] of [['a broken connection', 'Press the button again'], ['an invalid request', 'Ask your manager']]) {
             await page.route('**/state?*', answer(name), { times: 1 });
             await press(page, 'Freeze this account');
+            await press(page, 'Freeze');
             await says(page.locator('.said.unknown'), advice);
         }
     });

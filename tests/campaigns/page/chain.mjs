@@ -1,9 +1,10 @@
 // A chain of shops, whose head office is the only voter.
 
-import { writeFileSync } from 'node:fs';
+import assert from 'node:assert/strict';
+import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 
-import { directory, get, line, node, paxbank } from './bank.mjs';
-import { until } from './clerk.mjs';
+import { directory, get, line, node, open, paxbank } from './bank.mjs';
+import { fill, press, timezoneId, until } from './clerk.mjs';
 
 /** Starts the bank. `floats` has each shop with the money in its float, and `accounts` more lines of the genesis. */
 export async function chain(test, floats, accounts) {
@@ -26,4 +27,43 @@ export async function chain(test, floats, accounts) {
     await paxbank('members', 'voters', 'hq', '--deadline', '60s', '--nodes', nodes.hq.clients);
     await areAll(({ voters }) => voters);
     return nodes;
+}
+
+/** Starts head office and two shops. Each shop has card-1001, and the south also has card-2001. */
+export async function invitedShops(test) {
+    const [keys, before] = [directory(test), process.cwd()];
+    process.chdir(keys);
+    test.after(() => process.chdir(before));
+    await paxbank('certs', 'new', keys, 'hq=127.0.0.1', '--client', 'admin');
+    const { token, fingerprint } = JSON.parse(await paxbank('certs', 'token', '--output', 'json'));
+    appendFileSync('access.toml', `tokens = ["${fingerprint}"]\ndebit = ["*@*"]\n`);
+    const door = await line(test);
+    const hq = { token, door, ...await node(test, '--id', 'hq', '--opening', '2000000', '--identity', 'hq.pem', '--access', 'access.toml', '--client-advertise', door.address) };
+    door.set({ to: Number(hq.clients.split(':')[1]) });
+    const admin = (command) => paxbank(...command.split(' '), '--nodes', hq.clients, '--identity', 'admin.pem');
+    await admin('members voters hq --deadline 60s');
+    await admin('unit EUR:2 --yes');
+    const shops = {};
+    for (const name of ['north', 'south']) {
+        const link = await line(test);
+        link.set({ to: Number(hq.peers.split(':')[1]) });
+        await admin(`invite . ${name} --advance 20.00 --peer hq=${link.address} --http-listen 127.0.0.1:0`);
+        shops[name] = { link, token: readFileSync(`${name}.token`, 'utf8').trim(), ...await node(test, '--config', `${name}.toml`) };
+    }
+    await admin('members add north south --deadline 60s');
+    const own = Object.keys(shops).map((name) => `sales@${name},0\ncash@${name},5000.00\nfloat@${name},500.00\ncard-1001@${name},50.00\n`);
+    appendFileSync('accounts.csv', `${own.join('')}card-2001@south,50.00\n`);
+    await admin('open accounts.csv --from hq --deadline 60s');
+    await admin('settle');
+    return { hq, ...shops, admin };
+}
+
+export async function signIn(test, { at, token }, options = {}) {
+    const page = await open(test, at, { timezoneId, ...options });
+    await page.getByLabel('Your token').waitFor();
+    assert.ok(await page.getByRole('navigation').isHidden() && await page.getByRole('searchbox').isHidden());
+    await fill(page, { 'Your token': token });
+    await press(page, 'Sign in');
+    await page.getByRole('heading', { name: /Today|Counter/ }).waitFor();
+    return page;
 }

@@ -57,13 +57,13 @@ test('head office of a chain', async (test) => {
         await says(rows(page), 'goodwill');
         const points = await page.locator('.list').first().locator('.sum .decimals').evaluateAll((all) => all.map((one) => one.getBoundingClientRect().left));
         assert.deepEqual(points, Array(4).fill(points[0]), 'amounts of different units line up');
-        page.once('dialog', (dialog) => dialog.accept());
         await press(page, 'Freeze all accounts');
+        await press(page, 'Freeze');
         await says(page.locator('.said'), /^4 accounts are frozen\.$/);
         assert.equal((await pay({ from: LINE, to: 'sales@north', amount: 1 })).outcome, 'refused');
         await look(page, 'customer');
-        page.once('dialog', (dialog) => dialog.accept());
         await press(page, 'Unfreeze all');
+        await press(page, 'Unfreeze');
         await says(page.locator('.said'), '4 accounts are open.');
         assert.equal((await get(at, '/v1/accounts?state=frozen')).accounts.length, 0);
     });
@@ -148,8 +148,8 @@ test('a till sees its own sales and report, and is told what it could not freeze
     await hasRows(page, 3);
     assert.doesNotMatch((await csv(page)).join(), /bob|cash|promo/);
     await page.goto(`${at}/#/accounts/${ANN}`);
-    page.once('dialog', (dialog) => dialog.accept());
     await press(page, 'Freeze all accounts');
+    await press(page, 'Freeze');
     await says(page.locator('.said.no'), `1 account is frozen. Not changed: ${LINE}`);
     await look(page, 'till');
 });

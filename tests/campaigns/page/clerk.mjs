@@ -10,6 +10,8 @@ import { shoot } from './bank.mjs';
 
 export const [WIDE, PHONE] = [{ width: 1280, height: 900 }, { width: 360, height: 740 }];
 
+export const TABLET = { viewport: { width: 820, height: 1180 }, hasTouch: true, isMobile: true };
+
 /** A zone in which it is about noon, so that no test runs into the next day. */
 const hours = new Date().getUTCHours() - 12;
 export const timezoneId = `Etc/GMT${hours < 0 ? '' : '+'}${hours}`;

@@ -179,11 +179,11 @@ test('a clerk with a phone serves customers', async (test) => {
         await press(page, 'Replace a lost card');
         await fill(page, { 'new card': card(2) });
         await press(page, 'Freeze and replace');
-        // The browser answers the question about another customer's card with no.
+        await press(page, 'Cancel');
         await says(said, /gift-1@C is frozen\. The account .* already exists/);
         await fill(page, { 'new card': 'gift-2' });
         await press(page, 'Freeze and replace');
-        await says(said, /gift-2@C replaces this card, and has 25\.00\sEUR\.$/);
+        await says(said, /gift-2@C replaces this card, and has 25\.00\sEUR\.Print receipt$/);
         await page.getByText('gift-1@C is frozen, so it cannot pay.').waitFor();
         await look(page, 'replaced');
         await page.goto(`${at}/#/payments/${sale.id}`);
@@ -195,9 +195,9 @@ test('a clerk with a phone serves customers', async (test) => {
         await show('gift-2@C');
         await press(page, 'Pay out');
         await press(page, 'Pay out everything');
-        await says(said, /^Hand out 26\.00\sEUR\.$/);
+        await says(said, /^Hand out 26\.00\sEUR/);
         await press(page, 'Pay out everything');
-        await says(said, /^26\.00\sEUR was paid out earlier\. Nothing was paid out now\.$/);
+        await says(said, /^Hand out nothing26\.00\sEUR was paid out earlier\. Nothing was paid out now\./);
         assert.deepEqual(await Promise.all(['gift-1@C', 'gift-2@C', card(2), 'cash@C'].map(total)), [0, 0, 5000, 99_600]);
     });
 
@@ -256,7 +256,9 @@ test('a clerk with a phone serves customers', async (test) => {
         await show(card(1));
         await press(page, 'Pay out');
         await press(page, 'Pay out everything');
-        await says(said, /^Hand out 10\.00\sEUR\.50\.00\sEUR could not be used, because B is unreachable/);
+        await says(said, /^Hand out 10\.00\sEUR.*keeps the card for the rest\.50\.00\sEUR could not be used, because B is unreachable/);
+        await press(page, 'Print receipt');
+        assert.match(await page.locator('.receipt').textContent(), /Left at other sites 50\.00\sEUR Keep your card/);
     });
 
     await test.test('the debt is collected when the site reconnects', async () => {
@@ -277,6 +279,7 @@ test('a clerk with a phone serves customers', async (test) => {
         await press(page, 'Refund an order');
         await fill(page, { 'Order number or id': 'order 4', 'Card (optional)': 'gift-3' });
         await press(page, 'Refund');
+        await press(page, 'Refund all 56.00 EUR');
         await says(said, /was refunded to card-0001@B and gift-3@C/);
         assert.equal(await total('gift-3@C'), 600);
     });
@@ -308,6 +311,7 @@ test('three voters are told from 61 other sites, most of which are off', async (
         assert.equal(await page.getByText(/is offline|cannot reach/).count(), 0, 'shops that are off are no trouble');
         await look(page, `sites-${name}`);
     }
+    await page.unrouteAll({ behavior: 'ignoreErrors' });
 });
 
 test('a warning that the site is catching up goes away without another payment', async (test) => {
@@ -338,6 +342,7 @@ test('a clerk sets a rule, the end of a card, and a refill', async (test) => {
     await press(page, 'Expiry');
     await page.getByLabel('Valid through').fill('2099-03-31');
     await press(page, 'Set the expiry date');
+    await press(page, 'Expire sooner');
     await says(page.locator('.balance'), 'It is valid through Mar 31, 2099.');
     await press(page, 'Refill');
     await fill(page, { Amount: '80', 'Paid from': 'cash@C' });

@@ -3,7 +3,7 @@ import { appendFileSync, readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 
 import { close, demo, directory, get, node, open, paxbank, post, says, shoot } from './bank.mjs';
-import { until } from './clerk.mjs';
+import { press, until } from './clerk.mjs';
 
 after(close);
 
@@ -210,8 +210,8 @@ test('money is held, charged and released in the unit of the bank, and an accoun
     await hold('0.70');
     await page.getByRole('button', { name: 'Release' }).click();
     await page.getByText('The hold was released, and nothing was charged.').waitFor();
-    page.once('dialog', (dialog) => dialog.accept());
     await page.getByRole('button', { name: 'Freeze this account' }).click();
+    await press(page, 'Freeze');
     await page.getByText('A is frozen, so it cannot pay.').waitFor();
     await shoot(page, 'frozen');
     assert.equal((await post(at, '/v1/transfers', { from: 'A', to: 'B', amount: 1 })).reason.code, 'frozen');

@@ -34,6 +34,14 @@ test('the retail demo opens on the sales of the day', async (test) => {
     await shoot(page, 'today', false);
 });
 
+test('a cashier has scanned a card and charged it', async (test) => {
+    const { at } = await demo(test, '--retail');
+    const page = await open(test, `${at}/#/counter`, { viewport: { width: 1200, height: 510 } });
+    await page.getByLabel('Card', { exact: true }).pressSequentially('1001\n4.50\n');
+    await says(page.locator('.said'), 'Paid 4.50');
+    await shoot(page, 'counter', false);
+});
+
 test('head office sees which shops need attention', async (test) => {
     const cards = Object.keys(FLOATS).map((shop) => `"card-1001@${shop}" = 9000.00`);
     const nodes = await chain(test, FLOATS, cards);

@@ -96,7 +96,7 @@ test('the retail demo', async (test) => {
 
     await test.test('a receipt has the amount that was paid, and only the end of the card', async () => {
         await submit('New card', { 'Number or name': '6004711234', 'Amount': '5' });
-        assert.match(await printed('load'), /^Card loaded Site A Date [^@]+ Card •••• 1234 Paid 5\.00 EUR Id \w{26}$/);
+        assert.match(await printed('load'), /^Shop A Card loaded Site A Date [^@]+ Card •••• 1234 Balance 5\.00 EUR Paid 5\.00 EUR Id \w{26}$/);
 
         await submit('Check a balance', { Card: '6004711234' });
         await says(said, /^5\.00\sEUR available/);
@@ -107,10 +107,10 @@ test('the retail demo', async (test) => {
         await says(said, 'Refused');
         assert.equal(await page.getByRole('button', { name: 'Print receipt' }).count(), 0);
         await page.getByRole('button', { name: 'Take the available' }).click();
-        assert.match(await printed('sale'), /^Receipt Site A Date [^@]+ Order W{64} Card •••• 1234 Paid 5\.00 EUR Id \w{26}$/);
+        assert.match(await printed('sale'), /^Shop A Receipt Site A Date [^@]+ Order W{64} Card •••• 1234 Balance 0\.00 EUR Paid 5\.00 EUR Id \w{26}$/);
 
         await submit('Refund an order', { 'Order number': order, 'Card': '6004711234', 'Amount': '2' });
-        assert.match(await printed('refund'), /^Refund Site A [^@]+ Card •••• 1234 Refunded 2\.00 EUR Id \w{26}$/);
+        assert.match(await printed('refund'), /^Shop A Refund Site A [^@]+ Card •••• 1234 Balance 2\.00 EUR Refunded 2\.00 EUR Id \w{26}$/);
     });
 
     await test.test('mistakes are explained in the words of a cashier', async () => {
@@ -124,6 +124,7 @@ test('the retail demo', async (test) => {
             ['a/b@A', '1', '', '"a/b" is not a valid number or name. Check it.'],
         ]) {
             await charge(card, amount, order);
+            if (amount.length > 3) await page.keyboard.press('Control+Enter');
             assert.equal((await page.locator('.said.no:not(.past) p').first().textContent()).replace('Not paid. ', ''), words);
         }
     });
@@ -162,6 +163,10 @@ test('the retail demo', async (test) => {
         await charge('card-1001@A', '5', 'C-1');
         await says(said, /^Paid 5\.00/);
         assert.equal((await get(consoles.C, '/v1/payments?unsettled=true')).payments[0].to, 'sales@C');
+
+        const office = await open(test, `${at}/#/today`);
+        await says(tile(office, 'Open advances'), '5.00 EUR1 customer at C');
+        await office.close();
 
         // In a demo, the server of C can still read the longer chain of the others.
         await post(at, '/v1/transfers?wait=settled', { from: 'A', to: 'B', amount: 1 });

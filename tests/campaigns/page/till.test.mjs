@@ -1,52 +1,14 @@
 // The console of an invited shop, with its till's token, and that of head office.
 
 import assert from 'node:assert/strict';
-import { appendFileSync, readFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 
-import { close, directory, line, node, open, paxbank, says, shoot } from './bank.mjs';
-import { audit, fill, hasRows, look, PHONE, press, rows, tile, timezoneId, until, visit } from './clerk.mjs';
+import { close, says, shoot } from './bank.mjs';
+import { invitedShops, signIn } from './chain.mjs';
+import { audit, fill, hasRows, look, PHONE, press, rows, tile, until, visit } from './clerk.mjs';
 
 after(close);
-
-/** Starts head office and two shops. Each shop has card-1001, and the south also has card-2001. */
-async function invitedShops(test) {
-    const [keys, before] = [directory(test), process.cwd()];
-    process.chdir(keys);
-    test.after(() => process.chdir(before));
-    await paxbank('certs', 'new', keys, 'hq=127.0.0.1', '--client', 'admin');
-    const { token, fingerprint } = JSON.parse(await paxbank('certs', 'token', '--output', 'json'));
-    appendFileSync('access.toml', `tokens = ["${fingerprint}"]\ndebit = ["*@*"]\n`);
-    const door = await line(test);
-    const hq = { token, door, ...await node(test, '--id', 'hq', '--opening', '2000000', '--identity', 'hq.pem', '--access', 'access.toml', '--client-advertise', door.address) };
-    door.set({ to: Number(hq.clients.split(':')[1]) });
-    const admin = (command) => paxbank(...command.split(' '), '--nodes', hq.clients, '--identity', 'admin.pem');
-    await admin('members voters hq --deadline 60s');
-    await admin('unit EUR:2 --yes');
-    const shops = {};
-    for (const name of ['north', 'south']) {
-        const link = await line(test);
-        link.set({ to: Number(hq.peers.split(':')[1]) });
-        await admin(`invite . ${name} --advance 20.00 --peer hq=${link.address} --http-listen 127.0.0.1:0`);
-        shops[name] = { link, token: readFileSync(`${name}.token`, 'utf8').trim(), ...await node(test, '--config', `${name}.toml`) };
-    }
-    await admin('members add north south --deadline 60s');
-    const own = Object.keys(shops).map((name) => `sales@${name},0\ncash@${name},5000.00\nfloat@${name},500.00\ncard-1001@${name},50.00\n`);
-    appendFileSync('accounts.csv', `${own.join('')}card-2001@south,50.00\n`);
-    await admin('open accounts.csv --from hq --deadline 60s');
-    await admin('settle');
-    return { hq, ...shops, admin };
-}
-
-async function signIn(test, { at, token }) {
-    const page = await open(test, at, { timezoneId });
-    await page.getByLabel('Your token').waitFor();
-    assert.ok(await page.getByRole('navigation').isHidden() && await page.getByRole('searchbox').isHidden());
-    await fill(page, { 'Your token': token });
-    await press(page, 'Sign in');
-    await page.getByRole('heading', { name: /Today|Counter/ }).waitFor();
-    return page;
-}
 
 async function search(page, text) {
     await page.getByLabel('Find a card or an order').fill(text);
@@ -146,7 +108,7 @@ test('the console of invited shops', async (test) => {
         await says(tile(page, 'Sales'), /4\.00\sEUR1 payment/);
         await look(page, 'till-sale');
         await charge('1004', '27', 'N-2');
-        await says(said, /^RefusedInsufficient funds: card-1004@north has 26\.00\sEUR available\.Take the available 26\.00\sEUR$/);
+        await says(said, /^RefusedInsufficient funds: card-1004@north has 26\.00\sEUR available\.Take the available 26\.00\sEURTry another card$/);
         await charge('9999', '1', 'N-2');
         await says(said, 'Unknown account: 9999.');
     });
@@ -269,11 +231,11 @@ test('the console of invited shops', async (test) => {
         await showCard('1001@south', 'card-1001@south');
         await says(page.locator('.notice'), 'south is unreachable');
         await says(page.locator('.balance'), /^About 40\.00/);
-        // The browser answers a question with no.
         await press(page, 'Freeze this account');
+        await press(page, 'Cancel');
         await says(said, 'Nothing was changed.');
-        page.once('dialog', (dialog) => dialog.accept());
         await press(page, 'Freeze this account');
+        await press(page, 'Freeze');
         await says(said, /card-1001@south is frozen\.south is unreachable, and may still accept card-1001@south\. Up to .* can still be spent there\./);
         await look(page, 'till-freeze');
         await press(page, 'Top up');
@@ -324,7 +286,12 @@ test('the console of invited shops', async (test) => {
         await visit(page, 'Today');
         // Only the connection between the nodes is cut, so head office answers reads with its longer chain.
         await admin('transfer hq card-3001@hq 1.00 --wait settled');
-        await newCard('2001');
+        await press(page, 'New card');
+        await fill(page, { 'Number or name': '2001', 'Amount': '30' });
+        await press(page, 'Open the card');
+        await says(said, 'This number belongs to card-2001@south');
+        const data = { from: 'cash', to: 'card-2001', amount: 3000, open: true, reference: 'twin' };
+        await page.request.post(`${north.at}/v1/transfers`, { data, headers: { Authorization: `Bearer ${north.token}` } });
         await press(page, 'Take a payment');
         await charge('2001', '3', 'N-4');
         await says(said, '2001 matches card-2001@north and card-2001@south.');
@@ -397,11 +364,12 @@ test('the counter on a phone', async (test) => {
 
     await test.test('a card is sold again after a refusal and after a void', async () => {
         await sell('7', '5001', 'N-1');
+        await press(page, 'Load 5 001.00 EUR');
         await shows('no', 'Insufficient funds');
         await sell('7', '500', 'N-2');
         await shows('yes', /Card sold for 500\.00/);
-        page.once('dialog', (dialog) => dialog.accept());
         await press(page, 'Void this sale');
+        await press(page, 'Void it');
         await shows('voided', /500\.00\sEUR was refunded to cash@north/);
         await sell('7', '50', 'N-3');
         await shows('yes', /card-7@north is open, and has 50\.00/);
@@ -423,8 +391,10 @@ test('the counter on a phone', async (test) => {
         await submit('Refund an order', { 'Order number': '17' });
         await shows('question', 'Choose the payment');
         await page.getByRole('button', { name: /from card-8@north/ }).click();
+        await press(page, 'Refund all 5.00 EUR');
         await shows('voided', /5\.00\sEUR was refunded to card-8@north/);
         await submit('Refund an order', { 'Order number': '17', 'Card': '7' });
+        await press(page, 'Refund all 10.00 EUR');
         await shows('voided', /10\.00\sEUR was refunded to card-7@north/);
         await charge('7', '10', '17');
         await shows('voided', 'Voided earlier');
@@ -438,7 +408,7 @@ test('the counter on a phone', async (test) => {
         await shows('unknown', /3\.00\sEUR from card-7@north .* may have been made/);
         await page.unroute(TRANSFERS);
         await page.reload();
-        await press(page, 'Check again');
+        await press(page, 'Keep it');
         await shows('yes', /^Paid 3\.00/);
         assert.equal(await available('card-7@north'), 4700);
         assert.equal(new Set(colours.values()).size, 6, 'the five results and a question differ');
@@ -481,6 +451,7 @@ test('the counter on a phone', async (test) => {
         await knowsCard(south, 'card-7@north');
         const other = await signIn(test, south);
         await submit('Refund an order', { 'Order number': 'N-3', 'Card': '7' }, other);
+        await other.getByRole('button', { name: 'Refund all' }).click();
         await says(other.locator('.said.no'), 'only north can give that money back');
         const headers = { Authorization: `Bearer ${north.token}` };
         await page.request.post(`${north.at}/v1/accounts/card-7/state`, { headers, data: { state: 'frozen' } });
@@ -509,7 +480,7 @@ test('the counter on a phone', async (test) => {
         const message = 'card-9@north is closed. Reopen it, or refund only the other accounts with up_to (--up-to).';
         await page.route(TRANSFERS, (route) => route.fulfill({ status: 409, json: { outcome: 'refused', reason: { code: 'closed', message } } }), { times: 1 });
         await charge('9', '1', 'N-8');
-        await shows('no', /card-9@north is closed\. Reopen it\.$/);
+        await shows('no', /card-9@north is closed\. Reopen it\.Try another card$/);
     });
 
     await test.test('a missing permission is left to the manager, and does not lock the form', async () => {

@@ -1,0 +1,152 @@
+// @ts-check
+// The inputs of one tab. They are created once and only updated, so that no keystroke is lost.
+
+import { ask } from '../ask.js';
+import { dayOf, nowMs } from '../days.js';
+import { el, onSingleClick } from '../dom.js';
+import { ruleFor } from '../expiry.js';
+import { typed, unitName } from '../format.js';
+import { accountField, checkbox, field } from '../forms.js';
+import { isLocked } from './machine.js';
+import { fieldsOf, labelOf, TABS, unitAccount } from './tabs.js';
+
+/** @param {HTMLInputElement} input */
+const valueOf = (input) => (input.type === 'checkbox' && !input.checked ? '' : input.value);
+
+/** @param {HTMLInputElement} input */
+const labelAround = (input) => /** @type {HTMLLabelElement} */ (input.parentElement);
+
+export class TabForm {
+    /** @type {Map<Counter.Field, HTMLInputElement>} */
+    #inputs = new Map();
+
+    /** @type {ExpiryRule[] | undefined} */
+    #rules;
+
+    /** @param {import('./driver.js').Driver} driver */
+    constructor(driver) {
+        const { state } = driver;
+        const { button, hint } = TABS[state.tab];
+        const click = onSingleClick(() => {
+            if (this.element.reportValidity()) driver.dispatch({ type: 'submit', values: this.values() });
+        });
+
+        // The button is no submit button, so that the browser never presses it for an Enter.
+        /** @type {HTMLFormElement} */
+        this.element = el('form', { class: 'task', submit: (/** @type {Event} */ event) => event.preventDefault() },
+            hint && el('p', { class: 'hint' }, hint),
+            fieldsOf(state).flatMap((name) => this.#createField(state, name)),
+            el('button', { type: 'button', class: 'main', click }, button));
+        // Folded fields are rarely needed, so they follow the button.
+        this.element.append(...this.element.querySelectorAll('details'));
+
+        const card = this.#inputs.get('card');
+        card?.addEventListener('pointerdown', () => card.removeAttribute('inputmode'));
+
+        if (!this.#inputs.has('day')) return;
+        ask('/v1/expiry').catch(() => ({ rules: [] })).then(({ rules }) => {
+            this.#rules = rules;
+            this.#showDate(driver.state);
+        });
+    }
+
+    /** @type {(state: Counter.State, name: Counter.Field) => HTMLElement[]} */
+    #createField({ tab, draft }, name) {
+        const parts = controlFor(name, labelOf(tab, name));
+        const input = /** @type {HTMLInputElement} */ (parts[0].querySelector('input'));
+        input.ariaRequired = String(TABS[tab].required.includes(name));
+        input.enterKeyHint = 'enter';
+        this.#inputs.set(name, input);
+
+        const isFolded = input.name === 'shop' && draft[name];
+        return isFolded ? [el('details', { class: 'own' }, el('summary'), parts)] : parts;
+    }
+
+    /** @param {EventTarget | null} target */
+    fieldOf(target) {
+        return [...this.#inputs].find(([, input]) => input === target)?.[0];
+    }
+
+    /** @returns {Partial<Counter.Draft>} */
+    values() {
+        return Object.fromEntries([...this.#inputs].map(([name, input]) => [name, valueOf(input)]));
+    }
+
+    /** @param {Counter.State} state */
+    render(state) {
+        const { tab, draft } = state;
+        this.element.inert = isLocked(state);
+
+        for (const [name, input] of this.#inputs) {
+            if (input.type === 'checkbox') input.checked = Boolean(draft[name]);
+            else if (input.value !== draft[name]) input.value = draft[name];
+
+            const summary = input.closest('.own')?.querySelector('summary');
+            if (summary) setText(summary, `${labelOf(tab, name)} ${draft[name]}`);
+        }
+
+        this.#showUnit(unitAccount(state));
+        this.#showDate(state);
+    }
+
+    /** @param {string} account */
+    #showUnit(account) {
+        const amount = this.#inputs.get('amount');
+        if (!amount) return;
+
+        amount.inputMode = typed(account).inputmode;
+        setText(labelAround(amount).childNodes[0], unitName(account) ? `Amount (${unitName(account)})` : 'Amount');
+    }
+
+    /**
+     * Offers no date that a renewing rule would override.
+     * @param {Counter.State} state
+     */
+    #showDate({ draft, setup }) {
+        const day = this.#inputs.get('day');
+        if (!day) return;
+
+        const rules = this.#rules;
+        const names = /^\D/.test(draft.card) ? [draft.card] : setup.prefixes.map((prefix) => prefix + draft.card);
+        labelAround(day).hidden = !draft.day && (!rules || names.every((name) => ruleFor(rules, name)?.renew));
+    }
+
+    /** @type {(name: Counter.Field, appends?: boolean) => void} */
+    focus(name, appends) {
+        const input = this.#inputs.get(name);
+        if (!input) return;
+
+        // A tablet's keyboard would cover the result, so it opens only when the cashier taps the field.
+        if (name === 'card') input.inputMode = 'none';
+        input.closest('.own')?.setAttribute('open', '');
+        input.focus({ preventScroll: true });
+        if (input.type === 'text') input.setSelectionRange(appends ? input.value.length : 0, input.value.length);
+    }
+}
+
+/**
+ * No text field has a `maxlength`, because a full field would swallow a scan, but not its Enter.
+ * @type {(name: Counter.Field, label: string) => HTMLElement[]}
+ */
+function controlFor(name, label) {
+    switch (name) {
+        case 'available':
+        case 'inCash': return [checkbox(label, name)];
+        case 'day':
+        case 'until': return [field(label, name, { type: 'date', min: dayOf(nowMs()), max: '9999-12-31' })];
+        case 'sales':
+        case 'cash': return accountField(label, 'shop', { required: false });
+        case 'to': return accountField(label, name, { required: false });
+        // Only an existing card gets suggestions.
+        case 'card': return /^Card/.test(label) ? accountField(label, name, { required: false }) : [field(label, name)];
+        default: return [field(label, name)];
+    }
+}
+
+/**
+ * Changes a text only if it differs, because a click on a replaced text is lost, and a screen reader repeats it.
+ * @type {(node: Node, text: string) => void}
+ */
+export function setText(node, text) {
+    if (node.textContent !== text) node.textContent = text;
+}

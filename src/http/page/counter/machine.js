@@ -1,0 +1,400 @@
+// @ts-check
+// The counter as a state machine, without DOM, clock, network or randomness. A barcode scanner is a keyboard that ends
+// each code with Enter, so these invariants hold whether or not a scan is recognised as one:
+//
+// 1. Scanning a card never moves money, opens an account or confirms anything.
+// 2. No scan is lost silently.
+// 3. Nothing of one customer is left for the next.
+// 4. An empty field never means everything (tasks.js).
+// 5. An order is stored before it is sent, and until its result is shown (delivery.js).
+// 6. An edit form starts from the stored values (../schedule.js).
+
+import { isCardLike, scanIn, SILENCE_MS } from './scanner.js';
+import { replay } from './script.js';
+import { BLANK, fieldsOf, mistakeIn, SALE, TABS } from './tabs.js';
+
+/** @typedef {Counter.State} State */
+
+/** @type {(setup: Counter.Setup) => State} */
+export const initialState = (setup) => ({
+    setup,
+    phase: 'editing',
+    tab: '',
+    draft: { ...BLANK, ...setup.presets },
+    focus: undefined,
+    edited: undefined,
+    keys: [],
+    isRejecting: false,
+    alert: '',
+    message: undefined,
+    job: undefined,
+    ticket: 0,
+    effects: [],
+});
+
+/** @param {State} state */
+export const isLocked = ({ phase }) => phase === 'checking' || phase === 'sending' || phase === 'unknown';
+
+/**
+ * Returns the next state, with its effects. The handlers below change only this copy.
+ * @type {(state: State, event: Counter.Event) => State}
+ */
+export function step(state, event) {
+    const next = { ...state, effects: [] };
+    if (event.values && !isLocked(next)) next.draft = { ...next.draft, ...event.values };
+
+    handle(next, event);
+    return next;
+}
+
+/** @type {(state: State, event: Counter.Event) => unknown} */
+function handle(state, event) {
+    switch (event.type) {
+        case 'input': return onInput(state, event.field, event.value, event.stroke);
+        case 'stray': return onStray(state, event.stroke);
+        case 'enter': return onEnter(state, event.field);
+        case 'tab': return onTab(state, event.field);
+        case 'silence': return moveScanToCard(state);
+        case 'touch': return endEdit(state);
+        case 'escape': return onEscape(state);
+        case 'submit': return submit(state);
+        case 'confirm': return onConfirm(state);
+        case 'open': return openTab(state, event.tab);
+        case 'press': return onPress(state, event.label);
+        case 'run': return start(state, event.script);
+        case 'reply': return event.ticket === state.ticket && resume(state, event.reply);
+    }
+}
+
+// Typing and scanning
+
+/** @type {(state: State, field: Counter.Field, value: string, stroke?: Counter.Keystroke) => void} */
+function onInput(state, field, value, stroke) {
+    // The rest of an ignored scan could be the number of another card.
+    if (isLocked(state) || (state.isRejecting && stroke)) return rejectScan(state);
+    if (stroke?.text === '+' && state.tab === SALE && field !== 'order') return addCard(state);
+
+    const startsEdit = state.edited !== field;
+    const key = stroke && { stroke, startsEdit, draftBefore: state.draft };
+    if (startsEdit && field === 'card') startCard(state, value);
+    resumeEditing(state);
+
+    state.draft = { ...state.draft, [field]: value };
+    state.edited = field;
+    state.isRejecting = false;
+    state.keys = key ? [...startsEdit ? [] : state.keys, key] : [];
+    if (key) state.effects.push({ type: 'timer', ms: SILENCE_MS });
+}
+
+/**
+ * Sends a character to Card, so that the Enter at the end of its scan cannot press a button.
+ * @type {(state: State, stroke: Counter.Keystroke) => void}
+ */
+function onStray(state, stroke) {
+    if (!TABS[state.tab] && state.setup.tabs.includes(SALE)) openTab(state, SALE);
+    if (isLocked(state) || state.isRejecting || !hasField(state, 'card')) return rejectScan(state);
+
+    endEdit(state);
+    onInput(state, 'card', earlierCards(state) + stroke.text, stroke);
+    state.focus = { on: 'card', appends: true };
+}
+
+/** @type {(state: State, field?: Counter.Field) => void} */
+function onEnter(state, field) {
+    const isScan = moveScanToCard(state);
+    if (state.isRejecting) return endRejection(state);
+
+    const followsEdit = state.edited === field;
+    endEdit(state);
+    if (!field || state.phase !== 'editing') return;
+
+    const canSend = field === 'amount' || (field === 'order' && state.tab === SALE);
+    if (isScan || field === 'card') leaveCard(state);
+    else if (field === 'of') state.focus = { on: 'card' };
+    else if (canSend && followsEdit) submit(state, field);
+    else if (!mistakeIn(state)) pointToButton(state);
+}
+
+/**
+ * Handles Tab as the end of a scan. Otherwise the browser moves the focus.
+ * @type {(state: State, field?: Counter.Field) => void}
+ */
+function onTab(state, field) {
+    const endsCard = moveScanToCard(state) || (field === 'card' && state.edited === field);
+    if (state.isRejecting) return endRejection(state);
+
+    endEdit(state);
+    if (endsCard) leaveCard(state);
+}
+
+/**
+ * If the latest keys came from a scanner, restores the field that they hit, and returns true.
+ * @param {State} state
+ */
+function moveScanToCard(state) {
+    const scan = state.edited && scanIn(state.keys, state.edited, state.setup.prefixes);
+    if (!scan) return false;
+
+    state.draft = scan.draftBefore;
+    endEdit(state);
+    if (hasField(state, 'card')) {
+        onInput(state, 'card', earlierCards(state) + scan.text);
+        // A scanner that has stalled may still send more.
+        state.focus = { on: 'card', appends: true };
+    } else {
+        rejectScan(state);
+    }
+    return true;
+}
+
+/**
+ * Prepares for a new text in Card. Unless it is the first card or an additional one, this is another customer.
+ * @type {(state: State, value: string) => void}
+ */
+function startCard(state, value) {
+    const { card } = state.draft;
+    const isSameCustomer = !card || value.startsWith(earlierCards(state) || `${card},`);
+
+    state.alert = '';
+    if (!isSameCustomer || state.phase === 'question') abandon(state);
+}
+
+/** @param {State} state */
+function addCard(state) {
+    if (!state.draft.card) return;
+
+    resumeEditing(state);
+    endEdit(state);
+    state.draft = { ...state.draft, card: earlierCards(state) || `${state.draft.card}, ` };
+    state.focus = { on: 'card', appends: true };
+}
+
+/** @param {State} state */
+function leaveCard(state) {
+    const { preview, required } = TABS[state.tab];
+    if (!state.draft.card.trim() && required.includes('card')) return;
+
+    if (preview) {
+        startTask(state, preview);
+    } else if (hasField(state, 'amount')) {
+        state.focus = { on: hasField(state, 'of') && !state.draft.of ? 'of' : 'amount' };
+    } else {
+        state.focus = { on: 'card' };
+        pointToButton(state);
+    }
+}
+
+/** @param {State} state */
+function rejectScan(state) {
+    if (state.isRejecting) return;
+
+    state.isRejecting = true;
+    state.alert = hasField(state, 'card')
+        ? 'Scan ignored, because the counter was busy. Scan the card again after the result.'
+        : 'Scan ignored, because this form takes no card. Use the counter for another card.';
+    state.focus = { on: 'message' };
+    state.effects.push({ type: 'beep' });
+}
+
+/** @param {State} state */
+function endRejection(state) {
+    endEdit(state);
+    awaitScan(state);
+    state.effects.push({ type: 'beep' });
+}
+
+// Buttons
+
+/** @type {(state: State, sentFrom?: Counter.Field) => void} */
+function submit(state, sentFrom) {
+    if (isLocked(state) || !TABS[state.tab]) return;
+    const mistake = mistakeIn(state);
+    if (!mistake) return startTask(state, TABS[state.tab].run, sentFrom);
+
+    endEdit(state);
+    state.effects.push({ type: 'beep' });
+    if (mistake.field === 'amount' && isCardLike(state.draft.amount, state.setup.prefixes)) {
+        // If the draft stayed, the next amount would be charged to the card before this scan.
+        clearDraft(state);
+        state.alert = 'Not paid, because the amount looked like a card. Start again.';
+    } else {
+        state.alert = mistake.text;
+        state.focus = { on: mistake.field };
+    }
+}
+
+/**
+ * Answers a question with yes, or presses the main button. It never chooses among several cards or payments.
+ * @param {State} state
+ */
+function onConfirm(state) {
+    const actions = Object.values(state.message?.actions ?? {});
+    if (state.phase === 'editing') submit(state);
+    else if (state.phase === 'question' && actions.some(isYes)) resume(state, { value: true });
+}
+
+/** @param {Counter.Action} action */
+const isYes = (action) => 'answer' in action && action.answer === true;
+
+/** @param {State} state */
+function onEscape(state) {
+    if (state.phase === 'sending' || state.phase === 'unknown') return;
+
+    endEdit(state);
+    clearDraft(state);
+    state.alert = '';
+}
+
+/** @type {(state: State, tab: string) => void} */
+function openTab(state, tab) {
+    if (isLocked(state)) return;
+
+    if (tab !== state.tab) onEscape(state);
+    state.tab = tab;
+    endEdit(state);
+    resumeEditing(state);
+    state.focus = TABS[tab] && { on: fieldsOf(state).find((field) => field !== 'cash') ?? 'message' };
+}
+
+/** @type {(state: State, label: string) => void} */
+function onPress(state, label) {
+    const action = state.message?.actions?.[label];
+    if (!action) return;
+
+    if ('answer' in action) {
+        resume(state, { value: action.answer });
+    } else if ('script' in action) {
+        start(state, action.script);
+    } else if ('slip' in action) {
+        awaitScan(state);
+        state.effects.push({ type: 'print', slip: action.slip });
+    } else {
+        openTab(state, action.tab ?? state.tab);
+        state.draft = { ...state.draft, ...action.draft };
+        if (action.draft.card) leaveCard(state);
+    }
+}
+
+// Scripts
+
+/** @type {(state: State, task: Counter.Tab['run'], sentFrom?: Counter.Field) => void} */
+function startTask(state, task, sentFrom) {
+    const draft = { ...state.draft };
+    for (const field of fieldsOf(state)) draft[field] = draft[field].trim();
+
+    const form = { ...state.setup, draft, sentFrom, previous: state.message };
+    start(state, () => task(form));
+}
+
+/** @type {(state: State, script: Counter.Job['script']) => void} */
+function start(state, script) {
+    endEdit(state);
+    state.alert = '';
+    advance(state, { script, replies: [] });
+}
+
+/** @type {(state: State, reply: Counter.Reply) => void} */
+function resume(state, reply) {
+    if (state.job) advance(state, { script: state.job.script, replies: [...state.job.replies, reply] });
+}
+
+/**
+ * Runs a script up to its next call, question or result, which decides the phase.
+ * @type {(state: State, job: Counter.Job) => void}
+ */
+function advance(state, job) {
+    const next = replay(job);
+    const hasSent = state.phase === 'sending' || state.phase === 'unknown';
+    state.job = job;
+    state.ticket += 1;
+
+    if ('port' in next) {
+        state.phase = hasSent || next.port === 'store' || next.port === 'change' ? 'sending' : 'checking';
+        state.message = undefined;
+        state.effects.push({ type: 'call', ticket: state.ticket, call: next });
+    } else if ('prompt' in next) {
+        state.phase = next.prompt.kind === 'unknown' ? 'unknown' : 'question';
+        state.message = next.prompt;
+        state.effects.push({ type: 'beep' });
+    } else {
+        state.phase = next.draft ? 'editing' : 'result';
+        state.message = next;
+        state.job = undefined;
+        state.draft = next.draft ?? newDraft(state);
+        state.effects.push({ type: 'finish', result: next });
+    }
+    awaitScan(state);
+}
+
+// Helpers
+
+/** @type {(state: State, field: Counter.Field) => boolean} */
+const hasField = (state, field) => fieldsOf(state).includes(field);
+
+/**
+ * Returns the text of Card if it ends with a comma, and so waits for another card.
+ * @param {State} state
+ */
+const earlierCards = ({ draft }) => (/, *$/.test(draft.card) ? draft.card : '');
+
+/**
+ * Returns the draft for the next customer, which keeps only the shop's own settings.
+ * @param {State} state
+ */
+function newDraft({ setup, draft: { sales, cash, to, until } }) {
+    return { ...BLANK, ...setup.presets, sales, cash, to, until };
+}
+
+/** @param {State} state */
+function clearDraft(state) {
+    resumeEditing(state);
+    state.draft = newDraft(state);
+    awaitScan(state);
+}
+
+/** @param {State} state */
+function abandon(state) {
+    if (state.draft.amount) {
+        state.alert = `Not paid: the amount ${state.draft.amount} was cleared, because the card has changed.`;
+        state.effects.push({ type: 'beep' });
+    }
+    state.draft = { ...newDraft(state), amount: '' };
+}
+
+/**
+ * Drops a question or a pending read, or greys out the last result and withdraws its offers.
+ * @param {State} state
+ */
+function resumeEditing(state) {
+    const { job, message } = state;
+    state.phase = 'editing';
+    state.job = undefined;
+
+    if (job) {
+        state.message = undefined;
+    } else if (message && !message.isPast) {
+        const actions = Object.entries(message.actions ?? {}).filter(([, action]) => !action.isOffer);
+        state.message = { ...message, isPast: true, actions: Object.fromEntries(actions) };
+    }
+}
+
+/** @param {State} state */
+function endEdit(state) {
+    state.edited = undefined;
+    state.keys = [];
+    state.isRejecting = false;
+}
+
+/**
+ * Moves the focus to where the next scan does no harm.
+ * @param {State} state
+ */
+function awaitScan(state) {
+    if (isLocked(state) || !hasField(state, 'card')) state.focus = { on: 'message' };
+    else state.focus = { on: hasField(state, 'of') && !state.draft.of ? 'of' : 'card' };
+}
+
+/** @param {State} state */
+function pointToButton(state) {
+    state.alert ||= `Nothing was sent yet. Press “${TABS[state.tab].button}”, or Ctrl+Enter.`;
+}

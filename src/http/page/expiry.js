@@ -1,0 +1,83 @@
+// @ts-check
+// Expiry dates and rules. A date belongs to the time zone of its rule, wherever the browser is.
+
+import { dayOf, startOf } from './days.js';
+import { moment, unitName } from './format.js';
+
+export const DAY_MS = 86_400_000;
+
+/** @type {Record<string, number>} The average days of a period, by its first letter. */
+const PERIOD_DAYS = { d: 1, w: 7, m: 365.25 / 12, y: 365.25 };
+
+/**
+ * Returns the rule that covers a name. The node lists longer prefixes later, and the longest one applies.
+ * @type {(rules: ExpiryRule[], name: string) => ExpiryRule | undefined}
+ */
+export function ruleFor(rules, name) {
+    const inUnit = rules.filter((rule) => unitName(rule.rest_to) === unitName(name));
+    return inUnit.filter((rule) => name.startsWith(rule.accounts.slice(0, -1))).at(-1);
+}
+
+/**
+ * Returns the first millisecond after a day in a time zone. It is searched, because clocks can change at midnight.
+ * @type {(day: string, timeZone: string) => number}
+ */
+export function endOfDay(day, timeZone) {
+    const calendar = new Intl.DateTimeFormat('sv', { timeZone });
+    let within = Date.parse(day);
+    let after = within + 2 * DAY_MS;
+
+    while (after - within > 1) {
+        const middle = Math.floor((within + after) / 2);
+        if (calendar.format(middle) > day) after = middle;
+        else within = middle;
+    }
+    return after;
+}
+
+/** @param {string} day */
+export const dayText = (day) => new Date(startOf(day)).toLocaleDateString(undefined, { dateStyle: 'medium' });
+
+/**
+ * Returns the last day of an account that expires at the reader's midnight, and otherwise the time.
+ * @param {number} ms
+ */
+export const endText = (ms) => (startOf(dayOf(ms)) === ms ? dayText(dayOf(ms - 1)) : moment(ms));
+
+/**
+ * Returns a sentence with the date on an account's receipts, or '' if the account never expires.
+ * @param {AccountSchedule} schedule
+ */
+export function validityText({ expires_ms: end, valid_through: day, expired }) {
+    if (end === undefined) return '';
+
+    const date = day && startOf(day, 1) !== end ? `${dayText(day)} (until ${moment(end)} here)` : endText(end);
+    return ` It ${expired ? 'was' : 'is'} valid through ${date}.`;
+}
+
+/** @param {string | null} term Such as `3y` or `18 months`. */
+function daysOf(term) {
+    const [, count, period] = /^(\d+) *([dwmy])/.exec(term?.toLowerCase() ?? '') ?? [];
+    return count ? Number(count) * PERIOD_DAYS[period] : Infinity;
+}
+
+/**
+ * Returns a sentence for each way in which a changed rule makes cards expire or be swept sooner.
+ * @type {(old: ExpiryRule, rule: ExpiryRule) => string[]}
+ */
+export function shortenings(old, rule) {
+    const before = old.after ? `after ${old.after}` : 'never';
+    return [
+        daysOf(rule.after) < daysOf(old.after) && `New cards will expire after ${rule.after} instead of ${before}.`,
+        old.renew && !rule.renew && 'Top-ups will no longer renew cards.',
+        rule.zone !== old.zone && `Days will end in ${rule.zone} instead of ${old.zone}, which may be earlier.`,
+        rule.grace_ms < old.grace_ms && `The grace period shrinks from ${graceText(old)} to ${graceText(rule)}, `
+            + 'so expired cards may be swept at once.',
+    ].filter((text) => typeof text === 'string');
+}
+
+/** @param {ExpiryRule} rule */
+export const graceDays = (rule) => String(Number((rule.grace_ms / DAY_MS).toFixed(5)));
+
+/** @param {ExpiryRule} rule */
+export const graceText = (rule) => (rule.grace_ms === DAY_MS ? '1 day' : `${graceDays(rule)} days`);
