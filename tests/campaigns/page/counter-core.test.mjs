@@ -1,0 +1,141 @@
+// The counter's core, without a browser or a node. It needs no installation:
+//
+//   node --test tests/campaigns/page/counter-core.test.mjs     SEED=N replays one seed, and SEEDS=N runs more
+
+import assert from 'node:assert/strict';
+import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { test } from 'node:test';
+import { fileURLToPath } from 'node:url';
+
+import { receiptOf } from '../../../src/http/page/counter/receipt.js';
+import { scanIn } from '../../../src/http/page/counter/scanner.js';
+import { endOfDay } from '../../../src/http/page/expiry.js';
+import { Cashier, positionOf } from './counter/cashier.mjs';
+import { loadCore, runShift } from './counter/model.mjs';
+
+const SOURCE = fileURLToPath(new URL('../../../src/http/page', import.meta.url));
+const GESTURES = 200;
+
+const { SEED, SEEDS = 500 } = process.env;
+const seeds = SEED ? [Number(SEED)] : Array.from({ length: Number(SEEDS) }, (_, seed) => seed);
+
+test('the payments of a seeded cashier equal her intentions', async () => {
+    const core = await loadCore(SOURCE);
+    for (const seed of seeds) runShift(core, seed, GESTURES);
+});
+
+/** Each safety rule by its file, with a piece of its code and a replacement that removes the rule. */
+const RULES = {
+    'machine.js': [
+        ['Enter in Card only moves on', "field === 'card') leaveCard(state)", "field === 'card') submit(state)"],
+        ['Enter sends only after an edit', 'canSend && followsEdit', 'canSend'],
+        ['Enter sends only from two fields', 'canSend && followsEdit', 'followsEdit'],
+        ['Enter confirms no question', "state.phase !== 'editing') return;", 'state.job) return onConfirm(state);'],
+        ['a stray character goes to Card', 'return onStray(state, event.stroke)', 'return'],
+        ['a busy counter reports a scan', "'card')) return rejectScan(state)", "'card')) return"],
+        ['a scan is rejected whole', '(state.isRejecting && stroke)', 'false'],
+        ['another card clears the amount', "!isSameCustomer || state.phase === 'question'", 'false'],
+        ['an abandoned amount is reported', 'if (state.draft.amount) {', 'if (false) {'],
+        ['a card in Amount clears the draft', "mistake.field === 'amount' &&", 'false &&'],
+        ['a result clears the draft', 'next.draft ?? newDraft(state)', 'state.draft'],
+        ['a result puts the focus on Card', '    }\n    awaitScan(state);', '}'],
+        ['input greys out a result', 'isPast: true', 'isPast: false'],
+        ['input withdraws the offers', '!action.isOffer', 'true'],
+        ['a late answer is ignored', 'event.ticket === state.ticket', 'true'],
+        ['Escape keeps an unknown order', " || state.phase === 'unknown') return;", ') return;'],
+    ],
+    'scanner.js': [
+        ['half of a stalled scan is no card', 'mayContinue &&', 'false &&'],
+    ],
+    'checks.js': [
+        ['a card-like amount asks', 'isCardLike(draft.amount, prefixes)', 'false'],
+        ['a card-like order number asks', 'isCardLike(draft.order, prefixes)', 'false'],
+        ['a card with an unresolved order asks', 'accounts.includes(card)', 'false'],
+    ],
+    'tasks.js': [
+        ['an empty refund asks', 'if (!money)', 'if (false)'],
+        ['a pay-out states no amount', 'all: true', "amount: (yield* call('balance', from)).available_text"],
+    ],
+    'issuing.js': [
+        ['an empty new card asks', "yield* confirm('Open without", "confirm('Open without"],
+    ],
+    'results.js': [
+        ['a pay-out of zero is no success', "amount === '0'", 'false'],
+    ],
+    'delivery.js': [
+        ['an order is stored first', "yield* call('store', order);", ''],
+        ['a failed store sends nothing', "call('store', order)", "caught(call('store', order))"],
+        ['a cancellation is stored', "yield* caught(call('store', givenUp));", ''],
+        ['a retry keeps its id', 'renews ? sendWithNewId', 'true ? sendWithNewId'],
+        ['a recovered order is only looked up', 'yield* lookUp(order), true', 'yield* sendAgain(order), true'],
+        ['an old order is not sent', "'send' && (yield* isRecent(order))", "'send'"],
+        ['an order keeps its ledger', 'own?.ledger === ledger', 'true'],
+        ['an order keeps its site', 'own.site === site', 'true'],
+        ['an order keeps its client', 'own.client === client', 'true'],
+    ],
+    'orders.js': [
+        ['cancelling voids a paid order', 'delivery.order.isGivenUp && canVoid(delivery)', 'false'],
+        ['a void asks', 'script: () => confirmVoid', 'script: () => voidPayment'],
+    ],
+};
+
+for (const [file, rules] of SEED ? [] : Object.entries(RULES)) {
+    for (const [rule, code, replacement] of rules) {
+        test(`she notices the removal of the rule: ${rule}`, async (test) => {
+            const copy = mkdtempSync(`${tmpdir()}/paxbank-counter-`);
+            test.after(() => rmSync(copy, { recursive: true }));
+            cpSync(SOURCE, copy, { recursive: true });
+            writeFileSync(`${copy}/package.json`, '{ "type": "module" }');
+
+            const parts = readFileSync(`${copy}/counter/${file}`, 'utf8').split(code);
+            assert.equal(parts.length, 2, `${file} has this code once: ${code}`);
+            writeFileSync(`${copy}/counter/${file}`, parts.join(replacement));
+
+            const core = await loadCore(copy);
+            // A replacement that names a missing function would fail for the wrong reason.
+            const isNoticed = ({ message }) => !message.includes('ReferenceError');
+            assert.throws(() => seeds.forEach((seed) => runShift(core, seed, GESTURES)), isNoticed);
+        });
+    }
+}
+
+test('a fast card is recognised in any layout, but no amount, order number or typing is', () => {
+    const recognised = (field, ...scan) => {
+        const keys = new Cashier({}).keys(...scan).map(({ text, meant, pause }, index) => {
+            return { stroke: { text, at: index * pause, ...positionOf(meant) }, startsEdit: index === 0 };
+        });
+        return scanIn(keys, field, ['card-'])?.text;
+    };
+
+    assert.equal(recognised('amount', '1005', 40), '1005');
+    assert.equal(recognised('order', 'card-7y@A', 3, true), 'card-7y@A');
+    assert.equal(recognised('amount', '1005', 60), undefined);
+    assert.equal(recognised('amount', '1000.00', 0), undefined);
+    assert.equal(recognised('order', 'R-1042', 3), undefined);
+});
+
+test('a receipt shows at most half of a number, even in its reference', () => {
+    for (const [from, reference, card, order] of [
+        ['card-1005@A', 'R-1042', '•••• 05', 'R-1042'],
+        ['card-7@A', 'N-17 card-7', '••••', 'N-17 card-••••'],
+        ['gift-1234@A', 'for 001234', '•••• 34', 'for 00•••• 34'],
+        ['card-600471601234..A@B', 'import 6004 7160 1234', '•••• 1234', 'import •••• 1234'],
+        ['card-ab12cd@A', 'AB12CD', '•••• 2cd', '•••• 2cd'],
+    ]) {
+        const body = { id: '0'.repeat(26), from, to: 'sales@A', reference };
+        const { lines } = receiptOf({ kind: 'sale', body }, { ...body, amount_text: '1' }, ['card-']);
+        const { Card, Order } = Object.fromEntries(lines);
+        assert.deepEqual([Card, Order], [card, order]);
+    }
+});
+
+test('a day ends in the zone of its rule, even if the clocks change at midnight', () => {
+    for (const [day, zone, end] of [
+        ['2030-03-31', 'Europe/Berlin', '2030-03-31T22:00Z'],
+        ['2030-03-31', 'Pacific/Kiritimati', '2030-03-31T10:00Z'],
+        ['2030-03-31', 'Etc/GMT+12', '2030-04-01T12:00Z'],
+        ['2025-04-05', 'America/Santiago', '2025-04-06T04:00Z'],
+        ['2025-09-06', 'America/Santiago', '2025-09-07T04:00Z'],
+    ]) assert.equal(endOfDay(day, zone), Date.parse(end), zone);
+});

@@ -1,0 +1,329 @@
+// A shop's whole day at the counter, in a browser and against real nodes.
+
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+
+import { close, demo, get, open, paxbank, post, says, shoot } from './bank.mjs';
+import { invitedShops, signIn } from './chain.mjs';
+import { audit, fill, press, TABLET, timezoneId, until, visit } from './clerk.mjs';
+import { runShift } from './counter/browser.mjs';
+import { cardsFrom, Cashier, euros } from './counter/cashier.mjs';
+
+after(close);
+
+const TRANSFERS = '**/v1/transfers?*';
+
+/** The length of each shift in the browser. */
+const GESTURES = Number(process.env.GESTURES ?? 35);
+
+async function submit(page, tab, values) {
+    await press(page, tab);
+    await fill(page.locator('.panel'), values);
+    await page.locator('.panel button.main').first().click();
+}
+
+const shows = (page, text) => says(page.locator('.said:not(.past)'), text);
+
+/** Presses a button, and returns the lines that it prints. */
+async function printed(page, button) {
+    await press(page, button);
+    await page.locator('.receipt').waitFor({ state: 'attached' });
+    const lines = await page.locator('.receipt > *').allTextContents();
+    return lines.map((line) => line.replace(/\u202f|\u00a0EUR/g, '').trim());
+}
+
+function assertHas(lines, ...wanted) {
+    assert.deepEqual(wanted.filter((line) => !lines.includes(line)), [], lines.join('\n'));
+}
+
+async function rememberedTill(test, { at, token }, options) {
+    const page = await open(test, `${at}/#/counter`, { timezoneId, ...options });
+    await fill(page, { 'Your token': token });
+    await page.getByLabel('Remember this device').check();
+    await press(page, 'Sign in');
+    await page.getByRole('heading', { name: 'Counter' }).waitFor();
+    return page;
+}
+
+async function newTab(page) {
+    const tab = await page.context().newPage();
+    await tab.goto(page.url());
+    return tab;
+}
+
+test('the day of an invited shop', async (test) => {
+    const { hq, north, admin } = await invitedShops(test);
+    const { request } = await open(test, north.at);
+    const asTill = async (path, data) => {
+        const headers = { Authorization: `Bearer ${north.token}` };
+        return (await request.fetch(north.at + path, { method: data ? 'POST' : 'GET', data, headers })).json();
+    };
+    const movements = async () => {
+        const { payments } = await asTill('/v1/payments?accounts=sales,cash&unsettled=true&count=1000');
+        return payments.reverse().map(({ from, to, amount }) => `${from} ${to} ${amount}`);
+    };
+
+    await test.test('only a till is remembered, for 30 days, and signing out reaches all tabs', async (test) => {
+        await (await newTab(await rememberedTill(test, hq))).getByLabel('Your token').waitFor();
+        await (await newTab(await signIn(test, north))).getByLabel('Your token').waitFor();
+
+        const page = await rememberedTill(test, north);
+        const tab = await newTab(page);
+        await press(tab, 'Menu');
+        await press(tab, 'Sign out');
+        await page.getByLabel('Your token').waitFor();
+
+        const old = await rememberedTill(test, north);
+        await old.clock.setFixedTime(Date.now() + 31 * 86_400_000);
+        await old.reload();
+        await old.getByLabel('Your token').waitFor();
+        assert.deepEqual(await old.evaluate(() => Object.keys(localStorage)), []);
+    });
+
+    await test.test('an unknown order has one tab, and is never sent for another client or ledger', async (test) => {
+        const page = await rememberedTill(test, north);
+        await page.route(TRANSFERS, (route) => route.abort());
+        await submit(page, 'Take a payment', { Card: 'card-1001@north', Amount: '3' });
+        await shows(page, 'Result unknown');
+
+        const tab = await newTab(page);
+        const sent = [];
+        tab.on('request', (one) => one.url().includes('/v1/transfers?') && sent.push(one.url()));
+        await press(tab, 'Close the day');
+        await says(tab.locator('.slip'), 'Unknown order 3.00');
+        assert.equal(await tab.locator('#unresolved .said').count(), 0);
+        await page.close();
+        await shows(tab, /earlier order.*Send again/);
+        await audit(tab);
+
+        assert.match((await asTill('/page/site.json')).ledger, /^[0-9a-f]{64}$/);
+        let disguise = { ledger: 'another' };
+        for (const path of ['/page/site.json', '/v1/rights']) {
+            const real = await asTill(path);
+            await tab.route(`**${path}`, (route) => {
+                return disguise ? route.fulfill({ json: { ...real, ...disguise } }) : route.continue();
+            });
+        }
+        await press(tab, 'Send again');
+        await shows(tab, 'another ledger, site or user');
+
+        disguise = { client: 'another' };
+        await tab.reload();
+        await shows(tab, 'another ledger, site or user');
+        assert.deepEqual(sent, []);
+
+        disguise = undefined;
+        await press(tab, 'Menu');
+        await press(tab, 'Sign out');
+        await fill(tab, { 'Your token': north.token });
+        await press(tab, 'Sign in');
+        await press(tab, 'Cancel the order');
+        await shows(tab, /^Cancelled/);
+    });
+
+    await admin('transfer hq cash@north 8000.00 --wait settled');
+    let drawer = 0;
+    let report;
+
+    for (const [seed, device, options] of [[1, 'a desktop'], [2, 'a tablet', TABLET], [3, 'an offline till']]) {
+        await test.test(`a seeded cashier works at ${device}`, async (test) => {
+            const cards = cardsFrom(3001 + 10 * seed, 50_000);
+            for (const [number, amount] of Object.entries(cards)) {
+                await asTill('/v1/transfers', { from: 'cash', to: `card-${number}`, amount, open: true });
+            }
+            await admin('settle');
+
+            const first = await rememberedTill(test, north, options);
+            if (device.includes('offline')) {
+                north.link.set({ isCut: true });
+                await first.getByText('This site is offline.').waitFor();
+            }
+            const before = (await movements()).length;
+            const cashier = new Cashier({ seed, site: 'north', cards });
+            const page = await runShift(first, cashier, GESTURES, async () => (await movements()).slice(before));
+
+            for (const [card, funds] of Object.entries(cashier.funds)) {
+                assert.equal((await asTill(`/v1/accounts/card-${card}`)).total, funds, card);
+            }
+            drawer += cashier.drawer;
+            await press(page, 'Close the day');
+            await fill(page, { 'Opening cash': '500' });
+            report = await printed(page, 'Print the report');
+            assertHas(report, `In the drawer ${euros(50_000 + drawer)}`);
+        });
+    }
+
+    await test.test('an offline pay-out borrows nothing from the float', async (test) => {
+        const page = await signIn(test, north);
+        await submit(page, 'Pay out', { Card: 'card-2001@south' });
+        await shows(page, /^Hand out nothing.*keeps the card.*50\.00\sEUR could not be used/);
+        assert.equal((await asTill('/v1/accounts/card-2001@south')).owed, 0);
+    });
+
+    await test.test('the offline closing report agrees with the command line', async () => {
+        assert.match(report.at(-1), /This site is offline/);
+        north.link.set({ isCut: false });
+        await until(async () => (await asTill('/page/site.json')).status.log === 0);
+
+        const day = new Date().toLocaleDateString('sv', { timeZone: timezoneId });
+        const period = `--from ${day} --to ${day} --zone ${timezoneId}`;
+        const { lines } = JSON.parse(await admin(`report ${period} --output json`));
+        const books = (name) => lines.find(({ account }) => account === `${name}@north`);
+        const figure = (label) => Math.round(100 * report.find((line) => line.startsWith(label)).split(' ').pop());
+
+        assert.equal(figure('Sales'), books('sales').credits);
+        assert.equal(figure('Refunds') + books('sales').debits, 0);
+        assert.equal(figure('Left to load'), books('cash').after);
+        assert.equal(figure('Funding') - figure('Unmarked loads') - drawer, books('cash').after);
+    });
+});
+
+test('cards, receipts and settings', async (test) => {
+    test.env = { TZ: timezoneId };
+    const { at, nodes } = await demo(test, '--retail');
+    const page = await open(test, `${at}/#/counter`, { timezoneId, locale: 'en-US', ...TABLET });
+    const run = (command) => paxbank(...command.split(' '), '--nodes', nodes);
+    const account = (name) => get(at, `/v1/accounts/${name}?read=fresh`);
+    const pay = (body) => post(at, '/v1/transfers?wait=settled', body);
+    const show = async (path, heading) => {
+        await page.goto(`${at}/#/${path}`);
+        await page.getByRole('heading', { name: heading, level: 1 }).waitFor();
+    };
+
+    await test.test('the number of another site’s card is topped up, but never issued again', async () => {
+        await run('transfer cash@B card-7777@B 30.00 --open --wait settled');
+        await until(async () => (await get(at, '/v1/accounts?prefix=card-7777')).accounts.length);
+        await submit(page, 'New card', { 'Number or name': '7777', 'Amount': '20' });
+        await press(page, 'Top up card-7777@B');
+        assert.ok((await page.getByLabel('Paid in cash').boundingBox()).width >= 20);
+        await press(page, 'Load the card');
+        await shows(page, /^Loaded 20\.00.*card-7777@B has 50\.00/);
+
+        await show('accounts/card-1001@A', 'card-1001@A');
+        await submit(page, 'Replace a lost card', { 'new card': '7777' });
+        await shows(page, 'Number in use');
+        await page.keyboard.type('7778\n');
+        await says(page.getByRole('alert'), 'Nothing was sent yet');
+        assert.equal((await account('card-1001@A')).state, undefined);
+        assert.ok((await account('card-7777@A')).error);
+    });
+
+    await test.test('a scan on the page of another card is ignored aloud', async () => {
+        await submit(page, 'Top up', { Amount: '10' });
+        await shows(page, /^Loaded 10\.00/);
+        await page.keyboard.type('1005\n5.00\n');
+        await says(page.getByRole('alert'), 'Scan ignored');
+        assert.equal((await account('card-1001@A')).total, 6000);
+    });
+
+    await test.test('a receipt has the shop, the order and each card, and its copy has no balance', async () => {
+        await visit(page, 'Counter');
+        await page.getByText('Name on receipts').click();
+        await page.getByLabel('Shop name').pressSequentially('<b>Ann’s</b>\n');
+        await submit(page, 'Take a payment', { 'Card': '7777, 1001', 'Amount': '62', 'Order number': 'W-7777' });
+        const common = ['<b>Ann’s</b>', 'Order W-•••• 77', 'Card •••• 01'];
+        const sale = await printed(page, 'Print receipt');
+        assertHas(sale, ...common, 'Amount 50.00', 'Balance 0.00', 'Amount 12.00', 'Balance 48.00', 'Paid 62.00');
+
+        await submit(page, 'Refund an order', { 'Order number': sale.at(-1).slice(3), 'Amount': '2' });
+        const refund = await printed(page, 'Print receipt');
+        assertHas(refund, ...common, 'Balance 50.00', 'Refunded 2.00');
+
+        await show(`payments/${refund.at(-1).slice(3)}`, 'Payment');
+        const copy = await printed(page, 'Print a copy');
+        assertHas(copy, ...common, 'Refund (Copy)', 'Refunded 2.00');
+        assert.doesNotMatch(copy.join(), /Balance/);
+    });
+
+    await test.test('a full storage sends nothing, and an order of the console of 0.12.0 is recovered', async () => {
+        const body = { from: 'card-1002@A', to: 'sales@A', amount: '100' };
+        const order = { path: '/v1/transfers?within_ms=6000', body: { ...body, id: (await pay(body)).id } };
+        const { total } = await account(body.from);
+
+        await visit(page, 'Counter');
+        await page.evaluate((stored) => {
+            sessionStorage.setItem(`paxbank-order-${stored.body.id}`, JSON.stringify(stored));
+            Storage.prototype.setItem = () => { throw new DOMException('', 'QuotaExceededError'); };
+        }, order);
+        await submit(page, 'Take a payment', { Card: '1002', Amount: '3' });
+        await shows(page, 'Nothing was sent');
+
+        await page.reload();
+        await press(page, 'Keep it');
+        assert.equal((await account(body.from)).total, total);
+        await page.reload();
+    });
+
+    await test.test('the closing report reads all pages, and counts a reversal as its original', async () => {
+        const load = (amount, note) => pay({ from: 'cash@A', to: 'card-1001@A', amount, note });
+        const yesterday = [await load(700, 'cash: a gift'), await load(900, 'non-cash')];
+        await post(at, '/v1/demo/advance', { by: '1d' });
+        for (const { id } of yesterday) await post(at, '/v1/refunds?wait=settled', { of: id, reference: `r${id}` });
+        const transfers = Array(501).fill({ from: 'card-1001@A', to: 'sales@A', amount: 1 });
+        for (let batch = 0; batch < 2; batch += 1) await post(at, '/v1/batches?wait=settled', { transfers });
+        await load(2, 'cashback');
+
+        await submit(page, 'Pay out', { Card: '1001' });
+        assertHas(await printed(page, 'Print receipt'), 'Pay-out', 'Paid out 40.00', 'Balance 0.00');
+        await press(page, 'Void this pay-out');
+        await press(page, 'Void it');
+        await shows(page, /^Voided/);
+
+        await press(page, 'Close the day');
+        assertHas(await printed(page, 'Print the report'), 'Sales (1002) 10.02', 'Cash loads reversed (1) -7.00',
+            'Pay-outs (1) -40.00', 'Pay-outs reversed (1) 40.00', 'Cash added -7.00',
+            'Non-cash loads reversed (1) -9.00', 'Unmarked loads (1) 0.02');
+        await shoot(page, 'closing');
+        await audit(page);
+    });
+
+    await test.test('a typed date is the date on the receipt, whatever the zone of the rule', async () => {
+        for (const [card, zone] of [['8001', 'Pacific/Kiritimati'], ['8002', 'Pacific/Pago_Pago']]) {
+            await run(`expiry --for card-* --after 3y --grace 30d --zone ${zone} --rest-to cash@B`);
+            await submit(page, 'New card', { 'Number or name': card, 'Amount': '5', 'Valid through': '2099-03-31' });
+            assertHas(await printed(page, 'Print receipt'), 'Valid through 2099-03-31');
+        }
+
+        await show('accounts/card-8002@A', 'card-8002@A');
+        await press(page, 'Expiry');
+        assert.equal(await page.getByLabel('Valid through').inputValue(), '2099-03-31');
+        for (const [day, answer] of [['2098-01-31', 'Expire sooner'], ['', 'Never expires']]) {
+            await page.getByLabel('Valid through').fill(day);
+            await press(page, 'Set the expiry date');
+            await press(page, answer);
+            await shows(page, /^It (is valid through Jan 31|never expires)/);
+            assert.equal((await account('card-8002@A')).valid_through ?? '', day);
+        }
+    });
+
+    await test.test('a changed refill or rule keeps what was not touched, and an earlier sweep asks', async () => {
+        await run('refill card-8002@A --to 9.00 --from cash@A --every year --zone Asia/Tokyo --up-to');
+        const { refill } = await account('card-8002@A');
+        await submit(page, 'Refill', { Amount: '12' });
+        await shows(page, 'The refill is set.');
+        assert.deepEqual((await account('card-8002@A')).refill, { ...refill, total: 1200, total_text: '1200' });
+
+        const { rules: [rule] } = await get(at, '/v1/expiry');
+        await show('accounts', 'Accounts');
+        await press(page, 'Expiry rules');
+        await page.getByLabel('Each top-up renews').check();
+        await page.getByLabel('Accounts').pressSequentially('card-*\n');
+        await shows(page, 'Funds are swept 30 days after');
+
+        await fill(page, { 'Accounts': 'card-8*', 'Grace period': '1' });
+        await press(page, 'Set the rule');
+        await shows(page, 'from 30 days to 1 day');
+        await page.keyboard.type('1005\n');
+        await audit(page);
+        await press(page, 'Cancel');
+        assert.deepEqual((await get(at, '/v1/expiry')).rules, [{ ...rule, renew: true }]);
+    });
+
+    await test.test('a renewing rule offers no date', async () => {
+        await press(page, 'New card');
+        for (const [name, state] of [['gift-1', 'visible'], ['8003', 'hidden']]) {
+            await fill(page, { 'Number or name': name });
+            await page.getByLabel('Valid through').waitFor({ state });
+        }
+    });
+});

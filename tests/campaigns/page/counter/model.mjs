@@ -1,0 +1,320 @@
+// A desk without a browser: the real machine, between a model of text fields and a model of the ledger.
+
+import assert from 'node:assert/strict';
+
+import { cardsFrom, Cashier, explained, positionOf } from './cashier.mjs';
+
+const OWNER = { ledger: 'ours', site: 'A', client: 'till' };
+const SETUP = {
+    site: 'A',
+    prefixes: ['card-'],
+    tabs: ['Take a payment', 'Refund an order', 'New card', 'Top up', 'Pay out'],
+    presets: { sales: 'sales@A', cash: 'cash@A', inCash: 'on' },
+};
+const TEXT_FIELDS = ['card', 'amount', 'order', 'of', 'reason'];
+
+/** Imports the counter's core from a directory with the console's files. */
+export async function loadCore(directory) {
+    const files = ['counter/machine', 'counter/tabs', 'counter/orders', 'failure', 'format', 'ids'];
+    const core = Object.assign({}, ...await Promise.all(files.map((file) => import(`${directory}/${file}.js`))));
+    core.countIn({ unit: { name: 'EUR', decimals: 2 } });
+    return core;
+}
+
+export function runShift(core, seed, gestures) {
+    // A rich card can pay a card's number as an amount.
+    const cards = cardsFrom(1001, 300_000);
+    const desk = new Desk(core, cards);
+    const cashier = new Cashier({ seed, site: 'A', cards, isModel: true });
+    const shift = cashier.shift(gestures);
+    const trace = [];
+
+    try {
+        for (let next = shift.next(); !next.done;) {
+            trace.push(next.value);
+            next = shift.next(desk.perform(...next.value));
+        }
+        assert.equal(desk.storage.size, 0, 'no resolved order stays stored');
+    } catch (error) {
+        throw explained(error, cashier, trace);
+    }
+}
+
+/** Decides each id once, as a site does. */
+class Ledger {
+    movements = [];
+    outcomes = new Map();
+
+    constructor(cards) {
+        const funds = Object.entries(cards).map(([number, cents]) => [`card-${number}@A`, cents]);
+        this.funds = new Map([['sales@A', 0], ['cash@A', 1e12], ...funds]);
+    }
+
+    decide({ body, isGivenUp }) {
+        const { id } = body;
+        if (!this.outcomes.has(id)) this.outcomes.set(id, { id, ...isGivenUp ? refused('cancelled') : this.pay(body) });
+        return this.outcomes.get(id);
+    }
+
+    pay(body) {
+        const original = this.outcomes.get(body.of);
+        const payers = [original?.to ?? body.from].flat();
+        const to = original?.from ?? body.to;
+        if (body.open && !this.funds.has(to)) this.funds.set(to, 0);
+        assert.ok(original || to !== 'cash@A' || body.all, 'a pay-out of a stated amount could borrow from the float');
+
+        const available = payers.reduce((all, payer) => all + this.funds.get(payer), 0);
+        const wanted = body.all ? available : Number(body.amount ?? original.amount_text);
+        if (wanted > available && !body.up_to) return refused('insufficient_funds', String(available));
+
+        let paid = 0;
+        const parts = payers.map((from) => {
+            const cents = Math.min(wanted - paid, this.funds.get(from));
+            paid += cents;
+            this.funds.set(from, this.funds.get(from) - cents).set(to, this.funds.get(to) + cents);
+            if (cents) this.movements.push(`${from} ${to} ${cents}`);
+            return { from, to, amount_text: String(cents) };
+        });
+
+        const accounts = [...payers, to].map((account) => ({ account, ...this.balance(account) }));
+        const amounts = { amount_text: String(paid), kept_text: String(paid) };
+        return { outcome: 'approved', from: payers[0], to, reference: body.reference, parts, accounts, ...amounts };
+    }
+
+    balance(account) {
+        const funds = String(this.funds.get(account));
+        return { available_text: funds, total_text: funds };
+    }
+}
+
+const refused = (code, spendable_text) => ({ outcome: 'refused', reason: { code, spendable_text } });
+
+class Desk {
+    storage = new Map();
+
+    #now = Date.UTC(2030, 0, 1);
+    #owner = OWNER;
+    #network = 'up';
+    #isStorageFull = false;
+    #lostRequests = [];
+    #receipt = '';
+
+    /** The counter, followed by one machine for each recovered order. */
+    #machines = [];
+    #calls = [];
+    #silenceAt = Infinity;
+
+    /** A field, `message`, or `button` for the main button. */
+    #focus = '';
+    #isSelected = false;
+
+    constructor(core, cards) {
+        this.core = core;
+        this.ledger = new Ledger(cards);
+        this.reopen();
+    }
+
+    get #state() {
+        return this.#machines[0].state;
+    }
+
+    perform(gesture, detail) {
+        if (gesture === 'movements') return this.ledger.movements;
+        this[gesture](detail);
+        this.#answerCalls();
+
+        const { tab, draft, alert, message: { kind, title = '', isPast, actions = {} } = {} } = this.#state;
+        return {
+            tab, alert, kind, isPast,
+            title: plain(title),
+            card: draft.card,
+            amount: draft.amount,
+            texts: TEXT_FIELDS.map((field) => draft[field]).join(),
+            buttons: Object.keys(actions),
+            focus: this.#focus,
+            receipt: this.#receipt,
+        };
+    }
+
+    // Gestures
+
+    keys(keys) {
+        for (const { text, meant, pause } of keys) {
+            this.pause(pause);
+            const field = this.#focus in this.#state.draft ? this.#focus : undefined;
+
+            if (text === '\n') this.#dispatch(this.#focus === 'button' ? { type: 'submit' } : { type: 'enter', field });
+            else if (text === '\t') this.#tab(field);
+            else this.#insert(text, { text, at: this.#now, ...positionOf(meant) });
+        }
+    }
+
+    paste(text) {
+        this.#insert(text);
+    }
+
+    escape() {
+        this.#dispatch({ type: 'escape' });
+    }
+
+    select(field) {
+        this.#dispatch({ type: 'touch' });
+        this.#focus = field;
+        this.#isSelected = true;
+    }
+
+    click(text) {
+        if (SETUP.tabs.includes(text)) return this.#dispatch({ type: 'open', tab: text });
+        if (text === this.core.TABS[this.#state.tab].button) return this.#dispatch({ type: 'submit' });
+
+        for (const machine of this.#machines) {
+            const label = Object.keys(machine.state.message?.actions ?? {}).find((one) => plain(one) === text);
+            if (label) return this.#dispatch({ type: 'press', label }, machine);
+        }
+        assert.fail(`there is no button "${text}"`);
+    }
+
+    pause(ms) {
+        this.#now += ms;
+        if (this.#now < this.#silenceAt) return;
+        this.#silenceAt = Infinity;
+        this.#dispatch({ type: 'silence' });
+    }
+
+    reopen() {
+        const { initialState, recover } = this.core;
+        this.#calls = [];
+        this.#machines = [{ state: initialState(SETUP) }];
+        this.click(SETUP.tabs[0]);
+
+        for (const [id, text] of this.storage) {
+            const setup = { ...SETUP, tabs: [] };
+            const machine = { state: initialState(setup), id };
+            this.#machines.push(machine);
+            this.#dispatch({ type: 'run', script: () => recover(JSON.parse(text), setup) }, machine);
+        }
+    }
+
+    network(condition) {
+        this.#network = condition;
+    }
+
+    deliverLostRequests() {
+        for (const order of this.#lostRequests.splice(0)) this.ledger.decide(order);
+    }
+
+    fillStorage(isFull) {
+        this.#isStorageFull = isFull;
+    }
+
+    changeOwner(part) {
+        this.#owner = part ? { ...OWNER, [part]: 'another' } : OWNER;
+    }
+
+    // The browser
+
+    #insert(text, stroke) {
+        const field = this.#focus;
+        if (!TEXT_FIELDS.includes(field)) return this.#dispatch({ type: 'stray', stroke });
+
+        const value = (this.#isSelected ? '' : this.#state.draft[field]) + text;
+        this.#isSelected = false;
+        this.#dispatch({ type: 'input', field, value, stroke });
+    }
+
+    #tab(field) {
+        const { focus } = this.#state;
+        this.#dispatch({ type: 'tab', field });
+        if (this.#state.focus !== focus || !field) return;
+
+        const order = this.core.fieldsOf(this.#state).filter((name) => name !== 'sales' && name !== 'cash');
+        this.#focus = order[order.indexOf(field) + 1] ?? 'button';
+        this.#isSelected = true;
+    }
+
+    #dispatch(event, machine = this.#machines[0]) {
+        const before = machine.state;
+        const state = this.core.step(before, event);
+        machine.state = state;
+        this.#checkInvariants(before, event, state);
+
+        if (machine === this.#machines[0] && state.focus !== before.focus) {
+            this.#focus = state.focus.on;
+            this.#isSelected = !state.focus.appends;
+        }
+        for (const effect of state.effects) {
+            if (effect.type === 'call') this.#calls.push({ machine, ticket: effect.ticket, ...effect.call });
+            if (effect.type === 'finish') this.storage.delete(machine.id);
+            if (effect.type === 'timer') this.#silenceAt = this.#now + effect.ms;
+            if (effect.type === 'print') this.#receipt = textOf(effect.slip);
+        }
+    }
+
+    #checkInvariants(before, event, state) {
+        const has = (type) => state.effects.some((effect) => effect.type === type);
+        if (event.stroke) assert.ok(!has('call'), 'a character starts nothing');
+        if (state.isRejecting && !before.isRejecting) assert.ok(has('beep'), 'an ignored scan can be heard');
+        if (state.phase === 'result') assert.ok(TEXT_FIELDS.every((field) => !state.draft[field]), 'a draft is left');
+        if (has('finish')) assert.ok(state.message && !state.job, 'an order is stored until its result is shown');
+    }
+
+    // The ports
+
+    #answerCalls() {
+        const slowPort = { 'slow': 'send', 'slow reads': 'account' }[this.#network];
+        while (this.#calls.length && this.#calls[0].port !== slowPort) {
+            const { machine, ticket, port, args } = this.#calls.shift();
+            const value = this.#ports[port](args[0], machine);
+            const reply = value instanceof Error ? { failure: value } : { value };
+            this.#dispatch({ type: 'reply', ticket, reply }, machine);
+        }
+    }
+
+    #ports = {
+        account: (text) => (this.ledger.funds.has(fullName(text)) ? fullName(text) : new this.core.Failed(404)),
+        newAccount: (text) => (/[ß"]/.test(text) ? new this.core.Failed(400) : fullName(text)),
+        accountsNamed: () => [],
+        balance: (account) => this.ledger.balance(account),
+        payments: (reference) => [...this.ledger.outcomes.values()].filter((one) => one.reference === reference),
+        lookUp: ({ id }) => this.ledger.outcomes.get(id) ?? { id, outcome: 'unknown', next_step: 'repeat' },
+        owner: () => this.#owner,
+        storedOrders: () => [...this.storage.values()].map((text) => JSON.parse(text)),
+        now: () => this.#now,
+        newId: () => this.core.idOf(this.#now += 1, Array(16).fill(0)),
+        pause: (ms) => this.pause(ms),
+        remember: () => {},
+        store: (order, machine) => this.#store(order, machine),
+        send: (order) => this.#send(order),
+        change: () => assert.fail('the cashier never means to open an empty card'),
+    };
+
+    #store(order, machine) {
+        if (this.#isStorageFull) return new this.core.Failed(507);
+        this.storage.delete(machine.id);
+        machine.id = order.body.id;
+        this.storage.set(machine.id, JSON.stringify(order));
+    }
+
+    #send(order) {
+        assert.equal(this.storage.get(order.body.id), JSON.stringify(order), 'an order is stored before it is sent');
+        assert.equal(this.#owner, OWNER, 'an order is sent only by its owner');
+
+        if (this.#network === 'wants a new id') {
+            this.#network = 'up';
+            const outcome = this.ledger.decide({ ...order, isGivenUp: true });
+            return { verdict: 'not_paid', nextStep: 'new_id', outcome };
+        }
+        if (this.#network === 'loses requests') this.#lostRequests.push(order);
+        if (this.#network === 'loses answers') this.ledger.decide(order);
+        if (this.#network !== 'up') return { verdict: 'open', nextStep: 'repeat', outcome: {} };
+
+        const outcome = this.ledger.decide(order);
+        return { verdict: outcome.outcome === 'approved' ? 'paid' : 'not_paid', nextStep: 'final', outcome };
+    }
+}
+
+const fullName = (text) => (text.includes('@') ? text : `card-${text}@A`);
+
+const textOf = ({ lines }) => lines.map(([label, value]) => `${label} ${value}`).join(' ');
+
+const plain = (text) => text.replaceAll('\u00a0', ' ');
