@@ -4,7 +4,7 @@
 import { el, list, put, sum, unbroken, wholeOf } from './dom.js';
 
 /** @type {(sites: string[]) => string} */
-const unreachable = (sites) => `${list(sites)} ${sites.length === 1 ? 'is' : 'are'} unreachable`;
+const unreachable = (sites) => `${list(sites)} ${sites.length === 1 ? 'is' : 'are'} unreachable or slow`;
 
 /** The warning for a read that has only the header `Paxbank-Incomplete`. A more specific warning replaces it. */
 const OUTDATED = 'This site is offline or catching up, so these figures may be outdated.';

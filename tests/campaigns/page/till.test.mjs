@@ -236,7 +236,7 @@ test('the console of invited shops', async (test) => {
         await says(said, 'Nothing was changed.');
         await press(page, 'Freeze this account');
         await press(page, 'Freeze');
-        await says(said, /card-1001@south is frozen\.south is unreachable, and may still accept card-1001@south\. Up to .* can still be spent there\./);
+        await says(said, /card-1001@south is frozen\.south is unreachable or slow, and may still accept card-1001@south\. Up to .* can still be spent there\./);
         await look(page, 'till-freeze');
         await press(page, 'Top up');
         await fill(page, { Amount: '5' });
@@ -302,7 +302,7 @@ test('the console of invited shops', async (test) => {
         await press(page, 'Replace a lost card');
         await fill(page, { 'new card': '1005' });
         await press(page, 'Freeze and replace');
-        await says(said, /card-1005@north replaces this card.*hq and south are unreachable, and may still accept card-1001@north/);
+        await says(said, /card-1005@north replaces this card.*hq and south are unreachable or slow, and may still accept card-1001@north/);
         await says(page.locator('.balance'), 'Its replacement is card-1005@north.');
         await look(page, 'till-replaced');
         await visit(page, 'Today');
