@@ -2,8 +2,6 @@
 
 import type { Fetch } from './transport.js';
 
-const UTF8 = new TextDecoder();
-
 export function globalFetch(): Fetch {
     /** The hosts at which a node has answered the last order, so that no redirect is expected. */
     const working = new Set<string>();
@@ -39,5 +37,5 @@ async function readText(response: Response, signal: AbortSignal): Promise<string
 
     const chunks: Uint8Array[] = [];
     for (let next = await reader.read(); !next.done; next = await reader.read()) chunks.push(next.value);
-    return UTF8.decode(Buffer.concat(chunks));
+    return Buffer.concat(chunks).toString();
 }

@@ -1,6 +1,8 @@
 // Chooses the node for each attempt.
 
 import { unescape } from 'node:querystring';
+// Under jsdom, the global class may lack `canParse`.
+import { URL as NodeURL } from 'node:url';
 
 import { NodeClock } from './ids.js';
 
@@ -23,7 +25,7 @@ function parseNode(text: string, headers: Record<string, string>): Node {
     }
 
     // An unescaped slash in a password would turn its beginning into the port.
-    if (!/^https?:\/\/[^/?#]+[^@?#]*$/i.test(text) || !URL.canParse(text)) {
+    if (!/^https?:\/\/[^/?#]+[^@?#]*$/i.test(text) || !NodeURL.canParse(text)) {
         // The text may contain a password, so the message does not repeat it.
         throw new TypeError("Pass the node's http:// or https:// URL, or set PAXBANK_URL.");
     }

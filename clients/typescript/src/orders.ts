@@ -322,8 +322,9 @@ export class Row {
     #mayBeLate({ code, next_step, raw }: Refused): boolean {
         if (code !== 'too_late') return false;
 
-        // A node that forwards to a stalled home loses an attempt of its own, and then gets the remembered refusal.
-        const hasFunds = (raw.reason?.spendable ?? 0n) >= (raw.amount || 1n);
+        // A home that is older or has restarted repeats its refusal without saying that a stall has caused it.
+        const least = this.intent.acceptsLess() ? 1n : raw.amount || 1n;
+        const hasFunds = (raw.reason?.spendable ?? 0n) >= least;
         if (hasFunds && raw.id_known && raw.next_step) return true;
 
         // Failing over must not make a payer without funds wait for a second limit.

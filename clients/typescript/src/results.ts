@@ -125,6 +125,6 @@ export function readResult(raw: Outcome, isPayment: boolean): Result {
 
     const { code = 'unknown', message = code, enough, ids = [] } = raw.reason ?? {};
     if (raw.outcome !== 'refused' && raw.outcome !== 'not_sent') return unknown({ code, message }, stepOf(raw));
-    const insufficient_funds = code === 'insufficient_funds' || (code === 'cut_off' && enough === false);
+    const insufficient_funds = (code === 'insufficient_funds' && enough !== true) || (code === 'cut_off' && enough === false);
     return { status: 'refused', code, message, insufficient_funds, ids, next_step: stepOf(raw), accounts, raw };
 }

@@ -85,7 +85,8 @@ function withQuery(path: string, query: Query): string {
     for (const name of Object.keys(query)) {
         if (query[name] !== undefined) parameters.set(name, String(query[name]));
     }
-    return parameters.size > 0 ? `${start < 0 ? path : path.slice(0, start)}?${parameters}` : path;
+    const search = parameters.toString();
+    return search ? `${start < 0 ? path : path.slice(0, start)}?${search}` : path;
 }
 
 /** A semaphore, which keeps a burst of calls from opening a connection for each. */

@@ -148,9 +148,21 @@ def test_failing_over_does_not_make_a_payer_without_funds_wait_twice(stage: Stag
     assert (stage.call("pay", SALE, deadline=6)["status"], stage.ids()) == ("paid", 2)
 
 
-def test_an_own_id_is_renewed_after_a_stall_behind_a_forwarding_node(stage: Stage) -> None:
-    stage.set([outcome("refused", "final", amount=5, id_known=True, reason={"code": "too_late", "spendable": 5}), PAID])
-    assert (stage.call("pay", SALE)["status"], stage.ids()) == ("paid", 2)
+@pytest.mark.parametrize("payer", ["ann@A", ["plan@A", "ann@A"]])
+@pytest.mark.parametrize(("up_to", "spendable", "ids"), [(False, 5, 2), (False, 4, 1), (True, 1, 2), (True, 0, 1)])
+def test_a_remembered_timeout_is_tried_again_if_the_funds_were_there(
+    stage: Stage, payer: object, up_to: bool, spendable: int, ids: int
+) -> None:
+    reason = {"code": "too_late", "spendable": spendable}
+    stage.set([outcome("refused", "final", amount=5, id_known=True, reason=reason), PAID])
+    result = stage.call("pay", SALE | {"payer": payer, "up_to": up_to})
+    assert (result["status"], stage.ids()) == ("paid" if ids == 2 else "refused", ids)
+
+
+@pytest.mark.parametrize(("fields", "lacks_funds"), [({}, True), ({"enough": False}, True), ({"enough": True}, False)])
+def test_funds_are_insufficient_unless_the_node_knows_of_enough(stage: Stage, fields: Json, lacks_funds: bool) -> None:
+    stage.set([outcome("refused", "final", reason={"code": "insufficient_funds", **fields})])
+    assert stage.call("pay", SALE)["insufficient_funds"] == lacks_funds
 
 
 @pytest.mark.parametrize(

@@ -8,6 +8,8 @@ import json
 import multiprocessing
 import socket
 import ssl
+import subprocess
+import sys
 import threading
 import time
 import traceback
@@ -75,6 +77,73 @@ def test_forked_workers_and_their_threads_share_a_client(url: str, is_async: boo
     for worker in workers:
         worker.join(PATIENCE)
         assert worker.exitcode == 0
+
+
+FORK_WITHOUT_HOOKS = """
+import ctypes, json, os, signal, sys, threading, httpx, paxbank
+from paxbank._orders import orders_lock
+
+parent, ids = os.getpid(), []
+
+def respond(request):
+    if not request.content:
+        return httpx.Response(200)
+    ids.append(json.loads(request.content)["id"])
+    if os.getpid() != parent:
+        return httpx.Response(200, json={"outcome": "approved", "id": ids[-1], "amount": 1})
+    return httpx.Response(504, json={"outcome": "unknown", "next_step": "person"})
+
+# No thread may be interrupted, because Python itself would not survive the fork then.
+sys.setswitchinterval(1000)
+bank = paxbank.Client("http://127.0.0.1", transport=httpx.MockTransport(respond))
+bank.pay("A", "B", 1, reference="17")
+holder = threading.Thread(target=orders_lock().acquire)
+holder.start()
+holder.join()
+
+if ctypes.PyDLL(None).fork():
+    os.wait()
+else:
+    signal.alarm(30)
+    print(type(bank.pay("A", "B", 1, reference="17")).__name__, len(ids), len(set(ids)))
+"""
+
+
+def test_a_fork_without_hooks_inherits_the_ids_but_no_thread_and_no_lock() -> None:
+    assert subprocess.check_output([sys.executable, "-c", FORK_WITHOUT_HOOKS], text=True) == "Paid 2 1\n"
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_local_error_is_raised_unless_the_order_is_in_doubt_or_another_address_works(
+    url: str, cluster: Cluster, is_async: bool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    def call(urls: list[str], method: str) -> object:
+        bank = (AsyncClient if is_async else Client)(urls, ca=cluster.ca)
+        result = getattr(bank, method)(sale())
+        return asyncio.run(result) if is_async else result
+
+    def fail(*_: object, **__: object) -> None:
+        raise RecursionError
+
+    monkeypatch.setattr(ssl.SSLContext, "wrap_bio" if is_async else "wrap_socket", fail)
+    with_tls = cluster.settings("north")["url"]
+    with pytest.raises(RecursionError):
+        call([with_tls], "send")
+    assert isinstance(call([with_tls], "give_up"), Unknown)
+    assert isinstance(call([with_tls, url], "send"), Paid)
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_local_error_after_a_lost_attempt_is_unknown(is_async: bool, monkeypatch: pytest.MonkeyPatch) -> None:
+    def lose_payment(request: httpx.Request) -> httpx.Response:
+        if not request.content:
+            return httpx.Response(200)
+        monkeypatch.delattr(httpx, "AsyncClient" if is_async else "Client")
+        raise OSError("connection lost")
+
+    bank: Any = (AsyncClient if is_async else Client)("http://127.0.0.1", transport=httpx.MockTransport(lose_payment))
+    result = asyncio.run(bank.send(sale())) if is_async else bank.send(sale())
+    assert isinstance(result, Unknown) and result.next_step == "person"
 
 
 def test_a_thousand_tasks_pay_after_many_were_cancelled(url: str) -> None:

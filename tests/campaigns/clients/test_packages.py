@@ -109,7 +109,7 @@ def test_commonjs_and_jest_load_the_package(demo: str) -> None:
     Path("app/common.cts").write_text(source)
     run(*TSC, "--module", "commonjs", "--types", "node", "common.cts", cwd="app")
     run("node", "app/common.cjs")
-    jest = ["npx", "jest", "--testRegex", "shop.test.cjs", "--testTimeout", str(1000 * PATIENCE)]
+    jest = ["npx", "jest", "--testRegex", "test.cjs", "--testTimeout", str(1000 * PATIENCE)]
     run(*jest, cwd="app", PAXBANK_URL=demo)
 
 

@@ -15,7 +15,7 @@ from ._limits import GRACE, Limits
 from ._models import Json
 from ._nodes import Nodes
 from ._operations import Request, check_path, segment
-from ._orders import LOCK, Orders, Row
+from ._orders import Orders, Row, orders_lock
 from ._results import Approval, Refused, Result, Unknown, step_of
 
 # Seconds before an attempt with a new id, in which a site that has stalled reads the requests that have piled up.
@@ -55,7 +55,7 @@ class Change(Call):
 
         self.rows: list[Row] = []
         self._sent: list[Row] = []
-        with LOCK:
+        with orders_lock():
             for index, intent in enumerate(intents):
                 order = orders.enter(intent, f"{scope}#{index}" if scope else "")
                 self.rows.append(Row(order, intent, gives_up=gives_up, awaits_settlement=self._settles))
@@ -65,7 +65,7 @@ class Change(Call):
                 self._next_pause = min(FIRST_PAUSE, self.left() / 4)
 
     def close(self) -> None:
-        with LOCK:
+        with orders_lock():
             for row in self.rows:
                 self._orders.leave(row)
 
@@ -88,7 +88,7 @@ class Change(Call):
 
     def begin_attempt(self) -> httpx.Request:
         node = self._route.node
-        with LOCK:
+        with orders_lock():
             # A request gives up either all of its rows or none, so those that must not pay go first.
             self._sent = [row for row in self.rows if self._is_positional or not row.is_final]
             giving_up = [row for row in self._sent if row.must_give_up()]
@@ -126,7 +126,7 @@ class Change(Call):
         if self._kept is None:
             self._drop_kept_error()
 
-        with LOCK:
+        with orders_lock():
             for row, result in zip(self._sent, results, strict=True):
                 row.on_result(result, self._nodes.clock)
             self._plan_retry()
@@ -177,7 +177,7 @@ class Change(Call):
         if is_cut_short:
             self._next_pause = 0
 
-        with LOCK:
+        with orders_lock():
             for row in self._sent:
                 row.on_failure(failure, is_final, is_cut_short)
             self._plan_retry()

@@ -19,6 +19,7 @@ from ._lists import (
     payment_pages,
     payment_query,
 )
+from ._local import LocalError
 from ._models import Account, Balance, Found, Hold, Json, Payment, Totals
 from ._operations import Operations, Request, Wait, build_batch
 from ._results import ChangeResult, PaymentResult, Result, Unknown
@@ -126,6 +127,8 @@ class Client(Operations[PaymentResult, ChangeResult]):
                 self._connections.run(next(steps))
         except StopIteration as end:
             return cast(T, end.value)
+        except LocalError as error:
+            raise error.original from None
         finally:
             steps.close()
 
@@ -230,5 +233,7 @@ class AsyncClient(Operations[Coroutine[Any, Any, PaymentResult], Coroutine[Any, 
                 await self._connections.run(next(steps))
         except StopIteration as end:
             return cast(T, end.value)
+        except LocalError as error:
+            raise error.original from None
         finally:
             steps.close()

@@ -137,7 +137,9 @@ class Config:
 
         ca = settings.get("ca") or os.environ.get("PAXBANK_CA")
         self.transport = settings.get("transport")
-        self._trusted = ssl.create_default_context(cadata=Path(ca).read_text()) if ca else None
+        self._ca = Path(ca).read_text() if ca else None
+        # gevent replaces the class of contexts in a worker, and one of the earlier class cannot wrap gevent's sockets.
+        self._trusted_by_class = {ssl.SSLContext: self._load_authorities()} if ca else {}
         # A forked process can deadlock in OpenSSL if it makes a context, so plain connections share this one.
         self._without_trust = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         self._loading: dict[int, threading.Lock] = {}
@@ -156,12 +158,16 @@ class Config:
         }
 
     def _tls_context(self, scheme: str) -> ssl.SSLContext:
-        """Loads the public authorities when a connection first needs them. Without them, no certificate is trusted."""
+        """Loads the authorities when a connection first needs them. Without them, no certificate is trusted."""
         if scheme == "https" and self.transport is None:
             # Each process has its own lock, because a fork can copy one that is held.
             with self._loading.setdefault(os.getpid(), threading.Lock()), contextlib.suppress(OSError):
-                self._trusted = self._trusted or httpx.create_ssl_context()
-        return self._trusted or self._without_trust
+                if ssl.SSLContext not in self._trusted_by_class:
+                    self._trusted_by_class[ssl.SSLContext] = self._load_authorities()
+        return self._trusted_by_class.get(ssl.SSLContext, self._without_trust)
+
+    def _load_authorities(self) -> ssl.SSLContext:
+        return httpx.create_ssl_context() if self._ca is None else ssl.create_default_context(cadata=self._ca)
 
     def deadline(self, seconds: float | None) -> Deadline:
         """Starts the deadline of a call."""

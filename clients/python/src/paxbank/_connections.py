@@ -16,6 +16,7 @@ import httpx
 
 from ._calls import Call
 from ._config import Config
+from ._local import LocalError, trace_connecting_async
 from ._timers import wait
 from ._worker import Reply, Worker
 
@@ -78,15 +79,14 @@ class Connections:
         try:
             worker = pool.idle[scheme].pop()
         except IndexError:
-            http = httpx.Client(**self._config.http_options(scheme))
-            worker = Worker(http, owns_transport=self._config.transport is None)
+            worker = Worker(self._config)
 
         reply = worker.send(request, call.timeout())
         is_reusable = report(call, reply)
         if reply is None:
             return
         if not is_reusable:
-            worker.reconnect(httpx.Client(**self._config.http_options(scheme)))
+            worker.disconnect()
 
         pool.idle[scheme].append(worker)
         if pool is not self._pool:
@@ -128,7 +128,12 @@ class AsyncPool:
 
     async def _send(self, call: Call, request: httpx.Request) -> None:
         idle = self._idle[request.url.scheme]
-        http = idle.pop() if idle else httpx.AsyncClient(**self._config.http_options(request.url.scheme))
+        if not idle and self._config.transport is None:
+            request.extensions["trace"] = trace_connecting_async
+        try:
+            http = idle.pop() if idle else httpx.AsyncClient(**self._config.http_options(request.url.scheme))
+        except Exception as error:  # noqa: BLE001 - An earlier attempt may be in doubt.
+            return call.on_failure(LocalError(error))
 
         async def exchange() -> Reply:
             try:

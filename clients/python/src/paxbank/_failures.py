@@ -6,6 +6,7 @@ from dataclasses import dataclass
 import httpx
 
 from ._errors import STEPS, AccessError, CertificateError, NextStep, PaxbankError, UnavailableError
+from ._local import LocalError
 
 CONNECT_FAILURES = (httpx.ConnectError, httpx.ConnectTimeout, httpx.PoolTimeout, ssl.SSLCertVerificationError)
 
@@ -46,6 +47,9 @@ def read_error(response: httpx.Response, body: object, expects_outcome: bool) ->
 
 
 def read_exception(error: Exception, node: str) -> Failure:
+    if isinstance(error, LocalError):
+        return Failure(error, drops_address=True)
+
     is_unsent = isinstance(error, CONNECT_FAILURES)
     if is_unsent and is_tls_rejection(error):
         message = f"No trusted TLS connection to {node}: {error}. Check the URL and the CA certificate."

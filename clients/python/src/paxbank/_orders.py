@@ -29,11 +29,25 @@ DOUBTS_MAX = 10_000
 # After so many ids that the site could not use, the node chooses the id. It knows the site's clock and refunds.
 UNUSABLE_IDS_MAX = 3
 
-# Guards all orders. A fork waits for it, so that the child neither inherits it locked nor sees half of an update.
-# It is reentrant, because the garbage collector may close an abandoned call at any time.
-LOCK = threading.RLock()
+LOCKS_BY_PID: dict[int, threading.RLock] = {}
+
+
+def orders_lock() -> threading.RLock:
+    """Returns the lock that guards all orders. Each process has its own, because a fork can copy one that is held.
+
+    The lock is reentrant, because the garbage collector may close an abandoned call at any time.
+    """
+    pid = os.getpid()
+    return LOCKS_BY_PID.get(pid) or LOCKS_BY_PID.setdefault(pid, threading.RLock())
+
+
+# A fork that runs these hooks waits for the lock, so that the child does not see half of an update. uWSGI skips them.
 if hasattr(os, "register_at_fork"):
-    os.register_at_fork(before=LOCK.acquire, after_in_parent=LOCK.release, after_in_child=LOCK.release)
+    os.register_at_fork(
+        before=lambda: orders_lock().acquire(),
+        after_in_parent=lambda: orders_lock().release(),
+        after_in_child=LOCKS_BY_PID.clear,
+    )
 
 
 @dataclass(eq=False)
@@ -287,9 +301,10 @@ class Row:
         if refusal.code != "too_late":
             return False
 
-        # A node that forwards to a stalled home loses an attempt of its own, and then gets the remembered refusal.
+        # A home that is older or has restarted repeats its refusal without saying that a stall has caused it.
         raw = refusal.raw
-        has_funds = (raw["reason"].get("spendable") or 0) >= (raw.get("amount") or 1)
+        least = 1 if self.intent.accepts_less() else raw.get("amount") or 1
+        has_funds = (raw["reason"].get("spendable") or 0) >= least
         if has_funds and raw.get("id_known") and raw.get("next_step"):
             return True
 

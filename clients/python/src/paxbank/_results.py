@@ -125,7 +125,8 @@ def read_result(raw: Json, is_payment: bool) -> Result:
     step = step_of(raw)
     if raw["outcome"] not in ("refused", "not_sent"):
         return Unknown(code=code, message=message, next_step=step, raw=raw)
-    lacks_funds = code == "insufficient_funds" or (code == "cut_off" and reason.get("enough") is False)
+    enough = reason.get("enough")
+    lacks_funds = (code == "insufficient_funds" and enough is not True) or (code == "cut_off" and enough is False)
     ids = reason.get("ids") or ()
     return Refused(
         code=code, message=message, insufficient_funds=lacks_funds, ids=ids, next_step=step, accounts=accounts, raw=raw

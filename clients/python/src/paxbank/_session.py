@@ -16,7 +16,7 @@ from ._lists import M, Page, Pages
 from ._models import Balance, Found, Json, Payment, Totals, TotalsLine, account_of
 from ._nodes import Nodes
 from ._operations import Request, check_reference, segment
-from ._orders import LOCK, Orders, Row
+from ._orders import Orders, Row, orders_lock
 from ._results import Done, PaymentResult, Refused, Result, Unknown
 from ._units import Unit
 
@@ -175,14 +175,14 @@ class Session:
             if found["outcome"] != "approved" or sale["outcome"] != "approved":
                 return
             if intent.is_made_by(found, sale):
-                with LOCK:
+                with orders_lock():
                     return row.on_search(found)
 
         if "cut_short" in matches or any(map(intent.may_be_decided_at, matches.get("not_heard", ()))):
             return
         if row.needs_full_search() and not (yield from self._can_see(intent, end)):
             return
-        with LOCK:
+        with orders_lock():
             row.on_search(None)
 
     def _can_see(self, intent: Intent, end: Deadline) -> Steps[bool]:

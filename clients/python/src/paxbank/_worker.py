@@ -4,6 +4,7 @@ import contextlib
 import contextvars
 import functools
 import ipaddress
+import os
 import queue
 import socket
 import sys
@@ -11,6 +12,9 @@ import threading
 from collections.abc import Callable
 
 import httpx
+
+from ._config import Config
+from ._local import LocalError, trace_connecting
 
 Reply = httpx.Response | Exception
 Job = Callable[[], object]
@@ -20,9 +24,11 @@ ADDRESS_TIMEOUT = 1.5
 
 
 class Worker:
-    def __init__(self, http: httpx.Client, owns_transport: bool) -> None:
-        self._http = http
-        self._owns_transport = owns_transport
+    def __init__(self, config: Config) -> None:
+        self._config = config
+        self._http: httpx.Client | None = None
+        self._owns_transport = config.transport is None
+        self._pid = os.getpid()
         self._jobs: queue.SimpleQueue[Job | None] = queue.SimpleQueue()
         self._replies: queue.SimpleQueue[Reply] = queue.SimpleQueue()
         self._unread: httpx.Response | None = None
@@ -36,10 +42,18 @@ class Worker:
 
     def send(self, request: httpx.Request, timeout: float) -> Reply | None:
         """Returns None after the timeout. The worker must then be dropped, and ends with its exchange."""
+        if self._http is None:
+            try:
+                self._http = httpx.Client(**self._config.http_options(request.url.scheme))
+            except Exception as error:  # noqa: BLE001 - An earlier attempt may be in doubt.
+                return LocalError(error)
+            if self._owns_transport:
+                request.extensions["trace"] = trace_connecting
+
         if self._has_thread():
-            self._jobs.put(functools.partial(contextvars.copy_context().run, self._exchange, request))
+            self._jobs.put(functools.partial(contextvars.copy_context().run, self._exchange, self._http, request))
         else:
-            self._exchange(request)
+            self._exchange(self._http, request)
 
         try:
             return self._replies.get(timeout=timeout)
@@ -49,16 +63,15 @@ class Worker:
             self._end()
             return None
 
-    def reconnect(self, http: httpx.Client) -> None:
-        """Replaces an idle connection that cannot be trusted, and keeps the thread."""
-        if self._owns_transport:
+    def disconnect(self) -> None:
+        """Closes an idle connection, and keeps the thread for the next one."""
+        if self._http and self._owns_transport:
             self._http.close()
-        self._http = http
+        self._http = None
 
     def close(self) -> None:
         """Closes an idle connection, and waits for the end of its thread."""
-        if self._owns_transport:
-            self._http.close()
+        self.disconnect()
         if self._has_thread():
             self._jobs.put(None)
             # The garbage collector can run the application's cleanup in any thread.
@@ -67,7 +80,7 @@ class Worker:
 
     def _end(self) -> None:
         # Closing a socket under a running thread could make it read from the next socket with the same descriptor.
-        if self._owns_transport:
+        if self._http and self._owns_transport:
             self._jobs.put(self._http.close)
         self._jobs.put(None)
 
@@ -75,12 +88,13 @@ class Worker:
 
     def _has_thread(self) -> bool:
         """Returns false after a fork, and while the interpreter exits."""
-        return self._thread.is_alive() and not sys.is_finalizing()
+        # After a fork that skips Python's hooks, as that of uWSGI does, the parent's threads still look alive.
+        return self._pid == os.getpid() and self._thread.is_alive() and not sys.is_finalizing()
 
-    def _exchange(self, request: httpx.Request) -> None:
+    def _exchange(self, http: httpx.Client, request: httpx.Request) -> None:
         reply: Reply
         try:
-            with contextlib.closing(self._open(request)) as response:
+            with contextlib.closing(self._open(http, request)) as response:
                 reply = self._unread = response
                 if not self._is_abandoned:
                     response.read()
@@ -89,18 +103,18 @@ class Worker:
         self._unread = None
         self._replies.put(reply)
 
-    def _open(self, request: httpx.Request) -> httpx.Response:
+    def _open(self, http: httpx.Client, request: httpx.Request) -> httpx.Response:
         # The addresses of a name are tried in turn, each for the whole timeout. So try them all briefly first.
         if is_name(request.url.host):
             timeouts = request.extensions["timeout"]
             timeouts["connect"] = min(timeouts["read"] / 4, ADDRESS_TIMEOUT)
             try:
-                return self._http.send(request, stream=True)
+                return http.send(request, stream=True)
             except httpx.ConnectTimeout:
                 if self._is_abandoned:
                     raise
             timeouts["connect"] = timeouts["read"]
-        return self._http.send(request, stream=True)
+        return http.send(request, stream=True)
 
     def _stop_reading(self) -> None:
         """Interrupts a body that trickles in, which would keep the thread alive."""
