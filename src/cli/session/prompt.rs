@@ -4,7 +4,8 @@
 //! buffer. The prompt therefore empties that buffer after each line, so that the session gets a paste as a whole, and can
 //! run or discard it. The editor has no other way to hand out its buffer than to read further lines, which are not shown.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
+use std::time::Duration;
 
 use rustyline::completion::Completer;
 use rustyline::error::ReadlineError;
@@ -13,6 +14,7 @@ use rustyline::hint::Hinter;
 use rustyline::history::MemHistory;
 use rustyline::validate::Validator;
 use rustyline::{CompletionType, Config, Context, Editor};
+use tokio::time::Instant;
 
 use super::KnownNames;
 use super::history::{HISTORY_MAX, PromptHistory};
@@ -23,6 +25,9 @@ use crate::platform::streams::{limit_input_wait, read_invisibly};
 
 /// Begins each line that is not shown. In an empty line, a pasted Ctrl-D would look like a pause, and drop the buffer.
 const PADDING: &str = " ";
+
+/// No person presses two keys within this time.
+const KEY_INTERVAL_MIN: Duration = Duration::from_millis(10);
 
 type LineEditor = Editor<EditorHooks, MemHistory>;
 
@@ -136,7 +141,12 @@ fn editor(history: &PromptHistory, completion: Completion) -> rustyline::Result<
         .build();
     let remembered = MemHistory::with_config(&config);
     let mut editor = Editor::with_history(config, remembered)?;
-    editor.set_helper(Some(EditorHooks { completion, mode: ReadMode::Typing, line: RefCell::default() }));
+    editor.set_helper(Some(EditorHooks {
+        completion,
+        mode: ReadMode::Typing,
+        line: RefCell::default(),
+        changed_at: Cell::default(),
+    }));
     for line in history.lines() {
         editor.add_history_entry(line.as_str())?;
     }
@@ -172,6 +182,25 @@ struct EditorHooks {
     mode: ReadMode,
     /// The line so far, which the editor does not return if the input ends.
     line: RefCell<Option<String>>,
+    changed_at: Cell<Option<Instant>>,
+}
+
+impl EditorHooks {
+    /// Returns the effect of a tab in the first line, which may be typed or pasted.
+    ///
+    /// A tab that had no effect would join a pasted `1` and `2` to `12`, so it separates words if it completes nothing.
+    /// A number is completed only if it was typed and is unfinished, because `card-1` must not become `card-12` either.
+    fn complete_or_separate(&self, line: &str, at: usize) -> (usize, Vec<String>) {
+        let is_pasted = self.changed_at.get().is_some_and(|then| then.elapsed() < KEY_INTERVAL_MIN);
+        let (start, candidates) = self.completion.candidates(line, at);
+
+        let word = &line[start..at];
+        let is_finished = is_pasted || candidates.iter().any(|candidate| candidate == word);
+        if candidates.is_empty() || is_finished && word.ends_with(|c: char| c.is_ascii_digit()) {
+            return (at, vec![" ".to_owned()]);
+        }
+        (start, candidates)
+    }
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -189,7 +218,7 @@ impl Completer for EditorHooks {
 
     fn complete(&self, line: &str, at: usize, _: &Context<'_>) -> rustyline::Result<(usize, Vec<String>)> {
         Ok(match self.mode {
-            ReadMode::Typing => self.completion.candidates(line, at),
+            ReadMode::Typing => self.complete_or_separate(line, at),
             // A pasted tab separates words.
             ReadMode::Checking | ReadMode::Pasting => (at, vec!["\t".to_owned()]),
         })
@@ -206,6 +235,7 @@ impl Hinter for EditorHooks {
             limit_input_wait(self.mode == ReadMode::Pasting || line != PADDING).ok();
         }
         self.line.replace(Some(line.to_owned()));
+        self.changed_at.set(Some(Instant::now()));
         None
     }
 }

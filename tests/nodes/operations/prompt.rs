@@ -123,6 +123,22 @@ async fn all_lines_of_a_long_unmarked_paste_run_whole_and_in_order() {
 }
 
 #[tokio::test]
+async fn a_tab_completes_words_and_joins_no_numbers() {
+    let bank = Bank::start(Stores::Redb, 10_000).await;
+    let mut shell = Shell::start(&bank, "");
+    for line in ["transfer A B 1\t2", "A B 1\t000", "A B 1\t\t2", "\x1b[200~A B 1\t2\x1b[201~"] {
+        shell.shows(MARKS_ON).await;
+        shell.press(&format!("{line}\rA B 5\r"));
+        shell.shows("1 pasted line was discarded").await;
+    }
+
+    shell.shows(MARKS_ON).await;
+    shell.press("transf\tA B 3\tsett\t\r");
+    shell.shows("A→B 3  ").await;
+    assert_eq!(succeeds(&bank, "balance A").await["available"], 10_000 - 3);
+}
+
+#[tokio::test]
 async fn an_unmarked_paste_ends_at_a_failure_and_never_confirms() {
     let bank = Bank::start(Stores::Redb, 100).await;
     let mut shell = Shell::start(&bank, "");
