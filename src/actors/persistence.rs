@@ -68,7 +68,7 @@ const HEAD_WAIT_MAX: Duration = Duration::from_millis(500);
 /// Time between two checks of the store's owner and location.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Duration after which an unfinished write counts as hung.
+/// Duration after which an unfinished job of the store counts as hung.
 const HUNG_AFTER: Duration = Duration::from_secs(10);
 
 /// The actor that owns the node's store.
@@ -112,7 +112,6 @@ struct NextWrite {
 
 /// The write that the store is doing, or that waits for a retry.
 struct CurrentWrite {
-    began: Instant,
     /// The encoded records.
     plan: Arc<Plan>,
     /// The actors to notify, each with its own number for this write, the *ticket*.
@@ -294,7 +293,7 @@ impl Handler<IsHindered> for PersistenceActor {
     type Result = bool;
 
     fn handle(&mut self, _: IsHindered, _: &mut Context<Self>) -> bool {
-        // No event marks the moment at which a write counts as hung. Update the flag first, so that the node never
+        // No event marks the moment at which a job counts as hung. Update the flag first, so that the node never
         // accepts a payment after it has reported the hang.
         self.publish_health();
         self.why_unwritable().is_some()
@@ -423,9 +422,8 @@ impl PersistenceActor {
         let plan = Arc::new(self.journal.plan(records));
         debug!(number = plan.number, requests = acks.len(), "writing");
 
-        let began = Instant::now();
-        self.health.begin_write(began);
-        self.current_write = Some(CurrentWrite { began, plan, acks, failed_attempts: 0 });
+        self.health.begin_job();
+        self.current_write = Some(CurrentWrite { plan, acks, failed_attempts: 0 });
         self.attempt_write(ctx);
     }
 
@@ -447,7 +445,7 @@ impl PersistenceActor {
     fn finish_write(&mut self, duration: Duration, ctx: &mut Context<Self>) {
         let Some(write) = self.current_write.take() else { return };
         self.last_write.duration = duration;
-        self.health.end_write();
+        self.health.end_job();
         if let Some(counts) = &self.counts {
             counts.record_sync(duration);
         }
@@ -486,7 +484,7 @@ impl PersistenceActor {
         // and the store must not report them as lost.
         request.to = request.to.min(self.journal.head().height);
 
-        self.reads.is_in_progress = true;
+        self.begin_read();
         match reader {
             BlocksReader::Blocks(reply_to) => {
                 let decoded_blocks = self.store.read_blocks(request, bytes_max);
@@ -499,6 +497,17 @@ impl PersistenceActor {
         }
     }
 
+    fn begin_read(&mut self) {
+        self.reads.is_in_progress = true;
+        self.health.begin_job();
+    }
+
+    fn end_read(&mut self) {
+        self.reads.is_in_progress = false;
+        self.health.end_job();
+        self.publish_health();
+    }
+
     /// Sends the result of a read to its reader. A permanent error halts the node, unless the error is about a damaged
     /// block that the node can run without.
     fn reply_when_read<T: 'static>(
@@ -508,7 +517,7 @@ impl PersistenceActor {
         ctx: &mut Context<Self>,
     ) {
         let reply = read.into_actor(self).map(move |result, actor, ctx| {
-            actor.reads.is_in_progress = false;
+            actor.end_read();
 
             if let Err(error) = result.as_ref()
                 && !error.may_be_retried()
@@ -550,18 +559,18 @@ impl PersistenceActor {
     /// Checks that no other process has taken over the store, which would have raised the store's *epoch*. Each write
     /// checks that too, but an idle process would never notice, and would keep reporting an outdated state.
     fn check_ownership(&mut self, ctx: &mut Context<Self>) {
-        // A busy store cannot be checked, but its write may count as hung by now.
+        // A busy store cannot be checked, but its job may count as hung by now.
         if self.current_write.is_some() || self.reads.is_in_progress || self.is_halted {
             return self.publish_health();
         }
 
-        self.reads.is_in_progress = true;
+        self.begin_read();
         let checked = self.store.check_epoch(self.journal.epoch()).into_actor(self);
         ctx.spawn(checked.map(|result, actor, ctx| actor.on_ownership_checked(result, ctx)));
     }
 
     fn on_ownership_checked(&mut self, result: Result<(), StoreError>, ctx: &mut Context<Self>) {
-        self.reads.is_in_progress = false;
+        self.end_read();
 
         match result {
             // The check never overlaps a write, so its success cannot hide a failing write.
@@ -596,16 +605,15 @@ impl PersistenceActor {
         if let Some(message) = self.location.missing.as_ref().or(self.failure.as_ref()) {
             return Some(message.clone());
         }
-        self.is_write_hung()
-            .then(|| cannot_write_message(&format!("no answer for more than {} s", HUNG_AFTER.as_secs())))
+        self.is_hung().then(|| cannot_write_message(&format!("no answer for more than {} s", HUNG_AFTER.as_secs())))
     }
 
-    fn is_write_hung(&self) -> bool {
-        self.current_write.as_ref().is_some_and(|write| write.began.elapsed() >= HUNG_AFTER)
+    fn is_hung(&self) -> bool {
+        self.health.is_busy_for(HUNG_AFTER)
     }
 
     fn publish_health(&self) {
-        self.health.set_down(self.failure.is_some() || self.is_write_hung());
+        self.health.set_down(self.failure.is_some() || self.is_hung());
     }
 
     fn record_failure(&mut self, error: &StoreError) {

@@ -34,6 +34,8 @@ struct Calls {
     reads: Vec<(BlocksRequest, Open<Vec<Arc<Block>>>)>,
     /// The result of [`StoreHost::check_epoch`].
     epoch_error: Option<StoreError>,
+    /// The time that this check takes.
+    epoch_delay: Option<Duration>,
     damaged: DamagedBlocks,
 }
 
@@ -75,7 +77,13 @@ impl StoreHost for Script {
 
     fn check_epoch(&mut self, _: Epoch) -> StoreFuture<()> {
         let epoch_error = self.0.borrow().epoch_error.clone();
-        Box::pin(async move { epoch_error.map_or(Ok(()), Err) })
+        let delay = self.0.borrow().epoch_delay;
+        Box::pin(async move {
+            if let Some(delay) = delay {
+                tokio::time::sleep(delay).await;
+            }
+            epoch_error.map_or(Ok(()), Err)
+        })
     }
 
     fn read_blocks(&mut self, request: BlocksRequest, _: usize) -> StoreFuture<Vec<Arc<Block>>> {

@@ -2,6 +2,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use tokio::time::Instant;
 
@@ -12,16 +13,17 @@ use crate::wire::delays::NOTABLE;
 #[derive(Clone, Default)]
 pub(crate) struct StoreHealth {
     is_down: Arc<AtomicBool>,
-    writes: Arc<Mutex<WriteTimes>>,
+    jobs: Arc<Mutex<JobTimes>>,
 }
 
+/// The times of the store's *jobs*: writes, reads and checks of the owner. Each of them delays the next write.
 #[derive(Default)]
-struct WriteTimes {
+struct JobTimes {
     current_began: Option<Instant>,
     last_slow_ended: Option<Instant>,
 }
 
-impl WriteTimes {
+impl JobTimes {
     fn is_current_slow(&self) -> bool {
         self.current_began.is_some_and(|began| began.elapsed() >= NOTABLE)
     }
@@ -33,25 +35,30 @@ impl StoreHealth {
         self.is_down.load(Ordering::Relaxed)
     }
 
-    /// Returns true if the store is down, or a slow write was in progress at some time since `then`.
+    /// Returns true if the store is down, or a slow job was in progress at some time since `then`.
     pub(crate) fn was_slow_since(&self, then: Instant) -> bool {
-        let writes = locked(&self.writes);
-        self.is_down() || writes.is_current_slow() || writes.last_slow_ended.is_some_and(|ended| ended > then)
+        let jobs = locked(&self.jobs);
+        self.is_down() || jobs.is_current_slow() || jobs.last_slow_ended.is_some_and(|ended| ended > then)
+    }
+
+    /// Returns true if the job in progress has taken at least this long.
+    pub(crate) fn is_busy_for(&self, duration: Duration) -> bool {
+        locked(&self.jobs).current_began.is_some_and(|began| began.elapsed() >= duration)
     }
 
     pub(crate) fn set_down(&self, is_down: bool) {
         self.is_down.store(is_down, Ordering::Relaxed);
     }
 
-    pub(crate) fn begin_write(&self, now: Instant) {
-        locked(&self.writes).current_began = Some(now);
+    pub(crate) fn begin_job(&self) {
+        locked(&self.jobs).current_began = Some(Instant::now());
     }
 
-    pub(crate) fn end_write(&self) {
-        let mut writes = locked(&self.writes);
-        if writes.is_current_slow() {
-            writes.last_slow_ended = Some(Instant::now());
+    pub(crate) fn end_job(&self) {
+        let mut jobs = locked(&self.jobs);
+        if jobs.is_current_slow() {
+            jobs.last_slow_ended = Some(Instant::now());
         }
-        writes.current_began = None;
+        jobs.current_began = None;
     }
 }

@@ -146,3 +146,28 @@ async fn checkpoint_parts_are_written_on_an_idle_node_and_readers_go_first() {
     let streams = |write: &Arc<Write>| write.appends.iter().map(|append| append.stream).collect::<Vec<_>>();
     assert_eq!(fixture.script.writes().iter().map(streams).collect::<Vec<_>>(), vec![vec![Stream::State]; 3]);
 }
+
+#[actix_rt::test]
+async fn reads_and_checks_of_the_owner_count_as_slow_and_as_hung_like_writes() {
+    let mut fixture = Fixture::start();
+    let health = StoreHealth::default();
+    let script = Script::default();
+    let journal = fixture.node.recover().journal;
+    let actor = PersistenceActor::new(Box::new(script.clone()), journal, fixture.recorder.recipient(), TIMING);
+    fixture.persistence = actor.with_health(health.clone()).start();
+
+    let began = Instant::now();
+    let _reply = fixture.read(1);
+    fixture.recorder.advance(HUNG_AFTER + 2 * CHECK_INTERVAL).await;
+    assert!(health.is_down());
+    script.end_read(Ok(chain(1)));
+    fixture.recorder.expect_nothing().await;
+    assert!(!health.is_down() && health.was_slow_since(began));
+
+    for delay in [None, Some(CHECK_INTERVAL / 2)] {
+        let began = Instant::now();
+        script.0.borrow_mut().epoch_delay = delay;
+        fixture.recorder.advance(2 * CHECK_INTERVAL).await;
+        assert_eq!(health.was_slow_since(began), delay.is_some());
+    }
+}
