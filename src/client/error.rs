@@ -7,9 +7,6 @@ use crate::ledger::{Approval, Reason};
 use crate::types::{Hash, NodeId, TransferId};
 use crate::wire::client::{Failure, FailureCode};
 
-/// The words after an id in the message for one from the future. Released client packages search for them.
-pub(in crate::client) const ID_AHEAD: &str = "is more than a minute ahead";
-
 /// A site's decision about a request. To handle an order, match on [`Receipt::result`](super::Receipt::result) instead.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Outcome {
@@ -141,7 +138,8 @@ impl ClientError {
 
     /// Returns true if the home has not accepted the request because of the future time in its id.
     pub(crate) fn is_id_ahead(&self) -> bool {
-        matches!(self, Self::NotReady(error) if error.to_string().contains(ID_AHEAD))
+        let Self::NotReady(error) = self else { return false };
+        matches!(&**error, NodeError::Failed { failure, .. } if failure.says_id_ahead())
     }
 
     /// Returns the error of the node that was asked last.

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::client::{Condition, Failure, State, Status};
 use crate::types::text;
-use crate::types::{AccountId, Height, NodeId, nodes_text};
+use crate::types::{AccountId, Height, NodeId, TransferId, nodes_text};
 
 /// A drain has ended, and has left money at the site (V8).
 pub(crate) const UNDRAINED: &str = "accounts that keep money here, because it is held or no other site can take it";
@@ -28,6 +28,15 @@ pub(crate) const NOT_REPEATED: &str = "approvals of the lost bank are missing";
 /// The failure of a search for an id that the node has not found, and that may still be repeated (R19).
 pub(crate) const MAY_BE_LOST: &str =
     "a store that was lost may have approved this id, and that approval may still be repeated";
+
+/// Returns the failure for an id from the future. `is_first` is true if the id was never sent before.
+///
+/// Released client packages search for the id, followed by "is more than a minute ahead".
+pub(crate) fn id_ahead_message(id: TransferId, is_first: bool) -> String {
+    // If the id was sent before, perhaps by another process, the order may have been executed.
+    let advice = if is_first { ", and generate a new id" } else { "" };
+    format!("The id {id} is more than a minute ahead of this node's clock. Synchronize the clocks (NTP){advice}.")
+}
 
 /// The beginning of the text with which a restored bank refuses a node of the lost one. A shop that stops because of
 /// that refusal gives it as its reason (B8).
@@ -169,5 +178,11 @@ impl Failure {
     /// Returns true for [`MAY_BE_LOST`]. Released programs build and match a failure, so it has no other field for that.
     pub(crate) fn says_may_be_lost(&self) -> bool {
         self.message == MAY_BE_LOST
+    }
+
+    /// Returns true for a whole [`id_ahead_message`], whatever its wording. A text that only quotes one does not count.
+    pub(crate) fn says_id_ahead(&self) -> bool {
+        let mut ids = self.message.split(|c: char| !c.is_ascii_alphanumeric()).filter_map(|word| word.parse().ok());
+        ids.any(|id| [true, false].into_iter().any(|is_first| self.message == id_ahead_message(id, is_first)))
     }
 }

@@ -8,9 +8,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::{ClientOrder, RequestQueue};
-use crate::client::error::ID_AHEAD;
 use crate::client::{ClientError, millis};
 use crate::wire::client::{CallBody, ReplyBody, State};
+use crate::wire::remarks::id_ahead_message;
 
 /// Time limit for reading the clock of a home.
 const CLOCK_WITHIN: Duration = Duration::from_secs(1);
@@ -74,9 +74,6 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
 
     /// Returns the error for an order whose id is too far ahead. `is_first` is true if the id was never sent before.
     fn clock_error(&self, index: usize, is_first: bool) -> ClientError {
-        let id = self.orders[index].id();
-        // If the id was sent before, perhaps by another process, the order may have been executed.
-        let advice = if is_first { ", and generate a new id" } else { "" };
-        self.not_ready(&format!("The id {id} {ID_AHEAD} of this node's clock. Synchronize the clocks (NTP){advice}."))
+        self.not_ready(&id_ahead_message(self.orders[index].id(), is_first))
     }
 }

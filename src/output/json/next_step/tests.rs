@@ -11,6 +11,7 @@ use crate::ledger::{Approval, Cause, Reason, SiteError};
 use crate::output::json::ReasonJson;
 use crate::types::{AccountId, Amount, Hasher, Height, NodeId, Seq};
 use crate::wire::client::Failure;
+use crate::wire::remarks::id_ahead_message;
 
 const CODES_PAGE: &str = include_str!("../../../../docs/reference/codes.md");
 const PAYMENTS_PAGE: &str = include_str!("../../../../docs/guides/payments.md");
@@ -55,7 +56,7 @@ fn other_codes() -> Vec<Code<'static>> {
         NodeError::Broken { node: node(), why: String::new() },
         NodeError::Garbled { node: node(), why: String::new() },
     ];
-    let ahead = Failure { code: NotReady, message: "The id is more than a minute ahead.".into() };
+    let ahead = Failure { code: NotReady, message: id_ahead_message(7.into(), true) };
     let order_errors = [
         ClientError::NoNode(node_errors[0].clone().into()).into(),
         ClientError::NotReady(NodeError::Failed { node: node(), failure: ahead }.into()).into(),
@@ -163,4 +164,15 @@ fn a_group_has_the_most_cautious_step_of_the_rows_that_caused_its_result() {
     assert_eq!(steps([Refusal::Together, Refusal::Expired]), [NewId; 2]);
     assert_eq!(steps([Refusal::Expired, Refusal::Cancelled]), [Final; 2]);
     assert_eq!(steps([Refusal::Together, Refusal::Together]), [Final; 2]);
+}
+
+#[test]
+fn r22_a_failure_that_only_quotes_the_message_about_a_future_id_keeps_its_id() {
+    let step = |message| {
+        let failure = Failure { code: FailureCode::NotReady, message };
+        Code::from(&ClientError::NotReady(NodeError::Failed { node: node(), failure }.into())).step()
+    };
+
+    let ahead = id_ahead_message(7.into(), false);
+    assert_eq!([format!("The node reports: {ahead}"), ahead].map(step), [NextStep::Repeat, NextStep::NewId]);
 }
