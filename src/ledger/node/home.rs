@@ -121,7 +121,7 @@ use paying::pending::PendingOrders;
 pub use paying::tracing::Tracing;
 use references::{Claims, References};
 use repeating::Repetitions;
-use schedules::Agenda;
+use schedules::{Agenda, StoppedRenewals};
 use settling::NextBlock;
 use settling::saving::Checkpoints;
 pub use settling::saving::Progress;
@@ -271,6 +271,7 @@ impl Home {
         self.forwarding.note_all_replaced(&self.local);
         self.claims.adopt(&self.local);
         self.local.rebuild_schedules();
+        self.agenda.await_sites(StoppedRenewals::at_start(&self.local, || self.pending.allocate_number()));
         self.agenda.note_all(&self.local);
     }
 

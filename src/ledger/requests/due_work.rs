@@ -32,6 +32,24 @@ pub struct DueWork {
     /// The sites that delay sweeps, because they may have renewed an expired account while they were offline (G3).
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub sweeps_wait_for: BTreeSet<NodeId>,
+    /// The periods in which this shop may have renewed accounts of any home for too short a time (E8).
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) lags: Vec<ClockLag>,
+}
+
+/// A period in which a shop has dated its entries more than a day too early (D7).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct ClockLag {
+    /// The first of the wrong times.
+    pub(crate) from_ms: u64,
+    /// The first time after them.
+    pub(crate) to_ms: u64,
+    pub(crate) by_ms: u64,
+}
+
+impl ClockLag {
+    /// The number of lags that a shop remembers.
+    pub(crate) const KEPT_MAX: usize = 8;
 }
 
 impl DueWork {

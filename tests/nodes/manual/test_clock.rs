@@ -75,6 +75,17 @@ async fn without_a_quorum_only_the_time_moves() {
 }
 
 #[tokio::test]
+async fn a_sweep_that_has_waited_for_a_site_is_made_right_after_it_is_back() {
+    let setup = "open rest@A; expiry --for 'gift-*' --after 30d --renew --rest-to rest@A; \
+        transfer A gift-7@A 50 --open --wait settled; partition C";
+    let script = "advance 40d; heal; advance 0s; balance rest@A";
+    let [offline, _, healed, rest] = &results_after(setup, script).await[..] else { panic!() };
+
+    assert_eq!(offline["blocked"][0]["code"], "site_not_heard");
+    assert_eq!((&healed["blocked"], &rest["settled"]), (&json!([]), &json!(50)));
+}
+
+#[tokio::test]
 async fn a_site_without_a_vote_follows_the_jump_at_once() {
     let setup = "open plan@C; refill plan@C --to 10 --from C --every day; members voters A --deadline 30s; \
         transfer plan@C B 4 --wait settled --deadline 30s";

@@ -1,7 +1,10 @@
 //! Finds the sweeps, expiry dates and refills that a wrong clock or a long outage has harmed (E8). Changes nothing.
 //!
-//! A *sweep* pays the money of an expired account to the `rest_to` account of its expiry rule. The search has two
-//! sources: the accounts that the homes report in their statuses, and the sweeps that are dated in the future.
+//! A *sweep* pays the money of an expired account to the `rest_to` account of its expiry rule. The search has three
+//! sources: the accounts that the homes report in their statuses, the top-ups of shops whose clocks were behind, and
+//! the sweeps that are dated in the future.
+
+mod renewals;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -42,12 +45,18 @@ pub(in crate::cli::commands) enum Harm {
     BadDebt { part: AccountId, amount: Amount },
 }
 
-/// The number of sweeps to read from one list of payments.
+/// The number of sweeps or other payments to read from one list.
 #[derive(Clone, Copy)]
 pub(in crate::cli::commands) enum SweepLimit {
     All,
     /// Stop after the page that reaches this number.
     About(usize),
+}
+
+impl SweepLimit {
+    fn is_reached_by(self, count: usize) -> bool {
+        matches!(self, Self::About(limit) if count >= limit)
+    }
 }
 
 /// A search for harmed accounts.
@@ -76,8 +85,12 @@ impl<'a> Search<'a> {
 
     /// Returns the findings in an order in which they can be repaired.
     pub(in crate::cli::commands) async fn find(&self, limit: SweepLimit) -> Result<Vec<Finding>, ClientError> {
-        let examined = iter(self.reported_accounts()).map(|(account, why)| self.examine(account, why));
-        let reported: Vec<_> = examined.buffered(READS_IN_FLIGHT).try_concat().await?;
+        // A shop also reports its own cards among these, but without the day of the top-up.
+        let mut reported = self.short_renewals(limit).await?;
+        let renewed: BTreeSet<_> = reported.iter().map(|finding| finding.account).collect();
+        let others = self.reported_accounts().filter(|(account, _)| !renewed.contains(account));
+        let examined = iter(others).map(|(account, why)| self.examine(account, why));
+        reported.extend(examined.buffered(READS_IN_FLIGHT).try_concat().await?);
 
         let sweep_payees: BTreeSet<_> = self.rules.iter().map(|rule| rule.rest_to).collect();
         let mut unreported = Vec::new();
@@ -164,8 +177,7 @@ impl<'a> Search<'a> {
             let page = self.client.list_payments(&query, self.within).await?.told;
             sweeps.extend(page.payments.iter().filter_map(|payment| Some((payment.from, Sweep::left_of(payment)?))));
 
-            let has_enough = matches!(limit, SweepLimit::About(count) if sweeps.len() >= count);
-            if has_enough || page.next.is_none() {
+            if limit.is_reached_by(sweeps.len()) || page.next.is_none() {
                 return Ok(sweeps);
             }
             query.before = page.next;

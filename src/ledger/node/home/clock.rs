@@ -20,7 +20,7 @@ use self::shop_time::ShopTime;
 use super::LocalBank;
 use super::limited::LimitedSites;
 use crate::ledger::ignored_in_eq::IgnoredInEq;
-use crate::ledger::{Deadline, Memory};
+use crate::ledger::{ClockLag, Deadline, Memory};
 use crate::types::{AccountId, NodeId, TransferId};
 
 /// How far a new id may be ahead of the home's clock.
@@ -236,6 +236,10 @@ impl Clock {
     /// Like [`Self::lag_ms`], for the time of an entry.
     pub(super) fn lag_of_entry_ms(&self, time_ms: u64) -> u64 {
         self.shop_time.as_ref().map_or(0, |time| time.lag_of_entry_ms(time_ms))
+    }
+
+    pub(super) fn long_lags(&self) -> Vec<ClockLag> {
+        self.shop_time.as_ref().map(ShopTime::long_lags).unwrap_or_default()
     }
 
     pub(super) fn saved_time(&self) -> Option<SavedTime> {

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use super::advances::DebtCover;
 use super::own_entry::OwnEntry;
 use super::parts::FundsSearch;
-use super::schedules::{Chore, ChoreJudge, EarlySales, NextStep, Timing};
+use super::schedules::{Chore, ChoreJudge, EarlySales, LoadsEnd, NextStep, Timing};
 use super::{Home, Step, successors};
 use crate::ledger::chain::accounts::Place;
 use crate::ledger::{AccountOrder, Deadline, Details, DueMark, DueWork, Operation, Request, Schedule};
@@ -50,6 +50,9 @@ impl Home {
             // The review comes first, because it can add chores that are due at once.
             self.agenda.review(Timing { local: &self.local, clock: &self.clock, voters_ms });
             self.do_due_chores(step, voters_ms);
+            if self.agenda.begin_hearing(&self.links, now) {
+                self.collect_for_agenda(step, voters_ms);
+            }
         }
 
         self.agenda.end_turn(now, self.bank_ms(), working_ms.is_some(), self.links.unheard());
@@ -127,13 +130,11 @@ impl Home {
         // agenda until a collection ends (F4).
         let needs_collection = match next {
             NextStep::Sweep(_) | NextStep::Refill(_) => clearance.is_none(),
-            NextStep::HearSites { since_ms, .. } => self.can_hear_more_sites(since_ms, due_ms),
+            NextStep::HearSites { since, .. } => self.can_hear_more_sites(since, due_ms),
             _ => clearance.is_none() && has_fetched,
         };
         if needs_collection {
-            self.agenda.await_collection(self.pending.allocate_number(), voters_ms);
-            step.settle = true;
-            step.settle_all = true;
+            self.collect_for_agenda(step, voters_ms);
             return false;
         }
 
@@ -151,7 +152,7 @@ impl Home {
             NextStep::Later(due_ms) => self.agenda.add(due_ms, chore),
             NextStep::Hindered(why) => self.agenda.postpone_failed(&self.local, chore, why, has_fetched, voters_ms),
             NextStep::HearSites { again_ms: Some(again_ms), .. } => self.agenda.add(again_ms, chore),
-            NextStep::HearSites { since_ms, again_ms: None } => self.agenda.postpone_for_sites(at, since_ms, voters_ms),
+            NextStep::HearSites { since, again_ms: None } => self.agenda.postpone_for_sites(at, since, voters_ms),
             NextStep::Fetch { payer, amount } => {
                 self.search_funds(step, FundsSearch::for_amount(&self.local, payer, amount, self.clock.id_of_now()));
                 self.agenda.await_funds(chore, voters_ms);
@@ -168,11 +169,17 @@ impl Home {
         true
     }
 
-    /// Returns true if a site that is not heard since `since_ms` is connected, and no collection has tried to hear it
+    fn collect_for_agenda(&mut self, step: &mut Step, voters_ms: u64) {
+        self.agenda.await_collection(self.pending.allocate_number(), voters_ms);
+        step.settle = true;
+        step.settle_all = true;
+    }
+
+    /// Returns true if a site that is not heard `since` that time is connected, and no collection has tried to hear it
     /// since the chore became due.
-    fn can_hear_more_sites(&self, since_ms: u64, due_ms: u64) -> bool {
-        let has_tried = self.agenda.clearance_for(since_ms.max(due_ms), self.clock.now()).is_some();
-        let mut missing = self.agenda.heard_sites().missing(&self.local, since_ms);
+    fn can_hear_more_sites(&self, since: LoadsEnd, due_ms: u64) -> bool {
+        let has_tried = self.agenda.clearance_for(since.ms.max(due_ms), self.clock.now()).is_some();
+        let mut missing = self.agenda.missing_sites(&self.local, since);
         !has_tried && missing.any(|site| !self.links.unheard().contains(&site))
     }
 
@@ -261,6 +268,6 @@ impl Home {
 
     /// Returns the sweeps and refills of this home that are due.
     pub fn due_work(&self) -> DueWork {
-        self.agenda.due_work(&self.local, self.clock.now(), self.bank_ms())
+        DueWork { lags: self.clock.long_lags(), ..self.agenda.due_work(&self.local, self.clock.now(), self.bank_ms()) }
     }
 }

@@ -6,6 +6,7 @@
 //! - `chores.rs` decides on the sweep or the refill of one account.
 //! - `renewals.rs` moves the end of an account with each top-up (G1, G2, G4).
 //! - `heard_sites.rs` knows the sites that may have such a top-up in their logs (G3).
+//! - `stopped_renewals.rs` knows those that may not have heard that a rule has stopped renewing (G5).
 //! - `early_sales.rs` counts the sales that come before a refill that is due.
 //! - `mistimed.rs` finds the accounts that wrong clocks have affected.
 //! - `hindered.rs` reports the accounts whose sweep or refill fails.
@@ -17,16 +18,18 @@ mod heard_sites;
 mod hindered;
 mod mistimed;
 mod renewals;
+mod stopped_renewals;
 
 use super::{LocalBank, TransferAccounts};
 use crate::ledger::refusal::Refusal;
 use crate::ledger::{AccountOrder, Action, Details, End, Grounds, Operation, Request, Schedule};
 use crate::types::AccountId;
-pub(super) use agenda::{Agenda, Chore};
+pub(super) use agenda::{Agenda, Chore, LoadsEnd};
 pub(super) use chores::{ChoreJudge, NextStep};
 pub(super) use early_sales::EarlySales;
 pub(super) use mistimed::Timing;
 pub(super) use renewals::{is_possible_renewal, with_renewal};
+pub(super) use stopped_renewals::StoppedRenewals;
 
 /// Returns the grounds against a payment or a hold at `time_ms`, if one of its accounts has expired (E3).
 pub(super) fn grounds_if_expired(

@@ -55,7 +55,8 @@ impl Home {
     pub(crate) fn due_progress(&self, since_ms: u64) -> DueProgress {
         let can_settle = self.is_deciding() && !self.links.is_cut_off(&self.local);
         let ends_holds = self.next_hold_end().is_some_and(|end| end <= self.clock.now());
-        let has_chores = can_settle && !self.is_draining() && self.agenda.has_untried(since_ms, self.bank_ms());
+        let is_unfinished = self.agenda.awaits_collection() || self.agenda.has_untried(since_ms, self.bank_ms());
+        let has_chores = can_settle && !self.is_draining() && is_unfinished;
 
         DueProgress {
             can_settle,

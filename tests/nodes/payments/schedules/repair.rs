@@ -124,6 +124,42 @@ async fn e8_a_card_that_was_sold_while_the_clocks_were_reset_gets_its_term_from_
 }
 
 #[tokio::test]
+async fn e8_only_the_cards_that_a_shop_has_renewed_with_a_slow_clock_get_their_missing_days() {
+    let Some((mut bank, clocks)) = Clocks::start().await else { return };
+    let rule = "expiry --for gift-* --after 90d --renew --rest-to rest@A";
+    run_all(&bank, &["open rest@A", rule, "members voters A --deadline 60s"]).await;
+    for card in ["gift-1@A", "gift-2@C", "gift-3@A", "gift-4@A"] {
+        run_all(&bank, &[&format!("open {card} --deadline 60s")]).await;
+    }
+    bank.settled().await;
+
+    // The shop starts offline, and its clock misses two weeks. Head office renews a card while both clocks agree.
+    bank.kill("C").await;
+    bank.set_around("C", Way::Cut);
+    bank.places.insert("C", Place::default());
+    bank.run("C").await;
+    bank.ready("C").await;
+    for top_up in ["C gift-1@A", "C gift-2@C", "A gift-3@A", "C gift-4@A"] {
+        run_all(&bank, &[&format!("transfer {top_up} 10")]).await;
+    }
+
+    // A running voter could still greet the shop with its time from before the jump.
+    bank.kill("A").await;
+    clocks.set("+14d");
+    bank.run("A").await;
+    bank.ready("A").await;
+    bank.set_around("C", Way::Open);
+    until(&bank, "balance gift-4@A", |balance| balance["settled"] == 10).await;
+    run_all(&bank, &[&format!("expire gift-4@A --on {}", day(30))]).await;
+
+    assert_eq!(repair(&bank, &["counted from a wrong date: 2"]).await, json!([2, 0]));
+    for (card, is_extended) in [("gift-1@A", true), ("gift-2@C", true), ("gift-3@A", false), ("gift-4@A", false)] {
+        let balance = succeeds(&bank, &format!("balance {card}")).await;
+        assert_eq!(balance["expires"].as_str() > Some(&day(104)), is_extended, "{balance}");
+    }
+}
+
+#[tokio::test]
 async fn e8_an_advance_to_a_swept_card_is_paid_out_of_the_sweep_and_the_rest_is_written_off() {
     let mut bank = Bank::prepared(Stores::Redb, 1_000).await;
     for name in ["A", "B"] {

@@ -1,5 +1,5 @@
 //! Top-ups renew cards at sites that are offline, are limited, or lose their stores, and in a bank that is restored
-//! (G1 to G4). No card that was loaded in time is swept, and every other one is.
+//! (G1 to G5). No card that was loaded in time is swept, and every other one is.
 
 use paxos_banking::ledger::{Change, Removal, Term};
 use paxos_banking::node::simulated::restore::restored_chain;
@@ -27,9 +27,13 @@ struct Cards {
 impl ChainOfShops {
     /// Sets the rule at a voter that is online.
     async fn set_term(&mut self, voter: NodeId, days: u16) {
+        self.set_rule(voter, days, true).await;
+    }
+
+    async fn set_rule(&mut self, voter: NodeId, days: u16, renew: bool) {
         let mut rule = gift_rule();
         rule.after = Some(Term::new(days, Period::Day));
-        rule.renew = true;
+        rule.renew = renew;
         self.shops.0.node(voter).unwrap().propose(Change::Expiry(rule.clone()), WITHIN).await.unwrap();
         sleep(Duration::from_secs(1)).await;
         assert_eq!(self.shops.0.record.borrow().chain.tip().expiry_rules(), [rule]);
@@ -84,7 +88,8 @@ impl ChainOfShops {
 
 /// The episodes.
 impl ChainOfShops {
-    /// G2 to G4: a load at an offline site counts, even if a site crashes and the term is shortened meanwhile.
+    /// G2 to G5: a load at an offline site counts, even if a site crashes, and the rule gets a shorter term or stops
+    /// renewing meanwhile.
     async fn load_offline(&mut self) {
         let site = self.dice.pick(&[sites()[2], shop()]);
         let home = self.any_site_but(site);
@@ -93,7 +98,8 @@ impl ChainOfShops {
         sleep_until_ms(cards.end_ms - 1_000 - self.dice.below(5_000)).await;
         assert!(self.pays(AccountId::of_node(site), cards.loaded, LOAD).await);
 
-        self.set_term(sites()[0], 1).await;
+        let renew = self.dice.pick(&[true, false]);
+        self.set_rule(sites()[0], 1, renew).await;
         let crashed = self.dice.pick(&[home, site]);
         self.shops.0.kill(crashed).await;
         self.shops.0.revive(crashed).await;

@@ -7,7 +7,8 @@ use std::ops::RangeInclusive;
 
 use serde::{Deserialize, Serialize};
 
-use crate::ledger::{Deadline, Guesses};
+use crate::ledger::entries::calendar::DAY_MS;
+use crate::ledger::{ClockLag, Deadline, Guesses};
 
 /// The largest difference at which two clocks count as equal, in milliseconds. A voter's time is up to a second old
 /// when it is sent, and the network adds its delay.
@@ -18,9 +19,6 @@ const AGREEMENT_MS: u64 = 3_600_000;
 
 /// The time by which a new id may be older than its entry, in milliseconds.
 const ID_AGE_MS: u64 = 10_000;
-
-/// The number of remembered lags.
-const LAGS_MAX: usize = 8;
 
 /// A guess that has turned out to be behind the voters' time.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -108,7 +106,7 @@ impl ShopTime {
         {
             self.lags
                 .insert(0, Lag { dated_ms: first_ms.saturating_sub(ID_AGE_MS)..=own_ms, by_ms: median_ms - own_ms });
-            self.lags.truncate(LAGS_MAX);
+            self.lags.truncate(ClockLag::KEPT_MAX);
         }
     }
 
@@ -122,6 +120,16 @@ impl ShopTime {
         let has_dated =
             |lag: &&Lag| lag.dated_ms.contains(&time_ms) && lag.dated_ms.contains(&time_ms.saturating_sub(ID_AGE_MS));
         self.lags.iter().find(has_dated).map_or(0, |lag| lag.by_ms)
+    }
+
+    /// Returns the times of entries that were more than a day behind.
+    pub(super) fn long_lags(&self) -> Vec<ClockLag> {
+        let of_entries = |lag: &Lag| ClockLag {
+            from_ms: lag.dated_ms.start().saturating_add(ID_AGE_MS),
+            to_ms: lag.dated_ms.end().saturating_add(1),
+            by_ms: lag.by_ms,
+        };
+        self.lags.iter().filter(|lag| lag.by_ms > DAY_MS).map(of_entries).collect()
     }
 
     /// Records that an entry has got this time.
@@ -148,7 +156,6 @@ mod tests {
     use super::*;
 
     const NOW_MS: u64 = 1_800_000_000_000;
-    const DAY_MS: u64 = 24 * 3_600_000;
 
     fn after_a_start(floor_ms: u64) -> ShopTime {
         let mut time = ShopTime::default();

@@ -13,10 +13,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::early_sales::LEAD_MAX_MS;
 use super::heard_sites::{CLOCK_ERROR_MAX_MS, HeardSites};
 use super::hindered::Hindered;
-use super::{EarlySales, Timing};
+use super::{EarlySales, StoppedRenewals, Timing};
 use crate::ledger::chain::accounts::Place;
 use crate::ledger::chain::bank::schedules::{EndRecord, ScheduleEvent};
-use crate::ledger::node::home::{ArrivalNumber, LocalBank, successors};
+use crate::ledger::node::home::{ArrivalNumber, Links, LocalBank, successors};
 use crate::ledger::{Action, Block, Change, Deadline, DueWork, End, LEVEL_WITH_RENEWALS, OverdueReason, Schedule};
 use crate::types::{AccountId, Amount, NodeId};
 
@@ -53,14 +53,22 @@ pub(in crate::ledger::node::home) enum Chore {
 pub(in crate::ledger::node::home) struct SweepTimes {
     /// The end of the grace period.
     pub(super) due_ms: u64,
-    /// If loads renew the account, the time after which no site accepts one. All sites must be heard since (G3).
-    pub(super) loads_end_ms: Option<u64>,
+    /// `None` if no site can have renewed the account.
+    pub(super) loads_end: Option<LoadsEnd>,
+}
+
+/// The time after which no site accepts a load of an account. The sites that renew it must be heard since (G3).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub(in crate::ledger::node::home) struct LoadsEnd {
+    pub(in crate::ledger::node::home) ms: u64,
+    /// False if only the sites that follow an earlier rule renew the account (G5).
+    pub(super) is_for_all_sites: bool,
 }
 
 impl SweepTimes {
     /// Returns when the home first looks at the account.
     pub(super) fn first_ms(self) -> u64 {
-        self.loads_end_ms.unwrap_or(self.due_ms)
+        self.loads_end.map_or(self.due_ms, |end| end.ms)
     }
 }
 
@@ -90,6 +98,7 @@ pub(in crate::ledger::node::home) struct Agenda {
     late_ends: BTreeMap<Place, u64>,
     hindered: Hindered,
     heard_sites: HeardSites,
+    stopped_renewals: StoppedRenewals,
     /// The time of the last failed attempt of each refill that is still due.
     failed_refills: BTreeMap<Place, u64>,
     early_sales: EarlySales,
@@ -153,7 +162,7 @@ impl Agenda {
             self.note_all(local);
         }
 
-        if local.bank.expiry_rules().iter().any(|rule| rule.renew) {
+        if local.bank.expiry_rules().iter().any(|rule| rule.renew) || !self.stopped_renewals.unheard().is_empty() {
             self.heard_sites.note_block(block, now_ms);
         }
 
@@ -242,8 +251,25 @@ impl Agenda {
         &self.early_sales
     }
 
-    pub(in crate::ledger::node::home) fn heard_sites(&self) -> &HeardSites {
-        &self.heard_sites
+    /// Returns the sites that may have an unsettled renewal from before this end.
+    pub(in crate::ledger::node::home) fn missing_sites(
+        &self,
+        local: &LocalBank,
+        end: LoadsEnd,
+    ) -> impl Iterator<Item = NodeId> {
+        let may_renew = move |site: &NodeId| end.is_for_all_sites || self.stopped_renewals.unheard().contains(site);
+        self.heard_sites.missing(local, end.ms).filter(may_renew)
+    }
+
+    /// Lets sweeps wait for the sites that may still follow a rule that renewed (G5).
+    pub(in crate::ledger::node::home) fn await_sites(&mut self, stopped: StoppedRenewals) {
+        self.stopped_renewals = stopped;
+        self.next_turn_ms = 0;
+    }
+
+    /// Returns true if it is time for a collection that hears those sites.
+    pub(in crate::ledger::node::home) fn begin_hearing(&mut self, links: &Links, now: Deadline) -> bool {
+        !self.awaits_collection() && self.stopped_renewals.begin_attempt(links, now.0)
     }
 
     /// Adds an account whose state, end or refill has changed.
@@ -287,8 +313,10 @@ impl Agenda {
         let ended_ms = set_ms.fold(end.ms()?, u64::max);
 
         // A site whose clock is behind accepts loads for a little longer.
-        let loads_end_ms = ended_ms.saturating_add(CLOCK_ERROR_MAX_MS.min(grace_ms / 10));
-        Some(SweepTimes { due_ms: ended_ms.saturating_add(grace_ms), loads_end_ms: rule.renew.then_some(loads_end_ms) })
+        let ms = ended_ms.saturating_add(CLOCK_ERROR_MAX_MS.min(grace_ms / 10));
+        let may_be_renewed = rule.renew || self.stopped_renewals.affect(&local.bank, account);
+        let loads_end = may_be_renewed.then_some(LoadsEnd { ms, is_for_all_sites: rule.renew });
+        Some(SweepTimes { due_ms: ended_ms.saturating_add(grace_ms), loads_end })
     }
 
     /// Adds a chore.
@@ -348,9 +376,9 @@ impl Agenda {
         self.add(voters_ms.saturating_add(pause_ms + self.hindered.len() as u64), chore);
     }
 
-    /// Postpones a sweep that is due, because some sites are not heard since `since_ms` (G3).
-    pub(in crate::ledger::node::home) fn postpone_for_sites(&mut self, at: Place, since_ms: u64, voters_ms: u64) {
-        self.hindered.insert_awaiting_sites(at, since_ms);
+    /// Postpones a sweep that is due, because some sites are not heard since the loads have ended (G3).
+    pub(in crate::ledger::node::home) fn postpone_for_sites(&mut self, at: Place, since: LoadsEnd, voters_ms: u64) {
+        self.hindered.insert_awaiting_sites(at, since);
         self.add(voters_ms.saturating_add(RETRY_MS + self.hindered.len() as u64), Chore::Sweep(at));
     }
 
@@ -399,6 +427,8 @@ impl Agenda {
         began: ArrivalNumber,
         not_heard: &BTreeSet<NodeId>,
     ) {
+        self.stopped_renewals.note_collection(began, not_heard);
+
         let now = timing.clock.now();
         if let Some((_, up_to_ms)) = self.awaited.take_if(|(number, _)| *number <= began) {
             let until = Deadline(now.0.saturating_add(CLEARED_FOR_MS));
@@ -430,12 +460,12 @@ impl Agenda {
 
     /// Returns the work that is due at `voters_ms`.
     pub(in crate::ledger::node::home) fn due_work(&self, local: &LocalBank, now: Deadline, voters_ms: u64) -> DueWork {
-        let awaited = self.hindered.sites_awaited_since_ms().map(|since_ms| self.heard_sites.missing(local, since_ms));
+        let awaited = self.hindered.sites_awaited_since().flat_map(|end| self.missing_sites(local, end));
         DueWork {
             waiting: self.by_time.range(..=voters_ms).map(|(_, chores)| chores.len() as u64).sum(),
             late_ms: self.stalled_since.map_or(0, |since| now.0.saturating_sub(since.0)),
             not_heard: self.missed_sites.clone(),
-            sweeps_wait_for: awaited.into_iter().flatten().collect(),
+            sweeps_wait_for: awaited.collect(),
             ..self.hindered.report(local)
         }
     }
@@ -449,6 +479,11 @@ impl Agenda {
     }
 
     pub(in crate::ledger::node::home) fn retry_hindered(&mut self) {
+        // An earlier collection may have missed a site that is connected by now.
+        self.clearance = None;
+        self.awaited = None;
+        self.stopped_renewals.end_pause();
+
         let mut hindered = Vec::new();
         self.by_time.retain(|_, chores| {
             hindered.extend(chores.iter().copied().filter(|chore| self.hindered.contains(*chore)));

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::agenda::SweepTimes;
-use super::{Agenda, EarlySales, Timing};
+use super::{Agenda, EarlySales, LoadsEnd, Timing};
 use crate::ledger::chain::accounts::Place;
 use crate::ledger::node::home::limited::LimitedSites;
 use crate::ledger::node::home::own_entry::OwnEntry;
@@ -15,7 +15,7 @@ use crate::ledger::{AccountState, Details, DueMark, ExpiryRule, OverdueReason, R
 use crate::types::{AccountId, Amount, NodeId, sum};
 
 /// Longest pause between two attempts to hear the missing sites during a grace period. Each may need a collection.
-const HEAR_AGAIN_MS_MAX: u64 = 10 * 60_000;
+pub(super) const HEAR_AGAIN_MS_MAX: u64 = 10 * 60_000;
 
 /// The next step for an account that may be due.
 pub(in crate::ledger::node::home) enum NextStep {
@@ -25,9 +25,9 @@ pub(in crate::ledger::node::home) enum NextStep {
     Later(u64),
     /// The work cannot be done now. The status reports the reason, and the home tries again later.
     Hindered(OverdueReason),
-    /// Some sites are not heard since `since_ms`, and may have renewed the account (G3).
+    /// Some sites are not heard since the loads have ended, and may have renewed the account (G3).
     HearSites {
-        since_ms: u64,
+        since: LoadsEnd,
         /// The time of the next attempt, or `None` if the grace period is over, so that the sweep is overdue.
         again_ms: Option<u64>,
     },
@@ -92,15 +92,12 @@ impl ChoreJudge<'_> {
         let due_ms = times.due_ms.max(self.last_loss_ms(account, at, rule).saturating_add(rule.grace_ms));
 
         // The sites are heard during the grace period, so that shops that close at night delay no sweep.
-        if let Some(since_ms) = times.loads_end_ms
+        if let Some(since) = times.loads_end
             && !is_empty
-            && self.agenda.heard_sites().missing(local, since_ms).next().is_some()
+            && self.agenda.missing_sites(local, since).next().is_some()
         {
             let again_ms = self.voters_ms.saturating_add((rule.grace_ms / 10).clamp(1, HEAR_AGAIN_MS_MAX));
-            return NextStep::HearSites {
-                since_ms,
-                again_ms: (due_ms > self.voters_ms).then_some(again_ms.min(due_ms)),
-            };
+            return NextStep::HearSites { since, again_ms: (due_ms > self.voters_ms).then_some(again_ms.min(due_ms)) };
         }
         if due_ms > self.voters_ms {
             return NextStep::Later(due_ms);

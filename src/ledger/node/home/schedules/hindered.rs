@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Chore;
+use super::{Chore, LoadsEnd};
 use crate::ledger::chain::accounts::Place;
 use crate::ledger::node::home::LocalBank;
 use crate::ledger::{DueWork, Overdue, OverdueReason};
@@ -15,8 +15,8 @@ const MISTIMED_LISTED_MAX: usize = 100;
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Hindered {
     sweeps: BTreeMap<Place, OverdueReason>,
-    /// The `sweeps` that wait for sites, each with the time since which all sites must be heard (G3).
-    awaiting_sites: BTreeMap<Place, u64>,
+    /// The `sweeps` that wait for sites, each with the time since which the sites must be heard (G3).
+    awaiting_sites: BTreeMap<Place, LoadsEnd>,
     refills: BTreeMap<Place, OverdueReason>,
     /// Refills with `up_to` whose source is empty.
     spent_sources: BTreeMap<Place, OverdueReason>,
@@ -41,14 +41,17 @@ impl Hindered {
         }
     }
 
-    pub(super) fn insert_awaiting_sites(&mut self, at: Place, since_ms: u64) {
+    pub(super) fn insert_awaiting_sites(&mut self, at: Place, since: LoadsEnd) {
         self.sweeps.insert(at, OverdueReason::SiteNotHeard);
-        self.awaiting_sites.insert(at, since_ms);
+        self.awaiting_sites.insert(at, since);
     }
 
-    /// Returns the latest time since which a sweep needs all sites to be heard.
-    pub(super) fn sites_awaited_since_ms(&self) -> Option<u64> {
-        self.awaiting_sites.values().copied().max()
+    /// Returns the latest times since which a sweep needs all sites to be heard, and only some of them.
+    pub(super) fn sites_awaited_since(&self) -> impl Iterator<Item = LoadsEnd> {
+        [true, false].into_iter().filter_map(|is_for_all| {
+            let ends = self.awaiting_sites.values().filter(|end| end.is_for_all_sites == is_for_all);
+            ends.max_by_key(|end| end.ms).copied()
+        })
     }
 
     pub(super) fn remove(&mut self, chore: Chore) {

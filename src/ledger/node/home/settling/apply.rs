@@ -10,7 +10,7 @@ use std::sync::Arc;
 use crate::ledger::chain::bank::schedules::ScheduleEvent;
 use crate::ledger::entries::encumbrances::AccountEvent;
 use crate::ledger::node::effect::{Effect, HaltReason, Record};
-use crate::ledger::node::home::schedules::Timing;
+use crate::ledger::node::home::schedules::{StoppedRenewals, Timing};
 use crate::ledger::node::home::{Home, HomeAction, Mode, Step};
 use crate::ledger::{Action, Answer, Approval, Block, Change, Delta};
 use crate::types::{AccountId, Seq};
@@ -163,6 +163,11 @@ impl Home {
         self.checkpoints.count(block);
         if block.change().is_some() {
             self.limited.resolve_site_limits(&self.local);
+        }
+        if let Some(Change::Expiry(rule)) = block.change()
+            && StoppedRenewals::begin_with(&self.local.bank, rule)
+        {
+            self.agenda.await_sites(StoppedRenewals::new(&self.local, self.pending.allocate_number()));
         }
 
         // The book needs the new accounts first, because the same block may credit them.

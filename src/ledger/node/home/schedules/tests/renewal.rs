@@ -90,8 +90,42 @@ fn g2_a_rule_without_renewal_moves_no_end() {
     run_renewing(|sites| {
         sites.change("A", Change::Expiry(rule(false)));
         assert_eq!(load(sites, "A", 2, NOON), "approved");
-        work_with(sites, END + GRACE, 0, &["A", "B"]);
-        assert_eq!(total(sites, "gift-rest@C"), 51, "the sweep does not wait for C");
+        work(sites, END + GRACE);
+        assert_eq!(total(sites, "gift-rest@C"), 51);
+    });
+}
+
+#[test]
+fn g5_a_sweep_waits_for_a_site_that_may_not_know_that_its_rule_has_stopped_renewing() {
+    for prefix in ["gift-", "gift-1"] {
+        run_renewing(|sites| {
+            sites.change("A", Change::Expiry(ExpiryRule { prefix: prefix.into(), ..rule(false) }));
+            assert_eq!(load(sites, "B", 2, NOON), "approved");
+
+            work_with(sites, END + GRACE, 0, &["A", "C"]);
+            assert_eq!(sites.running("A").due_work().sweeps_wait_for, [node("B")].into());
+
+            work(sites, END + 2 * GRACE);
+            assert_eq!((total(sites, "gift-1@A"), end_at(sites, "A")), (51, Some(RENEWED)));
+        });
+    }
+}
+
+#[test]
+fn g5_each_site_is_heard_only_once_and_before_any_card_expires() {
+    run_renewing(|sites| {
+        sites.change("A", Change::Expiry(rule(false)));
+        let effects = at(sites, "A", NOON).pass_deadlines();
+        let [Effect::Act(HomeAction::Settle(Some(began)))] = effects[..] else { panic!("{effects:?}") };
+        sites.running("A").collection_done(began, Some(&BTreeSet::new()));
+        sites.change("A", Change::Expiry(ExpiryRule { after: None, ..rule(false) }));
+
+        let home = tell_time(sites.running("A"), END + GRACE, END + GRACE);
+        home.set_link(node("B"), false);
+        home.pass_deadlines();
+        home.collection_done(u64::MAX - 1, Some(&[node("B")].into()));
+        home.pass_deadlines();
+        assert_eq!(home.spendable(account("gift-1@A")), Some(Amount::ZERO));
     });
 }
 
