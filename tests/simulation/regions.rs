@@ -1,5 +1,5 @@
-//! Credits follow their customer to the site where she calls (S8), and a site that hangs declines no sale that another
-//! one can fund (S5, A2).
+//! Credits follow their customer to the site where she calls (S8), and are spent there before it lends (A5). A site
+//! that hangs declines no sale that another one can fund (S5, A2).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
@@ -8,7 +8,7 @@ use std::time::Duration;
 use actix::Actor as _;
 use paxos_banking::actors::ledger::SubmitChecked;
 use paxos_banking::actors::message::SubmitOrder;
-use paxos_banking::ledger::{Answer, Details, Leg, Order, Reason};
+use paxos_banking::ledger::{Answer, Details, Float, Leg, Order, Reason};
 use paxos_banking::types::{AccountId, Amount, NodeId};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
@@ -103,6 +103,7 @@ async fn send(
     let request_of = |payer: &AccountId| order(id, payer.at(site).unwrap(), till, Amount::new(price), details.clone());
     let mut leg = Leg { others: payers[1..].iter().map(request_of).collect(), ..request_of(&payers[0]).into() };
     leg.manner.is_alone = true;
+    leg.allowance.may_borrow = true;
 
     let (sender, answers) = oneshot::channel();
     let reply_to = Reply(Some(sender)).start().recipient();
@@ -176,6 +177,58 @@ fn s8_an_idle_balance_rests_while_two_regions_are_called() {
                     funds.sort();
                     assert_eq!(funds, [[16, 1], [16, 1], [32, 1]], "in round {round}");
                 }
+            }
+        }
+    });
+}
+
+/// Makes some calls at each region, and checks the funds of the last payer at A and at these regions.
+async fn assert_funds_after_calls(bank: &Shops, regions: &[NodeId], payers: &[AccountId], expected: &[u64]) {
+    for site in regions.repeat(4) {
+        pay(bank, site, payers, 1).await.unwrap();
+        sleep(SETTLED_WITHIN).await;
+    }
+
+    let sites = [&[node("A")], regions].concat();
+    let funds: Vec<_> = sites.iter().flat_map(|site| funds_at(bank, *site, &payers[payers.len() - 1..])).collect();
+    if funds != expected {
+        bank.0.fail(&format!("S8: {sites:?} have {funds:?} instead of {expected:?}"));
+    }
+}
+
+#[test]
+fn s8_a_second_pack_moves_once_and_only_among_three_sites() {
+    at_voter_and_shop("a_second_pack", async |bank, region| {
+        let [a, c, south] = ["A", "C", "south"].map(node);
+        let paying = open(bank, "paying", &[(a, 1_000), (region, 20)]).await;
+        assert_funds_after_calls(bank, &[region], &[paying], &[500, 516]).await;
+
+        let plan = open(bank, "plan", &[(a, 50), (region, 50), (c, 50)]).await;
+        let idle = open(bank, "idle", &[(a, 1_000), (region, 20), (c, 20)]).await;
+        for _ in 0..2 {
+            assert_funds_after_calls(bank, &[region, c, a], &[plan, idle], &[500, 260, 280, 500]).await;
+        }
+
+        let shared = open(bank, "shared", &[(a, 1_000), (region, 20), (c, 20), (south, 20)]).await;
+        assert_funds_after_calls(bank, &[region, c, south], &[shared], &[1_000, 16, 16, 16]).await;
+    });
+}
+
+#[test]
+fn a5_an_offline_site_lends_only_what_all_payers_lack() {
+    at_voter_and_shop("lends_only_what_all_payers_lack", async |bank, site| {
+        let float = open(bank, "float", &[(site, 100)]).await;
+        bank.0.set_floats(site, vec![Float::new(float, Amount::new(10))]);
+        let promo = open(bank, "promo", &[(node("A"), 50)]).await;
+        let card = open(bank, "card", &[(node("A"), 1), (site, 20)]).await;
+        for voter in ["A", "C"] {
+            bank.0.kill(node(voter)).await;
+        }
+
+        for (price, expected) in [(5, vec![card]), (25, vec![promo, card])] {
+            let paid = pay(bank, site, &[promo, card], price).await;
+            if paid != Ok(expected) {
+                bank.0.fail(&format!("A5: a sale of {price} was paid by {paid:?}"));
             }
         }
     });

@@ -112,7 +112,7 @@ pub use members::shop::Demand;
 use mode::Mode;
 #[cfg(feature = "client")]
 pub(crate) use own_entry::is_of_home;
-use parts::{Drain, EarlyLacks};
+use parts::{Drain, EarlyLacks, SurplusRequests};
 pub use parts::{LACKS_MAX, Lack};
 use paying::late_orders::LateOrders;
 #[cfg(feature = "client")]
@@ -181,6 +181,7 @@ pub struct Home {
     agenda: Agenda,
     limited: LimitedSites,
     early_lacks: EarlyLacks,
+    surplus_requests: SurplusRequests,
     drain: Drain,
     /// References of recent payments. Those of older ones are in the index of the store.
     references: References,
@@ -225,6 +226,7 @@ impl Home {
             agenda: Agenda::default(),
             limited: LimitedSites::default(),
             early_lacks: EarlyLacks::default(),
+            surplus_requests: SurplusRequests::default(),
             drain: Drain::default(),
             references: References::since(height),
             claims: Claims::default(),

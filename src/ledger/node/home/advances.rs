@@ -82,17 +82,19 @@ impl Floats {
     /// `None` if the order is not eligible for an advance, needs none, or lacks money even with advances.
     pub(super) fn find_advances(&self, local: &LocalBank, bills: &[Bill<'_>]) -> Option<(Division, Vec<Advance>)> {
         // An order of several legs gets no advance.
-        let [bill @ Bill { leg, parts, .. }] = bills else { return None };
+        let [Bill { leg, parts, .. }] = bills else { return None };
         let (float, limit) = self.lender_for(local, leg, parts.iter().map(|part| part.request.from)).ok()?;
         let request = &leg.payment.request;
 
-        // Divide the price as if each payer already had all that it may borrow.
+        // The money here of all payers comes first, because the float risks whatever it lends.
         let here = |payer| local.spendable(payer).unwrap_or_default();
-        let mut in_float = local.spendable(float)?;
-        let division = divide(local, std::slice::from_ref(bill), |payer| {
-            let credit = credit_of(local, payer, float, limit).min(in_float);
-            // The next payer is needed only if this one uses all its credit, so that much of the float is taken.
-            in_float = in_float.checked_sub(credit).unwrap_or_default();
+        let missing = request.amount.saturating_sub(divide(local, bills, here).total(0));
+
+        // Divide the price as if the payers, in their order, had already borrowed the rest.
+        let mut to_lend = local.spendable(float)?.min(missing);
+        let division = divide(local, bills, |payer| {
+            let credit = credit_of(local, payer, float, limit).min(to_lend);
+            to_lend = to_lend.saturating_sub(credit);
             sum([here(payer), credit])
         });
 
@@ -252,7 +254,7 @@ fn credit_of(local: &LocalBank, payer: AccountId, float: AccountId, limit: Amoun
 }
 
 /// Returns the payers of a leg that are neither frozen, closed nor expired.
-fn usable_payers(local: &LocalBank, leg: &Leg) -> impl Iterator<Item = AccountId> {
+pub(super) fn usable_payers(local: &LocalBank, leg: &Leg) -> impl Iterator<Item = AccountId> {
     let payers = leg.payers().map(|part| part.request.from);
     payers.filter(move |payer| local.state_of(*payer).is_open() && !local.has_expired(*payer))
 }

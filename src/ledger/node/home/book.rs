@@ -15,7 +15,7 @@ use crate::ledger::entries::entry::{AccountState, LogOffer, Operation};
 use crate::ledger::entries::extras::Extras;
 use crate::ledger::ignored_in_eq::IgnoredInEq;
 use crate::ledger::prefetch::prefetch;
-use crate::types::{AccountId, Amount, NodeId, Seq, UnitWord};
+use crate::types::{AccountId, Amount, Height, NodeId, Seq, UnitWord};
 
 #[expect(clippy::disallowed_types, reason = "looked up, and never gone through")]
 type Words = std::collections::HashSet<UnitWord, foldhash::fast::RandomState>;
@@ -29,6 +29,8 @@ pub(super) struct AccountInfo {
     pub(super) shelf: IgnoredInEq<Option<Place>>,
     /// True if this account has other parts.
     pub(super) is_shared: bool,
+    /// The low bits of the next height, when this part was last compared with the others (S8).
+    compared_before: IgnoredInEq<u16>,
     /// Whether the account is open, frozen or closed.
     state: AccountState,
     has_further_unit: bool,
@@ -161,6 +163,15 @@ impl Book {
 
     pub(super) fn mark_shared(&mut self, at: Place) {
         self.accounts[at.index()].is_shared = true;
+    }
+
+    /// Records that a part is compared with the others. Returns false if it already was at this height.
+    ///
+    /// Two bytes fit into the padding of an account's data, and a wrong match only delays the comparison by a block.
+    pub(super) fn begin_comparison(&mut self, at: Place, height: Height) -> bool {
+        let [low, high, ..] = height.next().0.to_le_bytes();
+        let mark = u16::from_le_bytes([low, high]);
+        std::mem::replace(&mut self.accounts[at.index()].compared_before.0, mark) != mark
     }
 
     /// Records that the entry `seq` moves money to a part at another site.

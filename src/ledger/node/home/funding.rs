@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 use super::parts::FundsSearch;
 use super::paying::attempt::PlannedEntry;
 use super::{Home, HomeAction, LACKS_MAX, Lack, Step, TransferAccounts, parts};
+use crate::ledger::chain::accounts::Place;
 use crate::ledger::node::effect::Effect;
 use crate::ledger::{Answer, Deadline, Leg, Request, Ticket};
 use crate::types::{AccountId, Amount, NodeId, sum};
@@ -84,18 +85,18 @@ impl Home {
         has_received
     }
 
-    /// Asks for money ahead of need, if little is left after a payment (S8).
+    /// Asks for money ahead of need, after a payment (S8).
     #[inline]
-    pub(super) fn request_reserve(&self, step: &mut Step, paid: &Request, accounts: TransferAccounts) {
-        if accounts.from.is_some_and(|from| self.local.book.is_shared(from)) {
-            self.request_reserve_for_price(step, paid, paid.amount);
+    pub(super) fn request_reserve(&mut self, step: &mut Step, paid: &Request, accounts: TransferAccounts) {
+        if let Some(at) = accounts.from.filter(|from| self.local.book.is_shared(*from)) {
+            self.request_reserve_for_price(step, paid, at, paid.amount);
         }
     }
 
     /// Asks for money ahead of need for each payer of a list, because any of them may have to pay the whole price while
     /// this site is offline (S8). The parts that the order has just `opened` ask for nothing.
     pub(super) fn request_reserves_for_list(
-        &self,
+        &mut self,
         step: &mut Step,
         leg: &Leg,
         entries: &[PlannedEntry],
@@ -107,20 +108,43 @@ impl Home {
             let payer = request.from;
             let is_shared = self.local.is_shared(payer) || payer.is_remote_part() && self.local.book.is_opening(payer);
             let can_pay = || self.local.state_of(payer).is_open() && !self.local.has_expired(payer);
-            if is_shared && !opened.contains(&payer) && can_pay() {
+            if is_shared
+                && !opened.contains(&payer)
+                && can_pay()
+                && let Some(at) = self.local.own_usable_place(payer)
+            {
                 let own = entries.iter().find(|entry| entry.request.from == payer);
                 let amount = own.map_or(Amount::ZERO, |entry| entry.request.amount);
-                self.request_reserve_for_price(step, &Request { amount, ..*request }, price);
+                self.request_reserve_for_price(step, &Request { amount, ..*request }, at, price);
             }
         }
     }
 
-    fn request_reserve_for_price(&self, step: &mut Step, paid: &Request, price: Amount) {
-        if !self.is_draining()
-            && let Some(lack) = parts::reserve_request_after(&self.local, paid, price)
-        {
+    /// Asks ahead for the payer at this position. `price` is the sum for its whole list.
+    fn request_reserve_for_price(&mut self, step: &mut Step, paid: &Request, at: Place, price: Amount) {
+        if self.is_draining() || price == Amount::ZERO {
+            return;
+        }
+
+        let has = self.local.book.spendable(at);
+        let lack = match parts::is_low_for(has, price) {
+            true => parts::reserve_request_after(&self.local, paid, has),
+            false => self.surplus_request_after(paid, at),
+        };
+        if let Some(lack) = lack {
             step.funds_requests.insert(self.local.bank.home_of(lack.from), lack);
         }
+    }
+
+    /// Returns a request to a site that has far more of the payer's money, as after a top-up there (S8).
+    fn surplus_request_after(&mut self, paid: &Request, at: Place) -> Option<Lack> {
+        // The fast path: only a block changes what this home knows of the other parts.
+        if !self.local.book.begin_comparison(at, self.local.bank.height()) {
+            return None;
+        }
+
+        let has = self.local.book.spendable(at);
+        self.surplus_requests.request_after(&self.local, &self.links, paid, has, self.clock.now())
     }
 
     /// Returns when this home asks other sites for money that its parts owe, if it does.

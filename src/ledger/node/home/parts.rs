@@ -7,10 +7,12 @@
 //! part. A *collection* gets the unsettled logs of all nodes for the next block. A [`Lack`] is a request for money, and
 //! a *move* is the transfer that answers it.
 //!
-//! This file decides whom to ask and how much to give. `lack.rs` has the requests, and `drain.rs` empties a site.
+//! This file decides whom to ask and how much to give. `lack.rs` has the requests, `surplus.rs` fetches top-ups, and
+//! `drain.rs` empties a site.
 
 mod drain;
 mod lack;
+mod surplus;
 
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -24,6 +26,7 @@ use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
 pub(super) use drain::{Drain, give_to_a_voter, part_to_open_for_drain, request_funds_back};
 pub(super) use lack::FundsRequests;
 pub use lack::{LACKS_MAX, Lack};
+pub(super) use surplus::SurplusRequests;
 
 /// A site asks for money ahead of need if it could not repeat a payment this many times (S8). Prices vary a lot, so the
 /// next one may be several times as high.
@@ -131,19 +134,23 @@ fn waiting_payments(local: &LocalBank, pending: &PendingOrders, account: Account
     pending.needs_of(account).filter(is_covered).collect()
 }
 
-/// Returns a request to the richest other site if little is left after a payment, unless that site has much less (S8).
-///
-/// `paid` has the share of one payer, which may be 0, and `price` is the sum for its whole list.
-pub(super) fn reserve_request_after(local: &LocalBank, paid: &Request, price: Amount) -> Option<Lack> {
-    let payer = paid.from;
-    // Money that a client moves to another part of the account must not come back.
-    if local.bank.whole_of(payer) == local.bank.whole_of(paid.to) {
-        return None;
-    }
+/// Returns true if a part that `has` this much left should ask for a reserve for payments of this amount (S8).
+#[inline]
+pub(super) fn is_low_for(has: Amount, amount: Amount) -> bool {
+    has.units() / PAYMENTS_IN_RESERVE < amount.units()
+}
 
-    let has = local.spendable(payer).unwrap_or_default();
-    let is_low_for = |amount: Amount| has.units() / PAYMENTS_IN_RESERVE < amount.units();
-    if !is_low_for(price) {
+/// Returns true if a client moves money to another part of the same account. That money must not come back.
+fn is_move(local: &LocalBank, paid: &Request) -> bool {
+    local.bank.whole_of(paid.from) == local.bank.whole_of(paid.to)
+}
+
+/// Returns the request of a payer that `has` little left to the richest other site, unless that has much less (S8).
+///
+/// `paid` has the share of this payer, which may be 0 in a list.
+pub(super) fn reserve_request_after(local: &LocalBank, paid: &Request, has: Amount) -> Option<Lack> {
+    let payer = paid.from;
+    if is_move(local, paid) {
         return None;
     }
 
@@ -152,7 +159,7 @@ pub(super) fn reserve_request_after(local: &LocalBank, paid: &Request, price: Am
 
     // Money that this site does not spend yet comes only from a site with more than twice as much. That site keeps
     // enough not to ask for it back, so an idle balance comes to rest.
-    let threshold = if is_low_for(paid.amount) { has.units() / 2 } else { has.units().saturating_mul(2) };
+    let threshold = if is_low_for(has, paid.amount) { has.units() / 2 } else { has.units().saturating_mul(2) };
     // The other site gives half of its money, so it must have at least 2.
     (most.units() > threshold.max(1)).then(|| Lack::reserve_request(payer, richest, has, paid.id))
 }

@@ -225,6 +225,23 @@ fn a5_each_payer_of_a_list_borrows_its_part_within_the_limit_and_the_float() {
 }
 
 #[test]
+fn a5_a_list_borrows_only_what_all_its_payers_lack_here() {
+    let owed_and_left_after = |price, pays_part| {
+        let mut site = Site::new();
+        let mut sale = site.sale(ANN, price);
+        sale.manner.pays_part = pays_part;
+        sale.others = vec![described(Request { from: account("A"), ..sale.payment.request }, Details::default())];
+        assert!(site.approves(&sale));
+        [site.home.local.owed_by(account(ANN)), site.home.spendable(account("A")).unwrap()].map(Amount::units)
+    };
+
+    for pays_part in [false, true] {
+        assert_eq!([5, 100, 107].map(|price| owed_and_left_after(price, pays_part)), [[0, 95], [0, 0], [7, 0]]);
+    }
+    assert_eq!(owed_and_left_after(500, true), [20, 0]);
+}
+
+#[test]
 fn a5_a_log_without_room_for_the_group_decides_nothing() {
     let mut site =
         Site::at_level(crate::ledger::LEVEL_WITH_ADVANCES, HomeLimits { log_entries_max: 2, ..HomeLimits::default() });

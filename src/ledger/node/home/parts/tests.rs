@@ -107,9 +107,55 @@ fn s8_a_site_with_little_left_asks_the_richest_other_one_unless_that_has_much_le
         assert!(!effects.iter().any(|effect| matches!(effect, Effect::Act(HomeAction::Settle(_)))));
         asks_for_funds(&effects)
     };
-    assert_eq!([asks(45, 500, 5), asks(44, 500, 5)], [false, true]);
+    assert_eq!([asks(45, 100, 5), asks(44, 100, 5)], [false, true]);
+    assert_eq!([asks(45, 160, 5), asks(45, 161, 5)], [false, true], "a surplus");
     assert_eq!([asks(40, 15, 10), asks(40, 16, 10)], [false, true]);
     assert_eq!([asks(10, 1, 10), asks(10, 2, 10)], [false, true]);
+}
+
+/// Returns the sites that a payment of 1 by alice asks for money.
+fn asked_after_sale(home: &mut Home, id: u128) -> Vec<NodeId> {
+    let site = |effect| if let Effect::Act(HomeAction::Pull(site, _)) = effect { Some(site) } else { None };
+    pay(home, id, "alice@A", 1).into_iter().filter_map(site).collect()
+}
+
+fn home_with_surplus_elsewhere() -> Home {
+    home_with(&[("alice@A", 100), ("alice..A@B", 9_000), ("alice..A@C", 800), ("shop@A", 0)])
+}
+
+#[test]
+fn s8_a_surplus_comes_from_the_richest_site_that_is_reachable() {
+    for (down, asked) in [(&[][..], Some("B")), (&["B"], Some("C")), (&["B", "C"], None)] {
+        let mut home = home_with_surplus_elsewhere();
+        for site in down {
+            drop(home.set_link(node(site), false));
+        }
+        assert_eq!(asked_after_sale(&mut home, 1), Vec::from_iter(asked.map(node)));
+    }
+}
+
+#[test]
+fn s8_a_request_for_a_surplus_is_repeated_only_after_a_pause() {
+    let mut home = home_with_surplus_elsewhere();
+    for (id, now_ms, requests) in [(1, 1, 1), (2, 9_000, 0), (3, 11_000, 1)] {
+        home.set_now(Deadline(now_ms));
+        assert_eq!(asked_after_sale(&mut home, id).len(), requests, "at {now_ms}");
+        let settled = block(&home, None);
+        drop(home.apply(&settled));
+    }
+}
+
+#[test]
+fn s8_the_parts_of_an_account_are_compared_once_in_a_block() {
+    use crate::ledger::chain::bank::PART_SEARCHES;
+
+    let mut home = home();
+    let mut searches_of_sale = |id| {
+        PART_SEARCHES.set(0);
+        assert_eq!(asked_after_sale(&mut home, id), []);
+        PART_SEARCHES.get()
+    };
+    assert_eq!([1, 2, 3].map(&mut searches_of_sale), [1, 0, 0]);
 }
 
 #[test]

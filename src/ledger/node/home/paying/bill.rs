@@ -82,7 +82,7 @@ pub(in crate::ledger::node::home) struct Need {
 
 impl Division {
     /// Returns the sum for one bill.
-    pub(super) fn total(&self, bill: usize) -> Amount {
+    pub(in crate::ledger::node::home) fn total(&self, bill: usize) -> Amount {
         sum(self.amounts.get(bill).into_iter().flatten().copied())
     }
 
@@ -117,19 +117,6 @@ impl Bill<'_> {
             Price::Fixed | Price::All => self.amount,
             Price::FillTo => self.amount.saturating_sub(sum([self.payee_has, credited]).saturating_sub(debited)),
         }
-    }
-
-    /// Returns the smallest portion of the price for which the leg is approved.
-    fn least_accepted(&self, price: Amount) -> Amount {
-        let least = match self.leg.price {
-            Price::All => Amount::ZERO,
-            // A partial payment accepts any positive amount, but a refund never shrinks for lack of funds.
-            _ if self.leg.manner.pays_part && self.leg.payment.details.refund_of.is_none() => price.min(Amount::new(1)),
-            _ => price,
-        };
-
-        let is_hold = self.leg.payment.details.until_ms.is_some();
-        if is_hold { least.max(Amount::new(1)) } else { least }
     }
 
     /// Returns the entries for these amounts. Those that move or hold money come first.
@@ -180,6 +167,19 @@ impl Bill<'_> {
         let details = Details { reference, note, replaces, ..Details::default() }.naming(details.reference_kind);
         PlannedEntry::new(Request { amount: Amount::ZERO, ..*request }, details)
     }
+}
+
+/// Returns the smallest portion of the price for which the leg is approved.
+pub(super) fn least_accepted(leg: &Leg, price: Amount) -> Amount {
+    let least = match leg.price {
+        Price::All => Amount::ZERO,
+        // A partial payment accepts any positive amount, but a refund never shrinks for lack of funds.
+        _ if leg.manner.pays_part && leg.payment.details.refund_of.is_none() => price.min(Amount::new(1)),
+        _ => price,
+    };
+
+    let is_hold = leg.payment.details.until_ms.is_some();
+    if is_hold { least.max(Amount::new(1)) } else { least }
 }
 
 /// Returns the entry with which a charge frees the money of a payer that it does not need.
@@ -333,7 +333,7 @@ pub(in crate::ledger::node::home) fn divide(
 
         division.amounts.push(amounts);
         division.is_partial |= left > Amount::ZERO;
-        if price.saturating_sub(left) < bill.least_accepted(price) {
+        if price.saturating_sub(left) < least_accepted(bill.leg, price) {
             division.short = Some(position);
             break;
         }
