@@ -92,7 +92,8 @@ pub struct Receipt {
     pub hold_state: Option<HoldState>,
     /// True if `hold_state` says that the hold has ended, but the client could not check whether it was charged.
     pub may_be_charged: bool,
-    /// With [`Refusal::CutOff`], true if the payer's total at all sites would cover the order.
+    /// With [`Refusal::CutOff`], true if the payer's total at all sites would cover the order. A
+    /// [`Refusal::InsufficientFunds`] has it too, if the payer is known to have funds at unreachable sites.
     pub would_suffice: Option<bool>,
     /// With [`Refusal::CutOff`], the most that the payers can pay in a sale at this site now, including advances.
     pub payable: Option<Amount>,
@@ -238,6 +239,7 @@ impl Receipt {
         self.accounts = facts.accounts;
         self.refund_left = facts.refund_left;
         self.payable = facts.payable;
+        self.would_suffice = facts.enough;
         self.may_be_charged = facts.is_held == Some(false);
         self.lacks_refunds |= facts.lacks_refunds;
         self.came_late = facts.came_late;

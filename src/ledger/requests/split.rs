@@ -126,6 +126,10 @@ pub struct Split {
     /// The most that the payers can pay at an offline site that has refused them, including advances.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub payable: Option<Amount>,
+    /// With insufficient funds, whether the payers' money at the unreachable sites would have been enough. `None` if
+    /// the chain shows none there.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub enough: Option<bool>,
     /// True if `refunded` may be too small, because the index could not be read.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub lacks_refunds: bool,

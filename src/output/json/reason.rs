@@ -40,7 +40,8 @@ pub(crate) struct ReasonJson {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) total_text: Option<Digits>,
     /// With `cut_off`: true if `total` would have been enough. Otherwise the funds are insufficient, unless the account
-    /// was topped up at an unreachable site.
+    /// was topped up at an unreachable site. `insufficient_funds` has it too, if the payer is known to have funds at
+    /// unreachable sites.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) enough: Option<bool>,
     /// With `cut_off`: the most that the payers can pay in a sale at this site now, including advances.

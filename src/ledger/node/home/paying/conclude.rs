@@ -11,13 +11,13 @@ use super::bill::Need;
 use super::patience::{Stage, Stages, hedge_time};
 use super::pending::{PendingOrder, TimeLimits};
 use super::{AdmittedOrder, Waiter};
-use crate::ledger::node::home::advances::DebtCover;
+use crate::ledger::node::home::advances::{DebtCover, usable_payers};
 use crate::ledger::node::home::{ArrivalNumber, Home, Step};
 use crate::ledger::refusal::Refusal;
 use crate::ledger::{
-    Answer, Deadline, Described, Details, Grounds, Leg, PaymentPart, Price, RefusedRequest, Request, Split,
+    Answer, Deadline, Described, Details, Grounds, Leg, PaymentPart, Price, Reason, RefusedRequest, Request, Split,
 };
-use crate::types::{Amount, NodeId, Seq};
+use crate::types::{Amount, NodeId, Seq, sum};
 
 /// A collection that has just ended, and has settled all logs that it got.
 #[derive(Clone, Copy)]
@@ -316,9 +316,20 @@ impl Home {
         legs: &[Leg],
         waiters: &[Waiter],
         position: usize,
-        grounds: Grounds,
+        mut grounds: Grounds,
         facts: &Split,
     ) {
+        let may_try_again = facts.came_late && !super::gives_up(legs) && !self.late_orders.was_given_up(legs);
+
+        // A retry may get only the stored refusal, whose amount must then show that a list had the funds (R22).
+        let cause = &legs[position];
+        if may_try_again
+            && cause.has_choice_of_payers()
+            && let Reason::InsufficientFunds { spendable, .. } = &mut grounds.reason
+        {
+            *spendable = sum(usable_payers(&self.local, cause).filter_map(|payer| self.local.spendable(payer)));
+        }
+
         let grounds_of = |(at, Leg { payment: Described { request, details, .. }, .. }): (usize, &Leg)| {
             let grounds =
                 if at == position { grounds.clone() } else { self.local.grounds(request.from, Refusal::Together) };

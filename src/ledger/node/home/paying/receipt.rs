@@ -3,11 +3,15 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::bill::least_accepted;
 use super::{Waiter, pay_out};
 use crate::ledger::node::home::Home;
+use crate::ledger::node::home::advances::usable_payers;
 use crate::ledger::refusal::Refusal;
 use crate::ledger::requests::answers::Facts;
-use crate::ledger::{Grounds, Leg, Obstacle, PayerBalance, PaymentPart, ReceiptAccount, Request, Split, WholeBalance};
+use crate::ledger::{
+    Grounds, Leg, Obstacle, PayerBalance, PaymentPart, Price, ReceiptAccount, Request, Split, WholeBalance,
+};
 use crate::types::{AccountId, Amount, Seq, sum};
 
 impl Home {
@@ -106,8 +110,29 @@ impl Home {
             _ => None,
         };
 
-        let facts = self.judge().facts_of_refusal(grounds, Split { accounts, refund_left, payable, ..facts });
+        let enough = self.has_enough_out_of_reach(leg, grounds);
+        let facts = self.judge().facts_of_refusal(grounds, Split { accounts, refund_left, payable, enough, ..facts });
         Facts::with_known_id(facts, waiter.has_joined)
+    }
+
+    /// Returns [`Split::enough`] for a refused leg.
+    fn has_enough_out_of_reach(&self, leg: &Leg, grounds: &Grounds) -> Option<bool> {
+        let Refusal::InsufficientFunds { spendable, not_heard } = grounds.refusal() else { return None };
+        if not_heard.is_empty() {
+            return None;
+        }
+
+        let funds_without = |sites: &BTreeSet<_>| {
+            sum(usable_payers(&self.local, leg).map(|payer| self.local.whole_spendable(payer, sites)))
+        };
+        let out_of_reach = funds_without(&BTreeSet::new()).saturating_sub(funds_without(&not_heard));
+
+        let Request { to, amount, .. } = leg.payment.request;
+        let price = match leg.price {
+            Price::FillTo => amount.saturating_sub(self.local.total_with_credits(to)),
+            Price::Fixed | Price::All => amount,
+        };
+        (out_of_reach > Amount::ZERO).then(|| sum([spendable, out_of_reach]) >= least_accepted(leg, price))
     }
 
     /// Returns the receipt's rows for the payers and then the payees of a leg, leaving out unknown accounts.

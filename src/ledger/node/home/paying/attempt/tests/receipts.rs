@@ -63,3 +63,35 @@ fn q6_a_receipt_counts_an_unsettled_payment_once_wherever_the_payee_is() {
         assert_eq!(balances, [(account("card@A"), 25), (account(payee), balance_after)]);
     }
 }
+
+#[test]
+fn a_refusal_says_whether_the_funds_at_unreachable_sites_would_be_enough() {
+    for (leg, silent, expected) in [
+        (fixed(1, "alice@A", 90), "B", Some(true)),
+        (fixed(1, "alice@A", 91), "B", Some(false)),
+        (fixed(1, "alice@A", 91), "C", None),
+        (fixed(1, "alice@A", 90).held(), "B", Some(true)),
+        (fixed(1, "card@A,alice@A", 120), "B", Some(true)),
+        (up_to(1, "bob..B@A", 500), "B", Some(true)),
+    ] {
+        let mut till = Till::with_terms();
+        assert_eq!(till.pay(&leg), WAITS);
+
+        for effects in [till.collect(&[silent]), till.send(std::slice::from_ref(&leg), false)] {
+            assert_eq!(codes(&effects), ["insufficient_funds"]);
+            assert_eq!(replies(&effects).next().unwrap().split().and_then(|split| split.enough), expected, "{leg:?}");
+        }
+    }
+}
+
+#[test]
+fn r22_the_refusal_of_a_late_list_has_the_funds_of_all_its_payers() {
+    let mut till = Till::with_terms();
+    till.wait(5_000);
+    let late = fixed(1, "card@A,alice@A", 60).with(|part| part.until = Deadline(1_000));
+
+    for _ in 0..2 {
+        let (Answer::Refused(reason), _) = till.pay(&late) else { panic!("not refused") };
+        assert_eq!(reason.spendable(), Some(Amount::new(70)));
+    }
+}
