@@ -6,12 +6,12 @@ tests:
     input_series:
       - series: 'up{job="paxbank", instance="a"}'
         values: "1 1 0x10"
-      - series: 'paxbank_may_be_off{instance="a"}'
+      - series: 'paxbank_may_be_off{job="paxbank", instance="a"}'
         values: "0 0"
       # A site without a vote that is switched off raises no alert.
       - series: 'up{job="paxbank", instance="shop"}'
         values: "1 1 0x10"
-      - series: 'paxbank_may_be_off{instance="shop"}'
+      - series: 'paxbank_may_be_off{job="paxbank", instance="shop"}'
         values: "1 1 stale"
       - series: 'paxbank_state{state="ready", instance="b"}'
         values: "1 0x10"
@@ -318,7 +318,7 @@ tests:
   - interval: 4m
     input_series:
       - series: 'paxbank_site_report_age_seconds{site="north", instance="A"}'
-        values: "5x1100"
+        values: "5x500 stale 5x598"
       - series: 'paxbank_site_last_contact_seconds{site="north", instance="A"}'
         values: "0+240x1100"
       - series: 'paxbank_site_replaying{site="north", instance="A"}'
@@ -346,3 +346,68 @@ tests:
           - { labels: '{alertname="PaxbankForwardingWaits"}', value: 1 }
           - { labels: '{alertname="PaxbankShopDueWorkWaits"}', value: 1 }
           - { labels: '{alertname="PaxbankShopExpiredMoneyStays"}', value: 1 }
+  # Two clusters have the same names, and neither hides nor causes an alert of the other.
+  - interval: 1m
+    input_series:
+      - series: 'up{job="paxbank-test", instance="down"}'
+        values: "0x70"
+      - series: 'up{job="other", instance="down"}'
+        values: "0x70"
+      - series: 'paxbank_access_file{fingerprint="one", job="paxbank", instance="hq"}'
+        values: "1x70"
+      - series: 'paxbank_access_file{fingerprint="two", job="paxbank-test", instance="hq"}'
+        values: "1x70"
+      - series: 'paxbank_height{job="paxbank", instance="hq"}'
+        values: "0+1x70"
+      - series: 'paxbank_height{job="paxbank-test", instance="hq"}'
+        values: "900+1x70"
+      - series: 'paxbank_follower_height{client="backup", job="paxbank", instance="hq"}'
+        values: "5x70"
+      - series: 'paxbank_follower_height{client="backup", job="paxbank-test", instance="hq"}'
+        values: "900+1x70"
+      - series: 'paxbank_site_closed{site="north", job="paxbank", instance="hq"}'
+        values: "0x70"
+      - series: 'paxbank_site_last_contact_seconds{site="north", job="paxbank", instance="hq"}'
+        values: "1x70"
+      - series: 'paxbank_site_last_contact_seconds{site="north", job="paxbank-test", instance="hq"}'
+        values: "0+60x70"
+      - series: 'paxbank_site_cash_low{site="north", job="paxbank", instance="hq"}'
+        values: "0x70"
+      - series: 'paxbank_site_cash_low{site="north", job="paxbank-test", instance="hq"}'
+        values: "1x70"
+    promql_expr_test:
+      - eval_time: 65m
+        expr: count by (alertname, job) (ALERTS{alertstate="firing", alertname!="PaxbankPodMissing"})
+        exp_samples:
+          - { labels: '{alertname="PaxbankNodeDown", job="paxbank-test"}', value: 1 }
+          - { labels: '{alertname="PaxbankBackupStale", job="paxbank"}', value: 1 }
+          - { labels: '{alertname="PaxbankShopUnreachable", job="paxbank"}', value: 1 }
+          - { labels: '{alertname="PaxbankShopCashRunsLow", job="paxbank-test"}', value: 1 }
+  # The scrapes of hq fail for six minutes, in the middle of each wait.
+  - interval: 1m
+    input_series:
+      - series: 'paxbank_access_file{fingerprint="one", job="paxbank", instance="other"}'
+        values: "1x70"
+      - series: 'paxbank_access_file{fingerprint="two", job="paxbank", instance="hq"}'
+        values: "1x30 stale _x5 1x40"
+      - series: 'paxbank_float_owed_amount{job="paxbank", instance="hq"}'
+        values: "7x30 stale _x5 7x40"
+      - series: 'paxbank_site_closed{site="north", job="paxbank", instance="hq"}'
+        values: "0x30 stale _x5 0x40"
+      - series: 'paxbank_site_last_contact_seconds{site="north", job="paxbank", instance="hq"}'
+        values: "1x30 stale _x5 1x40"
+      - series: 'paxbank_site_unforwarded_accounts{site="north", job="paxbank", instance="hq"}'
+        values: "1x30 stale _x5 1x40"
+      - series: 'paxbank_site_float_owed_amount{site="north", job="paxbank", instance="hq"}'
+        values: "7x30 stale _x5 7x40"
+      - series: 'paxbank_site_report_age_seconds{site="north", job="paxbank", instance="hq"}'
+        values: "5x30 stale _x5 5x40"
+    promql_expr_test:
+      - eval_time: 61m
+        expr: count by (alertname) (ALERTS{alertstate="firing", alertname!="PaxbankPodMissing"})
+        exp_samples:
+          - { labels: '{alertname="PaxbankAccessFilesDiffer"}', value: 1 }
+          - { labels: '{alertname="PaxbankAdvancesOpen"}', value: 1 }
+          - { labels: '{alertname="PaxbankShopUnreachable"}', value: 1 }
+          - { labels: '{alertname="PaxbankForwardingWaits"}', value: 1 }
+          - { labels: '{alertname="PaxbankShopAdvancesOpen"}', value: 1 }

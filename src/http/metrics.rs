@@ -47,7 +47,9 @@ pub(super) async fn get_metrics(
     if !caller.can_read_all() {
         // If a single payment is unsettled, or one more than before, this is its amount.
         let is_public = |line: &&str| {
-            ![UNSETTLED_AMOUNT, SUPPLY, FLOATS, SITE_FLOATS, SITE_DAILY].iter().any(|name| line.contains(name))
+            ![UNSETTLED_AMOUNT, SUPPLY, FLOATS, SITE_FLOATS, SITE_DAILY, SITE_CASH]
+                .iter()
+                .any(|name| line.contains(name))
         };
         numbers = numbers.split_inclusive('\n').filter(is_public).collect();
     }
@@ -67,6 +69,9 @@ const SITE_FLOATS: &str = "paxbank_site_float_";
 
 /// The beginning of the metrics that reveal the turnover of limited sites.
 const SITE_DAILY: &str = "paxbank_site_daily_";
+
+/// The metric that reveals a bound of a shop's account `cash`.
+const SITE_CASH: &str = "site_cash_low";
 
 /// The time for which metrics are cached: any number of monitors cause one request to the node.
 const CACHE_TIME: Duration = Duration::from_secs(1);
@@ -189,6 +194,7 @@ fn to_f64(number: impl Into<u128>) -> f64 {
 impl Collector for Numbers {
     fn encode(&self, mut encoder: DescriptorEncoder<'_>) -> fmt::Result {
         self.payments(&mut encoder)?;
+        self.settled_payments(&mut encoder)?;
         self.bank(&mut encoder)?;
         self.followers(&mut encoder)?;
         self.totals(&mut encoder)?;
@@ -223,6 +229,17 @@ impl Numbers {
         let [rounds, lost] = counts.rounds();
         counter(encoder, "rounds", "Rounds of Paxos that this node began", Some(rounds))?;
         counter(encoder, "ballots_lost", "Ballots of this node that lost to a higher one", Some(lost))
+    }
+
+    /// Encodes 0 for a site without payments, because a rate would otherwise miss its first ones.
+    fn settled_payments(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
+        let help = "Payments that were settled while this node took part, by the site that approved them";
+        let mut payments = encoder.encode_descriptor("settled_payments", help, None, MetricType::Counter)?;
+        for site in self.status.iter().flat_map(|status| status.homes.keys()) {
+            let count = self.monitor.counts().settled(*site);
+            payments.encode_family(&[("site", site.as_str())])?.encode_counter::<NoLabelSet, _, u64>(&count, None)?;
+        }
+        Ok(())
     }
 
     fn bank(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
@@ -365,13 +382,14 @@ fn links(encoder: &mut DescriptorEncoder<'_>, status: &Status) -> fmt::Result {
 /// Encodes the allowances of the limited sites, at a voter (T3).
 fn allowances(encoder: &mut DescriptorEncoder<'_>, status: &Status) -> fmt::Result {
     type Gauge<T> = (&'static str, &'static str, fn(&T) -> u64);
-    const ENTRIES: [Gauge<SiteAllowance>; 4] = [
+    const BY_SITE: [Gauge<SiteAllowance>; 5] = [
         ("site_entries_used", "The used part of a site's daily entries", |site| site.entries.used),
         ("site_entries_limit", "Entries that a site may settle in a day", |site| site.entries.limit),
         ("site_entries_waiting", "Entries of a site that its limits keep out of the chain", |site| site.waiting),
         ("site_unforwarded_accounts", "Cards that a site has replaced, and whose funds wait", |site| {
             site.unforwarded.len() as u64
         }),
+        (SITE_CASH, "1 if the account cash of a site is nearly empty", |site| site.low_cash.is_some().into()),
     ];
     const MONEY: [Gauge<LimitUse>; 2] = [
         ("site_daily_used_amount", "The used part of a site's daily money", |money| money.used),
@@ -381,7 +399,7 @@ fn allowances(encoder: &mut DescriptorEncoder<'_>, status: &Status) -> fmt::Resu
     let sites = status.access.as_ref().map(|access| &access.allowances);
     let Some(sites) = sites.filter(|sites| !sites.is_empty()) else { return Ok(()) };
 
-    for (name, help, read) in ENTRIES {
+    for (name, help, read) in BY_SITE {
         let mut family = encoder.encode_descriptor(name, help, None, MetricType::Gauge)?;
         for (site, allowance) in sites {
             family.encode_family(&[("site", site.as_str())])?.encode_gauge(&to_f64(read(allowance)))?;

@@ -286,6 +286,7 @@ impl Server {
     pub fn monitor(&self) -> Monitor {
         let counts = Arc::<Counts>::default();
         self.listener.do_send(CountWith(counts.clone()));
+        self.node.ledger.do_send(CountWith(counts.clone()));
         self.node.proposer.do_send(CountWith(counts.clone()));
         self.node.persistence.do_send(CountWith(counts.clone()));
         if let Some(index) = &self.index {

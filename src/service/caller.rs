@@ -200,6 +200,7 @@ impl Reads {
             for allowance in access.allowances.values_mut() {
                 allowance.daily.clear();
                 allowance.unforwarded.clear();
+                allowance.low_cash = None;
             }
         }
 

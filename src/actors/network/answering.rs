@@ -8,7 +8,8 @@ use tokio::task::JoinSet;
 use tracing::debug;
 
 use super::calls::CalledBack;
-use super::connection::{Connection, Ended, REASON_MAX, show_newcomer};
+use super::connection::{Connection, Ended, REASON_MAX, is_newcomer, show_newcomer};
+use super::farewell::PeerRejected;
 use super::frames::Errand;
 use super::genesis::send_genesis;
 use super::openings::{OpeningPlace, Openings};
@@ -105,6 +106,8 @@ async fn answer(
 ) -> Option<(String, Ended)> {
     // The port is omitted, because it differs with each attempt.
     let mut who = from.ip().to_string();
+    // The node that asks for a link, and may approve payments even if it gets none.
+    let mut applicant = None;
 
     let served = async {
         let mut connection = Connection::accept(stream, access, timing).await?;
@@ -124,12 +127,16 @@ async fn answer(
             Err(_) => {}
         }
 
+        // The certificate names the peer even if its HELLO is of an unknown version.
+        applicant = connection.certified_node();
+
         // Check the certificate before the network learns anything from the HELLO.
         let (hello, address) = connection.hello_in(&first).await?;
         let peer = hello.node;
         if let Err(reason) = connection.check_identity(peer) {
             return Err(connection.refuse(reason).await);
         }
+        applicant = Some(peer);
 
         let find = FindLink { hello: hello.clone().into(), address, is_limited: connection.is_limited() };
         let port = match network.send(find).await.map_err(|_| Ended::Stopping)? {
@@ -148,6 +155,9 @@ async fn answer(
         connection.send(&Message::from(introduction.hello)).await?;
         if let Some(refusal) = introduction.refusal {
             show_newcomer(network, &refusal, &hello);
+            if is_newcomer(&refusal, &hello) {
+                applicant = None;
+            }
             return Err(connection.refuse(link_refusal_text(&refusal)).await);
         }
 
@@ -158,10 +168,16 @@ async fn answer(
 
         // The handshake is over, so this connection can no longer be closed to make room for other handshakes.
         drop(opening);
+        applicant = None;
         Err(connection.exchange_messages(network, peer, &port, hello).await)
     };
 
     let ended = served.await.err()?;
+    if let Some(peer) = applicant
+        && ended.is_serious()
+    {
+        network.do_send(PeerRejected(peer));
+    }
     Some((who, ended))
 }
 

@@ -93,10 +93,17 @@ impl Ended {
     }
 }
 
-/// Shows operators that a peer has connected with another store than the bank knows, so that they can let it in. A node
-/// that already votes is not new: it has a log and promises of its own.
+/// Returns true if a peer was refused for having a new store. A node that already votes is not new: it has a log and
+/// promises of its own.
+pub(super) fn is_newcomer(refusal: &LinkRefusal, hello: &Hello) -> bool {
+    matches!(refusal, LinkRefusal::Incarnation { .. }) && !hello.votes
+}
+
+/// Shows operators that a peer has connected with another store than the bank knows, so that they can let it in.
 pub(super) fn show_newcomer(network: &Addr<TcpNetwork>, refusal: &LinkRefusal, hello: &Hello) {
-    if let (LinkRefusal::Incarnation { peer, found, .. }, false) = (refusal, hello.votes) {
+    if let LinkRefusal::Incarnation { peer, found, .. } = refusal
+        && is_newcomer(refusal, hello)
+    {
         network.do_send(StoreShown { peer: *peer, incarnation: *found, let_in: false, secured: false });
     }
 }
@@ -186,6 +193,12 @@ impl Connection {
                 Err(format!("{node} was expected, but the certificate belongs to {party}"))
             }
         }
+    }
+
+    /// Returns the node whose valid certificate the other side has shown.
+    pub(super) fn certified_node(&self) -> Option<NodeId> {
+        let Party::Node(node) = self.shown.as_ref()?.party else { return None };
+        self.check_identity(node).is_ok().then_some(node)
     }
 
     /// Returns the plain stream, for a connection that goes on with the bytes of a client.

@@ -6,15 +6,20 @@ use actix::{Context, Handler, Message as ActixMessage, Recipient};
 
 use super::TcpNetwork;
 use super::connection::Ended;
-use crate::actors::board::SiteClosed;
+use crate::actors::board::{SiteClosed, SiteEvent};
 use crate::paxos::{Message, Refused};
-use crate::types::Height;
+use crate::types::{Height, NodeId};
 use crate::wire::remarks::{farewell_height, farewell_text};
 
 /// Tells all connected peers that this site approves nothing more, and that the chain has all its entries at this height.
 #[derive(ActixMessage)]
 #[rtype(result = "()")]
 pub(crate) struct SayFarewell(pub(crate) Height);
+
+/// A peer has proved its identity, and got no link. It runs again, so its last farewell no longer holds.
+#[derive(ActixMessage)]
+#[rtype(result = "()")]
+pub(super) struct PeerRejected(pub(super) NodeId);
 
 impl TcpNetwork {
     /// Sets the recipient of the farewells of peers.
@@ -45,6 +50,14 @@ impl Handler<SiteClosed> for TcpNetwork {
         if let Some(board) = &self.farewells {
             board.do_send(closed);
         }
+    }
+}
+
+impl Handler<PeerRejected> for TcpNetwork {
+    type Result = ();
+
+    fn handle(&mut self, PeerRejected(peer): PeerRejected, _: &mut Context<Self>) {
+        self.tell_board(SiteEvent::Rejected(peer));
     }
 }
 

@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use crate::ledger::refusal::Refusal;
 use crate::ledger::{Answer, Answers, Cause, Wait};
-use crate::types::Height;
+use crate::types::{Height, NodeId};
 
 /// The outcomes of payments, in the order of the numbers in [`Counts::payments`].
 pub const ENDS: [&str; 7] =
@@ -39,6 +39,8 @@ pub struct Counts {
     rounds: AtomicU64,
     ballots_lost: AtomicU64,
     paid_twice: AtomicU64,
+    /// The settled payments, by the site that approved them.
+    settled: Mutex<BTreeMap<NodeId, u64>>,
     /// The last block that each follower of the chain has, by its name in the access file.
     followers: Mutex<BTreeMap<String, Height>>,
 }
@@ -142,6 +144,15 @@ impl Counts {
 
     pub(crate) fn add_paid_twice(&self, count: u64) {
         add(&self.paid_twice, count);
+    }
+
+    pub(crate) fn add_settled(&self, site: NodeId, count: u64) {
+        *self.settled.lock().unwrap_or_else(PoisonError::into_inner).entry(site).or_default() += count;
+    }
+
+    #[cfg(feature = "http")]
+    pub(crate) fn settled(&self, site: NodeId) -> u64 {
+        self.settled.lock().unwrap_or_else(PoisonError::into_inner).get(&site).copied().unwrap_or_default()
     }
 
     /// Records that a client has asked for all blocks after `height`.

@@ -27,6 +27,7 @@ pub(crate) enum Fault {
     SecondServer,
     CertificateExpired,
     FloatLow,
+    CashLow,
     LimitNear,
     LimitReached,
     LimitsMissing,

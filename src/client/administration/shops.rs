@@ -94,6 +94,10 @@ impl StatusReport {
             add(Fault::LostSales, false, text.to_owned());
         }
 
+        if let Some(text) = self.low_cash_text(site) {
+            add(Fault::CashLow, false, text);
+        }
+
         let Some(report) = self.report_of(site) else { return concerns };
         // If the shop has not answered this client, its last report stands in for its status.
         if self.nodes.get(&site).is_none_or(Option::is_none) {
@@ -119,6 +123,17 @@ impl StatusReport {
             add(Fault::FloatLow, false, format!("{float} has less than one customer may borrow. Top it up"));
         }
         concerns
+    }
+
+    /// Returns the warning for a shop whose account `cash` is nearly empty in the longest chain.
+    fn low_cash_text(&self, site: NodeId) -> Option<String> {
+        let views = self.of_voters().filter_map(|voter| Some((voter, voter.allowance_of(site)?.low_cash)));
+        let (voter, low_cash) = views.max_by_key(|(voter, low_cash)| (voter.height, *low_cash))?;
+        let left = voter.levels.as_ref()?.unit.show(low_cash?);
+
+        let cash = format!("cash@{site}");
+        let refill = paxbank("transfer").arg("PAYER").arg(&cash).arg("AMOUNT");
+        Some(format!("{cash} has only {left} left for new cards and top-ups. Refill it with {refill}"))
     }
 }
 

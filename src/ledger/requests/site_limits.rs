@@ -74,6 +74,10 @@ pub struct SiteAllowance {
     /// True if the daily limit of each unit is 0. An empty `daily` does not show that, because it may be withheld.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub moves_no_money: bool,
+    /// The settled balance of the site's account `cash`, if that is about to run out. `None` unless the client may read
+    /// all accounts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) low_cash: Option<Amount>,
 }
 
 impl SiteAllowance {

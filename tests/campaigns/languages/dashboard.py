@@ -9,7 +9,9 @@ from urllib.request import urlopen
 dashboard, metrics = json.load(open(sys.argv[1])), urlopen(sys.argv[2]).read().decode()
 known = set(re.findall(r"^(paxbank_\w+)", metrics, re.MULTILINE))
 # The bank of this test has no shops.
-known |= {"paxbank_" + name for name in re.findall(r'"(site_\w+)"', (Path(__file__).parents[3] / "src/http/metrics/shops.rs").read_text())}
+for source in ("src/http/metrics.rs", "src/http/metrics/shops.rs"):
+    text = (Path(__file__).parents[3] / source).read_text()
+    known |= {"paxbank_" + name for name in re.findall(r'"(site_\w+)"', text)}
 questions = [target["expr"] for panel in dashboard["panels"] for target in panel["targets"]]
 for name in {name for question in questions for name in re.findall(r"paxbank_\w+", question)}:
     assert name in known, f"{name} is in the dashboard, and no node tells it"

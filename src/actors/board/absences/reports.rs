@@ -20,6 +20,8 @@ pub(crate) enum SiteEvent {
     Reported(NodeId, Box<SiteReport>),
     /// A further process has used the key of a shop that has a link.
     SecondServer(NodeId),
+    /// A shop runs, but this node has refused it a link.
+    Rejected(NodeId),
     /// The voters have told this shop which shops have sales to replay.
     Replaying(BTreeSet<NodeId>),
 }
@@ -70,6 +72,14 @@ impl Contact {
 }
 
 impl Absences {
+    /// Stops counting a site as closed (V10). Only the first call is a contact, so that the retries of a rejected shop
+    /// do not hide for how long it has been offline.
+    fn reopen(&mut self, site: NodeId) {
+        if self.contacts.get(&site).is_some_and(|contact| contact.closed_at.is_some()) {
+            self.set(site, None);
+        }
+    }
+
     /// Returns the shops that had sales to replay at their last report.
     pub(in crate::actors::board) fn replaying_shops(&self) -> impl Iterator<Item = NodeId> {
         let is_replaying = |contact: &Contact| contact.news.report.as_ref().is_some_and(|report| report.is_replaying);
@@ -109,6 +119,7 @@ impl Handler<SiteEvent> for Board {
                 self.announce_replays();
             }
             SiteEvent::SecondServer(site) => self.record_news(site, |contact| contact.record_second_server(site)),
+            SiteEvent::Rejected(site) => self.change_absences(|absences| absences.reopen(site)),
             SiteEvent::Replaying(shops) => self.replays.relayed = shops,
         }
     }

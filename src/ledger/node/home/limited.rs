@@ -275,6 +275,7 @@ impl LimitedSites {
         SiteAllowance {
             waiting,
             reason,
+            low_cash: budget.and_then(|budget| budget.low_cash(local, site)),
             ..budget.map(|budget| budget.allowance(local.bank.units())).unwrap_or_default()
         }
     }

@@ -52,13 +52,18 @@ impl HeadOffice {
         serde_json::from_str(&self.office.ok("paxbank status --output json").await).unwrap()
     }
 
-    /// Sends STOPPED under this name with the key of the north, and waits until the voter has closed the connection.
+    /// Sends STOPPED under this name with the key of the north.
     async fn send_stopped(&self, node: &str) {
+        let report = forged_report("stopped", 1);
+        self.send_as_north(json!({ "STOPPED": { "node": node, "epoch": null, "report": report } })).await;
+    }
+
+    /// Sends a first frame with the key of the north, and waits until the voter has closed the connection.
+    async fn send_as_north(&self, frame: Value) {
         let stream = TcpStream::connect(&self.office.nodes["A"].peer_address).await.unwrap();
         let connector = connector(&self.office.directory.path().join("keys/north.pem"));
         let mut stream = connector.connect("127.0.0.1".try_into().unwrap(), stream).await.unwrap();
-        let stopped = json!({ "STOPPED": { "node": node, "epoch": null, "report": forged_report("stopped", 1) } });
-        paxos_banking::wire::write_frame(&mut stream, &stopped).await.unwrap();
+        paxos_banking::wire::write_frame(&mut stream, &frame).await.unwrap();
         drop(stream.read_to_end(&mut Vec::new()).await);
     }
 }
@@ -162,6 +167,50 @@ async fn v10_the_metrics_tell_a_dead_shop_from_a_closed_one_and_show_an_invalid_
     head.until_metric(r#"warning{kind="access_file"} 1"#).await;
     head.office.nodes.remove("north").unwrap().terminate().await;
     head.until_metric(r#"site_closed{site="north"} 1"#).await;
+
+    // The shop opens again, with a release that the voter rejects.
+    head.send_as_north(json!({ "HELLO": { "version": 999 } })).await;
+    head.until_metric(r#"site_closed{site="north"} 0"#).await;
+    head.office.ok("paxbank doctor | grep '^warning.*north is offline.*may have unsettled'").await;
+}
+
+#[tokio::test]
+async fn head_office_is_warned_while_an_open_cash_account_has_less_than_2_percent_of_the_daily_limit() {
+    let mut head = HeadOffice::start().await;
+    head.office.ok("paxbank invite keys north --daily 1000").await;
+    head.office.until("paxbank status | grep 'north has used 0 of 1000,'").await;
+    head.office.ok("paxbank open cash@north; paxbank transfer A cash@north 20 --wait settled").await;
+    assert_eq!(head.status().await["concerns"], Value::Null);
+
+    head.office.ok("till transfer cash card-1 1 --open --wait settled").await;
+    head.until_metric(r#"site_cash_low{site="north"} 1"#).await;
+    let doctor = head.office.ok("paxbank doctor").await;
+    assert!(doctor.contains("warning  site north: cash@north has only 19 left"), "{doctor}");
+    let of_till = head.office.ok(&format!("thief status; {} $(cat north.token)", head.metrics)).await;
+    assert!(!of_till.contains("cash"), "{of_till}");
+
+    head.office.ok("paxbank freeze cash@north").await;
+    head.until_metric(r#"site_cash_low{site="north"} 0"#).await;
+}
+
+#[tokio::test]
+async fn a_voter_counts_the_payments_of_a_shop_without_moves_advances_or_earlier_blocks() {
+    let mut head = HeadOffice::start().await;
+    head.until_metric(r#"settled_payments_total{site="north"} 0"#).await;
+    head.office.ok("paxbank open sales@north; paxbank transfer A card-1@A 30 --open --wait settled").await;
+    head.until_metric(r#"settled_payments_total{site="A"} 2"#).await;
+    head.office.until("till accounts card-1 | grep -w 30").await;
+
+    head.office.nodes.remove("A").unwrap().terminate().await;
+    head.office.ok("till transfer card-1@A sales 4; till debts float | grep 'is owed 4'").await;
+    head.office.run("A", &head.voter).await;
+    head.office.until("till debts float | grep 'is owed nothing'").await;
+    head.office.ok("till transfer card-1@A sales 20 --wait settled").await;
+
+    // The metrics are cached, so this payment shows when they have all earlier ones.
+    head.office.ok("paxbank transfer A sales@north 1 --wait settled").await;
+    head.until_metric(r#"settled_payments_total{site="A"} 1"#).await;
+    head.until_metric(r#"settled_payments_total{site="north"} 2"#).await;
 }
 
 #[tokio::test]

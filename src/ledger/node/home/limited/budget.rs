@@ -8,11 +8,14 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::replacements::limited_namers;
-use crate::ledger::node::home::IDS_AHEAD_MAX;
+use crate::ledger::node::home::{IDS_AHEAD_MAX, LocalBank};
 use crate::ledger::{AccountState, Action, Bank, Details, DueMark, LimitUse, Operation, SiteAllowance, SiteLimits};
 use crate::types::{AccountId, Amount, NodeId, UnitTable, sum};
 
 const DAY_MS: u128 = 24 * 3_600 * 1_000;
+
+/// The share of its daily limit below which a site's account `cash` is about to run out, in percent.
+const LOW_CASH_PERCENT: u128 = 2;
 
 /// A daily limit, and its use.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
@@ -184,6 +187,21 @@ impl Budget {
             money.deferred = money.deferred.saturating_add(amount.units());
             money.take_deferred();
         }
+    }
+
+    /// Returns the balance of the account from which a site sells cards, if that account is open and nearly empty.
+    pub(super) fn low_cash(&self, local: &LocalBank, site: NodeId) -> Option<Amount> {
+        let bank = &local.bank;
+        let cash = AccountId::new("cash", site).ok()?;
+        let limit = u128::from(self.daily_for(bank, cash).units());
+        let is_low = |balance: Amount| 100 * u128::from(balance.units()) < LOW_CASH_PERCENT * limit;
+        if !is_low(bank.balance(cash)?) || !local.state_of(cash).is_open() {
+            return None;
+        }
+
+        // The site can fetch the account's funds from other sites.
+        let total = sum(bank.parts_of(cash).filter_map(|(part, _)| bank.balance(part)));
+        is_low(total).then_some(total)
     }
 
     pub(super) fn allowance(&self, units: &UnitTable) -> SiteAllowance {
