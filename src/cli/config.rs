@@ -104,11 +104,12 @@ pub fn settings(path: &Path, text: &str) -> Result<BTreeMap<String, Vec<String>>
     Ok(file.settings.into_iter().map(|(key, setting)| (key, setting.values)).collect())
 }
 
-/// Does those checks of a starting node on the text of its configuration file that hold on any machine.
-pub(super) fn check_node(path: &Path, text: &str) -> Result<(), String> {
+/// Reads the text of a configuration file, with those checks of a starting node that hold on any machine.
+pub(super) fn node_flags(path: &Path, text: &str) -> Result<NodeFlags, String> {
     let file = ConfigFile::parse(&TomlText::new(path, text), &flags()).map_err(|error| error.to_string())?;
     let node = NodeFlags::from_arg_matches(&parse_values(&file)?).map_err(|error| error.to_string())?;
-    node.check_addresses().and_then(|()| node.peers()).map(drop).map_err(|failure| failure.message)
+    node.check_addresses().and_then(|()| node.peers()).map_err(|failure| failure.message)?;
+    Ok(node)
 }
 
 /// Parses the values of a file as the flags of a node. Ignores the environment.

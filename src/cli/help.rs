@@ -11,7 +11,7 @@ pub(super) use self::wrap::{fit_help, fit_text};
 
 /// The commands of each group, which `docs/generate` also uses for `docs/reference/cli.md`.
 const GROUPS: [(&str, &[&str]); 6] = [
-    ("Running a bank", &["demo", "node"]),
+    ("Running a bank", &["demo", "init", "node"]),
     (
         "Money",
         &[

@@ -17,6 +17,7 @@ mod csv;
 mod demo;
 mod genesis;
 mod help;
+mod init;
 mod log;
 mod manual;
 mod moment;
@@ -82,6 +83,7 @@ struct Arguments {
 #[derive(Subcommand)]
 enum CliCommand {
     Node(node::RunNode),
+    Init(init::Init),
     Config(config::ShowConfig),
     Genesis(genesis::MakeGenesis),
     #[command(flatten)]
@@ -101,7 +103,7 @@ impl CliCommand {
             Self::Bank(ask) => ask.is_read_only(),
             Self::Man(manual) => manual.is_read_only(),
             Self::Certs(certs) => certs.is_read_only(),
-            Self::Node(_) | Self::Demo(_) => false,
+            Self::Node(_) | Self::Init(_) | Self::Demo(_) => false,
             Self::Config(_) | Self::Genesis(_) | Self::Check(_) | Self::Bench(_) | Self::Completions(_) => true,
         }
     }
@@ -330,6 +332,7 @@ fn execute(Arguments { command, output, decimal_mark }: Arguments) -> ExitCode {
     let is_read_only = command.is_read_only();
     let result = match command {
         CliCommand::Node(node) => node.run(output).map(Finished::from),
+        CliCommand::Init(init) => init.run().map(Finished::from),
         CliCommand::Config(config) => config.run(),
         CliCommand::Genesis(genesis) => genesis.run(),
         CliCommand::Bank(ask) => ask.run(output),

@@ -18,6 +18,7 @@ mod sockets;
 mod start;
 mod store_advice;
 mod supervisor;
+mod temporary;
 
 use std::cell::Cell;
 use std::collections::BTreeSet;
@@ -35,6 +36,7 @@ use self::start::start;
 pub(super) use self::store_advice::cannot_start;
 pub use self::store_advice::check_stores_are_free;
 use self::supervisor::{KeepAlive, Supervisor};
+pub(super) use self::temporary::with_temporary_node;
 use super::signals::Signals;
 use super::{CommandFailure, Output, Report, log};
 use crate::actors::network::AdmittedStore;

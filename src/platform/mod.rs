@@ -7,7 +7,7 @@
 //! - `files`: identity, syncs, locks and free space
 //! - `process`: the clock, limits and environment of this process
 //! - `sockets`: rules for addresses, and sockets that have a path
-//! - `children`, `signals`, `streams`: other programs, Ctrl-C, and stdout, for the command line
+//! - `children`, `signals`, `streams`, `users`: other programs, Ctrl-C, stdout, and other users, for the command line
 
 #[cfg(unix)]
 mod unix;

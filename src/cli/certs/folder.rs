@@ -32,7 +32,7 @@ pub(in crate::cli) const ACCESS: &str = "access.toml";
 /// Prefix of the line with the hosts in an identity file. `certs renew` reads it.
 const HOSTS: &str = "Hosts: ";
 
-const ACCESS_FILE_HEADER: &str = "\
+pub(in crate::cli) const ACCESS_FILE_HEADER: &str = "\
 # The permissions of clients. Pass this file in --access, and use the same file at all nodes. A client that is not listed
 # has no permissions. Accounts are NAME@HOME, where each side may be *, and a name may end in *. Changes apply within
 # seconds.
@@ -86,7 +86,10 @@ impl Folder {
         let file = path.join(AUTHORITY);
         let wrong = |why: String| format!("{}: {why}", file.display());
         let SavedText { text, .. } = fs::File::open(&file).and_then(SavedText::read).map_err(|error| {
-            wrong(format!("{error}. Pass the folder that paxbank certs new created, which contains the CA key"))
+            wrong(format!(
+                "{error}. Pass the folder that paxbank certs new created, which contains the CA key. If you keep that \
+                 key elsewhere, copy it back for this command"
+            ))
         })?;
         let keys = blocks(&text, "PRIVATE KEY");
         let trusted = blocks(&text, "CERTIFICATE");
@@ -145,6 +148,10 @@ impl Folder {
         let former = if self.next.is_none() { self.trusted[1..].concat() } else { String::new() };
         let text = format!("{}{next}{former}", self.signer.pem());
         write(&self.path.join(AUTHORITY), &text, 0o600)?;
+        self.save_trusted()
+    }
+
+    pub(super) fn save_trusted(&self) -> Result<(), String> {
         write(&self.path.join(TRUSTED), self.trusted.concat(), 0o644)
     }
 

@@ -15,7 +15,7 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 
 pub(super) use self::authority::blocks as pem_blocks;
-pub(super) use self::folder::{ACCESS, AUTHORITY, INVITATION, WantedIdentity, bare_host};
+pub(super) use self::folder::{ACCESS, ACCESS_FILE_HEADER, AUTHORITY, INVITATION, WantedIdentity, bare_host};
 use self::folder::{Folder, Made};
 use super::{CommandFailure, Report, remark};
 pub(super) use crate::input::storage::{read as read_file, rewrite as rewrite_file, write as write_file};
@@ -124,6 +124,21 @@ pub(super) fn make(
     let made = folder.issue(Party::Client(client), &[])?;
     folder.grant_all(client, nodes.first().copied().zip(till_token))?;
     Identity::read(&made.file).map_err(|error| error.to_string())
+}
+
+/// Creates the authority and the identities of a new bank with one node. An interrupted call can be repeated.
+pub(super) fn issue_first(folder: &Path, node: NodeId, hosts: &[String], clients: &[&str]) -> Result<(), String> {
+    let mut folder = Folder::make(folder)?;
+    if !folder.is_new {
+        // The interrupted call may have written only the first of the authority's two files.
+        folder.save_trusted()?;
+    }
+
+    folder.issue(Party::Node(node), hosts)?;
+    for client in clients {
+        folder.issue(Party::Client(client.parse().map_err(|error| format!("{error}"))?), &[])?;
+    }
+    Ok(())
 }
 
 /// Returns the text of the identity file of a node. Creates it in the folder, if necessary.

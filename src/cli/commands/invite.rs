@@ -6,7 +6,7 @@ mod limits;
 mod plan;
 
 use std::net::SocketAddr;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use rustls::pki_types::ServerName;
@@ -18,7 +18,7 @@ use self::limits::LimitFlags;
 use self::plan::{Planner, ShopPlan, TillToken};
 use super::NodesArgs;
 use crate::cli::node::flags::{address, peer};
-use crate::cli::{CommandFailure, Finished, Report, certs, remark};
+use crate::cli::{CommandFailure, Finished, Report, certs, config, remark};
 use crate::input::access_file;
 use crate::input::toml_edit::NewValue;
 use crate::input::toml_file::TomlText;
@@ -36,6 +36,7 @@ const EXAMPLES: &str = "Examples:
 
   Later changes, which the shops get from the voters:
   paxbank invite keys north --advance 30.00
+  paxbank invite keys north --new-token
   paxbank invite keys --all --add-parts 'pts-*@*' --daily '90000 PTS'";
 
 const NOTES: &str = "\
@@ -50,7 +51,7 @@ Exit status: 0 written, 2 usage error or a file cannot be read or written, 3 no 
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
 pub(in crate::cli) struct Invite {
-    /// The folder that paxbank certs new created.
+    /// The folder that paxbank init or paxbank certs new created.
     folder: PathBuf,
     /// Name of the shop, with any other host names under which its tills reach it.
     #[arg(value_name = "NAME[=HOST,...]", value_parser = shop, required_unless_present = "all")]
@@ -71,6 +72,9 @@ pub(in crate::cli) struct Invite {
     /// "500 PTS" is lent from pts-float@NAME if that unit is for pts-*.
     #[arg(long, value_name = "AMOUNT")]
     advance: Vec<String>,
+    /// Replace the token of the shop's till. An offline shop accepts the old token until it reconnects.
+    #[arg(long, conflicts_with_all = ["all", "unlimited"])]
+    new_token: bool,
     #[command(flatten)]
     limits: LimitFlags,
     #[command(flatten)]
@@ -140,8 +144,10 @@ impl Invite {
         access_file::checked_with(&access, &before, &values).map_err(|error| error.to_string())?;
         let identities = plans.iter().map(|plan| self.identity(plan)).collect::<Result<Vec<_>, _>>()?;
         // A token is written before its section, which could not bring it back.
-        for TillToken { secret, file } in plans.iter().flat_map(|plan| &plan.token) {
-            keep_earlier(file, "a token that this access file does not list")?;
+        for TillToken { secret, file, overwrites } in plans.iter().flat_map(|plan| &plan.token) {
+            if !overwrites {
+                keep_earlier(file, "a token that this access file does not list")?;
+            }
             certs::write_file(file, format!("{secret}\n"), 0o600)?;
         }
         access_file::set_values(&access, &values)?;
@@ -155,12 +161,25 @@ impl Invite {
         }
         let mut lines = vec![match read_access()? == before {
             true => format!("{} stays as it is.", access.display()),
+            false if bank.voters.iter().all(|voter| self.is_access_file_of(*voter, &access)) => {
+                format!("{} has changed, and takes effect within seconds at connected sites.", access.display())
+            }
             false => format!("{} has changed: copy it to the voters.", access.display()),
         }];
         lines.extend(written.iter().map(|shop| shop.human.clone()).filter(|text| !text.is_empty()));
         let mut shops: Vec<_> = written.into_iter().map(|shop| shop.json).collect();
         let json = if self.all { json!({ "shops": shops }) } else { shops.remove(0) };
         Ok(Report { human: lines.join("\n"), json })
+    }
+
+    /// Returns true if the folder has settings of a voter that name this very file, as those of `paxbank init` do.
+    fn is_access_file_of(&self, voter: NodeId, access: &Path) -> bool {
+        let path = self.folder.join(format!("{voter}.toml"));
+        let Ok(Some(saved)) = certs::read_file(&path) else { return false };
+        let Some(named) = config::node_flags(&path, &saved.text).ok().and_then(|flags| flags.access) else {
+            return false;
+        };
+        named.is_absolute() && named.canonicalize().is_ok_and(|named| access.canonicalize().ok() == Some(named))
     }
 
     /// Returns the identity for the invitation of a shop. `--all` writes no invitation that does not exist.
@@ -170,6 +189,11 @@ impl Invite {
         }
         let name = plan.identity.node;
         let before = certs::read_file(&self.folder.join(format!("{name}.pem")))?;
+        // Limits and tokens can change while the CA key is in a safe.
+        if plan.keeps_certificate && !self.folder.join(certs::AUTHORITY).exists() {
+            return Ok(before.map(|before| before.text));
+        }
+
         let identity = certs::node_identity(&self.folder, &plan.identity)?;
         if before.is_some_and(|before| !have_same_key(&before.text, &identity)) {
             remark(format_args!("{name} has a new key, so you must copy {name}.toml to the shop"));
@@ -209,6 +233,9 @@ impl Invite {
         let changes: Vec<_> = plan.values.iter().map(ToString::to_string).collect();
         let mut lines = if is_new { Vec::new() } else { changes.clone() };
         lines.extend(token_file.iter().map(|file| format!("{} has the token of the shop's till.", file.display())));
+        if self.new_token {
+            lines.push(format!("If {name} is offline, it accepts the old token until it reconnects."));
+        }
         if is_new {
             let start = paxbank("node --config").arg(&file);
             let add = paxbank("members add").arg(name);

@@ -1,5 +1,6 @@
 //! `paxbank members`: lists, adds, replaces and removes the nodes of a bank, and names its voters.
 
+mod funding;
 mod list;
 mod lost;
 mod returning;
@@ -24,6 +25,7 @@ use crate::types::shell::option;
 use crate::types::{Height, NodeId};
 use crate::wire::client::MemberStatus;
 use crate::wire::remarks::NO_LIMITS;
+use funding::FundingFlags;
 use lost::Lost;
 pub(in crate::cli) use lost::own_lost_approvals;
 use voters::NameVoters;
@@ -79,7 +81,7 @@ pub(in crate::cli) struct MembersArgs {
 #[derive(Subcommand)]
 enum MembersCommand {
     Replace(Replace),
-    Add(Add),
+    Add(Box<Add>),
     Remove(Remove),
     Voters(NameVoters),
     Lost(Box<Lost>),
@@ -174,14 +176,18 @@ fn loss_warning(node: NodeId) -> String {
 
 const ADD_EXAMPLES: &str = "Examples:
   paxbank node --id D --founders A,B,C --peer A=10.0.0.1:7001 --peer B=10.0.0.2:7001 --peer C=10.0.0.3:7001 ...
-  paxbank members add D";
+  paxbank members add D
+  paxbank members add north --from hq --cash 5000.00 --float 500.00      a shop, with its three accounts";
 
 const ADD_NOTES: &str = "\
 Start the node first, so that it waits to be added. It has no accounts at first, and you open them as usual (paxbank
 open alice@D). If paxbank members voters has chosen the voters, the new node has no vote, and needs --peer only for
 the nodes that the bank had at that time. Otherwise all nodes vote, except for the newest one if their number is even.
 
-Exit status: 0 the node has joined, 2 usage error, 3 timed out (safe to repeat), 130 interrupted.";
+With --from, the command is still safe to repeat, because an account that has had money is never funded again.
+
+Exit status: 0 the node has joined, 2 usage error, 3 timed out (safe to repeat), 130 interrupted. With --from, also 1
+if the funding was refused, and 4 if its outcome is unknown.";
 
 /// Adds a node to the bank.
 #[derive(Args)]
@@ -194,6 +200,8 @@ struct Add {
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
+    funding: FundingFlags,
+    #[command(flatten)]
     deadline: DeadlineArgs,
     #[command(flatten)]
     nodes: NodesArgs,
@@ -203,6 +211,8 @@ impl Add {
     async fn run(self) -> Result<Finished, CommandFailure> {
         let client = self.nodes.client()?;
         let within = self.deadline.deadline;
+        let funding = self.funding.check(&client, &self.new, within).await?;
+
         let mut lines = Vec::new();
         let mut json = json!({});
         let mut has_voters = false;
@@ -235,14 +245,32 @@ impl Add {
             true => ("founders", "--no-new-bank".to_owned()),
             false => ("others", settings(&client, within).await?),
         };
-        let human = format!(
-            "{} Add this to the settings of the {receivers}, so that a node that loses its store does not start a \
-             new bank:\n{settings}",
-            lines.join("\n")
+        let advice = format!(
+            "Add this to the settings of the {receivers}, so that a node that loses its store does not start a new \
+             bank:\n{settings}"
         );
         json["settings"] = settings.into();
-        Ok(Report { human, json }.into())
+        let Some(funding) = funding else {
+            return Ok(Report { human: format!("{} {advice}", lines.join("\n")), json }.into());
+        };
+
+        let consequence = "Run the command again, which funds no account twice.";
+        let funded = unless_interrupted(funding.run(self.nodes, self.deadline), consequence).await?;
+        if let Some(accounts) = funded.report {
+            lines.push(accounts.human);
+            json["funding"] = accounts.json;
+        }
+        if !has_voters || may_begin_anew(&client).await {
+            lines.push(advice);
+        }
+        Ok(Finished { report: Some(Report { human: lines.join("\n"), json }), status: funded.status })
     }
+}
+
+/// Returns true if a founder reports that it lacks `--no-new-bank` (V7).
+async fn may_begin_anew(client: &Client) -> bool {
+    let report = client.direct_status().await.unwrap_or_default();
+    report.believed().flat_map(|status| &status.access).any(|access| access.may_begin_anew)
 }
 
 /// Waits until a limited site has the section that `invite` has just written. Returns false if it does not come.

@@ -125,9 +125,9 @@ pub(in crate::cli) struct OpenAccount {
     #[arg(long, value_enum, default_value_t = WaitArg::Settled)]
     wait: WaitArg,
     #[command(flatten)]
-    deadline: DeadlineArgs,
+    pub(super) deadline: DeadlineArgs,
     #[command(flatten)]
-    nodes: NodesArgs,
+    pub(super) nodes: NodesArgs,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -22,6 +22,11 @@ const PORTS_TRIED_MAX: usize = 16;
 pub(super) struct ClientSockets(Rc<RefCell<Vec<std::net::TcpListener>>>);
 
 impl ClientSockets {
+    /// Uses a socket that is already open, and does not block.
+    pub(super) fn of(socket: std::net::TcpListener) -> Self {
+        Self(Rc::new(RefCell::new(vec![socket])))
+    }
+
     /// Returns listeners for one run of the node. The first call opens the sockets.
     pub(super) async fn listen(&self, at: &str) -> Result<Vec<TcpListener>, CommandFailure> {
         let failed = |error| CommandFailure::usage(format!("--client-listen {at}: cannot listen there: {error}"));

@@ -15,3 +15,5 @@ pub(crate) mod children;
 pub(crate) mod signals;
 #[cfg(feature = "cli")]
 pub(crate) mod streams;
+#[cfg(feature = "cli")]
+pub(crate) mod users;

@@ -110,6 +110,7 @@ pub const COMMANDS: &[(&str, Needs, &str)] = &[
     ("restore", Local, ""),
     ("check-history", Local, ""),
     ("doctor", Nothing, ""),
+    ("init", Local, ""),
     ("node", Local, ""),
     ("config", Local, ""),
     ("genesis", Local, ""),

@@ -8,6 +8,7 @@ mod fire;
 mod head_office;
 mod imports;
 mod settings;
+mod setup;
 mod thief;
 mod waiting;
 

@@ -59,8 +59,8 @@ fn trial(command: &str) -> Option<Trial> {
         | "verify" | "export" | "import" | "check-history" | "doctor" | "accounts" | "payments" | "debts"
         | "journal" | "clearing" => ChangesNothing,
         // These commands start nodes, or work with files.
-        "node" | "invite" | "config" | "genesis" | "certs" | "check" | "demo" | "bench" | "restore" | "completions"
-        | "man" | "help" => ChangesNothing,
+        "init" | "node" | "invite" | "config" | "genesis" | "certs" | "check" | "demo" | "bench" | "restore"
+        | "completions" | "man" | "help" => ChangesNothing,
         _ => return None,
     })
 }

@@ -18,7 +18,7 @@ use crate::manual::terminal::Terminal;
 const WITH_OWN_TEST: [&str; 6] = [
     "docs/operations/redis.md",  // manual/processes.rs
     "docs/operations/backup.md", // manual/trial.rs
-    "docs/operations/chain.md",  // manual/trial.rs
+    "docs/operations/chain.md",  // shops/nat/guide.rs
     "docs/reference/shops.md",   // shops/nat/recipe.rs
     "docs/reference/http.md",    // manual/responses.py
     "docs/start/tutorial.md",    // manual/processes.rs

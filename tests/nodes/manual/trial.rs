@@ -8,10 +8,8 @@ use crate::common::terminal::output_at_terminal_within;
 use crate::manual::comparison::compare;
 use crate::manual::demo::Demo;
 use crate::manual::markdown::{blocks_of, page};
-use crate::manual::recipes::python_path;
 use crate::manual::terminal::user_shell;
 
-const CHAIN: &str = "docs/operations/chain.md";
 const BACKUP: &str = "docs/operations/backup.md";
 
 /// Ends the script at the first failure, or when a loop has waited for too long. No node outlives it.
@@ -41,7 +39,7 @@ async fn follow<'a>(blocks: impl Iterator<Item = (&'a str, &'a str)>, directory:
     let script =
         steps.iter().fold(PRELUDE.to_owned(), |script, (step, _)| script + &format!("echo {SEPARATOR}\n{step}\n"));
     let mut shell = user_shell(&script, directory);
-    let output = output_at_terminal_within(shell.env("PYTHONPATH", python_path()), 4 * PATIENCE).await;
+    let output = output_at_terminal_within(&mut shell, 4 * PATIENCE).await;
     let printed = String::from_utf8_lossy(&output.stdout);
     assert!(output.status.success(), "{printed}{}", String::from_utf8_lossy(&output.stderr));
 
@@ -51,21 +49,6 @@ async fn follow<'a>(blocks: impl Iterator<Item = (&'a str, &'a str)>, directory:
         assert!(compare(shown, reply).is_some(), "$ {command}\n--- the page shows:\n{shown}--- it printed:{reply}");
     }
     output
-}
-
-#[tokio::test]
-async fn a_chain_of_two_shops_sells_lends_and_lets_a_card_expire() {
-    let directory = tempfile::tempdir().unwrap();
-    let blocks = with_own_address(CHAIN).split("```").skip(1).step_by(2).map(|block| block.split_once('\n').unwrap());
-    let (_, till) = blocks.clone().find(|(language, _)| *language == "python").unwrap();
-    std::fs::write(directory.path().join("till.py"), till).unwrap();
-
-    let output = follow(blocks, directory.path()).await;
-
-    let printed = String::from_utf8_lossy(&output.stdout);
-    let remarks = String::from_utf8_lossy(&output.stderr);
-    assert!(!remarks.contains("guess of the time"), "a shop that has just joined knows the voter's clock: {remarks}");
-    assert!(printed.contains("45.50 EUR") && printed.contains("is owed 4.00 EUR"), "{printed}");
 }
 
 #[tokio::test]

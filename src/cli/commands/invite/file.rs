@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 use serde_json::Value;
 
 use crate::cli::certs::{INVITATION, pem_blocks, read_file, rewrite_file, write_file};
-use crate::cli::config::{self, check_node};
+use crate::cli::config;
 use crate::cli::remark;
 use crate::input::toml_file::TomlText;
 use crate::store::durable::move_aside;
@@ -65,7 +65,7 @@ impl Invitation {
         let given = settings.iter().filter(|(_, value)| !value.is_null());
         let lines: String = given.map(|(key, value)| format!("{key} = {value}\n")).chain(added).collect();
         let text = format!("{HEADER}\n{lines}");
-        check_node(&self.path, &text).map_err(|why| format!("the shop would not start: {why}"))?;
+        config::node_flags(&self.path, &text).map_err(|why| format!("the shop would not start: {why}"))?;
         Ok(text)
     }
 

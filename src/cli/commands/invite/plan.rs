@@ -31,6 +31,8 @@ const CLIENT_LISTEN: &str = "127.0.0.1:8001";
 /// The changes for one shop, which are checked, and not written yet.
 pub(super) struct ShopPlan {
     pub(super) identity: WantedIdentity,
+    /// True if the shop has a valid certificate, whose role and hosts stay as they are.
+    pub(super) keeps_certificate: bool,
     pub(super) invitation: Invitation,
     /// The new text of the invitation, without the identity.
     pub(super) text: String,
@@ -44,10 +46,12 @@ pub(super) struct ShopPlan {
     pub(super) similar: Option<NodeId>,
 }
 
-/// The token of a new till.
+/// The new token of a till.
 pub(super) struct TillToken {
     pub(super) secret: String,
     pub(super) file: PathBuf,
+    /// True if the file has the token that this one replaces, which is not worth keeping.
+    pub(super) overwrites: bool,
 }
 
 /// The flags of the command, and the state of the bank and of the access file before it runs.
@@ -67,12 +71,13 @@ impl Planner<'_> {
             dialling_out.contains(&node) || Invitation::read(&self.flags.folder, node).is_ok_and(|file| file.exists())
         };
         let unlimited = members.iter().filter(|node| !sites.contains_key(node) && is_invited(**node));
-        let is_withdrawn = |node: NodeId| {
-            let fingerprint = self.identity_of(node).and_then(|identity| identity.fingerprint());
-            fingerprint.is_some_and(|own| self.access.rights.withdrawn.contains(&own))
-        };
         let shops = sites.keys().chain(unlimited).copied();
-        shops.filter(|node| !voters.contains(node) && !left.contains(node) && !is_withdrawn(*node)).collect()
+        shops.filter(|node| !voters.contains(node) && !left.contains(node) && !self.is_withdrawn(*node)).collect()
+    }
+
+    fn is_withdrawn(&self, shop: NodeId) -> bool {
+        let fingerprint = self.identity_of(shop).and_then(|identity| identity.fingerprint());
+        fingerprint.is_some_and(|own| self.access.rights.withdrawn.contains(&own))
     }
 
     fn identity_of(&self, shop: NodeId) -> Option<Identity> {
@@ -112,13 +117,30 @@ impl Planner<'_> {
 
         let exists = flags.all || invitation.exists() || bank.members.contains(&shop);
         let is_limited = self.is_limited(shop, exists);
+        let keeps_hosts = invitation.exists() && hosts.is_empty() && !listens_elsewhere;
+        let keeps_role = self.identity_of(shop).is_some_and(|own| own.is_limited() == is_limited);
+        let keeps_certificate = keeps_hosts && keeps_role && !self.is_withdrawn(shop);
         let hosts = certificate_hosts(hosts, http_listen.map(String::as_str).into_iter().chain([client_listen]));
         let identity = WantedIdentity { node: shop, is_limited, hosts, may_keep_key: bank.takes_new_keys() };
+
         let values = self.settings_values(shop, exists, &settings, &named_floats);
         let similar = if exists { None } else { self.similar_site(shop) };
-        let mut plan = ShopPlan { identity, invitation, text, voters, listens_elsewhere, values, token: None, similar };
+        let mut plan = ShopPlan {
+            identity,
+            keeps_certificate,
+            invitation,
+            text,
+            voters,
+            listens_elsewhere,
+            values,
+            token: None,
+            similar,
+        };
         if is_limited {
             self.add_limits(shop, &mut plan)?;
+        }
+        if flags.new_token {
+            self.replace_token(shop, &mut plan)?;
         }
         Ok(plan)
     }
@@ -191,13 +213,37 @@ impl Planner<'_> {
         let till = |name| Till { shop, name, cards: limits.parts(before) };
         let tills = self.tills_of(shop);
         if tills.is_empty() && !all {
-            let token = plan.token.insert(TillToken { secret: new_token()?, file: token_file(shop) });
+            let token =
+                plan.token.insert(TillToken { secret: new_token()?, file: token_file(shop), overwrites: false });
             let fingerprint = Fingerprint::of(token.secret.as_bytes());
             plan.values.extend(till(usual_till_name(shop)).new_section(fingerprint, self.bank.takes_new_keys()));
         }
         if let Some(before) = before {
             plan.values.extend(tills.into_iter().flat_map(|name| till(name).changed_lists(self.access_table, before)));
         }
+        Ok(())
+    }
+
+    /// Gives the till of a shop a new token. Fails if that could revoke the wrong one.
+    fn replace_token(&self, shop: NodeId, plan: &mut ShopPlan) -> Result<(), String> {
+        let tills = self.tills_of(shop);
+        let sections = self.access.rights.clients.iter().filter(|(name, _)| tills.contains(&name.to_string()));
+        let old: Vec<_> = sections.flat_map(|(_, grants)| &grants.tokens).collect();
+        let till = match &tills[..] {
+            [] => return Err(format!("{shop} has no till in the access file. Check the name of the shop.")),
+            [till] if old.len() <= 1 => till,
+            _ => {
+                return Err(format!(
+                    "{shop} has several tills or tokens. Create a token with paxbank certs token, and replace the \
+                     right one in the access file."
+                ));
+            }
+        };
+
+        let secret = new_token()?;
+        let fingerprint = Fingerprint::of(secret.as_bytes());
+        plan.values.push(NewValue::new(&["client", till], "tokens", json!([fingerprint.to_string()])));
+        plan.token = Some(TillToken { secret, file: token_file(shop), overwrites: old.contains(&&saved_token(shop)) });
         Ok(())
     }
 
@@ -209,9 +255,7 @@ impl Planner<'_> {
         if rights.clients.keys().any(|client| client.as_str() == usual) {
             return vec![usual];
         }
-        let saved = read_file(&token_file(shop)).ok().flatten().unwrap_or_default();
-        let token = Fingerprint::of(saved.text.split_whitespace().next().unwrap_or_default().as_bytes());
-        let mut tills: Vec<_> = rights.owners(token).map(|client| client.to_string()).collect();
+        let mut tills: Vec<_> = rights.owners(saved_token(shop)).map(|client| client.to_string()).collect();
         if tills.is_empty() && restrictions.sites.contains_key(&shop) {
             let at_shop = restrictions.tills.iter().filter(|till| restrictions.bound_to.get(till) == Some(&shop));
             tills.extend(at_shop.map(ToString::to_string));
@@ -222,6 +266,12 @@ impl Planner<'_> {
 
 fn usual_till_name(shop: NodeId) -> String {
     format!("till-{shop}")
+}
+
+/// Returns the fingerprint of the token in a shop's file. That of a missing file belongs to no client.
+fn saved_token(shop: NodeId) -> Fingerprint {
+    let saved = read_file(&token_file(shop)).ok().flatten().unwrap_or_default();
+    Fingerprint::of(saved.text.split_whitespace().next().unwrap_or_default().as_bytes())
 }
 
 fn token_file(shop: NodeId) -> PathBuf {

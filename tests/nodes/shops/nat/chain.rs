@@ -71,7 +71,8 @@ impl Chain {
         crate::access::identities::write(&self.file(OFFICE, &format!("{voter}.toml")), &text);
     }
 
-    fn enter(&self, place: &str) -> Vec<String> {
+    /// Returns the words before a command that runs at a place.
+    pub fn enter(&self, place: &str) -> Vec<String> {
         let mut words = self.shops.get(place).map_or(&self.office, |shop| &shop.inside).enter();
         words.push(format!("--wd={}", self.file(place, "").display()));
         words

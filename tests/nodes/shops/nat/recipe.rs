@@ -12,19 +12,24 @@ struct Bakery {
     exports: BTreeMap<&'static str, &'static str>,
 }
 
-fn place_of(prompt: &str) -> &str {
+pub fn place_of(prompt: &str) -> &str {
     if prompt == "hq" { OFFICE } else { prompt }
 }
 
+/// Checks that the output has a line of the manual, in which `...` is any text.
+pub fn assert_shown(line: &str, output: &str) {
+    let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(line.split("...").all(|piece| words(output).contains(&words(piece))), "{line:?} is not in: {output}");
+}
+
 impl Bakery {
-    /// Runs the commands of a block. Each must succeed, and print the lines below it, in which `...` is any text.
+    /// Runs the commands of a block. Each must succeed, and print the lines below it.
     async fn follow(&mut self, block: &'static str) -> String {
-        let words = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
         let mut output = String::new();
         for line in block.lines() {
             match line.split_once("$ ") {
                 Some((prompt, command)) => output = self.enter(prompt, command).await,
-                None => assert!(line.split("...").all(|piece| words(&output).contains(&words(piece))), "{output}"),
+                None => assert_shown(line, &output),
             }
         }
         output
@@ -100,9 +105,8 @@ impl Bakery {
 async fn the_recipe_of_a_chain_of_shops() {
     let Some(chain) = Chain::without_nodes(&["north", "south"]) else { return };
     let mut bakery = Bakery { chain, exports: BTreeMap::new() };
-    let steps: Vec<_> = blocks_of(page("docs/reference/shops.md"), "Run the bakery on three machines")
-        .map(|(_, block)| block)
-        .collect();
+    let steps: Vec<_> =
+        blocks_of(page("docs/reference/shops.md"), "Set up a chain without init").map(|(_, block)| block).collect();
     let [setup, card, cut, night, sunday] = steps[..] else { panic!("{steps:?}") };
     assert!(setup.lines().count() <= 12);
     bakery.follow(setup).await;

@@ -1,0 +1,183 @@
+//! The checked options of `paxbank init`, and the texts that follow from them: the settings and the next steps.
+
+use std::net::{IpAddr, Ipv6Addr};
+use std::path::{Path, PathBuf};
+
+use rustls::pki_types::ServerName;
+use serde_json::json;
+
+use super::Init;
+use super::keys::{ADMIN, CREDENTIALS};
+use crate::cli::certs::{ACCESS, AUTHORITY};
+use crate::cli::node::NodeFlags;
+use crate::cli::{Report, config, remark};
+use crate::store::StoreAddress;
+use crate::types::shell::{paxbank, quoted, quoted_path};
+use crate::types::{Amount, NodeId, Unit};
+
+const PEER_PORT: u16 = 7001;
+const CLIENT_PORT: u16 = 8001;
+const HTTP_PORT: u16 = 8080;
+
+/// The folder in which the systemd unit looks for the settings.
+const SYSTEMD_FOLDER: &str = "/etc/paxbank";
+
+/// A head office that is about to be set up. Its paths are absolute.
+pub(super) struct HeadOffice {
+    pub(super) node: NodeId,
+    pub(super) folder: PathBuf,
+    pub(super) store: PathBuf,
+    pub(super) host: String,
+    pub(super) unit: Unit,
+    opening: Amount,
+    pub(super) user: Option<String>,
+}
+
+pub(super) fn host(text: &str) -> Result<String, String> {
+    let is_wildcard = text.parse().is_ok_and(|address: IpAddr| address.is_unspecified());
+    if is_wildcard || ServerName::try_from(text).is_err() {
+        return Err("expected a name or address without a port, such as hq.example or 10.0.0.1".to_owned());
+    }
+    Ok(text.to_owned())
+}
+
+fn absolute(path: &Path) -> Result<PathBuf, String> {
+    let full = std::path::absolute(path).map_err(|error| format!("{}: {error}", path.display()))?;
+    if full.to_str().is_none() {
+        return Err(format!("{} is not valid UTF-8, which the settings need. Use another path.", full.display()));
+    }
+    // This drops a slash at the end.
+    Ok(full.components().collect())
+}
+
+impl HeadOffice {
+    pub(super) fn plan(Init { folder, host, currency: unit, opening, store, user }: Init) -> Result<Self, String> {
+        let folder = absolute(&folder)?;
+        let store = match store {
+            None => folder.join("store"),
+            Some(StoreAddress::Redb(directory)) => absolute(&directory)?,
+            Some(_) => return Err("init creates only an embedded store. Pass --store redb:DIR.".to_owned()),
+        };
+        if folder.starts_with(&store) {
+            return Err("The keys must not be inside the store. Pass another directory in --store.".to_owned());
+        }
+
+        let amount = unit.read(&opening).map_err(|error| format!("--opening: {error}"))?;
+        if let Some(warning) = unit.thousands_warning(&opening, amount) {
+            remark(warning);
+        }
+
+        let node = "hq".parse().map_err(|error| format!("{error}"))?;
+        Ok(Self { node, folder, store, host, unit, opening: amount, user })
+    }
+
+    pub(super) fn config(&self) -> PathBuf {
+        self.folder.join(format!("{}.toml", self.node))
+    }
+
+    pub(super) fn identity(&self) -> PathBuf {
+        self.folder.join(format!("{}.pem", self.node))
+    }
+
+    fn store_address(&self) -> String {
+        format!("redb:{}", self.store.display())
+    }
+
+    fn is_ipv6(&self) -> bool {
+        self.host.parse::<Ipv6Addr>().is_ok()
+    }
+
+    /// Returns the address at which other machines reach a port.
+    fn address(&self, port: u16) -> String {
+        if self.is_ipv6() { format!("[{}]:{port}", self.host) } else { format!("{}:{port}", self.host) }
+    }
+
+    /// Returns the command in a form that does not depend on the working directory or the order of the options.
+    pub(super) fn command(&self) -> String {
+        paxbank("init")
+            .arg(self.folder.display())
+            .option("host", &self.host)
+            .option("currency", self.unit)
+            .option("opening", self.unit.typed(self.opening))
+            .option("store", self.store_address())
+            .option_if("user", self.user.as_ref())
+            .to_string()
+    }
+
+    /// Returns the text of `hq.toml`.
+    pub(super) fn settings(&self) -> String {
+        let wildcard = if self.is_ipv6() { "[::]" } else { "0.0.0.0" };
+        let listen = |port| format!("{wildcard}:{port}");
+        // These values are the same in JSON and in TOML.
+        let settings = [
+            ("id", json!(self.node)),
+            ("opening", json!(self.opening.units())),
+            ("no-new-bank", json!(true)),
+            ("store", json!(self.store_address())),
+            ("identity", json!(self.identity())),
+            ("access", json!(self.folder.join(ACCESS))),
+            ("peer-listen", json!(listen(PEER_PORT))),
+            ("client-listen", json!(listen(CLIENT_PORT))),
+            ("client-advertise", json!(self.address(CLIENT_PORT))),
+            ("http-listen", json!(cfg!(feature = "http").then(|| listen(HTTP_PORT)))),
+        ];
+
+        let given = settings.iter().filter(|(_, value)| !value.is_null());
+        let lines: String = given.map(|(key, value)| format!("{key} = {value}\n")).collect();
+        format!("# Written by paxbank init. Never change id or opening, which identify the ledger.\n{lines}")
+    }
+
+    pub(super) fn node_flags(&self) -> Result<NodeFlags, String> {
+        config::node_flags(&self.config(), &self.settings())
+    }
+
+    pub(super) fn report(&self) -> Report {
+        let Self { node, folder, unit, opening, .. } = self;
+        let console = cfg!(feature = "http").then(|| format!("https://{}", self.address(HTTP_PORT)));
+
+        let mut lines = vec![
+            format!("Head office is set up, with {} in the account {node}.", unit.show(*opening)),
+            format!("\nCredentials in {}:", folder.display()),
+        ];
+        lines.extend(CREDENTIALS.map(|(file, purpose)| format!("  {file:13}  {purpose}")));
+        lines.push(self.next_steps());
+        lines.extend(console.iter().map(|url| format!("The web console will be at {url}.")));
+
+        let json = json!({
+            "node": node, "config": self.config(), "store": self.store_address(), "unit": unit.name(),
+            "decimals": unit.decimals(), "opening": opening, "opening_text": opening.to_string(),
+            "nodes": self.address(CLIENT_PORT), "console": console,
+            "credentials": CREDENTIALS.map(|(file, _)| folder.join(file)),
+        });
+        Report { human: lines.join("\n"), json }
+    }
+
+    fn next_steps(&self) -> String {
+        let Self { node, folder, .. } = self;
+        let start = match self.user.is_some() && folder == Path::new(SYSTEMD_FOLDER) {
+            true => format!("systemctl enable --now paxbank@{node}"),
+            false => paxbank("node").option("config", self.config().display()).to_string(),
+        };
+        let nodes = quoted(self.address(CLIENT_PORT));
+        let admin = quoted_path(folder.join(ADMIN));
+        let folder = folder.display();
+        let invite = paxbank("invite").arg(&folder);
+
+        format!(
+            "
+Next steps:
+1. Open the ports {PEER_PORT} and {CLIENT_PORT} to the shops, and start head office:
+     {start}
+     export PAXBANK_NODES={nodes} PAXBANK_IDENTITY={admin}
+2. Invite each shop, start its server with the invitation, and add it:
+     {invite} SHOP --advance AMOUNT --http-listen SHOP_SERVER:{HTTP_PORT}
+     paxbank members add SHOP --from {node} --cash AMOUNT --float AMOUNT
+3. If cards should expire, run paxbank expiry before you sell or import any.
+4. Run the backup on another machine, with backup.pem:
+     paxbank export --follow bank.jsonl --nodes {nodes} --identity backup.pem
+5. Copy the keys and settings in {folder} to a safe place, but not the store.
+   Then delete the CA key {AUTHORITY} here.
+"
+        )
+    }
+}
