@@ -67,11 +67,7 @@ pub(crate) fn metadata_value_text(value: &str) -> String {
 
 /// Returns the genesis as one line of text.
 pub fn genesis_text(genesis: &Genesis) -> String {
-    let balances = match many_accounts_text(genesis.balances()) {
-        Some(count) => format!("{count}; {} in all", genesis.totals()),
-        None => balances_text(genesis.opening()),
-    };
-    format!("{:>6}  {}  genesis: {balances}", 0, genesis.id().short())
+    format!("{:>6}  {}  genesis: {}", 0, genesis.id().short(), balances_text(genesis.opening()))
 }
 
 /// Maximum number of balances that a summary lists.

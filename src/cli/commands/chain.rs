@@ -9,7 +9,8 @@ use super::stored::{StoreArgs, read_failure};
 use super::{DeadlineArgs, NodesArgs};
 use crate::cli::{CommandFailure, Finished, Output};
 use crate::client::Client;
-use crate::output::render::{block_json, block_text, genesis_json, genesis_text};
+use crate::ledger::Genesis;
+use crate::output::render::{block_json, block_text, genesis_json, genesis_text, many_accounts_text};
 use crate::store::reader::StoreReader;
 use crate::types::{Height, NodeId};
 
@@ -87,7 +88,7 @@ impl BlocksToPrint {
         let head = gaps.and_then(|gaps| report_gaps(layout, gaps.node, Some(&gaps.told), None));
         let mut listing = Listing::begin(layout, head.as_slice(), "blocks");
         if let Some(genesis) = genesis {
-            listing.item(|| genesis_text(&genesis.told), || genesis_json(&genesis.told));
+            listing.item(|| genesis_row(&genesis.told, to), || genesis_json(&genesis.told));
         }
         while let Some(blocks) = page
             && listing.is_read()
@@ -115,7 +116,7 @@ impl BlocksToPrint {
 
         let mut listing = Listing::begin(layout, &[], "blocks");
         if self.from == Height(0) {
-            listing.item(|| genesis_text(&reader.genesis), || genesis_json(&reader.genesis));
+            listing.item(|| genesis_row(&reader.genesis, self.to), || genesis_json(&reader.genesis));
         }
         while let Some(last) = page.last().map(|block| block.height())
             && listing.is_read()
@@ -129,6 +130,17 @@ impl BlocksToPrint {
             };
         }
         Ok(listing.end(&no_block_text(self.from, node, reader.height())))
+    }
+}
+
+/// Formats the genesis in a list that ends with the block `to`. Many balances are listed only if it ends right there.
+fn genesis_row(genesis: &Genesis, to: Option<Height>) -> String {
+    match many_accounts_text(genesis.balances()) {
+        Some(count) if to != Some(Height(0)) => {
+            let id = genesis.id().short();
+            format!("{:>6}  {id}  genesis: {count}; {} in all; --to 0 lists them", 0, genesis.totals())
+        }
+        _ => genesis_text(genesis),
     }
 }
 

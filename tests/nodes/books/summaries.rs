@@ -3,7 +3,7 @@
 use crate::common::bank::{Bank, Stores};
 
 #[tokio::test]
-async fn summaries_count_many_accounts_and_their_json_lists_them() {
+async fn summaries_count_many_accounts_and_list_them_on_request() {
     let mut bank = Bank::prepared(Stores::Redb, 100).await;
     let cards: Vec<_> = (1..=30).map(|number| format!("card-{number}@A")).collect();
     let accounts: Vec<_> = cards.iter().map(String::as_str).chain(["A", "B", "C"]).map(|name| (name, 10)).collect();
@@ -18,10 +18,15 @@ async fn summaries_count_many_accounts_and_their_json_lists_them() {
     bank.kill("A").await;
 
     let store = format!("redb:{}", bank.store_directory("A").display());
-    for command in [&["import", &file][..], &["check", "--store", &store]] {
-        let text = String::from_utf8(bank.paxbank(command).await.stdout).unwrap();
-        assert!(text.contains("33 accounts; 330 in all") && !text.contains("card-"), "{command:?}: {text}");
-        let json = bank.json(command).await.1.to_string();
-        assert!(cards.iter().all(|card| json.contains(card)), "{json}");
+    let stdout = async |words: &[&str]| String::from_utf8(bank.paxbank(words).await.stdout).unwrap();
+    for (command, in_full) in [
+        (&["import", &file][..], "--output=json"),
+        (&["check", "--store", &store], "--output=json"),
+        (&["chain", "B"], "--to=0"),
+    ] {
+        let summary = stdout(command).await;
+        assert!(summary.contains("33 accounts; 330 in all") && !summary.contains("card-"), "{command:?}: {summary}");
+        let list = stdout(&[command, &[in_full]].concat()).await;
+        assert!(cards.iter().all(|card| list.contains(card)), "{list}");
     }
 }
