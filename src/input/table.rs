@@ -64,7 +64,7 @@ use shown_numbers::ShownNumber;
 pub(crate) use skipped::SkippedRows;
 pub(crate) use spellings::{number_spelled_by, usual_spellings};
 pub(crate) use sum_labels::SumLabel;
-pub(crate) use totals::{Totals, TotalsCandidate};
+pub(crate) use totals::{TotalSource, Totals, TotalsCandidate};
 pub(crate) use workbook::as_text;
 use workbook::check_readable;
 

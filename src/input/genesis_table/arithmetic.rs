@@ -32,6 +32,8 @@ pub(super) enum SumVerdict {
     /// The amount suggests a sum, but may be a coincidence.
     Unclear,
     Sum,
+    /// The amount alone rules out a coincidence.
+    ExactSum,
 }
 
 /// The place of the rows that a sum adds up.
@@ -153,7 +155,7 @@ impl<'a> SumScan<'a> {
         // Twenty cards of 25 and one of 500 may be deliberate.
         let is_denomination = matches!(significant_digits(row.amount), 1 | 2 | 25 | 5) && row.amount <= 100 * divisor;
         let may_be_card = is_denomination && kinds(run).contains(&NameKind::of(row.name));
-        Some(if may_be_card { SumVerdict::Unclear } else { SumVerdict::Sum })
+        Some(if may_be_card { SumVerdict::Unclear } else { SumVerdict::ExactSum })
     }
 
     /// Returns the verdict about a match that may be a coincidence. It counts only at either end of the file.

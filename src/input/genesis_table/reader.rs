@@ -365,8 +365,7 @@ impl<'a> TableReader<'a> {
     /// Returns a mismatch with the totals of the file or of the user, together with a row that may explain it.
     fn mistake_in_totals(&self, units: &[Unit]) -> Option<(u64, String)> {
         let (line, what) = self.totals.end(&self.balances)?;
-        let has_total = false;
-        let (suspects, _) = self.sums.suspects(units, has_total);
+        let (suspects, _) = self.sums.suspects(units, None);
         let cause = suspects.first().map(|row| format!(". {}", row.text())).unwrap_or_default();
         Some((line, what + &cause))
     }
@@ -390,7 +389,7 @@ impl<'a> TableReader<'a> {
             .or(self.mistake_in_totals(&units));
 
         // A sum may have caused that mistake. Without one, `open` decides, because it may have loaded the row before.
-        let (suspected_sums, possible_sums) = self.sums.suspects(&units, self.totals.has_total());
+        let (suspected_sums, possible_sums) = self.sums.suspects(&units, self.totals.source());
         if (mistake.is_some() || !self.options.may_name_existing_accounts)
             && let Some(error) = self.table.sums_error(&suspected_sums)
         {

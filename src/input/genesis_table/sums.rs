@@ -15,7 +15,7 @@ use std::collections::BTreeSet;
 use super::arithmetic::{FundedRow, SumFindings, SumVerdict, Summands};
 use super::name_forms::{Likeness, NameForms};
 use super::suspects::SuspectedSum;
-use crate::input::table::SumLabel;
+use crate::input::table::{SumLabel, TotalSource};
 use crate::types::{AccountId, Amount, Unit};
 
 /// Number of different amounts whose sum is no coincidence.
@@ -177,7 +177,8 @@ impl SumRows {
         let next = FundedRow { line: u64::MAX, name, amount };
         let mut findings = SumFindings::default();
         findings.search(self.funded_rows(Some(unit)).chain([next]).collect());
-        !name.starts_with('\'') && (is_label || matches!(findings.0.get(&next.line), Some((SumVerdict::Sum, _))))
+        !name.starts_with('\'')
+            && (is_label || matches!(findings.0.get(&next.line), Some((SumVerdict::ExactSum | SumVerdict::Sum, _))))
     }
 
     /// Returns the rows with money in a unit, or in any unit.
@@ -218,15 +219,25 @@ impl SumRows {
         }
     }
 
-    /// Returns the rows that need confirmation, and those that only get a warning. In a file that `has_total`, only
-    /// clear labels count, because the total decides about the other rows.
-    pub(super) fn suspects(&self, units: &[Unit], has_total: bool) -> (Vec<SuspectedSum>, Vec<SuspectedSum>) {
-        let mut findings = if has_total { SumFindings::default() } else { self.find_by_amounts(units) };
+    /// Returns the rows that need confirmation, and those that only get a warning. A `total` that includes all rows
+    /// confirms those without a clear label.
+    pub(super) fn suspects(
+        &self,
+        units: &[Unit],
+        total: Option<TotalSource>,
+    ) -> (Vec<SuspectedSum>, Vec<SuspectedSum>) {
+        let mut findings = self.find_by_amounts(units);
+        match total {
+            Some(TotalSource::User) => findings.0.clear(),
+            // A formula over the whole column also adds up the subtotals.
+            Some(TotalSource::File) => findings.0.retain(|_, (verdict, _)| *verdict == SumVerdict::ExactSum),
+            None => {}
+        }
 
         // The plain rows below a labelled row are the group of the next one, or else the end of the table.
         let below = self.labelled.iter().skip(1).map(|next| next.group).chain([self.since_label]);
         for (row, below) in self.labelled.iter().zip(below) {
-            if self.is_sum(row, below) && !(has_total && row.label == SumLabel::Possible) {
+            if self.is_sum(row, below) && !(total.is_some() && row.label == SumLabel::Possible) {
                 let summands = if row.above.rows == 0 { Summands::Below } else { Summands::Above };
                 findings.add(row.line, SumVerdict::Sum, summands);
             }
@@ -236,7 +247,7 @@ impl SumRows {
         let mut unclear = Vec::new();
         for row in self.rows.iter().filter(|row| row.label != SumLabel::Denied) {
             let Some(&(verdict, summands)) = findings.0.get(&row.line) else { continue };
-            let list = if verdict == SumVerdict::Sum { &mut sums } else { &mut unclear };
+            let list = if verdict == SumVerdict::Unclear { &mut unclear } else { &mut sums };
             list.push(SuspectedSum { line: row.line, name: row.name.to_string(), summands, reading: row.reading });
         }
         (sums, unclear)

@@ -70,6 +70,13 @@ pub(crate) struct TotalsCandidate<'a, K: 'static> {
     pub may_be_total: &'a dyn Fn(&str, Unit, u128) -> bool,
 }
 
+/// The origin of a total: a totals row, or `--expect-total`.
+#[derive(Clone, Copy)]
+pub(crate) enum TotalSource {
+    File,
+    User,
+}
+
 /// The place of a sum in [`Totals::by_unit`].
 struct SumKey {
     unit: Unit,
@@ -180,9 +187,13 @@ impl Totals {
         ))
     }
 
-    /// Returns true if a total vouches for each row, provided that [`Self::end`] finds no mistake.
-    pub(crate) fn has_total(&self) -> bool {
-        self.has_totals_row || self.control.has_total()
+    /// Returns the origin of a total that includes each row, provided that [`Self::end`] finds no mistake.
+    pub(crate) fn source(&self) -> Option<TotalSource> {
+        if self.control.has_total() {
+            Some(TotalSource::User)
+        } else {
+            self.has_totals_row.then_some(TotalSource::File)
+        }
     }
 
     /// Returns the line of the first row that needs confirmation, or else of a mismatch with the control totals, and

@@ -135,6 +135,8 @@ async fn an_exact_sum_with_the_name_of_a_card_needs_confirmation_until_it_is_loa
         desk.assert_refuses_text(command, file, "145.66 EUR with \"gift-4\", and 72.83 EUR without it").await;
     }
 
+    desk.assert_refuses_text(LOAD, &format!("{file}\nTotal,145.66"), "line 5: is this the sum").await;
+
     let without_it = format!("{OPEN} --expect-total 72.83");
     assert_eq!(desk.read(&without_it, file).await.rows().len(), 3);
     desk.assert_refuses_text(&without_it, &format!("{file}\nCards,3.00"), "the rows above \"gift-4").await;
