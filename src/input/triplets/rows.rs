@@ -3,6 +3,8 @@
 //! A *triplet* is the payer, the payee and the amount of a row. A cell may also have a *list* of accounts, such as
 //! several payers. With `--all` or `--fill-to TOTAL`, rows have no amount.
 
+use std::borrow::Cow;
+
 use super::columns::{LAYOUT, TransferColumnKind, WITHOUT_AMOUNTS};
 use super::metadata::MetadataValues;
 use super::{Triplet, TripletFault, TripletLine, read_without_header, shown};
@@ -269,7 +271,10 @@ impl EarlierRows {
             use TransferColumnKind::{At, Currency, Note, Reference, Refund};
             [Currency, Refund, Reference, Note, At].map(text)
         };
-        let TripletLine { mut triplet, mut lists, .. } = self.read_transfer(line, [from, to], amount, currency)?;
+        let [payers, payees] =
+            [from, to].map(|cell| if self.options.allows_lists { with_commas(cell) } else { cell.into() });
+        let TripletLine { mut triplet, mut lists, .. } =
+            self.read_transfer(line, [&payers, &payees], amount, currency)?;
 
         // Only now is the row known to be no further header, whose titles would count as values of their columns.
         let metadata = self.header.as_ref().map(|header| self.metadata.read(line, header, &cells));
@@ -298,6 +303,15 @@ impl EarlierRows {
         let former = former_names.map_or_else(Vec::new, |names| former_readings(triplet, names, [from, to, reference]));
         Ok(Some(TripletLine { number: line, triplet, details, lists, former }))
     }
+}
+
+/// Puts commas between the accounts of a list with spaces. Each must name its site, because `Ann Lee@A` is no list.
+fn with_commas(cell: &str) -> Cow<'_, str> {
+    let is_account = |name: &str| name.contains('@') && !name.contains(',');
+    if cell.contains(' ') && cell.split_whitespace().all(is_account) {
+        return cell.split_whitespace().collect::<Vec<_>>().join(",").into();
+    }
+    cell.into()
 }
 
 /// Returns the other transfers that earlier releases made of a row. Each array has the payer, the payee and the

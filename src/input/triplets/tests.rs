@@ -327,6 +327,20 @@ fn below_a_header_a_quoted_note_may_have_line_breaks() {
 }
 
 #[test]
+fn below_a_header_commas_or_spaces_separate_the_payers_in_a_cell() {
+    let payers = |cell: &str| {
+        let options = TableOptions { allows_lists: true, ..TableOptions::default() };
+        let text = format!("from,to,amount\n{cell},B,4");
+        let line = Reader::with_options(text.as_bytes(), options).next().unwrap().ok()?;
+        Some(line.lists.unwrap()[0].to_string())
+    };
+    for cell in ["\"promo@A,ann@A\"", "\"promo@A, ann@A\"", "promo@A ann@A", "\"promo@A  ann@A\""] {
+        assert_eq!(payers(cell).as_deref(), Some("promo@A,ann@A"), "{cell}");
+    }
+    assert_eq!(payers("A lee@A"), None);
+}
+
+#[test]
 fn a_file_without_amounts_may_have_comments() {
     let read = |text: &str| {
         let options = TableOptions { lacks_amounts: true, allows_lists: true, ..TableOptions::default() };
