@@ -59,18 +59,39 @@ impl Closing<'_> {
         attempt
     }
 
-    /// Checks that each parked row needs an operator: a store was lost, and another attempt changes nothing.
+    /// Checks that each parked row needs an operator: a store that could have decided it was lost, and another attempt
+    /// changes nothing.
     async fn check_parked(&mut self, attempt: &Attempt) {
         for row in attempt.request.rows.iter().filter(|row| step_in_doubt(attempt, row) == "person") {
             // The lost store may have had the row's own id, or that of its hold or sale.
             let sale = row.body["of"].as_str().and_then(|of| of.parse::<TransferId>().ok());
-            let may_be_lost = row.id.or(row.hold).or(sale).is_some() && !self.lost_stores().is_empty();
+            let could_decide = |site: &NodeId| self.could_decide(*site, row);
+            let may_be_lost = row.id.or(row.hold).or(sale).is_some() && self.lost_stores().iter().any(could_decide);
             self.expect(may_be_lost, &row.name, "is parked, but needs no operator");
 
             let again = self.send(attempt.request.clone(), attempt.gives_up).await;
             self.expect(step_in_doubt(&again, row) == "person", &row.name, "is parked, but a retry helps");
             self.counts.add("parked orders");
         }
+    }
+
+    /// Returns true if a site could have decided an attempt of a row, or of the hold or the sale that the row names.
+    fn could_decide(&self, site: NodeId, row: &Row) -> bool {
+        let sale = row.body["of"].as_str().and_then(|of| of.parse().ok());
+        self.courier.diary.borrow().attempts.iter().any(|attempt| {
+            let place = attempt.request.place;
+            attempt.request.rows.iter().any(|sent| {
+                let approval =
+                    if let Some(Verdict::Approved(one)) = attempt.verdict(&sent.name) { Some(one) } else { None };
+                if sent.name != row.name {
+                    return approval.is_some_and(|one| Some(one.id) == row.hold.or(sale) && one.site == site);
+                }
+
+                // Any site may stand in for a home, and any site may have a hold that the client has to look for.
+                let is_home = sent.from.iter().any(|payer| payer.home() == site);
+                place.allows_stand_in() || place.site().map_or(is_home || sent.hold.is_some(), |named| named == site)
+            })
+        })
     }
 
     /// Sends some requests with ids again, as a till does that restarts with its stored orders.
