@@ -12,6 +12,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tracing::debug;
 
+use super::paying::forgotten::IdResolver;
 use super::reading::asking::is_unreachable;
 use super::{Client, ClientError, locked, moment_after};
 use crate::types::NodeId;
@@ -34,8 +35,7 @@ pub(super) struct Attempt {
     pub(super) seen_by_till: Option<Arc<AtomicU64>>,
     /// The sites that have not responded to their last question. All steps of an order share them.
     unresponsive: Option<Arc<Mutex<BTreeSet<NodeId>>>>,
-    /// True if the client looks up every id that a site has forgotten.
-    pub(super) resolves_ids: bool,
+    pub(super) resolver: IdResolver,
 
     /// True if the caller still wants the order after its deadline. Otherwise a late call gives it up (R22).
     pub(super) is_wanted: bool,
@@ -50,10 +50,10 @@ pub(super) struct Attempt {
 }
 
 impl Attempt {
-    fn begin_order(&mut self, deadline: Instant, resolves_ids: bool) {
+    fn begin_order(&mut self, deadline: Instant, resolver: IdResolver) {
         self.end = Some(moment_after(deadline, GRACE));
         self.unresponsive = Some(Arc::default());
-        self.resolves_ids = resolves_ids;
+        self.resolver = resolver;
     }
 
     /// Returns `until`, or the end of the order if that comes first.
@@ -117,13 +117,8 @@ impl Client {
     }
 
     /// Returns a handle for one order with this deadline.
-    pub(super) fn for_order(&self, deadline: Instant) -> Self {
-        self.with_attempt(|attempt| attempt.begin_order(deadline, true))
-    }
-
-    /// Like [`Client::for_order`], for a caller who looks up expired ids itself, as `run` and the deprecated calls do.
-    pub(super) fn for_order_without_lookups(&self, deadline: Instant) -> Self {
-        self.with_attempt(|attempt| attempt.begin_order(deadline, false))
+    pub(super) fn for_order(&self, deadline: Instant, resolver: IdResolver) -> Self {
+        self.with_attempt(|attempt| attempt.begin_order(deadline, resolver))
     }
 
     /// Returns a handle for a search that may outlast the order.

@@ -193,6 +193,61 @@ async fn r10_a_group_skips_the_ids_that_have_expired_for_a_later_payer_of_a_line
     assert_eq!(attempts, 3, "two steps are tried, and the first valid one is searched for");
 }
 
+/// Only the probes keep a later process from paying a line of the group again, under its first id.
+#[tokio::test]
+async fn r10_a_group_takes_no_later_ids_while_its_probes_fail() {
+    let run_ms = ID.parse::<TransferId>().unwrap().unix_ms();
+    let mut bank = Bank::new().await;
+    let welcome = Welcome { newest: CLIENT_PROTOCOL_NEWEST, ..bank.welcome("A") };
+    let home = bank.start_as("A", welcome, move |call| match &call.ask {
+        CallBody::Pay { transfers, .. } if transfers[0].0.unix_ms() == run_ms => vec![all(call, &Answer::Expired)],
+        CallBody::Pay { .. } => vec![all(call, &approved("A", 1, None))],
+        CallBody::Transfers { .. } => vec![failed(FailureCode::BadCall)],
+        _ => vec![nothing_paid(call)],
+    });
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("order.csv");
+    std::fs::write(&file, "from,to,amount\nquiet@A,B,1\nbusy@A,B,2\n").unwrap();
+
+    let run = ["run", file.to_str().unwrap(), "--nodes", &home.address, "--run-id", ID, "--together"];
+    let (status, reply) = json_of(&run).await;
+
+    assert_eq!((status, &reply["unknown"]), (4, &json!(2)), "{reply}");
+    assert_eq!(home.calls.lock().unwrap().iter().filter(|ask| matches!(ask, CallBody::Pay { .. })).count(), 1);
+}
+
+/// A home of a bank with three nodes may ask for the money of a line seven times, after it has opened a part (S7).
+#[tokio::test]
+async fn r10_a_line_that_waits_through_many_settlements_gets_no_further_id() {
+    let run_ms = ID.parse::<TransferId>().unwrap().unix_ms();
+    let mut bank = Bank::new().await;
+    let mut waiting = None;
+    let mut settlements = 0;
+    let home = bank.start("A", move |call| {
+        settlements += usize::from(matches!(call.ask, CallBody::Settle { .. }));
+        vec![match &call.ask {
+            CallBody::Transfers { transfers, .. } => {
+                // An earlier process has left the line waiting under its third id.
+                let Transfer(id, from, to, amount) = transfers[0];
+                let third = TransferId::from_parts(run_ms + 2_000, id.into());
+                waiting.get_or_insert(Operation { id: third, action: Action::Transfer { from, to, amount } });
+                all(call, &if id.unix_ms() == run_ms { Answer::Expired } else { approved("A", 2, None) })
+            }
+            CallBody::Log { from: Seq(1) } if settlements >= 9 => {
+                Act::Send(ReplyBody::Log(vec![LogEntry(Seq(1), waiting.unwrap())]))
+            }
+            _ => nothing_paid(call),
+        }]
+    });
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("transfers.txt");
+    std::fs::write(&file, "(A, B, 1)\n").unwrap();
+
+    let (status, reply) = json_of(&["run", file.to_str().unwrap(), "--nodes", &home.address, "--run-id", ID]).await;
+
+    assert_eq!((status, &reply["transfers"][0]["seq"], home.transfers().len()), (0, &json!(1), 1), "{reply}");
+}
+
 #[cfg(unix)]
 #[tokio::test]
 async fn a_signal_ends_the_wait_for_a_group_and_the_run_keeps_its_id() {

@@ -5,6 +5,7 @@ use super::payments::Payment;
 use crate::client::short::Planned;
 use crate::ledger::card_sale::SaleKind;
 use crate::ledger::payment_parts::{LeastPaid, pays};
+use crate::ledger::same_request::{LegTerms, RequestTerms};
 use crate::ledger::{Action, Manner, PaymentPart, Price};
 use crate::types::{AccountId, AccountList, TransferId};
 use crate::wire::client::{CallLeg, Transfer};
@@ -141,6 +142,17 @@ impl CheckedLeg {
         pays(entries, named, self.payment.amount, LeastPaid::of(self.price, self.manner, &self.payment.details))
     }
 
+    pub(super) fn terms(&self) -> RequestTerms<'_> {
+        let Payment { amount, ref details, .. } = self.payment;
+        let accounts = self.transfers().map(|Transfer(_, from, to, _)| (from, to)).collect();
+        RequestTerms::Leg(LegTerms {
+            accounts,
+            amount,
+            least: LeastPaid::of(self.price, self.manner, details),
+            details,
+        })
+    }
+
     /// Returns each account that pays, once.
     pub(crate) fn payers(&self) -> impl Iterator<Item = AccountId> {
         let other_payers: &[AccountId] = if self.is_refund() { &[] } else { &self.others };
@@ -153,7 +165,7 @@ impl CheckedLeg {
     }
 
     /// Returns true if [`CheckedLeg::action`] has all by which a retry is compared (R15).
-    pub(super) fn is_told_by_action(&self) -> bool {
+    pub(crate) fn is_told_by_action(&self) -> bool {
         self.is_simple() && !self.may_pay_less() && !self.is_refund() && self.payment.details.from_hold.is_none()
     }
 

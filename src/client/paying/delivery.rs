@@ -12,8 +12,7 @@ use crate::ledger::Wait;
 pub(crate) struct Delivery {
     pub(crate) wait: Wait,
     pub(crate) until: Instant,
-    /// True if the sites refuse what they have not decided by then. Otherwise they may decide later, and the caller looks
-    /// up expired ids itself.
+    /// True if the sites refuse what they have not decided by then. Otherwise they may decide later.
     pub(crate) is_enforced: bool,
     /// True if all legs are made, or none.
     pub(crate) together: bool,
@@ -21,8 +20,6 @@ pub(crate) struct Delivery {
     pub(in crate::client) gives_up: bool,
     /// True if no site has seen the ids, although this client has not generated them.
     pub(crate) has_new_ids: bool,
-    /// True if the caller replaces expired ids itself. An id that a lost store may have had then stays `expired`.
-    pub(crate) has_later_ids: bool,
     /// True if receipts have the balance of the payers.
     pub(in crate::client) tells_balance: bool,
     /// True if receipts have the payers and the payees (Q6).
@@ -39,7 +36,6 @@ impl Delivery {
             is_enforced: true,
             together: false,
             has_new_ids: false,
-            has_later_ids: false,
             tells_balance: false,
             tells_accounts: false,
         }
@@ -53,8 +49,8 @@ impl Delivery {
 
     /// Returns the same terms without a deadline for the sites.
     #[cfg(feature = "cli")]
-    pub(crate) fn without_deadline(self, has_new_ids: bool) -> Self {
-        Self { is_enforced: false, has_new_ids, ..self }
+    pub(crate) fn without_deadline(self) -> Self {
+        Self { is_enforced: false, ..self }
     }
 
     pub(crate) fn left(self) -> Duration {

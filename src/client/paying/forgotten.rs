@@ -20,7 +20,8 @@ use super::schedules::change_of_schedule;
 use super::sending::LegResult;
 use super::transfers::AccountRequest;
 use crate::client::error::{NodeError, Unknown, Why};
-use crate::client::{Client, ClientError, Details, Findings, Outcome, Payer, Receipt, Refusal};
+use crate::client::{Client, ClientError, Findings, Outcome, Payer, Receipt, Refusal};
+use crate::ledger::same_request::{RequestTerms, approving_entries};
 use crate::ledger::split::refund_part_id;
 use crate::ledger::{Action, Found, Grounds, PaymentPart, Verdict, Wait};
 use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
@@ -29,6 +30,18 @@ use crate::wire::client::{CallBody, ReplyBody};
 /// The minimum time for searching a chain. A long chain takes longer than most deadlines, and the caller needs a
 /// definite answer.
 const SEARCH_MIN: Duration = Duration::from_secs(60);
+
+/// The party that looks up an id which its site has forgotten.
+#[derive(Clone, Copy, Default, PartialEq, Eq)]
+pub(in crate::client) enum IdResolver {
+    Client,
+    /// The caller gets `expired`, as `paxbank run` does, which searches for all its ids at once.
+    #[cfg_attr(not(feature = "cli"), allow(dead_code))]
+    Caller,
+    /// The caller of a deprecated function compares only actions, so the client looks up the legs that need more.
+    #[default]
+    CallerByAction,
+}
 
 /// The result of searching the chain for a request.
 pub(in crate::client) enum Fate {
@@ -67,8 +80,11 @@ impl Client {
             let mut absences = Vec::new();
             for (leg, result) in legs.iter().zip(&mut *results) {
                 let Ok(receipt) = result else { continue };
-                // A caller who looks up ids itself compares only actions.
-                let is_wanted = self.attempt.resolves_ids || delivery.is_enforced && !leg.is_told_by_action();
+                let is_wanted = match self.attempt.resolver {
+                    IdResolver::Client => true,
+                    IdResolver::Caller => false,
+                    IdResolver::CallerByAction => !leg.is_told_by_action(),
+                };
 
                 if receipt.lacks_parts_of(leg) {
                     *result = self.complete_parts(leg, receipt.clone(), delivery.left()).await;
@@ -80,9 +96,6 @@ impl Client {
                         false => self.fate_of_leg(leg, leg.id(), delivery.left()).await,
                     };
                     if let Fate::Absent(absence) = &fate {
-                        if delivery.has_later_ids && matches!(absence, Absence::Lost) {
-                            continue;
-                        }
                         absences.push((absence.clone(), ids_from_ms));
                     }
                     *result = self.answer_to_leg(leg, leg.id(), fate).map(|receipt| with_horizon(receipt, ids_from_ms));
@@ -90,19 +103,22 @@ impl Client {
             }
 
             if delivery.together {
-                self.share_absence(legs, results, absences);
+                self.share_outcome(legs, results, absences);
             }
         })
     }
 
-    /// Gives all legs of a group one outcome, if none of them was made. Some legs have no proof of their own, because their
-    /// ids are new, or because the site still remembers their refusals.
-    fn share_absence(&self, legs: &[CheckedLeg], results: &mut [LegResult], absences: Vec<(Absence, Option<u64>)>) {
-        let must_stay = |result: &LegResult| match result {
-            Ok(receipt) => receipt.is_approved() || has_expired(receipt) && !self.attempt.resolves_ids,
-            Err(error) => matches!(error, ClientError::Conflict(_)),
-        };
-        if results.iter().any(must_stay) {
+    /// Gives all legs of a group one outcome, if one is a conflict or none was made. Some legs have no proof of their
+    /// own, because their ids are new, or because the site still remembers their refusals.
+    fn share_outcome(&self, legs: &[CheckedLeg], results: &mut [LegResult], absences: Vec<(Absence, Option<u64>)>) {
+        if results.iter().any(|result| matches!(result, Err(ClientError::Conflict(_)))) {
+            for (leg, result) in legs.iter().zip(results) {
+                *result = Err(ClientError::Conflict(leg.id()));
+            }
+            return;
+        }
+        let is_left_to_caller = |receipt: &Receipt| has_expired(receipt) && self.attempt.resolver != IdResolver::Client;
+        if results.iter().flatten().any(|receipt| receipt.is_approved() || is_left_to_caller(receipt)) {
             return;
         }
 
@@ -131,14 +147,6 @@ impl Client {
         // The receipt may be that of any one entry.
         let Receipt { outcome, paid, parts, refunded, .. } = found;
         Ok(Receipt { outcome, paid, parts, refunded: refunded.max(receipt.refunded), ..receipt })
-    }
-
-    /// Returns the receipt of a leg that is known to be made, and whose id has expired.
-    #[cfg(feature = "cli")]
-    pub(crate) async fn find_made(&self, leg: &CheckedLeg, within: Duration) -> LegResult {
-        let mut result = self.find_entries(leg, leg.id(), within).await;
-        self.describe_approvals(std::slice::from_ref(leg), std::slice::from_mut(&mut result), false).await;
-        result
     }
 
     /// Returns the answer to a leg whose entries should be in the chain under this id.
@@ -181,8 +189,18 @@ impl Client {
                     break;
                 }
             }
-            Fate::Made { entries, has_heard_payee }
+            self.with_hold_state(leg, Fate::Made { entries, has_heard_payee }).await
         })
+    }
+
+    /// Adds the state of a hold that has another end than the leg, because only an open one makes that a conflict.
+    pub(in crate::client) async fn with_hold_state(&self, leg: &CheckedLeg, mut fate: Fate) -> Fate {
+        if let Fate::Made { entries, .. } = &mut fate
+            && entries[0].details.as_ref().is_some_and(|made| made.until_ms != leg.payment.details.until_ms)
+        {
+            entries[0].hold_state = self.without_time_limit().state_of_hold(&entries[0], LOOKUP_WITHIN).await;
+        }
+        fate
     }
 
     /// Returns the answer that a site would give if it remembered the id of a leg.
@@ -193,15 +211,13 @@ impl Client {
         let (entries, has_heard_payee) = match fate {
             Fate::Made { entries, has_heard_payee } => (entries, has_heard_payee),
             // After `expired`, this caller would search again, and take the payment of a part for a conflict.
-            Fate::Absent(Absence::Lost | Absence::Shadowed) if !self.attempt.resolves_ids => {
+            Fate::Absent(Absence::Lost | Absence::Shadowed) if self.attempt.resolver != IdResolver::Client => {
                 return Ok(not_heard(id, None));
             }
             Fate::Absent(absence) => return Ok(self.receipt_without_entry(id, &absence)),
         };
+        let entries = approving_entries(&leg.terms(), entries).ok_or(ClientError::Conflict(id))?;
         let mut parts: Vec<_> = entries.iter().map(|one| PaymentPart::new(one.from, one.to, one.amount)).collect();
-        if !is_same_kind(&leg.payment.details, &entries[0]) || !leg.is_paid_by(&parts) {
-            return Err(ClientError::Conflict(id));
-        }
 
         // Only a list has parts. Its entries of 0 only name a payer, but the first one is kept all the same.
         let paid = sum(parts.iter().map(|part| part.amount));
@@ -227,7 +243,7 @@ impl Client {
     /// Sends a change to the site of its account, and looks up its id if that site has forgotten it.
     pub(super) async fn decide_change(&self, request: AccountRequest<'_>, wait: Wait, within: Duration) -> LegResult {
         let receipt = self.send_account_request(request, wait, within).await?;
-        if !has_expired(&receipt) || !self.attempt.resolves_ids {
+        if !has_expired(&receipt) || self.attempt.resolver != IdResolver::Client {
             return Ok(receipt);
         }
 
@@ -244,21 +260,26 @@ impl Client {
             None => Fate::Absent(self.absence(&search, account)),
         };
 
-        let asked = match request.state {
+        let action = match request.state {
             Some(state) => Action::Set { account, state },
             None if request.opens => Action::Open { account },
             None => change_of_schedule(account),
         };
+        let asked = RequestTerms::Change { action, successor: request.successor };
         Ok(with_horizon(self.answer_to_change(&asked, id, fate)?, ids_from_ms))
     }
 
     /// Like [`Client::answer_to_leg`], for a change of an account.
-    pub(in crate::client) fn answer_to_change(&self, asked: &Action, id: TransferId, fate: Fate) -> LegResult {
+    pub(in crate::client) fn answer_to_change(
+        &self,
+        asked: &RequestTerms<'_>,
+        id: TransferId,
+        fate: Fate,
+    ) -> LegResult {
         match fate {
-            Fate::Made { entries, .. } if is_same_change(asked, &entries[0].action()) => {
-                Ok(repeated_approval(&entries[0]))
+            Fate::Made { entries, .. } => {
+                Ok(repeated_approval(&approving_entries(asked, entries).ok_or(ClientError::Conflict(id))?[0]))
             }
-            Fate::Made { .. } => Err(ClientError::Conflict(id)),
             Fate::Absent(absence) => Ok(self.receipt_without_entry(id, &absence)),
         }
     }
@@ -343,28 +364,6 @@ fn with_horizon(receipt: Receipt, ids_from_ms: Option<u64>) -> Receipt {
 fn repeated_approval(entry: &Found) -> Receipt {
     let Verdict::Approved(approval) = entry.verdict else { return not_heard(entry.id, None) };
     Receipt { id: Some(entry.id), id_known: true, is_repeated: true, ..Outcome::Approved(approval).into() }
-}
-
-/// Returns true if an entry is the change that a request asks for, at whichever site.
-fn is_same_change(asked: &Action, made: &Action) -> bool {
-    match (*asked, *made) {
-        // The site chooses the payee of a new end or refill.
-        (Action::Transfer { .. }, Action::Transfer { amount, .. }) => amount == Amount::ZERO,
-        (Action::Set { state, .. }, Action::Set { state: other, .. }) => state == other,
-        (Action::Open { .. }, Action::Open { .. }) => true,
-        _ => false,
-    }
-}
-
-/// Returns true if an entry is a hold like the request with its id, and has the refunded payment and the hold that the
-/// request names. A request that names none only asks for the outcome (R10).
-fn is_same_kind(asked: &Details, entry: &Found) -> bool {
-    let made = entry.details.clone().unwrap_or_default();
-    let fits = |asked: Option<TransferId>, made| asked.is_none() || asked == made;
-    // A node reports the details together with the time, or neither.
-    let is_related =
-        entry.time_ms.is_none() || fits(asked.refund_of, made.refund_of) && fits(asked.from_hold, made.from_hold);
-    is_related && entry.is_hold == asked.is_hold(entry.amount)
 }
 
 /// Returns true if a search has found nothing but refusals of this leg. Each payer of a list forgets ids at its own pace,

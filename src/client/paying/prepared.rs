@@ -13,6 +13,7 @@ use tracing::{Instrument as _, Span, debug, debug_span, field};
 use super::checked_leg::CheckedLeg;
 use super::checking::CheckedLegs;
 use super::delivery::Delivery;
+use super::forgotten::IdResolver;
 use super::keys::reference_for;
 use super::leg::{OneLeg, OrderError};
 use super::order::{AccountChange, ManyLegs, Order};
@@ -145,7 +146,7 @@ impl<L> Order<L> {
     /// Starts the deadline, and returns the client that enforces it.
     fn begin(&self, client: &Client) -> (Client, Delivery) {
         let delivery = Delivery { gives_up: self.gives_up, ..Delivery::new(self.wait, self.deadline) };
-        let mut client = client.for_order(delivery.until);
+        let mut client = client.for_order(delivery.until, IdResolver::Client);
         client.attempt.is_wanted = !self.gives_up;
         (client, delivery)
     }

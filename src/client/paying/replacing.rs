@@ -28,9 +28,15 @@ impl Client {
             let mut receipts = self.decide_legs(&group, Delivery { together: true, ..delivery }).await;
             // The receipts are taken from the end: first the new hold's, then the release's.
             let mut pop_receipt = || receipts.pop().unwrap_or_else(|| Ok(interrupted(hold.payment.id)));
-            match pop_receipt()? {
+            let held = pop_receipt()?;
+            let released = pop_receipt();
+            let was_never_released = released.as_ref().is_ok_and(|one| one.refusal() == Some(Refusal::Expired));
+
+            match held {
                 // The hold was refused only because the release was, so the release has the real cause.
-                receipt if receipt.refusal() == Some(Refusal::Together) => pop_receipt(),
+                receipt if receipt.refusal() == Some(Refusal::Together) => released,
+                // The chain has the hold without the release, so the id was used for a hold that replaced none.
+                receipt if receipt.is_approved() && was_never_released => Err(ClientError::Conflict(hold.id())),
                 receipt => Ok(receipt),
             }
         })

@@ -88,7 +88,7 @@ impl Client {
                 let sent_id = self.sent_id(request.id);
                 let action = change_of_schedule(account);
                 let to_route = SiteRequest { kind, sent_id, named: account, action };
-                self.decide_at_one_site(request.id, to_route, delivery.left(), send).await?
+                self.decide_at_one_site(request.id, to_route, None, delivery.left(), send).await?
             }
         };
 

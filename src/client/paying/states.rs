@@ -183,7 +183,7 @@ impl Client {
                 result => result,
             }
         };
-        let receipt = self.decide_at_one_site(change.id, request, change.time_left(), send).await?;
+        let receipt = self.decide_at_one_site(change.id, request, change.successor, change.time_left(), send).await?;
         Ok(self.with_reach(Receipt { payer: None, ..receipt }, account, change).await)
     }
 

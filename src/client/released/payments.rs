@@ -5,6 +5,7 @@ use std::time::Duration;
 use super::BalancingPayment;
 use crate::client::paying::checked_leg::{CheckedLeg, SiteChoice};
 use crate::client::paying::delivery::Delivery;
+use crate::client::paying::forgotten::IdResolver;
 use crate::client::paying::leg::LegKind;
 use crate::client::paying::payments::interrupted;
 use crate::client::{Client, ClientError, NodeError, OrderError, Outcome, Payment, Receipt, Transfer};
@@ -47,7 +48,7 @@ impl Client {
         deadline: Duration,
     ) -> Vec<Result<Receipt, ClientError>> {
         let delivery = Delivery::new(wait, deadline);
-        self.for_order_without_lookups(delivery.until).send_legs(&legs_of(payments), delivery).await
+        self.for_order(delivery.until, IdResolver::CallerByAction).send_legs(&legs_of(payments), delivery).await
     }
 
     /// Sends a group to the site that it names, also if it has a reference.
@@ -64,7 +65,7 @@ impl Client {
             return Err(ClientError::of(NodeError::Garbled { node: other.home(), why }.into()));
         }
         let delivery = Delivery { together: true, ..Delivery::new(wait, deadline) };
-        Ok(self.for_order_without_lookups(delivery.until).deliver(&legs, delivery).await)
+        Ok(self.for_order(delivery.until, IdResolver::CallerByAction).deliver(&legs, delivery).await)
     }
 
     /// Sends one leg up to a price.
@@ -135,8 +136,8 @@ impl Client {
 
 impl Client {
     async fn send_leg(&self, leg: &CheckedLeg, delivery: Delivery) -> Result<Receipt, ClientError> {
-        let result =
-            self.for_order_without_lookups(delivery.until).send_legs(std::slice::from_ref(leg), delivery).await.pop();
+        let client = self.for_order(delivery.until, IdResolver::CallerByAction);
+        let result = client.send_legs(std::slice::from_ref(leg), delivery).await.pop();
         result.unwrap_or_else(|| Ok(interrupted(leg.id())))
     }
 }

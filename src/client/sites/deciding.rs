@@ -7,9 +7,10 @@ use tokio::time::Instant;
 
 use super::router::{Conclusion, Route, Router, Sites};
 use super::survey::{Ability, Questions, Survey};
-use crate::client::paying::forgotten::{Absence, Fate};
+use crate::client::paying::forgotten::{Absence, Fate, IdResolver};
 use crate::client::reading::asking::MoreAnswers;
 use crate::client::{Client, ClientError, Findings, Receipt, moment_after};
+use crate::ledger::same_request::RequestTerms;
 use crate::ledger::{Action, Found, Verdict};
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::client::{CallBody, Hold, ReplyBody};
@@ -103,6 +104,7 @@ impl Client {
         &self,
         id: TransferId,
         request: SiteRequest,
+        successor: Option<AccountId>,
         deadline: Duration,
         send: impl FnOnce(AccountId, Duration) -> F,
     ) -> Result<Receipt, ClientError> {
@@ -110,17 +112,18 @@ impl Client {
         let patience = self.patience(deadline);
         let survey = self.survey_for(&[request], patience).await;
         let router = Router::new(self, &survey, patience);
+        let asked = RequestTerms::Change { action: request.action, successor };
 
         match router.route(request).await {
             Route::To(part) => {
                 let result = send(part, until.saturating_duration_since(Instant::now())).await;
                 match self.conclude(&router, request, part, &result).await {
                     Conclusion::Stands => result,
-                    Conclusion::Overruled(fate) => self.answer_to_change(&request.action, id, fate),
+                    Conclusion::Overruled(fate) => self.answer_to_change(&asked, id, fate),
                     Conclusion::Unknown(receipt) => Ok(*receipt),
                 }
             }
-            Route::Settled(fate) => self.answer_to_change(&request.action, id, fate),
+            Route::Settled(fate) => self.answer_to_change(&asked, id, fate),
             Route::Ended(result) => *result,
         }
     }
@@ -134,7 +137,7 @@ impl Client {
         result: &Result<Receipt, ClientError>,
     ) -> Conclusion {
         match router.conclude(request, part, result).await {
-            Conclusion::Overruled(Fate::Absent(_)) if !self.attempt.resolves_ids => Conclusion::Stands,
+            Conclusion::Overruled(Fate::Absent(_)) if self.attempt.resolver != IdResolver::Client => Conclusion::Stands,
             conclusion => conclusion,
         }
     }

@@ -132,7 +132,7 @@ impl Client {
 
         // The router has found the entry of only one payer.
         let result = match leg.others.is_empty() {
-            true => self.answer_to_leg(&leg, leg.id(), fate),
+            true => self.answer_to_leg(&leg, leg.id(), self.with_hold_state(&leg, fate).await),
             false => self.find_entries(&leg, leg.id(), delivery.left()).await,
         };
         let result = result.map(|receipt| receipt.or_by(leg.payment.from));

@@ -14,6 +14,11 @@ use crate::ledger::entries::details::Details;
 use crate::ledger::entries::level::{LEVEL_FIRST, LEVEL_WITH_PAYMENTS_OF_NOTHING, LEVEL_WITH_UNIT};
 use crate::types::{AccountId, Amount};
 
+/// Returns the number of collections in which a leg may ask other sites for money in vain, in a bank of this size (S7).
+pub(crate) fn funds_requests_max(nodes: usize) -> usize {
+    2 * nodes + 1
+}
+
 /// The smallest share of its amount for which a request is approved.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum LeastPaid {

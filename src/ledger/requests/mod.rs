@@ -22,6 +22,8 @@ pub(super) mod receipt;
 pub(crate) mod refusal;
 #[doc(hidden)]
 pub mod request;
+#[cfg(feature = "client")]
+pub(crate) mod same_request;
 pub(super) mod site_limits;
 pub(crate) mod split;
 pub(super) mod whole_balance;

@@ -1,9 +1,11 @@
 //! `paxbank run` pays each line of a file at most once, and reports it as the chain has it.
 //!
-//! The command's own sender runs random files. Under all faults, an operator interrupts and resumes them, while tills
-//! use the same accounts and make the sites forget the ids of the run.
+//! The command's own sender runs random files. Under all faults, an operator interrupts, edits and resumes them, while
+//! tills use the same accounts and make the sites forget the ids of the run.
 
 mod forgotten;
+mod offline;
+mod scene;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -35,7 +37,7 @@ use crate::world::{World, simulate};
 const ACCOUNTS: &[&str] = &["x", "y", "shop", "float"];
 
 /// The situations that the campaign with faults must meet.
-const COUNTED: [&str; 8] = [
+const COUNTED: [&str; 10] = [
     "approved",
     "refused",
     "unknown",
@@ -44,6 +46,8 @@ const COUNTED: [&str; 8] = [
     "lines paid by a process that did not hear it",
     "lines paid together",
     "lost stores",
+    "edited files",
+    "conflicts",
 ];
 
 #[derive(Clone, Debug)]
@@ -54,13 +58,25 @@ struct Line {
     has_reference: bool,
 }
 
+impl Line {
+    /// Returns true if only their order in a file decides which of two lines gets which ids.
+    fn shares_ids_with(&self, other: &Self) -> bool {
+        (self.from[0], self.to, self.amount) == (other.from[0], other.to, other.amount)
+    }
+}
+
 /// A file, with the output of each process that has run it.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 struct File {
     name: String,
+    /// All lines that the file has ever had.
     lines: Vec<Line>,
+    /// The positions in `lines` of the present rows, if the file was edited.
+    edited_rows: Option<Vec<usize>>,
     flags: Vec<String>,
     outputs: Vec<RunOutput>,
+    /// The rows that the file had for each output.
+    versions: Vec<Vec<usize>>,
 }
 
 fn account(name: &str, home: NodeId) -> AccountId {
@@ -85,7 +101,7 @@ impl Dice {
             Line { from, to, amount: 1 + self.below(most), has_reference: self.below(3) < with_references }
         };
         let lines = (0..length).map(line).collect();
-        File { name, lines, flags: Vec::from_iter(self.one_in(5).then(|| "--up-to".to_owned())), outputs: Vec::new() }
+        File { name, lines, flags: Vec::from_iter(self.one_in(5).then(|| "--up-to".to_owned())), ..File::default() }
     }
 
     /// Returns a file with any of the flags that change how it is sent.
@@ -102,9 +118,51 @@ impl Dice {
         file.flags.extend(flags.split_whitespace().map(str::to_owned));
         file
     }
+
+    /// Deletes, inserts or moves a row with a reference. Most new rows have the accounts and the amount of another one.
+    fn edit(&mut self, file: &mut File) {
+        let mut rows = file.rows();
+        let [from, to] = [(); 2].map(|()| usize::try_from(self.below(rows.len() as u64)).unwrap());
+        let mut line = file.lines[rows[from]].clone();
+        let edit = self.pick(&["delete", "move", "copy", "copy", "insert"]);
+        line.amount += u64::from(edit == "insert");
+
+        // Only its number among equal rows identifies a row without a reference, so that number must not change.
+        if !line.has_reference || file.lines.iter().any(|other| !other.has_reference && other.shares_ids_with(&line)) {
+            return;
+        }
+        match edit {
+            "delete" if rows.len() > 1 => _ = rows.remove(from),
+            "move" => {
+                let row = rows.remove(from);
+                rows.insert(to, row);
+            }
+            _ => {
+                rows.insert(to, file.lines.len());
+                file.lines.push(line);
+            }
+        }
+        file.edited_rows = Some(rows);
+    }
 }
 
 impl File {
+    fn rows(&self) -> Vec<usize> {
+        self.edited_rows.clone().unwrap_or_else(|| (0..self.lines.len()).collect())
+    }
+
+    /// Returns the results of a line from all processes whose file had it.
+    fn results_of(&self, position: usize) -> Vec<&Value> {
+        let processes = self.outputs.iter().zip(&self.versions);
+        processes.filter_map(|(output, rows)| output.lines.get(rows.iter().position(|row| *row == position)?)).collect()
+    }
+
+    /// Returns true if an edit may have given a line the ids of another one.
+    fn may_have_moved_ids(&self, line: &Line) -> bool {
+        let equal_lines = self.lines.iter().filter(|other| other.shares_ids_with(line)).count();
+        self.edited_rows.is_some() && line.has_reference && equal_lines > 1
+    }
+
     fn has_flag(&self, flag: &str) -> bool {
         self.flags.iter().any(|one| one == flag)
     }
@@ -116,7 +174,8 @@ impl File {
 
     fn text(&self) -> String {
         let mut text = "from,to,amount,note,reference\n".to_owned();
-        for (position, Line { from, to, amount, has_reference }) in self.lines.iter().enumerate() {
+        for position in self.rows() {
+            let Line { from, to, amount, has_reference } = &self.lines[position];
             let from: Vec<_> = from.iter().map(ToString::to_string).collect();
             let note = self.note(position);
             let reference = if *has_reference { &note } else { "" };
@@ -133,15 +192,23 @@ impl File {
         let connect = |options| Client::new(addresses(), options).unwrap().with_entropy(dice.0.split());
 
         match Box::pin(run_file(&self.text(), &flags, connect, interruption)).await {
-            Ok(output) => self.outputs.push(output),
+            Ok(output) => {
+                self.outputs.push(output);
+                self.versions.push(self.rows());
+            }
             Err(failure) => assert_ne!(failure.code, "usage", "{}", failure.message),
         }
     }
 
     fn is_decided(&self) -> bool {
-        let is_decided = |line: &Value| line["outcome"] == "approved" || line["outcome"] == "refused";
+        let is_decided =
+            |line: &Value| line["outcome"] == "approved" || line["outcome"] == "refused" || is_conflict(line);
         self.outputs.last().is_some_and(|output| output.lines.iter().all(is_decided))
     }
+}
+
+fn is_conflict(result: &Value) -> bool {
+    result["reason"]["code"] == "conflict"
 }
 
 /// The amount that each id has paid, by the note of its line.
@@ -167,7 +234,7 @@ fn read_payments(chain: &Chain) -> Payments {
 fn check(file: &File, payments: &Payments, lost_stores: &BTreeSet<NodeId>, counts: &mut Counts) {
     let mut paid_lines = 0;
     for (position, line) in file.lines.iter().enumerate() {
-        let results: Vec<_> = file.outputs.iter().filter_map(|output| output.lines.get(position)).collect();
+        let results = file.results_of(position);
         let paid = Vec::from_iter(payments.get(&file.note(position)).cloned().unwrap_or_default());
         let story = || {
             let results: Vec<_> = results.iter().map(ToString::to_string).collect();
@@ -178,20 +245,23 @@ fn check(file: &File, payments: &Payments, lost_stores: &BTreeSet<NodeId>, count
         assert!(paid.iter().all(|(_, amount)| is_ordered(*amount)), "a line has another amount: {}", story());
 
         for (process, result) in results.iter().enumerate() {
-            let id: TransferId = result["id"].as_str().unwrap().parse().unwrap();
+            let id: TransferId = result["paid_before"].as_str().or(result["id"].as_str()).unwrap().parse().unwrap();
             let outcome = COUNTED.into_iter().find(|outcome| result["outcome"] == *outcome).unwrap();
-            let is_last = process + 1 == results.len();
+            let is_last = process + 1 == results.len() && file.rows().contains(&position);
             let is_at_lost_store = lost_stores.iter().any(|site| result["origin"] == site.as_str());
             let is_true = match outcome {
                 // A lost store takes its unsettled approvals with it (R16).
                 "approved" if is_at_lost_store && result["height"].is_null() && !is_last => true,
                 "approved" => paid == [(id, result["amount"].as_u64().unwrap())],
+                // A line that has taken the id of another one conflicts with its approval, or gets its refusal (R15).
+                _ if file.may_have_moved_ids(line) && (is_conflict(result) || outcome == "refused") => true,
                 // A later process decides a forgotten refusal again, under another id.
                 "refused" => paid.iter().all(|(paid_id, _)| *paid_id > id && !is_last),
                 _ => !is_last,
             };
             assert!(is_true, "result {process} is not true or not final: {}", story());
             counts.add(outcome);
+            counts.add_many("conflicts", is_conflict(result).into());
         }
 
         if let [(id, _)] = paid[..] {
@@ -203,9 +273,19 @@ fn check(file: &File, payments: &Payments, lost_stores: &BTreeSet<NodeId>, count
         }
     }
 
-    if file.has_flag("--together") {
+    counts.add_many("edited files", file.edited_rows.is_some().into());
+    if file.has_flag("--together") && file.edited_rows.is_none() {
         assert!(paid_lines == 0 || paid_lines == file.lines.len(), "a group is paid in part: {file:?}");
         counts.add_many("lines paid together", paid_lines as u64);
+    }
+}
+
+/// Makes a few edits before half of the processes. A group must keep its rows.
+fn edit_sometimes(file: &mut File, dice: &mut Dice) {
+    if !file.has_flag("--together") && dice.one_in(2) {
+        for _ in 0..5 {
+            dice.edit(file);
+        }
     }
 }
 
@@ -217,9 +297,12 @@ async fn operate(mut dice: Dice, context: Rc<ClientContext>, name: &str) -> Vec<
             files.push(dice.file_with_flags(format!("{name} {}", files.len())));
         }
 
+        let file = files.last_mut().unwrap();
+        edit_sometimes(file, &mut dice);
+
         let patience_ms_max = dice.pick(&[30, 300, 3_000]);
         let interruption = sleep(Duration::from_millis(dice.below(patience_ms_max)));
-        files.last_mut().unwrap().run(&mut dice, "1s", interruption).await;
+        file.run(&mut dice, "1s", interruption).await;
         sleep(Duration::from_millis(dice.below(1_500))).await;
     }
     files
@@ -270,6 +353,7 @@ async fn resume_under_faults(seed: u64) -> (Counts, u64) {
             files.extend(operator.await.unwrap());
         }
         for file in &mut files {
+            edit_sometimes(file, &mut dice);
             file.run(&mut dice, "30s", pending::<()>()).await;
         }
 
@@ -294,7 +378,7 @@ async fn resume_while_lines_wait(world: &mut World, dice: &mut Dice) -> File {
     let [payer, shop] = ["x", "shop"].map(|name| account(name, home));
     let line = |amount| Line { from: vec![payer], to: shop, amount, has_reference: false };
     let lines = vec![line(OPENING)];
-    let mut file = File { name: "waiting".into(), lines, flags: vec!["--window=16".into()], outputs: Vec::new() };
+    let mut file = File { name: "waiting".into(), lines, flags: vec!["--window=16".into()], ..File::default() };
     file.run(dice, "1s", pending::<()>()).await;
     settle_all(world).await;
 

@@ -152,6 +152,26 @@ impl Scene<'_> {
         all
     }
 
+    /// Sends each order again with one field changed, in the last row if it has several. Returns the verdicts.
+    async fn change_all(&self, changes: &[Value]) -> BTreeMap<String, Value> {
+        let mut all = BTreeMap::new();
+        for Request { name, path, body } in &self.requests {
+            for change in changes {
+                let mut body = body.clone();
+                let row = if body["transfers"].is_array() { &mut body["transfers"][1] } else { &mut body };
+                *row = with(row.take(), change);
+
+                let verdict = |one: &Value| match one["error"]["code"].as_str().or(one["reason"]["code"].as_str()) {
+                    Some(code) => json!(code),
+                    None => json!([one["outcome"], one["amount"]]),
+                };
+                let verdicts = outcomes(&self.post(path, &body).await).iter().map(verdict).collect();
+                all.insert(format!("{name} with {change}"), verdicts);
+            }
+        }
+        all
+    }
+
     /// Fills the memory of B with refusals, which move no money.
     async fn make_home_forget(&self) {
         let last = TransferId::from_parts(now_ms() - 1_000, 0);
@@ -261,6 +281,47 @@ fn r10_every_retry_has_the_same_description_wherever_its_approval_is_found() {
         scene.remove_home().await;
         // An heir that recognizes a reference names itself as the origin.
         compare("removed", scene.repeat_all().await, &["origin"]);
+        assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+    });
+}
+
+/// The payer stays, because an id counts for one account. `same_request.rs` lists the exceptions.
+#[test]
+fn r10_a_changed_request_gets_the_same_verdict_whether_its_id_is_remembered_or_forgotten() {
+    play(async |scene| {
+        scene.approve_all_kinds().await;
+        scene.approve("order at a site", "transfers", sale(&json!({ "at": "A", "reference": "at a site" }))).await;
+        scene.approve("lost card", "accounts/new@B/replace", json!({ "to": "promo@B" })).await;
+        scene.post("expiry", &json!({ "accounts": "promo*", "rest_to": "shop@B" })).await;
+        settle_all(scene.nemesis.world).await;
+        scene.approve("end", "accounts/promo@B/expiry", json!({ "expires_ms": now_ms() + 7_200_000 })).await;
+        settle_all(scene.nemesis.world).await;
+
+        let id_of = |name: &str| &scene.requests.iter().find(|request| request.name == name).unwrap().body["id"];
+        let changes = [
+            json!({ "to": "shop@A" }),
+            json!({ "amount": 2 }),
+            json!({ "amount": 5, "up_to": true }),
+            json!({ "reference": "another" }),
+            json!({ "reference": null }),
+            json!({ "note": "another" }),
+            json!({ "metadata": { "till": "2" } }),
+            json!({ "until_ms": now_ms() + 3_600_000 }),
+            json!({ "refund_of": id_of("exchanged") }),
+            json!({ "from_hold": id_of("open hold") }),
+            json!({ "from_hold": null }),
+            json!({ "instead_of": id_of("open hold") }),
+            json!({ "state": "frozen" }),
+            json!({ "expires_ms": now_ms() + 3_600_000 }),
+        ];
+        let remembered = scene.change_all(&changes).await;
+        assert_eq!(remembered[r#"reference with {"reference":"another"}"#], json!(["conflict"]));
+        assert_eq!(remembered[r#"reference with {"reference":null}"#], json!([["approved", 3]]));
+
+        scene.make_home_forget().await;
+        let forgotten = scene.change_all(&changes).await;
+        let differing = forgotten.iter().filter(|(name, verdict)| remembered[*name] != **verdict);
+        let wrong: Vec<_> = differing.map(|(name, now)| format!("{name}: {} became {now}", remembered[name])).collect();
         assert!(wrong.is_empty(), "{}", wrong.join("\n"));
     });
 }

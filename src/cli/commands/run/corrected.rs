@@ -64,9 +64,10 @@ impl Homes {
             let end = match self.paid_for(line).await {
                 Ok(Some(paid)) if line.balancing.is_some() => reference_conflict(line, &paid),
                 Ok(Some(paid)) => self.compare_with_paid(&line.triplet, &paid).await,
-                Ok(None) if self.approval(id, from).await.is_some() => {
-                    End::conflict(format!("it was paid before, for another reference, with the id {id}"))
-                }
+                Ok(None) if self.approval(id, from).await.is_some() => End::conflict(format!(
+                    "this run has paid an equal line without the reference {reference}, with the id {id}. If this is \
+                     another payment, pay it in a file of its own"
+                )),
                 Ok(None) => End::conflict(format!("{from} has paid something else for the reference {reference}")),
                 Err(error) => End::conflict(format!(
                     "{from} has paid something else for the reference {reference}, and that payment cannot be looked up now: {error}"

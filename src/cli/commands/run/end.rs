@@ -13,6 +13,9 @@ use crate::types::text::followed_by;
 use crate::types::{AccountId, Amount, NodeId, Unit};
 use crate::wire::client::FailureCode;
 
+/// The answer of the client library about a line.
+pub(super) type Reply = Result<Receipt, ClientError>;
+
 /// Result of a line, as far as this run knows it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum End {
@@ -53,6 +56,8 @@ pub(super) enum HeldBackReason {
     /// An earlier line debits or credits this account, and is not decided. Sending this line first could change
     /// the result of either.
     Account(AccountId),
+    /// The line needs the money of an earlier one, which this site has approved but not settled.
+    Unsettled(NodeId),
     /// The run ended before the turn of the line.
     Interrupt,
 }
@@ -79,6 +84,9 @@ impl HeldBackReason {
         match self {
             Self::Home(home) => format!("its home site {home} did not decide an earlier line in time"),
             Self::Account(account) => format!("an earlier line that moves money of {account} is not decided"),
+            Self::Unsettled(site) => {
+                format!("it needs the money of an earlier line, which has not arrived from {site}")
+            }
             Self::Interrupt => "the run was interrupted".to_owned(),
         }
     }
@@ -101,7 +109,7 @@ impl End {
     }
 
     /// Converts the answer of the client library about a line.
-    pub(super) fn of_line(line: &TransferLine, result: Result<Receipt, ClientError>) -> Self {
+    pub(super) fn of_line(line: &TransferLine, result: Reply) -> Self {
         let needs_receipt = |receipt: &Receipt| {
             let is_paid_elsewhere =
                 receipt.cause.is_none() && receipt.payer.is_some_and(|one| one != line.triplet.from);
@@ -117,7 +125,7 @@ impl End {
     }
 
     /// Converts the answer of the client library.
-    pub(super) fn of(result: Result<Receipt, ClientError>) -> Self {
+    pub(super) fn of(result: Reply) -> Self {
         let undecided = |code, why: String, is_home_down| UndecidedReason { code, why, is_home_down };
         if let Ok(receipt @ Receipt { cause: Some(Cause::PaidBefore(_)), .. }) = result {
             return Self::PaidBefore(receipt.into());
@@ -240,12 +248,12 @@ pub(super) fn request_text(Triplet { from, to, amount }: Triplet, order: Option<
     order.map_or_else(|| transfer_text(from, to, amount), |order| request_text_of(order, &order.action()))
 }
 
-pub(super) fn has_expired(reply: &Result<Receipt, ClientError>) -> bool {
+pub(super) fn has_expired(reply: &Reply) -> bool {
     matches!(reply, Ok(Receipt { outcome: Outcome::Unknown(Unknown { why: Why::Expired, .. }), .. }))
 }
 
 /// Returns true if a site has not accepted a line that it was to decide at once.
-pub(super) fn is_deferred(reply: &Result<Receipt, ClientError>) -> bool {
+pub(super) fn is_deferred(reply: &Reply) -> bool {
     let error = match reply {
         Ok(Receipt { outcome: Outcome::Unknown(Unknown { why: Why::Deadline { last, .. }, .. }), .. }) => last.as_ref(),
         Err(ClientError::NotReady(error)) => Some(error),

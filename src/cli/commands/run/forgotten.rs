@@ -5,8 +5,8 @@
 //! id, or for a request of this process whose answer was lost. A line gets its next id only when all of this is true:
 //!
 //! 1. The home has answered that the id has expired. All smaller ids of that account have expired with it.
-//! 2. A settlement that began after that answer is complete at the home. All requests that waited there with such an id
-//!    are decided.
+//! 2. Settlements that began after that answer are complete at the home, and have decided all requests that waited
+//!    there with such an id.
 //! 3. The chain and the log of the home, read after that, have no entry for the line under any id.
 //!
 //! Each line has a fixed sequence of growing ids. A *step* is a position in it, and a line is first sent at step 0. Ids
@@ -15,6 +15,9 @@
 //! The next id is the smallest of the line's sequence that has not expired. Expired ids never become valid again, so a
 //! later process finds the same id, or finds that it has expired too. Therefore no two ids of a line are ever executed,
 //! even if requests are still in transit.
+//!
+//! An *order* is one line, or all lines of a group. They share a step, and a home executes no group that has an expired
+//! id, so two groups of one run are never both executed.
 //!
 //! A *triplet* is a payer, a payee and an amount. A line that lists several accounts has one for each.
 //! `line.triplets()` returns all, and `line.triplet` is the first.
@@ -27,12 +30,12 @@ use std::time::Duration;
 
 use tokio::sync::Mutex;
 
+use super::end::Reply;
 use super::ids::Ids;
 use super::lines::TransferLine;
-use super::paid::PaidLine;
 use super::past::{EarlierPayments, SearchError};
-use crate::client::{CheckedLeg, Client, ClientError, Outcome, Receipt, Transfer, Unknown, Why};
-use crate::ledger::{Approval, Wait};
+use crate::client::{CheckedLeg, Client, ClientError, Outcome, Transfer, Unknown, Why};
+use crate::ledger::{Approval, Wait, funds_requests_max};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
 use crate::wire::wall_clock_ms;
 
@@ -40,7 +43,7 @@ use crate::wire::wall_clock_ms;
 const ACCOUNTS_MAX: usize = 100_000;
 
 /// Accounts that cannot pay now, because their ids have expired beyond the clock of their home.
-type AccountsWithoutValidId = BTreeSet<AccountId>;
+pub(super) type AccountsWithoutValidId = BTreeSet<AccountId>;
 
 /// Bounds of the binary search for the last expired step of an account.
 struct StepRange {
@@ -60,16 +63,18 @@ pub(super) struct ForgottenPayments {
     expired: RefCell<BTreeMap<AccountId, TransferId>>,
     /// Greatest expired id of each account that calls of `learn` have queued for the next search.
     queued: RefCell<BTreeMap<AccountId, TransferId>>,
+    /// For each home that was searched, the sites that its last settlement has not reached.
+    not_heard: RefCell<BTreeMap<NodeId, BTreeSet<NodeId>>>,
     /// Held by the call of `learn` that asks the homes for all waiting calls. Reading what is known needs no lock.
     learning: Mutex<()>,
 }
 
-/// The next action for a line.
+/// The next action for an order.
 pub(super) enum Next {
-    /// Send the line with this id.
-    Ask(TransferId),
-    /// Do nothing: the line was paid with this id.
-    Paid(TransferId, Approval),
+    /// Send the lines with their ids of this step.
+    Ask(u64),
+    /// Pay nothing. Each line that has entries comes with their id, and is approved or conflicts with them.
+    Paid(Vec<Option<(TransferId, Reply)>>),
 }
 
 impl ForgottenPayments {
@@ -84,18 +89,21 @@ impl ForgottenPayments {
             past,
             expired: RefCell::default(),
             queued: RefCell::default(),
+            not_heard: RefCell::default(),
             learning: Mutex::default(),
         }
     }
 
-    /// Returns the id with which a line is sent first.
-    pub(super) fn first_id(&self, line: &TransferLine) -> TransferId {
-        self.ids.id(line.key, 0)
-    }
+    /// Returns the answers to an order that has entries, or else its first step that is not known to have expired.
+    pub(super) fn next(&self, order: &[TransferLine]) -> Result<Next, SearchError> {
+        let step = order.iter().map(|line| self.first_valid_step(line)).max().unwrap_or_default();
+        // The fast path: no id of the order is known to have expired, so the home itself recognizes a repetition.
+        if step == 0 {
+            return Ok(Next::Ask(step));
+        }
 
-    /// Returns the approval of a line that was already paid, or else its first id that is not known to have expired.
-    pub(super) fn next(&self, line: &TransferLine) -> Result<Next, SearchError> {
-        self.at(self.first_valid_step(line), line)
+        let answers: Vec<_> = order.iter().map(|line| self.answer_from_entries(line)).collect::<Result<_, _>>()?;
+        Ok(if answers.iter().any(Option::is_some) { Next::Paid(answers) } else { Next::Ask(step) })
     }
 
     fn first_valid_step(&self, line: &TransferLine) -> u64 {
@@ -105,25 +113,18 @@ impl ForgottenPayments {
         expired.map_or(0, |expired| self.ids.step_above(line.key, expired))
     }
 
-    /// Like [`Self::next`], for lines that are paid together. They share one step: the smallest at which none of their
-    /// ids has expired. A home executes no group that has an expired id, so two groups of one run are never both
-    /// executed.
-    pub(super) fn next_together(&self, lines: &[TransferLine]) -> Result<Vec<Next>, SearchError> {
-        let step = lines.iter().map(|line| self.first_valid_step(line)).max().unwrap_or_default();
-        lines.iter().map(|line| self.at(step, line)).collect()
-    }
+    fn answer_from_entries(&self, line: &TransferLine) -> Result<Option<(TransferId, Reply)>, SearchError> {
+        let entries = self.past.find(line.key)?;
+        let Some(id) = entries.first().map(|entry| entry.id) else { return Ok(None) };
 
-    /// Returns the approval of a line that was already paid, or else the id of the line at this step.
-    fn at(&self, step: u64, line: &TransferLine) -> Result<Next, SearchError> {
-        // At step 0 no id of the line is known to have expired, so the home itself recognizes a repetition.
-        if step > 0
-            && let Some(PaidLine { id, seq, height }) = self.past.find(line.key)?
-        {
-            // The height 0 stands for an entry that is not settled yet.
-            let height = Some(height).filter(|height| *height > Height(0));
-            return Ok(Next::Paid(id, Approval { origin: line.triplet.from.home(), seq, height }));
+        // A line that was paid without a reference matches with any, because early releases ignored that column.
+        let mut leg = line.leg(id);
+        if entries[0].details.as_ref().is_none_or(|details| details.reference.is_none()) {
+            leg.payment.details.reference = None;
         }
-        Ok(Next::Ask(self.ids.id(line.key, step)))
+
+        let has_heard_payee = !self.not_heard.borrow().values().any(|sites| sites.contains(&line.triplet.to.home()));
+        Ok(Some((id, self.client.answer_to_row(&leg, entries, has_heard_payee))))
     }
 
     /// Records the approval of a line, which needs no search from now on.
@@ -206,11 +207,7 @@ impl ForgottenPayments {
         let homes: BTreeSet<NodeId> = all_ids.keys().map(AccountId::home).collect();
         let without_valid_id = self.raise_to_last_expired(&mut all_ids).await?;
         for home in homes {
-            // Settles twice: a home with a full log keeps requests pending that it could approve, until the next
-            // settlement makes room.
-            for _ in 0..2 {
-                self.client.settle(Some(home), self.within).await?;
-            }
+            self.await_decisions(home).await?;
             self.past.read_new_entries(&self.client, home, self.within).await?;
         }
 
@@ -224,6 +221,24 @@ impl ForgottenPayments {
             raise(&mut expired, account, id);
         }
         Ok(without_valid_id)
+    }
+
+    /// Settles until a home has decided the lines that wait there.
+    async fn await_decisions(&self, home: NodeId) -> Result<(), SearchError> {
+        // A home with a full log keeps requests pending that it could approve, until the next settlement makes room.
+        let mut settlements = 2;
+        // A line of an earlier process may also need a new part, and then ask other sites for money several times (S7).
+        // The lines of this process need no such wait, because they keep their ids until their home answers.
+        if !self.not_heard.borrow().contains_key(&home) {
+            settlements += 1 + funds_requests_max(self.client.nodes(self.within).await?.len());
+        }
+
+        let mut not_heard = BTreeSet::new();
+        for _ in 0..settlements {
+            (_, not_heard) = self.client.settle(Some(home), self.within).await?.told;
+        }
+        self.not_heard.borrow_mut().insert(home, not_heard);
+        Ok(())
     }
 
     /// Raises the id of each account in `expired` to its last expired step, if more than step 0 has expired. There may
@@ -302,7 +317,7 @@ impl ForgottenPayments {
 }
 
 /// Returns the payers of a line at the site that has sent this reply. Only that site knows which ids have expired.
-pub(super) fn deciding_parts(line: &TransferLine, reply: &Result<Receipt, ClientError>) -> Vec<AccountId> {
+pub(super) fn deciding_parts(line: &TransferLine, reply: &Reply) -> Vec<AccountId> {
     let at_home = reply.as_ref().ok().and_then(|receipt| receipt.payer).filter(|payer| !payer.is_remote_part());
     match movable_leg(line).zip(at_home) {
         Some((leg, payer)) => leg.at_site_of(payer).payers().collect(),

@@ -9,6 +9,7 @@
 mod balancing;
 mod book;
 mod corrected;
+mod credits;
 mod end;
 mod forgotten;
 mod ids;
@@ -64,7 +65,6 @@ pub(super) use rounded::DoubtfulPayment;
 use sender::Sender;
 use slice::Homes;
 use stretches::STRETCH_MAX;
-use together::LineGroup;
 
 const EXAMPLES: &str = "Examples:
   paxbank run transfers.txt
@@ -95,11 +95,13 @@ bank that was created by an older release may need paxbank upgrade before it acc
 
 A column such as metadata.model gives each payment that metadata key. A line with metadata needs a reference.
 
-A cell may list several payers, as in paxbank transfer: \"promo-ann@A,ann@A\" in quotes, or separated by spaces.
+A cell may list several payers with commas between them, as in paxbank transfer. If commas also separate the cells,
+put the list in quotes: \"promo-ann@A,ann@A\". Below a header, spaces can also separate payers of the form NAME@SITE.
 
 If a site decides nothing within --deadline, its remaining lines are not sent. Neither are lines that debit an account
-which an undecided line would credit or debit, or that credit an account which it would debit. All other lines
-are sent.
+which an undecided line would credit or debit, or that credit an account which it would debit. Without --window, a
+line is also held back if it needs money that an offline site has approved for an earlier line. All other lines are
+sent.
 
 Exit status: 0 all lines were decided (approved or refused), 2 usage error, 3 no node reachable or some lines not
 sent, 4 the outcome of a line is unknown, and its site may still approve it.";
@@ -208,7 +210,7 @@ impl RunFile {
         let began = Instant::now();
         let mut results = Results::new(run, output, progress(total, "transfers"), history, id_file);
         if let Some(lines) = group {
-            let are_paid = LineGroup::new(&homes, &lines).send(signals.next(), &mut results).await?;
+            let are_paid = homes.send_group(lines, signals.next(), &mut results).await?;
             let finished = results.finish(total, began.elapsed().as_secs_f64());
             // A refused group ends with status 1, unless the summary has a higher one.
             let status = finished.status.max(if are_paid { 0 } else { 1 });

@@ -1,106 +1,106 @@
-//! A hash table of the lines that `paxbank run` has found paid. It is in a temporary file, so that memory does not grow
-//! with their number.
+//! A hash table of the entries that `paxbank run` has found for its lines. It is in temporary files, so that memory
+//! does not grow with their number.
 //!
-//! The keys of lines are hashes, and spread evenly. Each line is in the slot that the last bits of its key name, or in
-//! one of the next slots.
+//! The keys of lines are hashes, and spread evenly. Each entry has the slot that the last bits of its line's key name,
+//! or the next free one.
 
 use std::fs::File;
-use std::io::{self, BufReader, Read as _, Seek as _, SeekFrom, Write as _};
+use std::io::{self, BufReader, Read, Seek as _, SeekFrom, Write as _};
 
-use super::ids::{LineKey, key_in};
-use crate::types::{Height, Seq, TransferId};
-
-/// A line that was paid.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct PaidLine {
-    /// Id of the payment. The value 0 marks an empty slot, and no payment has it: its time would be 1970.
-    pub(super) id: TransferId,
-    pub(super) seq: Seq,
-    /// Height of the block, or 0 if the entry is not settled.
-    pub(super) height: Height,
-}
-
-/// Size of a slot: the id, the sequence number and the height.
-const SLOT_BYTES: usize = 32;
+/// Size of a slot: the key, and the offset and the length of its record.
+const SLOT_BYTES: u64 = 32;
 const SLOTS_MIN: u64 = 1 << 12;
 
 pub(super) struct PaidLineTable {
-    file: File,
-    slots: u64,
+    slots: File,
+    records: File,
+    capacity: u64,
     taken: u64,
 }
 
-impl PaidLine {
-    fn to_bytes(self) -> [u8; SLOT_BYTES] {
-        let entry = u128::from(self.seq.0) << 64 | u128::from(self.height.0);
-        let mut bytes = [0; SLOT_BYTES];
-        bytes[..16].copy_from_slice(&self.id.to_bytes());
-        bytes[16..].copy_from_slice(&entry.to_be_bytes());
-        bytes
-    }
+struct RecordSlot {
+    key: u128,
+    offset: u64,
+    length: u64,
+}
 
-    /// Reads a slot. Returns `None` if it is empty.
-    fn of_bytes(bytes: &[u8; SLOT_BYTES]) -> Option<Self> {
-        let ([id, entry], []) = bytes.as_chunks() else { return None };
-        let [id, entry] = [id, entry].map(|number| u128::from_be_bytes(*number));
-        (id != 0).then_some(Self { id: id.into(), seq: Seq((entry >> 64) as u64), height: Height(entry as u64) })
+impl RecordSlot {
+    /// Reads a slot. Returns `None` if it is free.
+    fn read(mut file: impl Read) -> io::Result<Option<Self>> {
+        let mut bytes = [[0; 16]; 2];
+        file.read_exact(bytes.as_flattened_mut())?;
+        let [key, place] = bytes.map(u128::from_be_bytes);
+        Ok((place != 0).then_some(Self { key, offset: (place >> 64) as u64, length: place as u64 }))
     }
 }
 
 impl PaidLineTable {
     pub(super) fn new() -> io::Result<Self> {
-        Self::with_slots(SLOTS_MIN)
+        Ok(Self { slots: free_slots(SLOTS_MIN)?, records: tempfile::tempfile()?, capacity: SLOTS_MIN, taken: 0 })
     }
 
-    fn with_slots(slots: u64) -> io::Result<Self> {
-        let file = tempfile::tempfile()?;
-        file.set_len(slots * SLOT_BYTES as u64)?;
-        Ok(Self { file, slots, taken: 0 })
+    /// Returns all records with this key, from the oldest to the newest.
+    pub(super) fn get(&self, key: u128) -> io::Result<Vec<Vec<u8>>> {
+        let read = |slot: &RecordSlot| {
+            let mut record = vec![0; slot.length as usize];
+            (&self.records).seek(SeekFrom::Start(slot.offset))?;
+            (&self.records).read_exact(&mut record).map(|()| record)
+        };
+        let (mut slots, _) = self.probe(key)?;
+        slots.sort_by_key(|slot| slot.offset);
+        slots.iter().map(read).collect()
     }
 
-    /// Returns the slot of a line, and the payment if the line is in the table.
-    fn probe(&self, line: LineKey) -> io::Result<(u64, Option<PaidLine>)> {
-        let mut file = &self.file;
-        let mut slot = u128::from(line) as u64 % self.slots;
-        loop {
-            let mut bytes = [0; SLOT_BYTES];
-            file.seek(SeekFrom::Start(slot * SLOT_BYTES as u64))?;
-            file.read_exact(&mut bytes)?;
-            match PaidLine::of_bytes(&bytes) {
-                Some(paid) if key_in(paid.id) != line => slot = (slot + 1) % self.slots,
-                found => return Ok((slot, found)),
-            }
-        }
-    }
-
-    pub(super) fn get(&self, line: LineKey) -> io::Result<Option<PaidLine>> {
-        self.probe(line).map(|(_, found)| found)
-    }
-
-    pub(super) fn insert(&mut self, paid: PaidLine) -> io::Result<()> {
-        if 2 * self.taken >= self.slots {
+    /// Adds a record, which must not be empty.
+    pub(super) fn insert(&mut self, key: u128, record: &[u8]) -> io::Result<()> {
+        if 2 * self.taken >= self.capacity {
             self.grow()?;
         }
-        let (slot, before) = self.probe(key_in(paid.id))?;
-        self.taken += u64::from(before.is_none());
-        self.file.seek(SeekFrom::Start(slot * SLOT_BYTES as u64))?;
-        self.file.write_all(&paid.to_bytes())
+        let offset = self.records.seek(SeekFrom::End(0))?;
+        self.records.write_all(record)?;
+        self.taken += 1;
+        self.put(&RecordSlot { key, offset, length: record.len() as u64 })
+    }
+
+    /// Returns the slots with this key, and the position of the next free one.
+    fn probe(&self, key: u128) -> io::Result<(Vec<RecordSlot>, u64)> {
+        let mut found = Vec::new();
+        let mut position = key as u64 % self.capacity;
+        loop {
+            (&self.slots).seek(SeekFrom::Start(position * SLOT_BYTES))?;
+            let Some(slot) = RecordSlot::read(&self.slots)? else { return Ok((found, position)) };
+            found.extend((slot.key == key).then_some(slot));
+            position = (position + 1) % self.capacity;
+        }
+    }
+
+    fn put(&mut self, slot: &RecordSlot) -> io::Result<()> {
+        let (_, position) = self.probe(slot.key)?;
+        let place = u128::from(slot.offset) << 64 | u128::from(slot.length);
+        self.slots.seek(SeekFrom::Start(position * SLOT_BYTES))?;
+        self.slots.write_all([slot.key, place].map(u128::to_be_bytes).as_flattened())
     }
 
     fn grow(&mut self) -> io::Result<()> {
-        let mut larger = Self::with_slots(4 * self.slots)?;
-        self.file.rewind()?;
-        let mut all = BufReader::with_capacity(1 << 16, &self.file);
-        let mut bytes = [0; SLOT_BYTES];
-        for _ in 0..self.slots {
-            all.read_exact(&mut bytes)?;
-            if let Some(paid) = PaidLine::of_bytes(&bytes) {
-                larger.insert(paid)?;
+        let capacity = 4 * self.capacity;
+        let mut larger = Self { slots: free_slots(capacity)?, records: self.records.try_clone()?, capacity, ..*self };
+
+        self.slots.rewind()?;
+        let mut all = BufReader::with_capacity(1 << 16, &self.slots);
+        for _ in 0..self.capacity {
+            if let Some(slot) = RecordSlot::read(&mut all)? {
+                larger.put(&slot)?;
             }
         }
         *self = larger;
         Ok(())
     }
+}
+
+fn free_slots(count: u64) -> io::Result<File> {
+    let file = tempfile::tempfile()?;
+    file.set_len(count * SLOT_BYTES)?;
+    Ok(file)
 }
 
 #[cfg(test)]
@@ -109,23 +109,18 @@ mod tests {
     use crate::types::entropy::Entropy;
 
     #[test]
-    fn all_that_was_put_in_is_found_and_nothing_else() {
+    fn all_that_was_put_in_is_found_in_order_and_nothing_else() {
         let mut entropy = Entropy::from_seed(1);
-        let paid = |seq: u64, random| PaidLine {
-            id: TransferId::from_parts(7, random),
-            seq: Seq(seq),
-            height: Height(seq / 2),
-        };
-        let all: Vec<PaidLine> = (0..10_000).map(|seq| paid(seq, entropy.wide())).collect();
+        let keys: Vec<_> = (0..5_000).map(|_| entropy.wide()).collect();
+        let record = |key: u128, state: &str| format!("{key} {state}").into_bytes();
+        let states = ["unsettled", "settled"];
+
         let mut table = PaidLineTable::new().unwrap();
-        for paid in &all {
-            table.insert(*paid).unwrap();
+        for state in states {
+            keys.iter().try_for_each(|key| table.insert(*key, &record(*key, state))).unwrap();
         }
-        // A line is inserted again after it was settled.
-        let settled = PaidLine { height: Height(99), ..all[3] };
-        table.insert(settled).unwrap();
-        assert_eq!(table.get(key_in(settled.id)).unwrap(), Some(settled));
-        assert!(all[4..].iter().all(|paid| table.get(key_in(paid.id)).unwrap() == Some(*paid)));
-        assert_eq!(table.get(key_in(paid(0, entropy.wide()).id)).unwrap(), None);
+
+        assert!(keys.iter().all(|key| table.get(*key).unwrap() == states.map(|state| record(*key, state))));
+        assert!(table.get(entropy.wide()).unwrap().is_empty());
     }
 }

@@ -3,17 +3,23 @@
 
 use std::cell::{Cell, RefCell};
 use std::collections::BTreeMap;
-use std::io;
 use std::time::Duration;
 
 use super::ids::{Ids, LineKey, key_in};
-use super::paid::{PaidLine, PaidLineTable};
+use super::paid::PaidLineTable;
 use crate::client::Client;
-use crate::ledger::{Approval, Entry};
-use crate::types::{Height, NodeId, Seq};
+use crate::ledger::payment_parts::RefundRelabeler;
+use crate::ledger::{Approval, Details, Entry, Found, Operation, Verdict};
+use crate::types::{Height, NodeId, Seq, sum};
 
 /// Maximum number of lines in memory, which is more than can be in progress. The others are kept in a file.
 const IN_MEMORY_MAX: usize = 100_000;
+
+/// The stored form of an entry, with its time and its details.
+type ScannedEntry = (Approval, Operation, Option<u64>, Option<Details>);
+
+/// The encoded entries that pay or refund one line, each with its approval.
+type LineRecords = Vec<(Approval, Vec<u8>)>;
 
 /// Paid lines of a run whose approval this process has not received. The process only searches for such lines.
 pub(super) struct EarlierPayments {
@@ -22,8 +28,8 @@ pub(super) struct EarlierPayments {
     next: Cell<Height>,
     /// For each home, the entries whose approval this process has received. They need not be kept.
     received: RefCell<BTreeMap<NodeId, Seqs>>,
-    /// Paid lines that were found, by their key, with the home that approved them.
-    recent: RefCell<BTreeMap<u128, (NodeId, PaidLine)>>,
+    /// The entries that were found, by the key of their line.
+    recent: RefCell<BTreeMap<u128, LineRecords>>,
     /// The file to which `recent` is moved when it is full. `None` until then.
     older: RefCell<Option<PaidLineTable>>,
 }
@@ -53,16 +59,22 @@ impl EarlierPayments {
         home: NodeId,
         within: Duration,
     ) -> Result<(), SearchError> {
-        self.recent.borrow_mut().retain(|_, (origin, paid)| !self.was_received(*origin, paid.seq));
+        self.recent.borrow_mut().retain(|_, records| !records.iter().all(|(approval, _)| self.was_received(*approval)));
+
+        let mut refunds = RefundRelabeler::default();
         let mut log = client.log(home, within);
-        while let Some(page) = log.next().await? {
-            page.iter().try_for_each(|entry| self.record_entry(entry, Height(0)))?;
+        while let Some((page, extras)) = log.next_with_extras().await? {
+            for (entry, time_ms) in page.iter().zip(extras.times_ms()) {
+                self.record_entry(entry, None, time_ms, extras.details(entry.seq), &mut refunds)?;
+            }
         }
+
         let mut chain = client.chain(Some(home), self.next.get(), None, within);
         while let Some(blocks) = chain.next().await? {
             for block in blocks {
-                let mut entries = block.runs().iter().flat_map(|run| run.entries());
-                entries.try_for_each(|entry| self.record_entry(&entry, block.height()))?;
+                for (entry, time_ms, details) in block.entries() {
+                    self.record_entry(&entry, Some(block.height()), time_ms, details, &mut refunds)?;
+                }
                 self.next.set(block.height().next());
             }
         }
@@ -74,36 +86,73 @@ impl EarlierPayments {
         self.received.borrow_mut().entry(origin).or_default().insert(seq);
     }
 
-    fn was_received(&self, origin: NodeId, seq: Seq) -> bool {
+    fn was_received(&self, Approval { origin, seq, .. }: Approval) -> bool {
         self.received.borrow().get(&origin).is_some_and(|received| received.contains(seq))
     }
 
-    fn record_entry(&self, entry: &Entry, height: Height) -> io::Result<()> {
-        let id = entry.operation.id;
-        let origin = entry.origin;
-        let seq = entry.seq;
-        if !self.ids.may_be_of_run(id) || self.was_received(origin, seq) {
-            return Ok(());
-        }
+    /// Keeps an entry if it may pay a line of the run, or refund one.
+    fn record_entry(
+        &self,
+        &Entry { origin, seq, operation }: &Entry,
+        height: Option<Height>,
+        time_ms: Option<u64>,
+        details: Option<&Details>,
+        refunds: &mut RefundRelabeler,
+    ) -> Result<(), SearchError> {
+        let approval = Approval { origin, seq, height };
+        let id = refunds.relabel(&operation, details).map_or(operation.id, |(id, _)| id);
+        let ids = [Some(id), details.and_then(|details| details.refund_of)].into_iter().flatten();
+
         let mut recent = self.recent.borrow_mut();
-        recent.insert(key_in(id).into(), (origin, PaidLine { id, seq, height }));
+        for of_line in ids.filter(|id| self.ids.may_be_of_run(*id) && !self.was_received(approval)) {
+            let record = rmp_serde::to_vec(&(approval, Operation { id, ..operation }, time_ms, details))?;
+            recent.entry(key_in(of_line).into()).or_insert_with(|| Vec::with_capacity(1)).push((approval, record));
+        }
         if recent.len() <= IN_MEMORY_MAX {
             return Ok(());
         }
+
         let mut older = self.older.borrow_mut();
         let table = match &mut *older {
             Some(table) => table,
             none => none.insert(PaidLineTable::new()?),
         };
-        std::mem::take(&mut *recent).into_values().try_for_each(|(_, paid)| table.insert(paid))
+        // The memory is cleared last, because a line that a full disk has dropped would be paid again.
+        for (key, records) in &*recent {
+            records.iter().try_for_each(|(_, record)| table.insert(*key, record))?;
+        }
+        recent.clear();
+        Ok(())
     }
 
-    pub(super) fn find(&self, line: LineKey) -> io::Result<Option<PaidLine>> {
-        if let Some((_, paid)) = self.recent.borrow().get(&line.into()) {
-            return Ok(Some(*paid));
+    /// Returns the entries of the payment that has an id of this line, with their refunds.
+    pub(super) fn find(&self, line: LineKey) -> Result<Vec<Found>, SearchError> {
+        let mut records = self.older.borrow().as_ref().map_or(Ok(Vec::new()), |table| table.get(line.into()))?;
+        records.extend(self.recent.borrow().get(&line.into()).into_iter().flatten().map(|(_, record)| record.clone()));
+
+        // An entry that was read in a log is read again in its block.
+        let mut by_position = BTreeMap::new();
+        for record in records {
+            let (approval, Operation { id, action }, time_ms, details): ScannedEntry = rmp_serde::from_slice(&record)?;
+            let found = Found::new(id, &action, Verdict::Approved(approval)).described(time_ms, details.as_ref());
+            by_position.insert((approval.origin, approval.seq), found);
         }
-        self.older.borrow().as_ref().map_or(Ok(None), |table| table.get(line))
+
+        // Two sites may have paid a reference during a network partition (S11).
+        let with_payments = || by_position.iter().map(|((origin, _), entry)| ((entry.id, *origin), entry));
+        let first = with_payments().map(|(payment, _)| payment).find(|(id, _)| key_in(*id) == line);
+        let entries = with_payments().filter(|(payment, _)| Some(*payment) == first);
+        Ok(entries.map(|(_, entry)| with_refunds(entry, by_position.values())).collect())
     }
+}
+
+fn with_refunds<'a>(paid: &Found, entries: impl Iterator<Item = &'a Found>) -> Found {
+    let refunds = entries.filter(|entry| {
+        let Some(details) = &entry.details else { return false };
+        details.refunded_payment(entry.amount) == Some(paid.id)
+            && details.refunded_payer(entry.to).whole() == paid.from.whole()
+    });
+    Found { refunded: Some(sum(refunds.map(|refund| refund.amount))), ..paid.clone() }
 }
 
 /// A set of sequence numbers, stored as ranges because most of them are consecutive. Maps the first number of each
@@ -143,7 +192,7 @@ impl Seqs {
 mod tests {
     use super::*;
     use crate::input::triplets::Triplet;
-    use crate::ledger::{Action, Operation};
+    use crate::ledger::Action;
     use crate::types::Amount;
     use crate::types::entropy::Entropy;
 
@@ -156,7 +205,8 @@ mod tests {
         let record_entry = |number| {
             let operation =
                 Operation { id: past.ids.id(line(number), 0), action: Action::Transfer { from, to, amount } };
-            past.record_entry(&Entry { origin, seq: Seq(number), operation }, Height(1)).unwrap();
+            let entry = Entry { origin, seq: Seq(number), operation };
+            past.record_entry(&entry, None, None, None, &mut RefundRelabeler::default()).unwrap();
         };
         let count = 2 * IN_MEMORY_MAX as u64;
         for number in 1..=count {
@@ -169,10 +219,11 @@ mod tests {
             record_entry(number);
         }
         for number in [1, count] {
-            assert_eq!(past.find(line(number)).unwrap(), None);
+            assert_eq!(past.find(line(number)).unwrap(), []);
         }
         for number in [count + 1, 2 * count] {
-            assert_eq!(past.find(line(number)).unwrap().map(|paid| paid.seq), Some(Seq(number)));
+            let approval = Approval { origin, seq: Seq(number), height: None };
+            assert_eq!(past.find(line(number)).unwrap()[0].verdict, Verdict::Approved(approval));
         }
     }
 

@@ -4,7 +4,8 @@
 //! and all that follow it. The first deferred line of the file is then sent alone, and may wait, because all lines before
 //! it are decided. Most stretches need one round.
 
-use super::end::End;
+use super::credits::UnsettledCredits;
+use super::end::{End, HeldBackReason};
 use super::slice::{Homes, Slice};
 use super::unsent::Unsent;
 
@@ -30,12 +31,17 @@ impl<'a> Rounds<'a> {
         self.open.first().copied()
     }
 
-    pub(super) async fn send_next(&mut self, homes: &Homes) {
+    pub(super) async fn send_next(&mut self, homes: &Homes, credits: &UnsettledCredits) {
         let count = if self.is_first_deferred { 1 } else { self.open.len().min(self.limit) };
         let lines: Vec<_> = self.open.drain(..count).collect();
 
-        if count == 1 {
-            homes.decide(self.slice, lines).await;
+        // A line that may lack an unsettled credit is tried at once first, so that its stored decision is reported.
+        let first = &self.slice.lines[lines[0]];
+        if count == 1 && (self.is_first_deferred || !credits.may_fund(first)) {
+            match credits.missing_site(homes, first).await {
+                Some(site) => self.hold_back(lines[0], HeldBackReason::Unsettled(site)),
+                None => homes.decide(self.slice, lines).await,
+            }
             self.is_first_deferred = false;
         } else {
             let deferred = homes.decide_at_once(self.slice, lines).await;
@@ -45,6 +51,12 @@ impl<'a> Rounds<'a> {
         }
 
         self.hold_back_dependents();
+    }
+
+    fn hold_back(&self, index: usize, reason: HeldBackReason) {
+        if !self.slice.may_have_arrived(index) {
+            self.slice.end(index, End::HeldBack(reason));
+        }
     }
 
     /// Leaves the open lines that depend on an undecided line to the next run.
@@ -57,9 +69,7 @@ impl<'a> Rounds<'a> {
                 unsent.record(line, &self.slice.result(index));
             } else if let Some(reason) = unsent.reason_to_wait(line) {
                 unsent.add(line);
-                if !self.slice.may_have_arrived(index) {
-                    self.slice.end(index, End::HeldBack(reason));
-                }
+                self.hold_back(index, reason);
             } else {
                 self.open.push(index);
             }

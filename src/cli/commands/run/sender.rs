@@ -14,6 +14,7 @@ use futures_util::{FutureExt as _, StreamExt as _};
 use tokio::time::Instant;
 
 use super::book::CallTimes;
+use super::credits::UnsettledCredits;
 use super::end::{End, HeldBackReason};
 use super::ids::Ids;
 use super::lines::{TransferLine, TransferLines};
@@ -46,6 +47,7 @@ pub(super) struct Sender<'a> {
     responsive_homes: BTreeSet<NodeId>,
     /// The homes that are down and the accounts of undecided lines. Later lines that depend on them are held back.
     unsent: Unsent,
+    credits: UnsettledCredits,
     began: Instant,
 }
 
@@ -59,6 +61,7 @@ impl<'a> Sender<'a> {
             window,
             responsive_homes: BTreeSet::new(),
             unsent: if window == 1 { Unsent::in_order() } else { Unsent::default() },
+            credits: UnsettledCredits::default(),
             began: Instant::now(),
         }
     }
@@ -108,7 +111,7 @@ impl<'a> Sender<'a> {
                 tokio::select! {
                     biased;
                     _ = &mut interruption => is_interrupted = true,
-                    () = rounds.send_next(self.homes) => {}
+                    () = rounds.send_next(self.homes, &self.credits) => {}
                 }
             }
 
@@ -201,13 +204,12 @@ impl<'a> Sender<'a> {
             if held_back.is_some() {
                 self.unsent.add(&line);
             }
-            let id = self.homes.ids.id(line.key, 0);
-            lines.push((line, id, held_back));
+            lines.push((line, held_back));
             if is_first {
                 break;
             }
         }
-        Ok((!lines.is_empty()).then(|| Slice::new(lines, self.now())))
+        Ok((!lines.is_empty()).then(|| Slice::new(lines, self.homes.ids, self.now())))
     }
 
     /// Passes the results of some lines to `sink`, and records which homes respond and which lines stay undecided.
@@ -217,6 +219,9 @@ impl<'a> Sender<'a> {
             let line = &slice.lines[index];
             let end = slice.result(index);
             self.unsent.record(line, &end);
+            if self.window == 1 {
+                self.credits.record(line, slice.transfer(index).0, &end);
+            }
             if !end.is_home_down() && !matches!(*end, End::HeldBack(_)) {
                 self.responsive_homes.insert(slice.home(index));
             }

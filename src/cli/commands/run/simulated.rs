@@ -7,7 +7,7 @@ use super::RunFile;
 use super::book::CallTimes;
 use super::end::End;
 use super::sender::{ResultSink, Sender};
-use super::together::{self, LineGroup};
+use super::together;
 use crate::cli::CommandFailure;
 use crate::client::{CheckedLeg, Client, ClientOptions, Transfer};
 use crate::types::TransferId;
@@ -56,7 +56,7 @@ pub async fn run_file(
     let mut output = RunOutput { run_id: homes.ids.run(), lines: Vec::new() };
     if command.together {
         let lines = together::all(&homes.client, &mut lines, homes.within).await?;
-        LineGroup::new(&homes, &lines).send(interruption, &mut output).await?;
+        homes.send_group(lines, interruption, &mut output).await?;
     } else {
         let sent = Sender::new(&homes, lines, command.window.get()).send(interruption, &mut output).await;
         sent.map_err(|error| CommandFailure::usage(format!("the lines cannot be read back: {error}")))?;

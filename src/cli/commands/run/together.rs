@@ -1,19 +1,19 @@
 //! `paxbank run --together`: makes all payments of a file, or none.
 //!
-//! Each line has a fixed sequence of ids, derived from the run id. It takes a later id only if the earlier one has
-//! expired unpaid; `forgotten.rs` explains why that pays nothing twice. An [`End`] is the final result of a line.
+//! The lines are one slice, which `slice.rs` sends and resumes like any other.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use super::book::CallTimes;
-use super::end::{End, has_expired};
-use super::forgotten::{Next, deciding_parts};
+use super::end::{End, Reply, has_expired};
+use super::forgotten::{AccountsWithoutValidId, Next};
 use super::lines::{TransferLine, TransferLines};
+use super::past::SearchError;
 use super::sender::ResultSink;
-use super::slice::Homes;
+use super::slice::{Homes, Slice};
 use crate::cli::CommandFailure;
-use crate::client::{CheckedLeg, Client, ClientError, Delivery, OrderError, Receipt, Refusal, Transfer};
+use crate::client::{CheckedLeg, Client, Delivery, OrderError, Receipt};
 use crate::input::triplets::Triplet;
 use crate::ledger::Wait;
 use crate::ledger::extras::TOGETHER_MAX;
@@ -21,8 +21,6 @@ use crate::types::text::followed_by;
 use crate::types::text::printable;
 use crate::types::{AccountId, TransferId};
 use crate::wire::client::ReferOptions;
-
-type Reply = Result<Receipt, ClientError>;
 
 /// Returns all lines, or fails if they cannot be paid together.
 pub(super) async fn all(
@@ -65,153 +63,85 @@ fn fund_later_lines(lines: &mut [TransferLine], is_customer: impl Fn(AccountId) 
     }
 }
 
-/// The lines of a file that are paid together.
-pub(super) struct LineGroup<'a> {
-    homes: &'a Homes,
-    lines: &'a [TransferLine],
-    /// The ids of the lines in the latest attempt.
-    ids: Vec<TransferId>,
-}
-
-impl<'a> LineGroup<'a> {
-    pub(super) fn new(homes: &'a Homes, lines: &'a [TransferLine]) -> Self {
-        let ids = lines.iter().map(|line| homes.forgotten.first_id(line)).collect();
-        Self { homes, lines, ids }
-    }
-
-    /// Pays the lines, and reports the result of each. Returns false if they are refused. When `interruption` ends,
-    /// reports at once that the outcome is unknown.
-    pub(super) async fn send(
-        mut self,
+impl Homes {
+    /// Pays the lines together, and reports the result of each. Returns false if they are refused. When `interruption`
+    /// ends, reports at once that the outcome is unknown.
+    pub(super) async fn send_group(
+        &self,
+        lines: Vec<TransferLine>,
         interruption: impl Future,
         sink: &mut impl ResultSink,
     ) -> Result<bool, CommandFailure> {
-        let lines = self.lines;
-        let ends = tokio::select! {
+        let mut group = Slice::new(lines.into_iter().map(|line| (line, None)).collect(), self.ids, 0);
+        group.is_group = true;
+        let all = 0..group.lines.len();
+
+        let pay = async {
+            self.decide(&group, group.sendable()).await;
+            match all.clone().all(|index| group.result(index).is_conflict()) {
+                true => check_references(&self.client, &group.lines, self.within).await,
+                false => Ok(()),
+            }
+        };
+        tokio::select! {
             biased;
-            ends = self.pay() => ends?,
-            _ = interruption => vec![End::UnderWay; lines.len()],
-        };
-        for ((line, id), end) in lines.iter().zip(self.ids).zip(&ends) {
-            let Triplet { from, to, amount } = line.triplet;
-            sink.record(Transfer(id, from, to, amount), line.balancing.as_deref(), end, CallTimes::default());
+            paid = pay => paid?,
+            _ = interruption => {}
         }
-        Ok(!ends.iter().any(End::is_refused))
+
+        for (index, line) in group.lines.iter().enumerate() {
+            sink.record(group.transfer(index), line.balancing.as_deref(), &group.result(index), CallTimes::default());
+        }
+        Ok(!all.into_iter().any(|index| group.result(index).is_refused()))
     }
 
-    /// Sends the lines in one call, and returns the result of each.
-    ///
-    /// A home that got a new store, or forgot ids, answers that they have expired. Then its chain and its log show
-    /// whether the lines were paid. If not, they are sent with their next ids.
-    async fn pay(&mut self) -> Result<Vec<End>, CommandFailure> {
-        let Homes { client, within, is_new_run, .. } = self.homes;
-        let lines = self.lines;
-        // No site can have seen the first ids of a new run.
-        let mut has_new_ids = *is_new_run;
-        loop {
-            let legs: Vec<_> = lines.iter().zip(&self.ids).map(|(line, id)| line.leg(*id)).collect();
-            let mut delivery = Delivery::new(Wait::Local, *within).together(true);
-            delivery.has_new_ids = has_new_ids;
-            delivery.has_later_ids = true;
-            let replies = client.prepare_rows(&legs, delivery).send().await;
-            let sent: Vec<_> = legs.iter().zip(&replies).map(|(leg, reply)| at_deciding_site(leg, reply)).collect();
+    /// Searches the chain for a group whose ids have expired for one of these payers. Returns `None` if that has ended
+    /// the group.
+    pub(super) async fn learn_of_group(
+        &self,
+        group: &Slice,
+        replies: &[Reply],
+        ids: impl Iterator<Item = (&[AccountId], TransferId)>,
+    ) -> Option<Result<AccountsWithoutValidId, SearchError>> {
+        let leg = |(index, reply)| at_deciding_site(&group.leg(index), reply);
+        let legs: Vec<_> = replies.iter().enumerate().map(leg).collect();
 
-            // The usual case: no id is left in doubt, so the group is not sent again.
-            if !replies.iter().any(has_expired) {
-                return self.conclude(&sent, replies).await;
-            }
+        // The first id of a line may still be new for its own payer. Unless a probe uses it up, a process that sends
+        // the line without its group would pay it again. A reference prevents that too.
+        let exposed =
+            legs.iter().filter(|leg| self.ids.step_of(leg.id()) == 0 && leg.payment.details.reference.is_none());
+        let probed = self.forgotten.probe(exposed.map(|leg| (leg.payment.from, leg.id())).collect()).await;
 
-            self.use_up_first_ids(&sent).await;
-            if let Some(ends) = self.take_next_ids(&sent, &replies).await {
-                return Ok(ends);
-            }
-            has_new_ids = false;
-        }
-    }
-
-    /// Returns the results of the last attempt.
-    async fn conclude(&mut self, sent: &[CheckedLeg], replies: Vec<Reply>) -> Result<Vec<End>, CommandFailure> {
-        if replies.iter().any(|reply| matches!(reply, Err(ClientError::Conflict(_)))) {
-            check_references(&self.homes.client, self.lines, self.homes.within).await?;
+        let ids = ids.flat_map(|(payers, id)| payers.iter().map(move |payer| (*payer, id)));
+        let learned = self.forgotten.learn(ids).await;
+        if matches!(self.forgotten.next(&group.lines), Ok(Next::Paid(_))) {
+            return Some(learned);
         }
 
-        // The client refuses an expired id that is in no block, but an earlier process may have paid under a later one.
-        if replies.iter().flatten().any(|receipt| receipt.refusal() == Some(Refusal::Expired)) {
-            let sent_ids = self.ids.clone();
-            let has_paid_line = replies.iter().flatten().any(Receipt::is_approved);
-            match self.take_next_ids(sent, &replies).await {
-                Some(ends) if has_paid_line || self.ids != sent_ids => return Ok(ends),
-                // No later id is known to have paid, so the refusal stands.
-                _ => self.ids = sent_ids,
-            }
-        }
-        Ok(self.lines.iter().zip(replies).map(|(line, reply)| End::of_line(line, reply)).collect())
-    }
-
-    /// Replaces the expired ids by those under which the lines were paid, or else by their next ones. Returns the results
-    /// if the group must not be sent again. The ids stay if the search fails.
-    async fn take_next_ids(&mut self, sent: &[CheckedLeg], replies: &[Reply]) -> Option<Vec<End>> {
-        let forgotten = &self.homes.forgotten;
-        let lines = self.lines;
-
-        // The home does not say for which payer an id has expired. Any one is enough to stop the whole group.
-        let answered = lines.iter().zip(replies).zip(&self.ids);
-        let ids_of_payers =
-            answered.flat_map(|((line, reply), id)| deciding_parts(line, reply).into_iter().map(|part| (part, *id)));
-        let next = match forgotten.learn(ids_of_payers).await {
-            // All ids that the clock of the home allows have expired, so the group cannot be sent now.
-            Ok(payers_without_id) if !payers_without_id.is_empty() => {
-                return Some(lines.iter().map(|line| End::without_id(line.triplet.from.home())).collect());
-            }
-            Ok(_) => forgotten.next_together(lines),
-            Err(error) => Err(error),
-        };
-        let next = match next {
-            Ok(next) => next,
-            Err(error) => return Some(vec![End::forgotten(&error.to_string()); lines.len()]),
-        };
-
-        self.ids = next.iter().map(|(Next::Ask(id) | Next::Paid(id, _))| *id).collect();
-        if !next.iter().any(|next| matches!(next, Next::Paid(..))) {
+        // A group whose amounts the site chooses takes later ids only if a lost store leaves its outcome open.
+        if !legs.iter().any(CheckedLeg::is_told_by_action) && self.look_up_group(group, &legs).await {
             return None;
         }
-
-        let mut ends = Vec::new();
-        for ((line, leg), next) in lines.iter().zip(sent).zip(next) {
-            ends.push(self.end_in_paid_group(line, leg, next).await);
-        }
-        Some(ends)
+        Some(probed.and(learned))
     }
 
-    /// Uses up the first ids of an expired group. They may still be new for some payers, so
-    /// a later process that sends a line without the rest of the group would pay it again, unless it has a reference.
-    async fn use_up_first_ids(&self, sent: &[CheckedLeg]) {
-        let forgotten = &self.homes.forgotten;
-        let mut ids = Vec::new();
-        for (line, leg) in self.lines.iter().zip(sent) {
-            if leg.payment.id == forgotten.first_id(line) && line.details.reference.is_none() {
-                ids.push((leg.payment.from, leg.payment.id));
+    /// Ends a group with the outcome of its ids, which needs no settlement. Returns false if no site will ever know it.
+    async fn look_up_group(&self, group: &Slice, legs: &[CheckedLeg]) -> bool {
+        for (index, leg) in legs.iter().enumerate() {
+            let reply = self.client.look_up_row(leg, self.within).await;
+            if index == 0 && has_expired(&reply) {
+                return false;
             }
-        }
 
-        // The group itself is safe without this, so a client that may not send probes can still resume it.
-        drop(forgotten.probe(ids).await);
-    }
-
-    /// Returns the result of a line whose group was paid under ids that have expired since.
-    async fn end_in_paid_group(&self, line: &TransferLine, sent: &CheckedLeg, next: Next) -> End {
-        let Homes { client, within, .. } = self.homes;
-        match next {
-            // The bank has chosen the amounts, so only the chain has them.
-            Next::Paid(id, _) if line.balancing.is_some() => {
-                End::of_line(line, client.find_made(&sent.with_id(id), *within).await)
+            // The other lines need searches only if the group was paid.
+            let end = End::of_line(&group.lines[index], reply);
+            if index == 0 && (end.is_refused() || !end.is_decided()) {
+                group.end_all(0..legs.len(), &end);
+                break;
             }
-            Next::Paid(_, approval) => End::Approved(approval),
-            Next::Ask(_) => End::conflict(
-                "other lines of this file were paid under this run id, without this one; pay it in a file of its own"
-                    .to_owned(),
-            ),
+            group.end(index, end);
         }
+        true
     }
 }
 

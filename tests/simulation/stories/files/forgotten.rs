@@ -1,58 +1,11 @@
 //! Schedules for resuming a file whose ids are forgotten, which random faults rarely produce.
 
+use paxos_banking::client::{Outcome, ReadLevel};
+use paxos_banking::ledger::{Request, Wait};
+
+use super::scene::{Scene, accounts, play, sale};
 use super::*;
 use crate::campaign::scripted;
-
-struct Scene {
-    world: World,
-    bank: Client,
-    dice: Dice,
-    file: File,
-}
-
-fn accounts() -> [AccountId; 3] {
-    ["x", "y", "shop"].map(|name| account(name, sites()[0]))
-}
-
-fn sale(from: &[AccountId], amount: u64) -> Line {
-    let [.., shop] = accounts();
-    Line { from: from.into(), to: shop, amount, has_reference: false }
-}
-
-impl Scene {
-    /// Runs a process, and returns the outcome of each line.
-    async fn run(&mut self) -> Vec<Value> {
-        self.file.run(&mut self.dice, "30s", pending::<()>()).await;
-        settle_all(&self.world).await;
-        self.file.outputs.last().unwrap().lines.iter().map(|line| line["outcome"].clone()).collect()
-    }
-
-    async fn forget_ids_of(&self, payers: &[AccountId]) {
-        for payer in payers.repeat(50) {
-            self.bank.cancel(self.bank.new_id(), payer, WITHIN).await.unwrap();
-        }
-    }
-
-    fn payments(&self) -> Payments {
-        read_payments(&self.world.record.borrow().chain)
-    }
-}
-
-fn play(lines: Vec<Line>, flags: &str, schedule: impl AsyncFnOnce(&mut Scene)) {
-    simulate(async {
-        let mut plan = plan(0);
-        plan.limits.ids_remembered_max = 20;
-        let (mut world, context) = start_bank(&plan, 0).await;
-        let machine = machine(context, world.entropy.split());
-
-        let flags = flags.split(' ').map(str::to_owned).collect();
-        let file = File { name: "group".into(), lines, flags, outputs: Vec::new() };
-        let scene = async {
-            schedule(&mut Scene { bank: client(&mut world), dice: Dice(world.entropy.split()), world, file }).await;
-        };
-        machine.run(Box::pin(scene)).await;
-    });
-}
 
 fn resume_groups_with_lists() {
     let [x, y, shop] = accounts();
@@ -69,9 +22,7 @@ fn resume_groups_with_lists() {
                 assert_eq!(scene.run().await, ["approved"; 2], "{:?}", scene.file);
             }
 
-            let mut counts = Counts::default();
-            check(&scene.file, &scene.payments(), &BTreeSet::new(), &mut counts);
-            assert_eq!(counts.get("lines paid under a later id"), 2);
+            assert_eq!(scene.check().get("lines paid under a later id"), 2);
         });
     }
 }
@@ -106,7 +57,7 @@ fn a_line_that_its_group_has_paid_under_a_later_id_is_not_paid_again_without_the
 /// Resumes a file in which a slice learns of the later ids while the next slice still waits for another site.
 async fn resume_beside_a_slow_site(scene: &mut Scene) {
     let [x, y, shop] = accounts();
-    let [a, slow, c] = sites();
+    let slow = sites()[1];
     let slow_payer = account("x", slow);
 
     // The first line of each home is sent alone, and the others in slices of two.
@@ -117,7 +68,7 @@ async fn resume_beside_a_slow_site(scene: &mut Scene) {
     assert_eq!(scene.run().await, ["approved"; 5]);
 
     scene.file.lines.push(sale(&[slow_payer], OPENING));
-    scene.world.set(Set::Cut([(a, slow), (slow, a), (c, slow), (slow, c)].into())).await;
+    scene.cut_off(slow).await;
     scene.file.run(&mut scene.dice, "10s", pending::<()>()).await;
 
     let lines = &scene.file.outputs[2].lines;
@@ -128,4 +79,111 @@ async fn resume_beside_a_slow_site(scene: &mut Scene) {
 #[test]
 fn a_slow_slice_finds_its_lines_under_their_later_ids() {
     scripted("a_slow_slice", || play(Vec::new(), "--window=8", resume_beside_a_slow_site));
+}
+
+fn resume_edited_invoices() {
+    let [x, y, _] = accounts();
+    let forms = [(&[x][..], ""), (&[x], "--together"), (&[x], "--at B"), (&[x], "--up-to"), (&[x, y], "--window=8")];
+    for (payers, flags) in forms {
+        play(vec![Line { has_reference: true, ..sale(payers, 5) }; 3], flags, async |scene| {
+            scene.file.edited_rows = Some(vec![0, 1]);
+            assert_eq!(scene.run().await, ["approved"; 2]);
+
+            // The site remembers the ids only in the first round.
+            for _ in 0..2 {
+                scene.file.edited_rows = Some(vec![1, 0]);
+                assert_eq!(scene.run().await, ["approved"; 2], "{flags}");
+                scene.file.edited_rows = Some(vec![2]);
+                assert_eq!(scene.run().await, ["not_sent"], "{flags}");
+                scene.forget_ids_of(&[x, y]).await;
+            }
+
+            // The second row is compared with the entries that the search for the first one has found.
+            scene.file.edited_rows = Some(vec![2, 0]);
+            assert_eq!(scene.run().await, ["not_sent", "approved"], "{flags}");
+            assert_eq!((scene.check().get("conflicts"), scene.payments().len()), (3, 2), "{flags}");
+        });
+    }
+}
+
+#[test]
+fn an_unpaid_invoice_that_takes_the_id_of_a_paid_one_is_a_conflict() {
+    scripted("an_unpaid_invoice", resume_edited_invoices);
+}
+
+#[test]
+fn a_forgotten_line_that_was_paid_without_its_reference_is_not_paid_again() {
+    let [x, ..] = accounts();
+    play(vec![sale(&[x], 5)], "", async |scene| {
+        scene.run().await;
+        scene.forget_ids_of(&[x]).await;
+
+        scene.file.lines[0].has_reference = true;
+        assert_eq!(scene.run().await, ["approved"]);
+        scene.check();
+    });
+}
+
+#[test]
+fn a_forgotten_line_has_the_amounts_and_the_refunds_of_a_remembered_one() {
+    let [x, y, shop] = accounts();
+    play(vec![sale(&[x], 10), sale(&[x, y], OPENING)], "", async |scene| {
+        scene.run().await;
+        for (line, payer) in scene.file.outputs[0].lines.iter().zip([x, y]) {
+            let id = line["id"].as_str().unwrap().parse().unwrap();
+            scene.bank.send(&Order::refund(id, shop, payer, Amount::new(3))).await.unwrap();
+        }
+        scene.run().await;
+        scene.forget_ids_of(&[x, y]).await;
+        scene.run().await;
+
+        let [_, remembered, forgotten] = &scene.file.outputs[..] else { panic!("{:?}", scene.file) };
+        assert!(remembered.lines.iter().all(|line| line["refunded"] == 3), "{remembered:?}");
+        assert_eq!(forgotten.lines, remembered.lines);
+    });
+}
+
+/// Resumes a line that waits under its second id, while its site reconnects and fetches the money from another one.
+async fn resume_a_line_that_waits_under_a_later_id(scene: &mut Scene) {
+    let [x, _, shop] = accounts();
+    let [home, other, _] = sites();
+    let forget_ids_up_to = async |scene: &mut Scene, after_ms| {
+        for _ in 0..50 {
+            let id = TransferId::from_parts(scene.file.outputs[0].run_id.unix_ms() + after_ms, scene.dice.0.wide());
+            scene.bank.cancel_at(id, x, WITHIN).await.unwrap();
+        }
+    };
+
+    // A refusal reveals the second id of the line, without using it.
+    scene.file.lines = vec![sale(&[x], OPENING), sale(&[x], 7)];
+    assert_eq!(scene.run().await, ["approved", "refused"]);
+    let first: TransferId = scene.file.outputs[0].lines[1]["id"].as_str().unwrap().parse().unwrap();
+    let second = TransferId::from_parts(first.unix_ms() + 1_000, first.into());
+    forget_ids_up_to(scene, 1).await;
+
+    // This is the request of a process that has renewed the id just before the outage.
+    scene.cut_off(home).await;
+    let request = Request { id: second, from: x, to: shop, amount: Amount::new(7), wait: Wait::Local };
+    #[expect(deprecated, reason = "like a line, this call has no deadline at its site")]
+    let waiting = scene.bank.transfer(request, Duration::from_secs(1)).await;
+    assert!(matches!(waiting, Ok(Outcome::Unknown(_))), "{waiting:?}");
+    scene.bank.send(&Order::pay(account("y", other), x, Amount::new(50)).to_at(other)).await.unwrap();
+    forget_ids_up_to(scene, 5_001).await;
+
+    let reconnect = async {
+        sleep(Duration::from_secs(5)).await;
+        scene.world.set(Set::Cut([].into())).await;
+        pending::<()>().await;
+    };
+    scene.file.run(&mut scene.dice, "30s", reconnect).await;
+    settle_all(&scene.world).await;
+
+    assert_eq!(scene.outcomes(), ["approved"; 2]);
+    assert_eq!(scene.file.outputs[1].lines[1]["id"], second.to_string());
+    assert_eq!(scene.bank.whole_balance(x, ReadLevel::Fresh, WITHIN).await.unwrap().total, Amount::new(43));
+}
+
+#[test]
+fn a_line_that_waits_under_a_later_id_is_paid_once_although_newer_ids_are_forgotten() {
+    scripted("a_line_that_waits", || play(Vec::new(), "", resume_a_line_that_waits_under_a_later_id));
 }

@@ -198,7 +198,7 @@ impl RowSender {
     }
 
     fn delivery(&self) -> Delivery {
-        Delivery::new(Wait::Local, self.within).without_deadline(false)
+        Delivery::new(Wait::Local, self.within).without_deadline()
     }
 
     /// Repeats the payment of a refill, less the sum that the new store has `refilled` in its place, and not beyond the

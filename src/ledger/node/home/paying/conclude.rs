@@ -16,6 +16,7 @@ use crate::ledger::node::home::{ArrivalNumber, Home, Step};
 use crate::ledger::refusal::Refusal;
 use crate::ledger::{
     Answer, Deadline, Described, Details, Grounds, Leg, PaymentPart, Price, Reason, RefusedRequest, Request, Split,
+    funds_requests_max,
 };
 use crate::types::{Amount, NodeId, Seq, sum};
 
@@ -155,7 +156,8 @@ impl Home {
             last_not_heard: not_heard.or(pending.last_not_heard.as_ref()),
             is_hedging: pending.is_hedging,
             stage: if self.waits_in_vain(&pending.order) { Stage::Over } else { stage },
-            has_asked_enough: not_heard.is_some() && pending.failed_rebalances > 2 * self.local.bank.nodes().count(),
+            has_asked_enough: not_heard.is_some()
+                && pending.failed_rebalances >= funds_requests_max(self.local.bank.nodes().count()),
         };
 
         match self.judge().attempt(&pending.order, waited) {

@@ -1,5 +1,7 @@
 mod card_sales;
 mod receipts;
+#[cfg(feature = "client")]
+mod same_request;
 
 use std::sync::Arc;
 
