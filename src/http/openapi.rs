@@ -9,10 +9,10 @@ use utoipa::openapi::security::{Http, HttpAuthScheme, SecurityRequirement, Secur
 use utoipa::openapi::{InfoBuilder, Object, OpenApi, RefOr, Required, Schema};
 use utoipa_actix_web::AppExt as _;
 
-use super::answer::{Failed, Problem};
-use super::hold_ends::HoldAccounts;
-use super::till::TillHeader;
-use super::waiting::SentHeader;
+use super::callers::till::TillHeader;
+use super::orders::hold_ends::HoldAccounts;
+use super::requests::answer::{Failed, Problem};
+use super::requests::waiting::SentHeader;
 use crate::output::json::Code;
 
 /// Schemas that no handler names.

@@ -4,10 +4,11 @@ use actix_web::http::header::CONTENT_SECURITY_POLICY;
 use actix_web::web::ServiceConfig;
 use actix_web::{HttpMessage as _, HttpRequest, HttpResponse, web};
 
-use super::answer::Problem;
-use super::clients::HttpCaller;
-use super::guard::{HasAccountData, Unverified};
-use super::{DemoFront, ServerState, own_site};
+use super::callers::clients::HttpCaller;
+use super::console::own_site;
+use super::requests::answer::Problem;
+use super::requests::guard::{HasAccountData, Unverified};
+use super::{DemoFront, ServerState};
 use crate::types::NodeId;
 
 /// Name, media type and content of each file. The first one is served at `/`.

@@ -22,8 +22,8 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio::time::{Sleep, sleep};
 
-use super::half_closed::SocketWatch;
-use super::unread_body::KeptBody;
+use super::requests::half_closed::SocketWatch;
+use super::requests::unread_body::KeptBody;
 use super::{HEAD_WITHIN, QUIET_MAX, SHUTDOWN_TIMEOUT_S, connections};
 use crate::platform::process::files_max;
 

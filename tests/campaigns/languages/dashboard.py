@@ -9,7 +9,7 @@ from urllib.request import urlopen
 dashboard, metrics = json.load(open(sys.argv[1])), urlopen(sys.argv[2]).read().decode()
 known = set(re.findall(r"^(paxbank_\w+)", metrics, re.MULTILINE))
 # The bank of this test has no shops.
-for source in ("src/http/metrics.rs", "src/http/metrics/shops.rs"):
+for source in ("src/http/operating/metrics.rs", "src/http/operating/metrics/shops.rs"):
     text = (Path(__file__).parents[3] / source).read_text()
     known |= {"paxbank_" + name for name in re.findall(r'"(site_\w+)"', text)}
 questions = [target["expr"] for panel in dashboard["panels"] for target in panel["targets"]]

@@ -1,0 +1,276 @@
+//! Requests for the bank's rules of expiry, and for the end and the refill of an account.
+
+use std::iter::once;
+
+use actix_web::{HttpRequest, HttpResponse, get, post, web};
+use serde::{Deserialize, Serialize};
+use utoipa::{IntoResponses, ToSchema};
+
+use super::changes::change_account;
+use super::payments::{outcome_response, send_change};
+use super::units::check_unambiguous;
+use crate::client::{AccountChange, Client, Order};
+use crate::http::attempts::key::{AnyKey, names_of};
+use crate::http::callers::clients::HttpCaller;
+use crate::http::callers::till::PathAccount;
+use crate::http::operating::nodes::{NotPossible, not_possible};
+use crate::http::requests::answer::{Problem, Problems};
+use crate::http::requests::body::Body;
+use crate::http::requests::waiting::{SettleParams, TimeoutParams};
+use crate::ledger::{Details, End, ExpiryRule, Refill, ZoneName};
+use crate::output::json::ScheduleNotesJson;
+use crate::output::json::{GapsJson, OutcomeCode, OutcomeJson, RuleJson, Units};
+use crate::types::{AccountId, NodeId, ShortName, TransferId};
+
+/// Earliest time that a request may name: March 1973. Smaller numbers count seconds, as many other systems do.
+const TIME_MS_MIN: u64 = 100_000_000_000;
+
+/// A rule by which accounts expire.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(in crate::http) struct NewRule {
+    /// The accounts that can expire, as a prefix followed by a star.
+    #[schema(example = "gift-*")]
+    accounts: String,
+    /// The account that gets their money when they have expired.
+    rest_to: AccountId,
+    /// Accounts that are opened from now on expire after this time, at the end of the day: `90d`, `2w`, `18mo`, `3y`.
+    after: Option<String>,
+    /// The time zone of that day, such as `Europe/Berlin` [default: UTC].
+    zone: Option<String>,
+    /// The grace period between an account's expiry and the sweep of its funds, in milliseconds [default: a day].
+    grace_ms: Option<u64>,
+    /// If true, each top-up extends its account's expiry date to `after` from that day [default: false].
+    renew: Option<bool>,
+}
+
+/// Rules of expiry.
+#[derive(Serialize, ToSchema)]
+pub(in crate::http) struct RuleList {
+    /// The rules. If several cover an account, the one with the longest prefix applies.
+    rules: Vec<RuleJson>,
+    /// Present if the node that answered may lack blocks.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    incomplete: Option<GapsJson>,
+}
+
+/// Lists the rules by which accounts expire.
+#[utoipa::path(
+    tag = "accounts",
+    params(TimeoutParams),
+    responses((status = 200, description = "All rules.", body = RuleList), Problems)
+)]
+#[get("/expiry")]
+pub(in crate::http) async fn get_rules(
+    caller: HttpCaller,
+    timeout: web::Query<TimeoutParams>,
+) -> Result<web::Json<RuleList>, Problem> {
+    let client = caller.in_time().client().await?;
+    let rules = client.expiry_rules(timeout.within_ms.0).await?;
+    let incomplete = crate::http::reading::cut_off::incomplete(&client, None).await;
+    Ok(web::Json(RuleList { rules: rules.iter().map(RuleJson::from).collect(), incomplete }))
+}
+
+/// Sets the rule by which some accounts expire. It replaces an earlier one with the same `accounts`.
+#[utoipa::path(
+    tag = "accounts",
+    params(TimeoutParams),
+    request_body = NewRule,
+    responses((status = 200, description = "The rule that was set.", body = RuleList), NotPossible, Problems)
+)]
+#[post("/expiry")]
+pub(in crate::http) async fn set_rule(
+    caller: HttpCaller,
+    timeout: web::Query<TimeoutParams>,
+    new: Body<NewRule>,
+) -> Result<web::Json<RuleList>, Problem> {
+    let NewRule { accounts, rest_to, after, zone, grace_ms, renew } = new.0;
+    let mut rule = ExpiryRule::for_pattern(&accounts, rest_to).map_err(wrong("accounts"))?;
+    rule.after = after.map(|after| after.parse()).transpose().map_err(wrong("after"))?;
+    rule.zone = zone_name(zone)?.unwrap_or_default();
+    rule.grace_ms = grace_ms.unwrap_or(rule.grace_ms);
+    rule.renew = renew.unwrap_or_default();
+    rule.check_term().map_err(wrong("after"))?;
+    caller.client().await?.set_expiry_rule(rule.clone(), timeout.within_ms.0).await.map_err(not_possible)?;
+    Ok(web::Json(RuleList { rules: vec![RuleJson::from(&rule)], incomplete: None }))
+}
+
+/// The outcomes of a change of an account.
+#[derive(IntoResponses)]
+#[expect(dead_code, reason = "for the OpenAPI document")]
+enum Changed {
+    /// The account is changed.
+    #[response(status = 200)]
+    Settled(OutcomeJson),
+    /// The account is changed, and that is not settled yet.
+    #[response(status = 202)]
+    Unsettled(OutcomeJson),
+    /// The change is refused.
+    #[response(status = 409)]
+    Refused(OutcomeJson),
+    /// The outcome is unknown after the timeout. Retry with the same `id`.
+    #[response(status = 504)]
+    Unknown(OutcomeJson),
+}
+
+/// The new expiry date of an account.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(in crate::http) struct NewEnd {
+    /// Expiry time of the account, in milliseconds since 1970.
+    expires_ms: Option<u64>,
+    /// Instead of `expires_ms`: removes the expiry date.
+    #[serde(default)]
+    never_expires: bool,
+    /// The only site to ask [default: the account's home site, or another site if that does not respond].
+    at: Option<NodeId>,
+    /// Id of the change. Retries must repeat it [default: a new id].
+    id: Option<TransferId>,
+    /// An idempotency key of up to 64 bytes. A retry with the same reference changes nothing.
+    reference: Option<String>,
+}
+
+/// Sets, changes or removes the expiry date of an account.
+///
+/// An expiry rule must cover the account. A later date makes an expired account valid again, and `swept` lists the
+/// payments that took its funds.
+#[utoipa::path(
+    tag = "accounts",
+    params(("account" = AccountId, Path, description = "The account."), SettleParams, AnyKey),
+    request_body = NewEnd,
+    responses(Changed, Problems)
+)]
+#[post("/accounts/{account}/expiry")]
+pub(in crate::http) async fn set_end(
+    caller: HttpCaller,
+    account: PathAccount,
+    settling: web::Query<SettleParams>,
+    request: HttpRequest,
+    new: Body<NewEnd>,
+) -> Result<HttpResponse, Problem> {
+    let NewEnd { expires_ms, never_expires, at, id, reference } = new.0;
+    let end = end_of(expires_ms, never_expires)?.ok_or_else(|| Problem::usage("give expires_ms, or never_expires"))?;
+    let mut order = Order::expire(*account, end);
+    if let Some(site) = at {
+        order = order.at(site);
+    }
+    send(caller, &request, order, names_of(&request, id, reference.as_deref())?, &settling).await
+}
+
+/// The new refill of an account.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+pub(in crate::http) struct NewRefill {
+    /// The total to which the account is filled.
+    total: Option<Units>,
+    /// The account that pays. It has the same home site.
+    from: Option<ShortName>,
+    /// `day`, `week`, `month` or `year`.
+    every: Option<String>,
+    /// The time zone of the periods, such as `Europe/Berlin` [default: that of the present refill, or UTC].
+    zone: Option<String>,
+    /// The beginning of any one period, in milliseconds since 1970 [default: that of the present refill, or today].
+    start_ms: Option<u64>,
+    /// The time of the next refill, at most one period ahead, in milliseconds since 1970. Without `start_ms`, a period
+    /// begins there [default: at once for a new refill, and else the next period].
+    next_ms: Option<u64>,
+    /// If the payer has insufficient funds, pay as much as it has.
+    #[serde(default)]
+    up_to: bool,
+    /// Instead of `total`, `from` and `every`: stops the refills.
+    #[serde(default)]
+    stop: bool,
+    /// Id of the change. Retries must repeat it [default: a new id].
+    id: Option<TransferId>,
+    /// An idempotency key of up to 64 bytes. A retry with the same reference changes nothing.
+    reference: Option<String>,
+}
+
+/// Sets or stops the periodic top-up of an account.
+///
+/// The first refill is made immediately. A change takes effect in the next period unless it has `next_ms`, because no
+/// period is paid twice. The response gives that time as `next_refill_ms`.
+#[utoipa::path(
+    tag = "accounts",
+    params(("account" = AccountId, Path, description = "The account."), SettleParams, AnyKey),
+    request_body = NewRefill,
+    responses(Changed, Problems)
+)]
+#[post("/accounts/{account}/refill")]
+pub(in crate::http) async fn set_refill(
+    caller: HttpCaller,
+    account: PathAccount,
+    settling: web::Query<SettleParams>,
+    request: HttpRequest,
+    new: Body<NewRefill>,
+) -> Result<HttpResponse, Problem> {
+    let NewRefill { total, from, every, zone, start_ms, next_ms, up_to, stop, id, reference } = new.0;
+    let order = match (total, from, every) {
+        (None, None, None) if stop => Order::stop_refill(*account),
+        (Some(total), Some(source), Some(every)) if !stop => {
+            check_unambiguous(&caller, once(&total)).await?;
+            let source = caller.full_name(source).await?;
+            let mut refill = Refill::new(source, total.amount, every.parse().map_err(wrong("every"))?);
+            refill.start_ms = checked_time("start_ms", start_ms)?;
+            refill.wanted_next_ms = checked_time("next_ms", next_ms)?;
+            refill.up_to = up_to;
+            refill.zone = match zone_name(zone)? {
+                Some(zone) => zone,
+                None => {
+                    let present = caller.client().await?.refill_of(*account, settling.within_ms.0).await?;
+                    present.map(|refill| refill.zone).unwrap_or_default()
+                }
+            };
+            Order::refill(*account, refill)
+        }
+        _ => return Err(Problem::usage("give total, from and every; or only stop")),
+    };
+    send(caller, &request, order, names_of(&request, id, reference.as_deref())?, &settling).await
+}
+
+async fn send(
+    caller: HttpCaller,
+    request: &HttpRequest,
+    order: Order<AccountChange>,
+    (id, reference): (Option<TransferId>, Option<Box<str>>),
+    settling: &SettleParams,
+) -> Result<HttpResponse, Problem> {
+    let order = settling.apply(order, id, reference.as_deref());
+    let change = async move |client: &Client, order: &Order<AccountChange>| {
+        let mut outcome = send_change(client, order, &Details { reference, ..Details::default() }).await?;
+        if outcome.outcome == OutcomeCode::Approved {
+            outcome.schedule_notes = ScheduleNotesJson::read(client, order, outcome.height.is_some()).await;
+        }
+        Ok(outcome)
+    };
+    let outcome = change_account(caller, request, settling, order, change).await?;
+
+    // The entry is a transfer of 0, which means nothing to the caller.
+    let outcome = OutcomeJson { from: None, to: None, amount: None, amount_text: None, ..*outcome };
+    Ok(outcome_response(&outcome))
+}
+
+/// Returns the end that the fields of a request name, if any.
+pub(in crate::http) fn end_of(expires_ms: Option<u64>, never_expires: bool) -> Result<Option<End>, Problem> {
+    match (checked_time("expires_ms", expires_ms)?, never_expires) {
+        (Some(_), true) => Err(Problem::usage("give expires_ms or never_expires, not both")),
+        (end_ms, _) => Ok(end_ms.map(End::At).or(never_expires.then_some(End::Never))),
+    }
+}
+
+fn checked_time(field: &'static str, time_ms: Option<u64>) -> Result<Option<u64>, Problem> {
+    match time_ms {
+        Some(..TIME_MS_MIN) => Err(wrong(field)("This time is before 1974. Use milliseconds, not seconds.")),
+        _ => Ok(time_ms),
+    }
+}
+
+fn zone_name(name: Option<String>) -> Result<Option<ZoneName>, Problem> {
+    let known = |name: String| ZoneName::new(&name).ok_or("Unknown time zone. Use a name such as Europe/Berlin.");
+    name.map(known).transpose().map_err(wrong("zone"))
+}
+
+/// Returns a function that makes the response for a mistake in a field.
+fn wrong(field: &'static str) -> impl Fn(&'static str) -> Problem {
+    move |mistake| Problem::usage(format!("{field}: {mistake}"))
+}

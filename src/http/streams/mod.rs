@@ -1,0 +1,5 @@
+//! The routes for server-sent events.
+
+pub(super) mod events;
+mod feed;
+mod place;
