@@ -13,7 +13,7 @@ use tracing_subscriber::util::SubscriberInitExt as _;
 
 use super::CommandFailure;
 use crate::actors::narration;
-use crate::service::audit::TARGET as AUDIT;
+use crate::service::callers::audit::TARGET as AUDIT;
 pub use writer::LogWriter;
 
 /// Target of the messages about malformed requests.

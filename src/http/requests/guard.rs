@@ -22,7 +22,7 @@ use crate::client::millis;
 use crate::http::attempts::timing::trace_id;
 use crate::http::callers::clients::token;
 use crate::output::json::Code;
-use crate::service::audit::TARGET as AUDIT;
+use crate::service::callers::audit::TARGET as AUDIT;
 use crate::types::text::printable;
 use crate::wire::access::Access;
 use crate::wire::access::identity::Fingerprint;

@@ -1,0 +1,6 @@
+//! The identity and the permissions of a client, and the replies that it can read.
+
+pub(crate) mod audit;
+pub(super) mod caller;
+pub(super) mod older_clients;
+pub(super) mod units;

@@ -1,0 +1,115 @@
+//! Prepares the requests whose keys need format level 6, and answers the question whether a key is used (K1 to K5).
+//!
+//! A *key* is a text that an account may use only once: the reference of a hold, an opening or a change of state, or
+//! the key of a whole order. A *leg* is one payment of an order, with a *part* for each of its payers. The *past* of a
+//! request is the earlier use of its key, which the index finds.
+
+use std::time::Duration;
+
+use tokio::time::timeout;
+
+use super::preparing::AwaitedSettlement;
+use crate::actors::index::Statements;
+use crate::actors::message::{FindUse, HaveOtherSites};
+use crate::ledger::home::PATIENCE_MS;
+use crate::ledger::{
+    AccountOrder, Deadline, Described, Details, LEVEL_WITH_KEYS, LEVEL_WITH_METADATA, Leg, OrderKey, Past,
+    ReferenceKind,
+};
+use crate::service::reading::questions::Answerer;
+use crate::service::{Service, failure, stopped};
+use crate::store::index::PastQuery;
+use crate::types::AccountId;
+use crate::wire::client::{Failure, FailureCode, ReplyBody};
+
+/// Time limit for the look-up of an opening or a change of state. A freeze is urgent.
+const LOOKUP_WITHIN: Duration = Duration::from_secs(1);
+
+impl Service {
+    /// Handles an order key that is also the reference of its leg. Such a key is not recorded, but only looked up (K4).
+    pub(super) fn ask_about_key(&self, leg: &mut Leg) {
+        let order_key = leg.payment.details.order_key.filter(|key| key.1 == OrderKey::AS_REFERENCE);
+        if order_key.is_none() {
+            return;
+        }
+        for part in leg.parts_mut() {
+            part.details.order_key = None;
+        }
+        if self.ports.facts().level() >= LEVEL_WITH_KEYS {
+            let question = |&Described { request, until, .. }: &Described| Described {
+                request,
+                until,
+                details: Details { order_key, ..Details::default() },
+                past: Past::default(),
+            };
+            leg.key_questions = leg.payers().map(question).collect();
+        }
+    }
+
+    /// Raises the format level for the keys of these legs. If it cannot rise, removes the keys that a leg can do
+    /// without: all but the reference of a hold (K5). A leg with metadata keeps all its details.
+    pub(super) async fn allow_keys(&self, legs: &mut [Leg]) -> Result<(), Failure> {
+        // The index of release 0.6.0 takes the reference of any transfer for that of a payment. No node runs that release
+        // if the chain has the next level, or if the bank began with programs that know it.
+        if self.ports.facts().level().max(self.rises_to()) <= LEVEL_WITH_KEYS {
+            for leg in legs.iter_mut() {
+                leg.omits_references_of_zeros = true;
+            }
+        }
+
+        let has_keys = legs.iter().any(|leg| leg.level() >= LEVEL_WITH_KEYS);
+        if has_keys && !self.allow_level_if_possible(LEVEL_WITH_KEYS, "keys of orders").await? {
+            for details in legs.iter_mut().flat_map(Leg::parts_mut).map(|part| &mut part.details) {
+                if details.reference_kind != ReferenceKind::Hold && details.level() < LEVEL_WITH_METADATA {
+                    details.leave_out_above(LEVEL_WITH_KEYS - 1);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Looks up the reference of an opening or a change of state, or removes it if it cannot count (K5).
+    pub(super) async fn prepare_reference(&self, index: &Statements, order: &mut AccountOrder) -> Result<(), Failure> {
+        if index.is_err() || !self.allow_level_if_possible(LEVEL_WITH_KEYS, "references of accounts").await? {
+            order.details.reference = None;
+            order.details.reference_kind = ReferenceKind::Payment;
+        } else if let Ok(Ok(past)) = timeout(LOOKUP_WITHIN, self.past_of(index, order.account(), &order.details)).await
+        {
+            order.past = past;
+        }
+        Ok(())
+    }
+
+    /// Returns the settlement to wait for, if the log of another site may have the reference of a new hold (K3).
+    pub(super) async fn settlement_for_holds(&self, legs: &[Leg]) -> Result<Option<AwaitedSettlement>, Failure> {
+        let is_new = |part: &Described| part.details.reference_kind == ReferenceKind::Hold && part.past.used.is_none();
+        for leg in legs.iter().filter(|leg| !leg.manner.is_alone && leg.parts().all(is_new)) {
+            let payers = leg.parts().map(|part| part.request.from).collect();
+            if self.ports.other_sites.send(HaveOtherSites(payers)).await.map_err(|_| stopped())? {
+                let left_ms = leg.payment.until.0.saturating_sub(self.ports.steady.now().0);
+                let within = Duration::from_millis(PATIENCE_MS.min(left_ms / 3));
+                let settlement = AwaitedSettlement { within, optional_from: Deadline(0) };
+                return Ok((!self.is_cut_off().await?).then_some(settlement));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns what the index knows of the first key in these details.
+    async fn past_of(&self, index: &Statements, account: AccountId, details: &Details) -> Result<Past, Failure> {
+        let durable = if account.is_remote_part() { Some(self.height_for_part(account).await?) } else { None };
+        let query = PastQuery { id: 0.into(), from: account, to: account, details: details.clone() };
+        Ok(self.ask_past(index, vec![query], durable).await?.pop().unwrap_or_default())
+    }
+}
+
+impl Answerer {
+    /// Finds the entry for which an account has used a key, in the log of this node or in its chain.
+    pub(in crate::service) async fn used(&self, account: AccountId, key: Details) -> Result<ReplyBody, Failure> {
+        let past = self.service.past_of(&self.statements, account, &key).await?;
+        match self.service.ports.find_use.send(FindUse { account, key, past }).await.map_err(|_| stopped())? {
+            Ok(used) => Ok(ReplyBody::Used(used.map(|used| (used.id, used.amount)))),
+            Err(_) => Err(failure(FailureCode::NotReady, "The index is behind the chain. Try again.")),
+        }
+    }
+}

@@ -1,0 +1,12 @@
+//! Prepares orders for the Ledger, and completes their outcomes. Start at `orders.rs`.
+
+mod card_sales;
+pub(super) mod given_up;
+pub(super) mod keys;
+pub(super) mod orders;
+pub(super) mod own_client;
+pub(super) mod preparing;
+mod refunds;
+mod repeating;
+pub(super) mod repeats;
+pub(super) mod slow_orders;
