@@ -6,66 +6,14 @@
 //! - [`NodesArgs`] has the flags that name the nodes, and [`KnownBy`] those for the client's identity
 //! - [`check_export`] verifies an exported chain
 
-mod accounts;
-mod again;
-mod anchor;
-mod archive;
-mod balance;
-mod cancel;
-mod chain;
-mod check_history;
-mod clearing;
-mod clocks;
-mod columns;
-mod confirm;
-mod debts;
-mod doctor;
-mod drain;
-mod expiry;
-mod export;
-mod feed;
-mod find;
-mod flags;
-mod follow;
-mod forks;
-mod giving_up;
-mod hold;
-mod import;
-mod invite;
-mod journal;
-mod listing;
-mod log;
-mod long_reference;
-mod members;
-mod metadata;
-mod open;
-mod outcome;
-mod payments;
-mod progress;
-mod quorum;
-mod ready;
-mod report;
-mod respelling;
-mod restore;
-mod run;
-mod schedule;
-mod sending;
-mod settle;
+mod administration;
+mod changing;
+mod checking;
+mod history;
+mod money;
+mod reading;
+mod shared;
 mod shell;
-mod short;
-mod state;
-mod statement;
-mod status;
-mod stored;
-mod suggestions;
-mod supply;
-mod survivors;
-mod totals;
-mod transfer;
-mod unit;
-mod unsettled;
-mod upgrade;
-mod verify;
 
 use std::io::BufRead;
 
@@ -74,15 +22,24 @@ use futures_util::future::LocalBoxFuture;
 
 pub(super) use shell::converse;
 
-pub(super) use self::confirm::confirm_hidden_cells;
-use self::flags::parse_duration;
-pub(super) use self::flags::{DeadlineArgs, KnownBy, NodesArgs, WaitArg};
-pub(super) use self::giving_up::set_typed_words;
-pub(super) use self::members::own_lost_approvals;
-pub(super) use self::progress::ChainProgress;
-pub(super) use self::restore::RestoredFile;
-pub use self::run::simulated as simulated_run;
-pub(super) use self::run::{opened, repeat_approvals, shown};
+pub(super) use self::administration::members::own_lost_approvals;
+use self::administration::{invite, members, upgrade};
+use self::changing::{expiry, open, schedule, state};
+pub(super) use self::checking::restore::RestoredFile;
+use self::checking::{check_history, doctor, export, import, restore, verify};
+use self::history::archive;
+pub(super) use self::history::progress::ChainProgress;
+pub use self::money::run::simulated as simulated_run;
+pub(super) use self::money::run::{opened, repeat_approvals, shown};
+use self::money::{cancel, drain, hold, outcome, run, settle, short, supply, transfer, unit};
+use self::reading::{
+    accounts, balance, chain, clearing, debts, find, follow, journal, log, payments, report, statement, status,
+};
+pub(super) use self::shared::confirm::confirm_hidden_cells;
+use self::shared::flags::parse_duration;
+pub(super) use self::shared::flags::{DeadlineArgs, KnownBy, NodesArgs, WaitArg};
+pub(super) use self::shared::giving_up::set_typed_words;
+use self::shared::{sending, suggestions};
 use super::{CommandFailure, Finished, Output};
 use crate::client::{ClientError, OrderError};
 use crate::ledger::AccountState;

@@ -1,0 +1,381 @@
+//! `paxbank members`: lists, adds, replaces and removes the nodes of a bank, and names its voters.
+
+mod funding;
+mod list;
+mod lost;
+mod returning;
+mod stolen;
+mod voters;
+mod waiting;
+
+use std::time::Duration;
+
+use clap::{Args, Subcommand};
+use serde_json::json;
+use tokio::time::{sleep, timeout};
+
+use crate::cli::commands::shared::confirm::confirm;
+use crate::cli::commands::{DeadlineArgs, NodesArgs};
+use crate::cli::signals::unless_interrupted;
+use crate::cli::{CommandFailure, Finished, Report};
+use crate::client::members::Departure;
+use crate::client::{Client, FromNode, StatusReport};
+use crate::ledger::voters::{FIFTH_LEVEL_SITES_MAX, NODES_MAX};
+use crate::types::shell::option;
+use crate::types::{Height, NodeId};
+use crate::wire::client::MemberStatus;
+use crate::wire::remarks::NO_LIMITS;
+use funding::FundingFlags;
+use lost::Lost;
+pub(in crate::cli) use lost::own_lost_approvals;
+use voters::NameVoters;
+
+const EXAMPLES: &str = "Examples:
+  paxbank members
+  paxbank members replace C          node C has lost its store, and was started with an empty one
+  paxbank members add D              node D is running, and waits to be added
+  paxbank members voters A B C       these three vote; all other sites may be offline
+  paxbank members remove C --heir B  node C leaves permanently, and B takes over its customers";
+
+const NOTES: &str = "Exit status: 0 success, 2 usage error, 3 no node could answer.";
+
+const INTERRUPTED: &str =
+    "The change may still happen. Check with paxbank members, or run the command again, which is safe.";
+
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Time in which a changed access file reaches a shop. The voters and the shop need two seconds each to read it.
+const LIMITS_WITHIN: Duration = Duration::from_secs(15);
+
+const REPLACE_EXAMPLES: &str = "Examples:
+  paxbank members replace C
+  paxbank members replace C --yes --deadline 3m
+  paxbank members replace --waiting --deadline 5m      all shops, after a restore";
+
+const REPLACE_NOTES: &str = "\
+Use this command only if the node's old store is permanently lost. First start the node with an empty store, so that
+it waits to be admitted. The command then makes the other nodes accept the new store, and ends when the node serves
+clients.
+
+The node's unsettled approvals are lost. If the old store turns up later, a node that is started with it stops.
+
+After paxbank restore --continue, a site without a vote stops serving by itself. Leave it running: this command gives
+it a new store, and the site repeats the approvals from its old one. With --waiting, the deadline applies to each
+shop.
+
+Exit status: 0 the node is back, 1 it is back but some of those approvals are missing, 2 usage error or the node has
+not lost its store, 3 timed out (safe to repeat), 130 interrupted.";
+
+/// Lists the bank's nodes, adds, removes or readmits a node, or chooses the voters.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES, args_conflicts_with_subcommands = true)]
+pub(in crate::cli) struct MembersArgs {
+    #[command(subcommand)]
+    change: Option<MembersCommand>,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+#[derive(Subcommand)]
+enum MembersCommand {
+    Replace(Replace),
+    Add(Box<Add>),
+    Remove(Remove),
+    Voters(NameVoters),
+    Lost(Box<Lost>),
+}
+
+const REMOVE_EXAMPLES: &str = "Examples:
+  paxbank members remove C --heir B          B serves the customers of C from then on
+  paxbank members remove north --heir A --stolen";
+
+const REMOVE_NOTES: &str = "\
+A running node stops approving payments, settles its log, and leaves. You can then stop it. If the node is not ready
+yet, the command waits for it. If the node does not respond, its unsettled approvals are lost, but paxbank members
+lost can list them from its store. The node's name cannot be reused. Stop a limited site before you remove it.
+
+Exit status: 0 the node has left, 2 usage error or the node stopped before it left, 3 timed out (safe to repeat), 130
+interrupted.";
+
+/// Removes a node from the bank, and hands its customers to a successor.
+#[derive(Args)]
+#[command(before_long_help = REMOVE_EXAMPLES, after_long_help = REMOVE_NOTES)]
+struct Remove {
+    /// The node that leaves.
+    node: NodeId,
+    /// The successor, which takes over the customers of the removed node.
+    #[arg(long, value_name = "NODE")]
+    heir: NodeId,
+    /// Lock out a site without a vote even though it may be running, and list its freezes, holds and debts.
+    #[arg(long)]
+    stolen: bool,
+    /// Do not ask for confirmation. A node that does not respond is treated as lost.
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+impl Remove {
+    async fn run(self) -> Result<Finished, CommandFailure> {
+        let client = self.nodes.client()?;
+        let gone = self.node;
+        let successor = self.heir;
+
+        let report = client.status().await?;
+        let is_running = report.is_running(gone);
+        let has_settled = report.last_heard(gone).is_some_and(|last| last.is_closed);
+        if !self.yes {
+            match is_running {
+                true => confirm(&format!("{gone} will leave permanently."), "Remove it?")?,
+                false => confirm(&loss_warning(gone), "Is it permanently offline?")?,
+            }
+        }
+
+        let (FromNode { node, told }, departure) =
+            unless_interrupted(client.remove_as(gone, successor, is_running, self.deadline.deadline), INTERRUPTED)
+                .await?;
+
+        let rest = match departure {
+            Departure::Earlier => format!("It had left before. {successor} serves its customers."),
+            Departure::InOrder => {
+                format!("All that it had approved is settled: stop it. {successor} serves its customers.")
+            }
+            Departure::Lost if has_settled && report.allowance_of(gone).is_some() => {
+                format!("When it was last heard, it stopped with everything settled. {successor} serves its customers.")
+            }
+            Departure::Lost => format!(
+                "{successor} serves its customers. What {gone} had approved and no block holds is lost; from its \
+                 store, paxbank members lost --store STORE lists it."
+            ),
+        };
+        let mut human = format!("{gone} has left (from node {node} at height {told}). {rest}");
+        if report.allowance_of(gone).is_some() {
+            human = format!("{human}\n{}", stopped_following(gone));
+        }
+        Ok(Report { human, json: json!({ "removed": gone, "heir": successor, "height": told, "node": node }) }.into())
+    }
+}
+
+/// Returns the advice about the lost cards that a limited site had replaced. Since it has left, money that reaches such
+/// a card is no longer passed on to the new one (T6).
+fn stopped_following(site: NodeId) -> String {
+    format!(
+        "Money no longer follows the cards that {site} has replaced. To let it go on, delete [site.{site}] from the \
+         access file of the voters."
+    )
+}
+
+fn loss_warning(node: NodeId) -> String {
+    format!("Any unsettled approvals of {node} will be lost.")
+}
+
+const ADD_EXAMPLES: &str = "Examples:
+  paxbank node --id D --founders A,B,C --peer A=10.0.0.1:7001 --peer B=10.0.0.2:7001 --peer C=10.0.0.3:7001 ...
+  paxbank members add D
+  paxbank members add north --from hq --cash 5000.00 --float 500.00      a shop, with its three accounts";
+
+const ADD_NOTES: &str = "\
+Start the node first, so that it waits to be added. It has no accounts at first, and you open them as usual (paxbank
+open alice@D). If paxbank members voters has chosen the voters, the new node has no vote, and needs --peer only for
+the nodes that the bank had at that time. Otherwise all nodes vote, except for the newest one if their number is even.
+
+With --from, the command is still safe to repeat, because an account that has had money is never funded again.
+
+Exit status: 0 the node has joined, 2 usage error, 3 timed out (safe to repeat), 130 interrupted. With --from, also 1
+if the funding was refused, and 4 if its outcome is unknown.";
+
+/// Adds a node to the bank.
+#[derive(Args)]
+#[command(before_long_help = ADD_EXAMPLES, after_long_help = ADD_NOTES)]
+struct Add {
+    /// The new node. Several are added one after the other.
+    #[arg(value_name = "NODE", required = true)]
+    new: Vec<NodeId>,
+    /// Do not ask before adding the sixteenth node, which locks out clients of earlier releases.
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    funding: FundingFlags,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+impl Add {
+    async fn run(self) -> Result<Finished, CommandFailure> {
+        let client = self.nodes.client()?;
+        let within = self.deadline.deadline;
+        let funding = self.funding.check(&client, &self.new, within).await?;
+
+        let mut lines = Vec::new();
+        let mut json = json!({});
+        let mut has_voters = false;
+
+        for &new in &self.new {
+            // If no node answers, the addition reports that.
+            let report = client.direct_status().await.unwrap_or_default();
+            if !self.yes
+                && let Some((most, release)) = outgrown_clients(&report, new)
+            {
+                let what =
+                    format!("Clients of release {release} and earlier cannot use a bank of more than {most} nodes.");
+                confirm(&what, "Are all of them updated?")?;
+            }
+
+            let FromNode { node, told } = unless_interrupted(client.add(new, within), INTERRUPTED).await?;
+            has_voters = report.voters().is_some();
+            let role = if has_voters { " without a vote" } else { "" };
+            let source = format!("from node {node} at height {told}");
+            let lacks_limits = async { Ok::<_, CommandFailure>(has_voters && !gets_its_limits(&client, new).await) };
+            lines.push(match unless_interrupted(lacks_limits, INTERRUPTED).await? {
+                true => format!("{new} takes part{role} ({source}), but {NO_LIMITS}: copy the file to them."),
+                false => format!("{new} takes part{role}, and serves customers ({source})."),
+            });
+            let added = if self.new.len() == 1 { json!(new) } else { json!(self.new) };
+            json = json!({ "added": added, "height": told, "node": node });
+        }
+
+        let (receivers, settings) = match has_voters {
+            true => ("founders", "--no-new-bank".to_owned()),
+            false => ("others", settings(&client, within).await?),
+        };
+        let advice = format!(
+            "Add this to the settings of the {receivers}, so that a node that loses its store does not start a new \
+             bank:\n{settings}"
+        );
+        json["settings"] = settings.into();
+        let Some(funding) = funding else {
+            return Ok(Report { human: format!("{} {advice}", lines.join("\n")), json }.into());
+        };
+
+        let consequence = "Run the command again, which funds no account twice.";
+        let funded = unless_interrupted(funding.run(self.nodes, self.deadline), consequence).await?;
+        if let Some(accounts) = funded.report {
+            lines.push(accounts.human);
+            json["funding"] = accounts.json;
+        }
+        if !has_voters || may_begin_anew(&client).await {
+            lines.push(advice);
+        }
+        Ok(Finished { report: Some(Report { human: lines.join("\n"), json }), status: funded.status })
+    }
+}
+
+/// Returns true if a founder reports that it lacks `--no-new-bank` (V7).
+async fn may_begin_anew(client: &Client) -> bool {
+    let report = client.direct_status().await.unwrap_or_default();
+    report.believed().flat_map(|status| &status.access).any(|access| access.may_begin_anew)
+}
+
+/// Waits until a limited site has the section that `invite` has just written. Returns false if it does not come.
+async fn gets_its_limits(client: &Client, site: NodeId) -> bool {
+    let arrival = async {
+        while client.conditions_of(site).await.is_some_and(|conditions| conditions.lacks_limits) {
+            sleep(POLL_INTERVAL).await;
+        }
+    };
+    timeout(LIMITS_WITHIN, arrival).await.is_ok()
+}
+
+/// Returns the greatest number of nodes that the clients of an earlier release accept, and that release, if adding
+/// `new` exceeds this number for the first time (V9).
+fn outgrown_clients(report: &StatusReport, new: NodeId) -> Option<(usize, &'static str)> {
+    let newest = report.nodes.values().flatten().filter(|status| status.node != new).max_by_key(|status| status.height);
+    let newest = newest?;
+    if report.voters().is_none() || newest.homes.contains_key(&new) {
+        return None;
+    }
+    let nodes = newest.homes.len();
+    [(NODES_MAX, "0.4.0"), (FIFTH_LEVEL_SITES_MAX, "0.5.0")].into_iter().find(|(most, _)| *most == nodes)
+}
+
+/// Returns flags for the nodes with which the bank began. With them, a node that lost its store does not begin a new
+/// bank.
+async fn settings(client: &Client, within: Duration) -> Result<String, CommandFailure> {
+    let members = client.members(within).await?.told;
+    let report = client.status().await?;
+    let began = |member: &&MemberStatus| member.joined == Height(0) && !member.outside;
+    let founders: Vec<_> = members.iter().filter(began).map(|member| member.node.as_str()).collect();
+    let mut settings = option("founders", founders.join(","));
+    for member in members.iter().filter(|member| member.joined > Height(0) && member.heir.is_none()) {
+        let status = report.nodes.get(&member.node).and_then(Option::as_ref);
+        let address = status.and_then(|status| status.access.as_ref()?.peers_at.as_deref()).unwrap_or("HOST:PORT");
+        settings += &format!(" {}", option("peer", format!("{}={address}", member.node)));
+    }
+    Ok(settings)
+}
+
+/// Readmits a node that has lost its store and was restarted with an empty one.
+#[derive(Args)]
+#[command(before_long_help = REPLACE_EXAMPLES, after_long_help = REPLACE_NOTES)]
+struct Replace {
+    /// The node that has lost its store.
+    #[arg(required_unless_present = "waiting")]
+    node: Option<NodeId>,
+    /// After a restore, list all shops that have asked to return, and admit them after one confirmation.
+    #[arg(long, conflicts_with = "node")]
+    waiting: bool,
+    /// Shops that --waiting must not admit, such as a stolen one.
+    #[arg(long, value_name = "NODE", value_delimiter = ',', conflicts_with = "node")]
+    except: Vec<NodeId>,
+    /// Confirm that the old store is permanently lost, without being asked.
+    #[arg(long)]
+    yes: bool,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+impl MembersArgs {
+    pub(in crate::cli::commands) fn is_read_only(&self) -> bool {
+        matches!(self.change, None | Some(MembersCommand::Lost(_)))
+    }
+
+    pub(in crate::cli::commands) async fn run(self) -> Result<Finished, CommandFailure> {
+        match self.change {
+            Some(MembersCommand::Replace(replace)) => replace.run().await,
+            Some(MembersCommand::Add(add)) => add.run().await,
+            Some(MembersCommand::Remove(remove)) if remove.stolen => remove.shut_out().await,
+            Some(MembersCommand::Remove(remove)) => remove.run().await,
+            Some(MembersCommand::Voters(voters)) => voters.run().await,
+            Some(MembersCommand::Lost(lost)) => lost.run().await,
+            None => list::show(&self.nodes.client()?, self.deadline.deadline).await,
+        }
+    }
+}
+
+impl Replace {
+    async fn run(self) -> Result<Finished, CommandFailure> {
+        let client = self.nodes.client()?;
+        let lost = match self.node {
+            Some(node) if !self.waiting => node,
+            _ => return self.bring_back_waiting(&client).await,
+        };
+        if returning::is_returning(&client, lost, self.deadline.deadline).await {
+            return returning::bring_back(&client, lost, self.deadline.deadline).await;
+        }
+
+        if !self.yes {
+            confirm(&loss_warning(lost), "Is its old store permanently lost?")?;
+        }
+        let FromNode { node, told } =
+            unless_interrupted(client.replace(lost, self.deadline.deadline), INTERRUPTED).await?;
+        let mut human =
+            format!("{lost} is back with a new store, and serves its customers (from node {node} at height {told}).");
+        let members = client.members(self.deadline.deadline).await?.told;
+        let lost_after = members.iter().find(|member| member.node == lost).and_then(|member| member.lost_after);
+        if let Some(seq) = lost_after {
+            human +=
+                &format!(" Of what it had approved before, all up to entry {lost}:{seq} is settled; the rest is lost.");
+        }
+        let json = json!({ "replaced": lost, "height": told, "lost_after": lost_after, "node": node });
+        Ok(Report { human, json }.into())
+    }
+}

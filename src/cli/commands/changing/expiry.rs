@@ -1,0 +1,124 @@
+//! `paxbank expiry`: shows the bank's rules of expiry, sets one, or repairs the harm of a wrong clock.
+
+pub(in crate::cli::commands) mod findings;
+mod repair;
+
+use std::time::Duration;
+
+use clap::Args;
+use serde_json::json;
+
+use crate::cli::commands::{DeadlineArgs, NodesArgs};
+use crate::cli::moment::OtherZone;
+use crate::cli::signals::unless_interrupted;
+use crate::cli::{CommandFailure, Finished, Report, remark};
+use crate::client::millis;
+use crate::ledger::{ExpiryRule, Term, ZoneName};
+use crate::output::json::RuleJson;
+use crate::output::render::rule_text;
+use crate::types::AccountId;
+
+const EXAMPLES: &str = "Examples:
+  paxbank expiry                                            shows the rules
+  paxbank expiry --for 'gift-*' --rest-to breakage@A --after 3y --zone Europe/Berlin
+  paxbank expiry --for 'card-*' --rest-to breakage@A --after 5y --renew
+  paxbank expiry --for 'promo-*' --rest-to A                no default term: set each date with paxbank expire
+  paxbank expiry --repair                                   fixes the accounts that paxbank doctor reports";
+
+const NOTES: &str = "\
+When an account has expired, a sweep moves its remaining funds to the account in --rest-to. A rule covers only
+accounts in the unit of that account. If several rules cover an account, the one with the longest prefix applies. A
+new rule with the same --for replaces the old one completely, but existing accounts keep their expiry dates.
+
+With --renew, a site extends a card with each top-up, even while it is offline. The sweep of such a card therefore
+waits until every site has been online since the card expired.
+
+--repair undoes the damage of a wrong clock: it refunds early sweeps, corrects expiry dates and refills, and repays
+the advances of swept accounts from their sweeps. Correct the clocks first. The command shows its plan, asks for
+confirmation, and is safe to repeat.
+
+Exit status: 0 success, 1 a repair failed, 2 usage error or a node is too old, 3 timed out, 130 interrupted.";
+
+/// Shows or sets the rules for which accounts can expire.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+pub(in crate::cli) struct SetRule {
+    /// The accounts that can expire, as a prefix followed by a star, such as 'gift-*'.
+    #[arg(long = "for", value_name = "NAME*", requires = "rest_to")]
+    accounts: Option<String>,
+    /// The account that receives the remaining funds of expired accounts.
+    #[arg(long, value_name = "ACCOUNT", requires = "accounts")]
+    rest_to: Option<AccountId>,
+    /// The term of accounts that are opened from now on, such as 90d, 2w, 18mo or 3y. They expire at the end of that
+    /// day.
+    #[arg(long, value_name = "TERM", requires = "accounts")]
+    after: Option<Term>,
+    /// Count the term again from each top-up. No date becomes earlier, and an account without a date gets none.
+    #[arg(long, requires = "after")]
+    renew: bool,
+    /// The grace period between an account's expiry and the sweep of its funds, such as 0s, 12h or 30d [default: 1d].
+    #[arg(long, value_name = "TIME", requires = "accounts", value_parser = humantime::parse_duration)]
+    grace: Option<Duration>,
+    /// Correct the sweeps, expiry dates and refills that a wrong clock or a long outage has affected.
+    #[arg(long, conflicts_with = "accounts")]
+    repair: bool,
+    /// With --repair, do not ask for confirmation.
+    #[arg(long, requires = "repair")]
+    yes: bool,
+    #[command(flatten)]
+    zone: OtherZone,
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+impl SetRule {
+    pub(in crate::cli::commands) fn is_read_only(&self) -> bool {
+        self.accounts.is_none() && !self.repair
+    }
+
+    pub(in crate::cli::commands) async fn run(self) -> Result<Finished, CommandFailure> {
+        let client = self.nodes.client()?;
+        let within = self.deadline.deadline;
+        if self.repair {
+            return repair::run(&client, self.yes, within).await;
+        }
+        let Some((accounts, rest_to)) = self.accounts.zip(self.rest_to) else {
+            let rules = client.expiry_rules(within).await?;
+            return Ok(report(&rules).with_gaps(client.chain_gaps(None).await).into());
+        };
+        let mut rule = ExpiryRule::for_pattern(&accounts, rest_to).map_err(CommandFailure::usage)?;
+        rule.after = self.after;
+        rule.renew = self.renew;
+        rule.zone = self.zone.or(&ZoneName::default()).bank_name()?;
+        rule.grace_ms = self.grace.map_or(rule.grace_ms, millis);
+
+        let left = self.deadline.start();
+        let replace = async {
+            // The old rule is only for the remark, so the change goes ahead even if it cannot be read.
+            let old_rules = client.expiry_rules(left() / 2).await.unwrap_or_default();
+            let old = old_rules.into_iter().find(|old| old.prefix == rule.prefix && *old != rule);
+            client.set_expiry_rule(rule.clone(), left()).await.map(|_| old)
+        };
+        let consequence = "The rule may still be set. Check with paxbank expiry.";
+        if let Some(old) = unless_interrupted(replace, consequence).await? {
+            remark(format_args!("The previous rule was: {}.", rule_text(&old)));
+        }
+
+        if rule.after.is_some() {
+            remark(format_args!(
+                "Every new account {}* gets this term, even a float or a sales account. Open those with paxbank open \
+                 ACCOUNT --never-expires.",
+                rule.prefix
+            ));
+        }
+        Ok(report(&[rule]).into())
+    }
+}
+
+fn report(rules: &[ExpiryRule]) -> Report {
+    let lines: Vec<_> = rules.iter().map(rule_text).collect();
+    let human = if rules.is_empty() { "No account can expire: the bank has no rule.".into() } else { lines.join("\n") };
+    Report { human, json: json!({ "rules": rules.iter().map(RuleJson::from).collect::<Vec<_>>() }) }
+}

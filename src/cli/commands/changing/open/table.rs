@@ -1,0 +1,415 @@
+//! `paxbank open FILE`: opens the accounts of a table, and loads each with its balance.
+//!
+//! To *load* an account is to pay it its balance out of `--from`. The command keeps no state, and can be repeated at
+//! any time: an account is opened once by its name, and loaded once by a reference that contains its name.
+//!
+//! Earlier releases allowed no colon in a name, and made another account of such a row: its *former* account.
+
+use std::borrow::Cow;
+use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
+use std::fmt::Display;
+use std::path::Path;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::iter;
+use tokio::sync::Semaphore;
+
+use super::earlier_money::not_loaded;
+use super::outlook::{EarlierMoney, RowEffects};
+use super::plan::{Card, cards, note_warnings};
+use super::schedules::{ScheduleReader, Schedules};
+use super::spelling::{Customer, Spelling};
+use super::summary::{Done, RowResult, summary};
+use crate::cli::commands::confirm_hidden_cells;
+use crate::cli::commands::money::run::{DoubtfulPayment, opened, progress, shown};
+use crate::cli::commands::shared::long_reference::fit_reference;
+use crate::cli::genesis::report_reading;
+use crate::cli::moment::OtherZone;
+use crate::cli::{CommandFailure, Finished, remark};
+use crate::client::{AccountChange, Client, Details, OneLeg, Order, OrderError, Outcome, Receipt, Refusal, Sent};
+use crate::input::genesis_table::{GenesisTable, former_account};
+use crate::input::table::{DateOrder, TableOptions};
+use crate::ledger::{Action, Wait};
+use crate::output::json::OutcomeJson;
+use crate::output::render::outcome_text;
+use crate::types::{AccountId, Amount, NodeId, TransferId, Unit};
+use crate::wire::client::Referred;
+
+/// Number of accounts in progress. They share their blocks and syncs.
+pub(super) const ACCOUNTS_IN_FLIGHT: usize = 256;
+
+/// Number of searches for earlier payments in progress. A node answers one at a time, so further searches would time
+/// out in its queue.
+pub(super) const SEARCHES_IN_FLIGHT: usize = 8;
+
+/// Settings for the accounts of a table.
+pub(super) struct TableOpener {
+    pub(super) client: Client,
+    /// The account that pays the balances.
+    pub(super) from: Option<AccountId>,
+    /// The home of accounts that name none.
+    pub(super) home: Option<NodeId>,
+    pub(super) wait: Wait,
+    /// Time limit for each request.
+    pub(super) within: Duration,
+    /// True if the user has said that no account belongs to another customer with a similar name.
+    pub(super) are_same_customers: bool,
+    /// True if the user has said that other spellings of a number are other accounts.
+    pub(super) are_spellings_distinct: bool,
+    /// True if accounts that exist get the ends and refills of their rows.
+    pub(super) updates: bool,
+    /// True if an update also loads accounts that have had money.
+    pub(super) loads_anyway: bool,
+    /// True if an account that exists could not be compared with its row.
+    pub(super) has_unread_accounts: Cell<bool>,
+    /// Homes that did not answer. They get no further requests, each of which would take the whole time limit.
+    pub(super) silent_homes: RefCell<BTreeSet<NodeId>>,
+    /// Has [`SEARCHES_IN_FLIGHT`] permits.
+    pub(super) searches: Semaphore,
+    pub(super) zone: OtherZone,
+    pub(super) date_order: Option<DateOrder>,
+    /// The ends and refills of the table, once it is read.
+    pub(super) schedules: Schedules,
+}
+
+impl TableOpener {
+    /// Opens and loads the accounts of a table.
+    pub(super) async fn run(&self, table: &GenesisTable) -> Finished {
+        let bar = progress(table.accounts().len() as u64, "accounts");
+        let rows = iter(cards(table)).map(|card| self.open_row(card));
+        let rows: Vec<RowResult> = rows.buffered(ACCOUNTS_IN_FLIGHT).inspect(|_| bar.inc(1)).collect().await;
+        bar.finish_and_clear();
+        if self.has_unread_accounts.get() {
+            remark(
+                "Existing accounts could not be read, and keep their expiry dates. Change a date with paxbank expire.",
+            );
+        }
+        summary(&rows, table, &self.schedules, self.from)
+    }
+
+    /// Reads and checks a whole table, and prints the warnings about it. A preview needs no payer.
+    pub(super) async fn read(
+        &mut self,
+        file: &Path,
+        options: &TableOptions,
+        is_preview: bool,
+    ) -> Result<GenesisTable, CommandFailure> {
+        let (input, options) = opened(file, options)?;
+        let shown = shown(file);
+
+        // The units of the bank determine how the balances are read.
+        self.client.units_for_parsing(self.within).await?;
+        let mut nodes: BTreeSet<_> = self.client.nodes(self.within).await?.into_keys().collect();
+        // Accounts keep the name of a home that has left the bank.
+        nodes.extend(self.client.heirs().into_keys());
+        let mut given = self.home.into_iter().chain(self.from.map(|from| from.home()));
+        if let Some(stranger) = given.find(|node| !nodes.contains(node)) {
+            return Err(CommandFailure::usage(format!(
+                "the bank has no node {stranger}; correct --home, or write --from as NAME@SITE"
+            )));
+        }
+
+        let table = GenesisTable::read_with_options(input, &nodes, self.home, &options);
+        let invalid = |error| CommandFailure::usage(format!("{shown}, {error}"));
+        let mut table = table.map_err(invalid)?;
+        self.check_sums(&table, &shown).await?;
+
+        let rules = match self.client.expiry_rules(self.within).await {
+            // Without such columns, the rules only complete the report.
+            Err(_) if table.schedules.is_empty() => Vec::new(),
+            rules => rules?,
+        };
+        // New ids have the time of the nodes.
+        let now_ms = self.client.new_id().unix_ms();
+        let reader =
+            ScheduleReader { rules: &rules, zone: &self.zone, date_order: self.date_order, from: self.from, now_ms };
+        self.schedules = reader.read(&mut table).map_err(invalid)?;
+
+        if self.from.is_some() || !is_preview {
+            self.check_payer(&table, &shown)?;
+        }
+        self.check_round_numbers(&table, &shown).await?;
+        self.check_respelled(&table, &shown).await?;
+        self.check_dotted_numbers(&table, &shown).await?;
+        self.check_prefixes(&table, &shown).await?;
+
+        // The user sees how the file was read before being asked to confirm it.
+        report_reading(&table, "--output json lists all");
+        for warning in note_warnings(&table) {
+            remark(warning);
+        }
+        if table.has_read_hidden && !is_preview {
+            confirm_hidden_cells()?;
+        }
+        Ok(table)
+    }
+
+    /// Fails if a card was loaded whose number a spreadsheet would round to one of the table.
+    async fn check_round_numbers(&self, table: &GenesisTable, file: &str) -> Result<(), CommandFailure> {
+        let Some(from) = self.from else { return Ok(()) };
+        for (number, card) in &table.doubtful {
+            let balance = table.accounts().iter().find(|(account, _)| account == card).map(|(_, balance)| *balance);
+            let reference = &|digits: &str| load_reference(format_args!("{}{digits}@{}", table.prefix, card.home()));
+            let is_alike = &|paid: &Referred| Some(paid.amount) == balance;
+            DoubtfulPayment { number, home: from.home(), reference, is_alike }
+                .check(&self.client, self.within, file)
+                .await?;
+        }
+        Ok(())
+    }
+
+    /// Checks that `--from` can pay all balances of the table.
+    fn check_payer(&self, table: &GenesisTable, file: &str) -> Result<(), CommandFailure> {
+        let loaded = table.accounts().iter().filter(|(_, balance)| *balance > Amount::ZERO);
+        let lacks_payer = |account: &AccountId| self.from.is_none_or(|from| Unit::of(from) != Unit::of(*account));
+        let Some(account) = loaded.map(|(account, _)| *account).find(lacks_payer) else { return Ok(()) };
+        Err(CommandFailure::usage(match self.from {
+            None => format!("{file} has balances. Pass the account that pays them in --from."),
+            Some(from) => format!(
+                "{file}: {account} has a different unit than {from}, which therefore cannot load it. Use one file and \
+                 one --from for each unit"
+            ),
+        }))
+    }
+
+    /// Opens and loads a row. If the bank's format level allows no colon in a name, uses the row's former account.
+    async fn open_row(&self, card: Card<'_>) -> RowResult {
+        let row = self.open_and_load(&card).await;
+        let lacks_level = row.opened.is_none() && row.failure.as_ref().is_some_and(|failure| failure.code == "version");
+        match former_account(card.account).filter(|former| lacks_level && !former.is_extended()) {
+            Some(account) => {
+                self.open_and_load(&Card { account, spelling: Spelling::new(account, card.name), ..card }).await
+            }
+            None => row,
+        }
+    }
+
+    async fn open_and_load(&self, card: &Card<'_>) -> RowResult {
+        let Card { account, balance, .. } = *card;
+        let mut row =
+            RowResult { account, balance, opened: None, loaded: None, effects: RowEffects::default(), failure: None };
+        let mut present = None;
+
+        let steps = async {
+            if let Some(paid) = self.find_former_load(card).await? {
+                row.account = paid.to;
+                row.opened = Some(Done::Before);
+                if paid.amount != balance {
+                    return Err(other_amount(paid.to, paid.amount));
+                }
+                row.loaded = Some(Done::Before);
+                return Ok(());
+            }
+
+            let opened = self.open(card).await?;
+            row.opened = Some(opened);
+            row.effects.is_new = opened == Done::Now;
+            present = if opened == Done::Before { self.read_existing(card).await? } else { None };
+            if let Some(present) = &present {
+                self.update_end(card, present, &mut row.effects).await?;
+            }
+
+            if balance > Amount::ZERO
+                && let Some(from) = self.from
+            {
+                row.loaded = self.load(from, card, opened, &mut row.effects).await?;
+            } else if opened == Done::Before {
+                self.check_opening(card).await?;
+            }
+
+            // The refill comes last, because its first amount depends on what was loaded.
+            let loaded = if row.loaded == Some(Done::Now) { balance } else { Amount::ZERO };
+            self.set_refill(card, present.as_ref(), loaded, &mut row.effects).await?;
+            if row.effects.earlier_money == Some(EarlierMoney::NotLoaded) { Err(not_loaded(card)) } else { Ok(()) }
+        };
+
+        let failure = steps.await.err();
+        row.effects.update = present.and_then(|present| self.describe_update(&present, row.effects.updated));
+        RowResult { failure, ..row }
+    }
+
+    async fn open(&self, card: &Card<'_>) -> Result<Done, CommandFailure> {
+        let account = card.account;
+        let end = self.schedules.get(&account).and_then(|schedule| schedule.end);
+        let order = end.into_iter().fold(Order::open(account), Order::expires);
+        // Only a settled account can receive money.
+        let (id, receipt) = self.send_change(card, order.settled()).await?;
+        match receipt.refusal() {
+            Some(Refusal::AccountExists { .. }) => Ok(Done::Before),
+            _ => check_approved(id, account, &receipt, Wait::Settled).map(|()| Done::Now),
+        }
+    }
+
+    /// Pays the balance of a row, once. Returns `None` if the account keeps the money that it already has.
+    async fn load(
+        &self,
+        from: AccountId,
+        card: &Card<'_>,
+        opened: Done,
+        effects: &mut RowEffects,
+    ) -> Result<Option<Done>, CommandFailure> {
+        let to = card.account;
+        let amount = card.balance;
+        let reference = load_reference(card.account);
+
+        let mut has_had_money = false;
+        // References are unique per payer, and an earlier run may have had another payer.
+        if opened == Done::Before {
+            let paid = self.find_load(Some(from.home()), to).await?;
+            match &paid {
+                Some(paid) => self.check_customer(card, card.spelling.customer_of(paid.id))?,
+                None => self.check_opening(card).await?,
+            }
+            match paid {
+                Some(paid) if paid.amount != amount => return Err(other_amount(to, paid.amount)),
+                Some(paid) if paid.height.0 > 0 || self.wait == Wait::Local => return Ok(Some(Done::Before)),
+                Some(paid) if paid.from != from => {
+                    let message = format!("{} has loaded it, and that is not settled yet", paid.from);
+                    return Err(CommandFailure { code: "not_settled", status: 4, message });
+                }
+                // An unsettled payment of this payer is repeated, to wait for its block.
+                Some(_) => {}
+                None => has_had_money = self.has_had_money(to).await?,
+            }
+        }
+
+        if has_had_money && self.protects_balances() {
+            effects.earlier_money = Some(EarlierMoney::NotLoaded);
+            return Ok(None);
+        }
+
+        let details = Details { reference: Some(reference.into()), note: card.note.clone(), ..Details::default() };
+        let order = Order::of(OneLeg { details, ..OneLeg::new(from.into(), to.into(), amount) })
+            .waiting(self.wait)
+            .within(self.within);
+        let send = async |id| {
+            let mut prepared = order.prepare(&self.client).await;
+            prepared.first_id = Some(id);
+            // A later run searches for the load at the card's home, so the defaults of a till do not apply.
+            prepared.leg = Cow::Borrowed(&order.legs);
+            Ok(prepared.send(&|_, _| {}).await?.1)
+        };
+        let (id, receipt) = self.send(card, Action::Transfer { from, to, amount }, send).await?;
+
+        let with_payer = |failure: CommandFailure| CommandFailure {
+            message: format!("load from {from}: {}", failure.message),
+            ..failure
+        };
+        check_approved(id, from, &receipt, self.wait).map_err(with_payer)?;
+        effects.earlier_money = has_had_money.then_some(EarlierMoney::LoadedOnTop);
+        Ok(Some(if receipt.was_paid_before() { Done::Before } else { Done::Now }))
+    }
+
+    /// Returns the payment that has loaded a row before names could have a colon.
+    async fn find_former_load(&self, card: &Card<'_>) -> Result<Option<Referred>, CommandFailure> {
+        if card.balance == Amount::ZERO {
+            return Ok(None);
+        }
+        let (Some(from), Some(former)) = (self.from, former_account(card.account)) else { return Ok(None) };
+
+        let _permit = self.searches.acquire().await;
+        let found = self.client.referred_at(Some(from.home()), &load_reference(former), self.within).await?;
+        let spelling = Spelling::new(former, card.name);
+        Ok(found.told.into_iter().find(|paid| paid.to == former && spelling.customer_of(paid.id) != Customer::Other))
+    }
+
+    /// Returns the payment with which any payer has loaded an account. Fails if a node that may have one is silent.
+    pub(super) async fn find_load(
+        &self,
+        first: Option<NodeId>,
+        to: AccountId,
+    ) -> Result<Option<Referred>, CommandFailure> {
+        let reference = &load_reference(to);
+        let _permit = self.searches.acquire().await;
+        let load_in = |payments: Vec<Referred>| payments.into_iter().find(|paid| paid.to == to);
+        // Every node knows all settled payments, so most searches ask a single node.
+        if let Some(paid) = load_in(self.client.referred_at(first, reference, self.within).await?.told) {
+            return Ok(Some(paid));
+        }
+        if self.silent_homes.borrow().is_empty() {
+            let findings = self.client.find_referred(reference, self.within).await?;
+            self.silent_homes.borrow_mut().extend(findings.not_heard.keys());
+            if let Some(paid) = load_in(findings.found) {
+                return Ok(Some(paid));
+            }
+        }
+        let Some(node) = self.silent_homes.borrow().first().copied() else { return Ok(None) };
+        let message = format!("not sent: node {node} does not answer, and may have loaded it in an earlier run");
+        Err(CommandFailure { code: "not_sent", status: 3, message })
+    }
+
+    pub(super) async fn send_change(
+        &self,
+        card: &Card<'_>,
+        order: Order<AccountChange>,
+    ) -> Result<(TransferId, Receipt), CommandFailure> {
+        let order = order.within(self.within);
+        let send = async |id| {
+            let mut prepared = order.prepare(&self.client).await?;
+            prepared.first_id = Some(id);
+            Ok(prepared.send(&drop).await)
+        };
+        self.send(card, order.action(), send).await
+    }
+
+    /// Sends a request with a new id, unless its home has failed to answer another one.
+    async fn send(
+        &self,
+        card: &Card<'_>,
+        action: Action,
+        send: impl AsyncFnOnce(TransferId) -> Result<Sent, OrderError>,
+    ) -> Result<(TransferId, Receipt), CommandFailure> {
+        let home = action.account().home();
+        if self.silent_homes.borrow().contains(&home) {
+            let message = format!("not sent: node {home} has not finished an earlier request in time");
+            return Err(CommandFailure { code: "not_sent", status: 3, message });
+        }
+        let id = self.client.new_id_with(home, |random| card.spelling.id_bits(random));
+        let (id, result) = send(id).await?;
+        let result = result.map(|receipt| (id, receipt)).map_err(CommandFailure::from);
+        // An opening that is not settled in time counts as no answer, and so does status 3: no node could answer.
+        let is_silent = match &result {
+            Ok((_, Receipt { outcome: Outcome::Approved(approval), .. })) => {
+                approval.height.is_none() && matches!(action, Action::Open { .. })
+            }
+            Ok((_, receipt)) => matches!(receipt.outcome, Outcome::Unknown(_)),
+            Err(failure) => failure.status == 3,
+        };
+        if is_silent {
+            self.silent_homes.borrow_mut().insert(home);
+        }
+        result
+    }
+}
+
+pub(super) fn load_reference(account: impl Display) -> String {
+    fit_reference(&format!("load {account}"))
+}
+
+/// Fails unless a request is approved, and settled if `wait` asks for that.
+pub(super) fn check_approved(
+    id: TransferId,
+    account: AccountId,
+    receipt: &Receipt,
+    wait: Wait,
+) -> Result<(), CommandFailure> {
+    let message = || outcome_text(&OutcomeJson::of(id, receipt, account));
+    match &receipt.outcome {
+        Outcome::Approved(approval) if approval.height.is_some() || wait == Wait::Local => Ok(()),
+        Outcome::Approved(_) => Err(CommandFailure {
+            code: "not_settled",
+            status: 4,
+            message: format!("{}, and not settled in time", message()),
+        }),
+        Outcome::Refused(_) => Err(CommandFailure { code: "refused", status: 1, message: message() }),
+        Outcome::Unknown(_) => Err(CommandFailure { code: "unknown", status: 4, message: message() }),
+    }
+}
+
+fn other_amount(account: AccountId, loaded: Amount) -> CommandFailure {
+    let loaded = Unit::of(account).show(loaded);
+    let message = format!("it was loaded before, with {loaded}; to change its balance, use paxbank transfer");
+    CommandFailure { code: "conflict", status: 2, message }
+}

@@ -1,0 +1,226 @@
+//! `paxbank freeze`, `close`, `reopen` and `replace`: change the state of an account.
+
+use clap::Args;
+
+use crate::cli::commands::money::transfer::{checked_reference, finished, parse_text};
+use crate::cli::commands::shared::sending::{Typed, send_change};
+use crate::cli::commands::{DeadlineArgs, NodesArgs, WaitArg};
+use crate::cli::signals::Signals;
+use crate::cli::{CommandFailure, Finished};
+use crate::client::{AccountChange, ClientError, Order, Receipt, Refusal};
+use crate::ledger::{AccountState, Details};
+use crate::output::json::{OutcomeJson, ReachJson};
+use crate::output::render::{action_text_of, details_text};
+use crate::types::shell::paxbank;
+use crate::types::text::printable;
+use crate::types::{AccountId, NodeId, ShortName, TransferId, Unit, nodes_text};
+
+pub(in crate::cli::commands) const FREEZE_EXAMPLES: &str = "Examples:
+  paxbank freeze card1042@A           blocks a lost card
+  paxbank freeze card1042@A --at B    blocks it at site B, while that site is offline";
+
+pub(in crate::cli::commands) const FREEZE_NOTES: &str = "\
+Any site can freeze an account, even while its home site is unreachable. The freeze applies there immediately, and at
+the other sites once it is settled. The command lists the sites that it could not reach. Payments and holds that were
+already approved stay valid. To undo a freeze, use paxbank reopen.
+
+Exit status: 0 frozen, 1 refused, 2 usage error, 3 no node reachable and nothing sent, 4 outcome unknown: retry with
+the printed id in --id.";
+
+pub(in crate::cli::commands) const CLOSE_EXAMPLES: &str = "Examples:
+  paxbank transfer alice@A A --all && paxbank close alice@A      pays out the balance, and closes the account";
+
+pub(in crate::cli::commands) const CLOSE_NOTES: &str = "\
+The account must have no funds, holds or unpaid advances, and its home site must be reachable. A payment that was
+already on its way still arrives, and stays in the account until you run paxbank reopen.
+
+Exit status: 0 closed, 1 refused, 2 usage error, 3 no node reachable and nothing sent, 4 outcome unknown: retry with
+the printed id in --id.";
+
+pub(in crate::cli::commands) const REOPEN_EXAMPLES: &str = "Examples:
+  paxbank reopen card1042@A";
+
+pub(in crate::cli::commands) const REOPEN_NOTES: &str = "\
+Only the site that froze an account can lift that freeze, so the command asks all sites, and lists those that it could
+not reach.
+
+Exit status: 0 reopened, 1 refused, 2 usage error, 3 no node reachable and nothing sent, 4 outcome unknown, or an
+unreachable site keeps the account frozen: retry with the printed id in --id.";
+
+const REPLACE_EXAMPLES: &str = "Examples:
+  paxbank open card1043@A && paxbank replace card1042@A card1043@A
+  paxbank replace card1042@A card7@B --at B --wait local    at site B, while it is offline";
+
+const REPLACE_NOTES: &str = "\
+The old account is frozen. Each site repays the account's advances from its site balance, and moves the rest to the
+new account. Offline sites, which the command lists, do so when they reconnect. Until the old account is reopened,
+later top-ups, refunds, released holds and debts are forwarded too. Its payments can be refunded to the new account.
+
+The command is safe to repeat. It requires permission to freeze the old account, and to debit both accounts.
+
+Exit status: 0 success, 1 refused and nothing frozen, 2 usage error, 3 no node reachable and nothing sent, 4 outcome
+unknown or not settled in time.";
+
+/// Replaces a lost card.
+#[derive(Args)]
+#[command(before_long_help = REPLACE_EXAMPLES, after_long_help = REPLACE_NOTES)]
+pub(in crate::cli) struct ReplaceAccount {
+    /// The account of the lost card.
+    pub(in crate::cli::commands) old: ShortName,
+    /// The account of the new card, which must be open.
+    pub(in crate::cli::commands) new: ShortName,
+    #[command(flatten)]
+    change: StateArgs,
+}
+
+/// Freezes an account, closes it, or opens it again.
+#[derive(Args)]
+pub(in crate::cli) struct SetState {
+    /// The account.
+    pub(in crate::cli::commands) account: ShortName,
+    #[command(flatten)]
+    change: StateArgs,
+}
+
+#[derive(Args)]
+struct StateArgs {
+    /// Ask only this site [default: chosen automatically].
+    #[arg(long, value_name = "NODE")]
+    at: Option<NodeId>,
+    #[command(flatten)]
+    change: ChangeArgs,
+}
+
+/// The flags of any change of an account.
+#[derive(Args)]
+pub(in crate::cli::commands) struct ChangeArgs {
+    /// The id of the change, a ULID. To retry an earlier request safely, pass its id [default: a new id].
+    #[arg(long, value_name = "ULID")]
+    pub(in crate::cli::commands) id: Option<TransferId>,
+    /// An idempotency key of up to 64 bytes. A retry with the same reference returns the first answer.
+    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
+    #[arg(allow_hyphen_values = true, value_parser = parse_text)]
+    pub(in crate::cli::commands) reference: String,
+    /// How long to wait.
+    #[arg(long, value_enum, default_value_t = WaitArg::Settled)]
+    pub(in crate::cli::commands) wait: WaitArg,
+    #[command(flatten)]
+    pub(in crate::cli::commands) deadline: DeadlineArgs,
+    #[command(flatten)]
+    pub(in crate::cli::commands) nodes: NodesArgs,
+}
+
+impl ChangeArgs {
+    /// Gives an order the values of these flags, except for the deadline, which begins with the first look-up.
+    pub(in crate::cli::commands) fn apply(&self, mut order: Order<AccountChange>) -> Order<AccountChange> {
+        order.legs.id = self.id;
+        order.reference(&self.reference).waiting(self.wait.into())
+    }
+}
+
+impl SetState {
+    pub(in crate::cli::commands) fn nodes(&self) -> &NodesArgs {
+        &self.change.change.nodes
+    }
+
+    pub(in crate::cli::commands) async fn run(self, state: AccountState) -> Result<Finished, CommandFailure> {
+        self.change.run(self.account, state, None).await
+    }
+}
+
+impl ReplaceAccount {
+    pub(in crate::cli::commands) fn nodes(&self) -> &NodesArgs {
+        &self.change.change.nodes
+    }
+
+    pub(in crate::cli::commands) async fn run(self) -> Result<Finished, CommandFailure> {
+        self.change.run(self.old, AccountState::Frozen, Some(self.new)).await
+    }
+}
+
+impl StateArgs {
+    async fn run(
+        self,
+        account: ShortName,
+        state: AccountState,
+        successor: Option<ShortName>,
+    ) -> Result<Finished, CommandFailure> {
+        let change = &self.change;
+        let client = &change.nodes.client()?;
+        let left = change.deadline.start();
+        let account = client.full_name(account, left()).await?;
+        let successor = match successor {
+            Some(new) => Some(client.full_name(new, left()).await?),
+            None => None,
+        };
+        let reference = checked_reference(&change.reference)?;
+        let order = successor.map_or_else(|| Order::set_state(account, state), |new| Order::replace(account, new));
+        let order = change.apply(self.at.into_iter().fold(order, Order::<AccountChange>::at)).within(left());
+
+        let details = Details { successor: successor.map(Box::new), ..Details::default() };
+        let what = action_text_of(&order.action()) + &details_text(Some(&details));
+        let mut signals = Signals::new()?;
+        let (id, result) = send_change(client, &order, Typed::CommandLine, signals.next()).await?;
+
+        let reach = result.as_ref().map(|receipt| OutcomeJson::of(id, receipt, account).reach).unwrap_or_default();
+        if let (Err(error @ ClientError::Conflict(_)), Some(reference), None) = (&result, &reference, change.id) {
+            let message = format!(
+                "The reference {} was already used by {account} for a different change. Nothing was changed.",
+                printable(reference)
+            );
+            return Err(CommandFailure { message, ..error.clone().into() });
+        }
+        let present = result.as_ref().ok().and_then(|receipt| receipt.state).filter(|present| *present != state);
+        let moved = successor.zip(result.as_ref().ok()).and_then(|(new, receipt)| successor_text(new, receipt));
+        let mut finished = finished(&what, id, account, order.wait, result, Typed::CommandLine)?;
+
+        let unchanged = present.map(|present| format!("Nothing has changed now: the account is {}.", present.name()));
+        let reached = reach_text(&reach, account, state);
+        let remark = if reach.is_incomplete() { reached.or(unchanged) } else { unchanged.or(reached) };
+        if let Some(report) = &mut finished.report {
+            for line in moved.into_iter().chain(remark) {
+                report.human.push_str(&format!("\n{line}"));
+            }
+        }
+        Ok(if reach.is_incomplete() { Finished { status: 4, ..finished } } else { finished })
+    }
+}
+
+/// Returns a line about the new account of a replacement.
+fn successor_text(new: AccountId, receipt: &Receipt) -> Option<String> {
+    if let Some(Refusal::UnknownAccount { account }) = receipt.refusal() {
+        let advice = format!("Nothing is frozen or moved. To open the new account: {}", paxbank("open").arg(new));
+        return (account == new).then_some(advice);
+    }
+    let has = Unit::of(new).show(receipt.balance?.amount);
+    let is_all = receipt.not_heard.is_empty() && receipt.out_of_reach.is_empty() && receipt.left_behind.is_none();
+    Some(format!("{new} has {has}.{}", if is_all { "" } else { " Any further money follows by itself." }))
+}
+
+/// Returns what people must know about the sites that an approved change has not reached.
+fn reach_text(reach: &ReachJson, account: AccountId, state: AccountState) -> Option<String> {
+    let sites = nodes_text(&reach.not_heard);
+    Some(match (reach.not_heard.first(), reach.still_frozen) {
+        (None, false) => return None,
+        (None, true) => {
+            format!("Another site keeps the account frozen. To ask all sites: {}", paxbank("reopen").arg(account))
+        }
+        (Some(site), _) if state == AccountState::Frozen => {
+            let money = reach
+                .can_still_pay
+                .map_or_else(|| "an unknown sum".to_owned(), |sum| Unit::of(account).show(sum).to_string());
+            format!(
+                "Unreachable: {sites}. Until the freeze arrives there, {money} can still be paid, including known \
+                 advance limits. To freeze the account at a site that is running but offline: {}",
+                paxbank("freeze").arg(account).option("at", site)
+            )
+        }
+        (Some(_), _) if state == AccountState::Closed => {
+            format!("Unreachable: {sites}. Funds that were paid in there stay in the account, unless it is replaced.")
+        }
+        (Some(_), true) => {
+            format!("Unreachable: {sites}. The account stays frozen. Run this command again when all sites respond.")
+        }
+        (Some(_), false) => format!("Unreachable: {sites}. A freeze that was made there still applies."),
+    })
+}

@@ -1,0 +1,144 @@
+//! The flags of `paxbank run` that apply to each line of the file, and the lists of payers in a line.
+//!
+//! A line is *ordinary* if one payer pays exactly its amount. Otherwise it is a *balancing* line, whose amounts the
+//! site chooses by the balances: it has several payers, or one of `--up-to`, `--fill-to` and `--all`. Lines with
+//! `--alone` are sent in the same way.
+
+use clap::Args;
+
+use super::corrected::total_note;
+use crate::cli::commands::shared::long_reference::fit_reference;
+use crate::cli::commands::shared::sending::{TypedAmount, parse_amount};
+use crate::client::payments::Payment;
+use crate::client::{CheckedLeg, OneLeg};
+use crate::input::table::TableOptions;
+use crate::input::triplets::{Triplet, TripletLine};
+use crate::ledger::details::check_visible;
+use crate::ledger::{Details, Manner, Price};
+use crate::types::{AccountId, Amount, NodeId, Unit};
+
+/// The flags that apply to each line.
+#[derive(Args, Clone, Debug, Default)]
+pub(super) struct LineFlags {
+    /// Pay as much of each amount as its payers have.
+    #[arg(long, conflicts_with = "history")]
+    up_to: bool,
+    /// Top each payee up to TOTAL, for a file without amounts. If TOTAL is omitted, each line's amount is its total.
+    #[arg(long, value_name = "TOTAL", value_parser = parse_amount, conflicts_with = "history")]
+    #[expect(clippy::option_option, reason = "clap's form of a flag with an optional value")]
+    fill_to: Option<Option<TypedAmount>>,
+    /// Pay everything that each payer can spend, for a file without amounts.
+    #[arg(long, conflicts_with_all = ["history", "up_to", "fill_to"])]
+    all: bool,
+    /// The site that approves each line that names no site, as in paxbank transfer [default: the payer's home site].
+    #[arg(long, value_name = "NODE", conflicts_with = "history")]
+    at: Option<NodeId>,
+    /// Approve each line locally at that site, even with a reference, and do not wait for unreachable sites.
+    #[arg(long, conflicts_with = "history")]
+    alone: bool,
+    /// Give each line that has no reference this text, a space and the payee as its reference, so that running the file
+    /// again with this text pays nothing twice. A reference of more than 64 bytes is shortened with a hash.
+    #[arg(long, value_name = "TEXT", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    reference: Option<String>,
+}
+
+impl LineFlags {
+    /// Returns the options with which the file is read.
+    pub(super) fn table_options(&self, options: TableOptions, allows_lists: bool) -> TableOptions {
+        TableOptions { allows_lists, lacks_amounts: self.all || matches!(self.fill_to, Some(Some(_))), ..options }
+    }
+
+    /// Adds the defaults of a till: its site approves locally. A refill needs the other sites.
+    pub(super) fn decide_at(&mut self, site: NodeId) {
+        self.at.get_or_insert(site);
+        self.alone |= self.fill_to.is_none();
+    }
+
+    /// Returns true if no flag is given.
+    pub(super) fn is_empty(&self) -> bool {
+        self.are_ordinary() && self.at.is_none() && self.reference.is_none()
+    }
+
+    pub(super) fn price(&self) -> Price {
+        match self.fill_to {
+            Some(_) => Price::FillTo,
+            None if self.all => Price::All,
+            None => Price::Fixed,
+        }
+    }
+
+    /// Returns true if each line pays exactly its amount.
+    pub(super) fn has_exact_amounts(&self) -> bool {
+        self.price().is_fixed() && !self.up_to
+    }
+
+    fn manner(&self) -> Manner {
+        Manner { pays_part: self.up_to, is_alone: self.alone }
+    }
+
+    /// Adds the amount and the reference of the flags to a line. Returns its further payers, or why it cannot be paid.
+    /// Only the first line prints a warning about the amount.
+    pub(super) fn complete(&self, line: &mut TripletLine, is_first: bool) -> Result<Vec<AccountId>, String> {
+        let Triplet { from, to, amount } = &mut line.triplet;
+        match &self.fill_to {
+            Some(Some(total)) => {
+                let read = if is_first { TypedAmount::in_unit } else { TypedAmount::in_unit_quietly };
+                *amount = read(total, Unit::of(*from)).map_err(|failure| failure.message)?;
+            }
+            _ if self.all => *amount = Amount::new(u64::MAX),
+            _ => {}
+        }
+
+        // A line without a reference gets that of `--reference`.
+        if let (Some(text), Ok(details @ Details { reference: None, .. })) = (&self.reference, &mut line.details) {
+            let reference =
+                check_visible(text).and_then(|()| Details::new(&fit_reference(&format!("{text} {to}")), "", None));
+            details.reference = reference.map_err(|error| format!("--reference: {error}"))?.reference;
+        }
+
+        // A refill with a reference records its total, unless the line has a note of its own.
+        if let (Some(_), Ok(Details { reference: Some(_), note: note @ None, .. })) = (&self.fill_to, &mut line.details)
+        {
+            *note = Some(total_note(Unit::of(*from), *amount).into());
+        }
+        if line.lists.is_none() && self.at.is_none() && self.are_ordinary() {
+            return Ok(Vec::new());
+        }
+
+        // Checks the line as the client will check its payment. The id does not matter for that.
+        let [payers, payees] = line.lists.take().map_or_else(|| [(*from).into(), (*to).into()], |lists| *lists);
+        let site = match self.at {
+            Some(site) if !from.is_remote_part() => Some(site),
+            _ => self.alone.then(|| from.home()),
+        };
+        let details = line.details.clone().unwrap_or_default();
+        let leg = OneLeg {
+            site,
+            price: self.price(),
+            manner: self.manner(),
+            details,
+            ..OneLeg::new(payers, payees, *amount)
+        };
+        let leg = leg.check(|_| 0.into()).map_err(|error| error.to_string())?;
+        *from = leg.payment.from;
+        Ok(leg.others)
+    }
+
+    /// Returns true if the flags leave each line an ordinary payment.
+    fn are_ordinary(&self) -> bool {
+        self.price().is_fixed() && self.manner() == Manner::default()
+    }
+
+    /// Returns the payment of a checked line, without its id. `None` for an ordinary line.
+    pub(super) fn balancing(
+        &self,
+        Triplet { from, to, amount }: Triplet,
+        details: &Details,
+        others: Vec<AccountId>,
+    ) -> Option<Box<CheckedLeg>> {
+        let is_balancing = !others.is_empty() || !self.are_ordinary();
+        let payment = || Payment::new(0.into(), from, to, amount).with(details.clone());
+        is_balancing
+            .then(|| CheckedLeg { others, price: self.price(), manner: self.manner(), ..payment().into() }.into())
+    }
+}

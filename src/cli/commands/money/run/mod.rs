@@ -1,0 +1,348 @@
+//! `paxbank run`: makes the transfers of a file.
+//!
+//! - [`RunFile::run`] is the command: `lines` checks the file, `sender` sends it, and `results` prints the outcomes
+//! - `preview` shows the checked lines instead, for `--dry-run`
+//! - `replay` runs the tables of `paxbank members lost` that have more than payments
+//! - `simulated` sends a file without printing, for the simulation
+//! - [`opened`], [`shown`] and [`progress`] also serve other commands that read a file, and so does [`DoubtfulPayment`]
+
+mod balancing;
+mod book;
+mod corrected;
+mod credits;
+mod end;
+mod forgotten;
+mod ids;
+mod kept_id;
+mod lines;
+mod metadata;
+mod paid;
+mod past;
+mod pay_outs;
+mod preview;
+mod references;
+mod repeats;
+mod replay;
+mod respelled;
+mod results;
+mod rounded;
+mod rounds;
+mod sender;
+pub mod simulated;
+mod slice;
+mod stretches;
+mod together;
+mod unsent;
+
+use std::fs::File;
+use std::io::{IsTerminal as _, Read};
+use std::num::NonZeroUsize;
+use std::path::{Path, PathBuf};
+
+use clap::Args;
+use indicatif::{ProgressBar, ProgressStyle};
+use tokio::time::Instant;
+
+use crate::cli::commands::shared::respelling::SpellingGuard;
+use crate::cli::commands::{DeadlineArgs, NodesArgs, confirm_hidden_cells};
+use crate::cli::signals::Signals;
+use crate::cli::{CommandFailure, Finished, Output, count, remark};
+use crate::client::{Client, ClientOptions, ClockLead, State, Status};
+use crate::input::approvals;
+use crate::input::table::{TableOptions, as_text};
+use crate::ledger::LEVEL_WITH_EXTRAS;
+use crate::types::{Height, TransferId};
+use balancing::LineFlags;
+use book::HistoryWriter;
+use forgotten::ForgottenPayments;
+use ids::Ids;
+use kept_id::KeptId;
+use lines::Checked;
+use preview::Preview;
+pub(in crate::cli) use replay::repeat_approvals;
+use results::Results;
+pub(in crate::cli::commands) use rounded::DoubtfulPayment;
+use sender::Sender;
+use slice::Homes;
+use stretches::STRETCH_MAX;
+
+const EXAMPLES: &str = "Examples:
+  paxbank run transfers.txt
+  printf '(A, B, 4)\\n(B, C, 12)   # comments are allowed\\n' | paxbank run -
+  paxbank run transfers.txt --window 10000      faster, but does not keep the order of the file
+  paxbank run transfers.txt --run-id RUN_ID     resumes an interrupted run without paying twice
+  paxbank run invoices.csv --column reference=Invoice --ignore-column Date --amounts-in EUR
+  paxbank run invoices.csv --dry-run            shows how the file is read, and sends nothing
+  paxbank run wages.csv --expect-total 8250.00 --expect-rows 3      sends nothing unless both match
+  paxbank run order.csv --together              an order that two cards pay: both, or none
+  paxbank run plans.csv --fill-to --reference plan-2027-01      fills each payee up to its amount, once
+  paxbank run sales.csv --at B --alone          B approves each line locally, even offline
+  paxbank run promotions.csv --all              empties each payer; the columns are from and to
+  paxbank run transfers.txt --history run.jsonl && paxbank check-history run.jsonl";
+
+const NOTES: &str = "\
+All lines are validated before the first is sent. The file can have any size, because it is not kept in memory.
+
+Each run has an id, which is printed on stderr and kept in FILE.run-id until the run ends. While that file exists, the
+run can only be resumed, not restarted. To resume, run the same file with the same --run-id: decided payments are
+reported again, and the others are sent. Payment ids are derived from the run id and the payment's content, and if a
+site has forgotten an id, its chain and log are searched, so nothing is paid twice. A forgotten refusal is decided
+again.
+
+In a CSV file or spreadsheet, the columns reference, note and for work like the flags of paxbank transfer. An account
+can use a reference only once, so a file with a reference in every line is safe to repeat even without --run-id. A
+bank that was created by an older release may need paxbank upgrade before it accepts references.
+
+A column such as metadata.model gives each payment that metadata key. A line with metadata needs a reference.
+
+A cell may list several payers with commas between them, as in paxbank transfer. If commas also separate the cells,
+put the list in quotes: \"promo-ann@A,ann@A\". Below a header, spaces can also separate payers of the form NAME@SITE.
+
+If a site decides nothing within --deadline, its remaining lines are not sent. Neither are lines that debit an account
+which an undecided line would credit or debit, or that credit an account which it would debit. Without --window, a
+line is also held back if it needs money that an offline site has approved for an earlier line. All other lines are
+sent.
+
+Exit status: 0 all lines were decided (approved or refused), 2 usage error, 3 no node reachable or some lines not
+sent, 4 the outcome of a line is unknown, and its site may still approve it.";
+
+/// Makes the payments in a file, in order.
+#[derive(Args)]
+#[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+pub(in crate::cli) struct RunFile {
+    /// A text file with one (FROM, TO, AMOUNT) per line, or a CSV file, TSV file or spreadsheet with these columns.
+    /// Empty lines and # comments are allowed. Use - for stdin.
+    file: PathBuf,
+    /// Maximum number of payments in flight, at most 50000. With more than one, the order of the file is not kept.
+    #[arg(long, value_name = "COUNT", default_value = "1", value_parser = count::<NonZeroUsize>)]
+    window: NonZeroUsize,
+    /// Make all payments atomically, or none. Allows up to 1,000 payments from accounts with the same home site. Each
+    /// payment can spend what earlier ones have credited.
+    #[arg(long, conflicts_with_all = ["window", "history"])]
+    together: bool,
+    /// Validate the file and show how it is read, with its first lines and its total, but send nothing.
+    #[arg(long)]
+    pub(in crate::cli::commands) dry_run: bool,
+    /// Confirm that other spellings of a number, such as 571 and 000571, are the references of other payments.
+    #[arg(long)]
+    distinct_spellings: bool,
+    /// The id of an earlier run to resume, a ULID [default: a new id].
+    #[arg(long, value_name = "ULID", value_parser = run_id)]
+    run_id: Option<TransferId>,
+    /// Record all calls and answers in this new file, for paxbank check-history.
+    #[arg(long, value_name = "FILE")]
+    history: Option<PathBuf>,
+    #[command(flatten)]
+    flags: LineFlags,
+    #[command(flatten)]
+    table: TableOptions,
+    /// How long to keep trying for each payment, such as 500ms, 10s or 2m.
+    #[command(flatten)]
+    deadline: DeadlineArgs,
+    #[command(flatten)]
+    nodes: NodesArgs,
+}
+
+fn run_id(text: &str) -> Result<TransferId, String> {
+    let wrong = |_| "expected the id of a run, which has 26 characters and is printed when the run starts".to_owned();
+    text.parse().map_err(wrong)
+}
+
+impl RunFile {
+    pub(in crate::cli::commands) async fn run(mut self, output: Output) -> Result<Finished, CommandFailure> {
+        let client = self.nodes.client_with(self.client_options())?;
+        let within = self.deadline.deadline;
+        let shown = shown(&self.file);
+
+        // FILE.run-id has the id of an unfinished run. A run with another id would pay its lines again.
+        let id_file = if self.dry_run { None } else { KeptId::of(&self.file, &shown) };
+        if let Some(id_file) = &id_file {
+            id_file.check_can_begin(self.run_id)?;
+        }
+
+        // The units of the bank determine how the amounts are read.
+        client.units_for_parsing(within).await?;
+        let (input, options) = opened(&self.file, &self.table)?;
+
+        // A table from `paxbank members lost` is recognized by its header, and is replayed instead.
+        let peeked = approvals::peek(input);
+        let (has_lost_approvals, input) =
+            peeked.map_err(|error| CommandFailure::usage(format!("{shown} cannot be read: {error}")))?;
+        if has_lost_approvals {
+            return self.replay(&client, input, &options, &shown, output).await;
+        }
+
+        let (checked, records_details) = self.check(&client, input, options, &shown).await?;
+        if checked.has_read_hidden && !self.dry_run {
+            confirm_hidden_cells()?;
+        }
+        if self.dry_run {
+            let preview = Preview::new(output, self.flags, checked.columns(), &checked.skipped);
+            let mut lines = checked.into_lines(Ids::new(client.new_id()), records_details)?;
+            return match self.together {
+                true => preview.show(together::all(&client, &mut lines, within).await?.into_iter().map(Ok)),
+                false => preview.show(lines),
+            };
+        }
+
+        let history =
+            self.history.as_deref().map(|file| HistoryWriter::new(file, self.run_id.is_some())).transpose()?;
+        let homes = self.begin(client).await;
+        let run = homes.ids.run();
+        let total = checked.count();
+        if total == 0 {
+            remark(format_args!("{shown} contains no payments."));
+        }
+
+        // A file in which each line has a reference can be begun anew at any time, so its run id need not be kept.
+        let id_file = if checked.is_paid_once() { None } else { id_file };
+        let mut lines = checked.into_lines(homes.ids, records_details)?;
+        let group = if self.together { Some(together::all(&homes.client, &mut lines, within).await?) } else { None };
+
+        let mut signals = Signals::new()?;
+        if let Some(id_file) = &id_file {
+            id_file.keep(run)?;
+        }
+        // The id is printed before anything is sent, with every output format: without it, an interrupted run could
+        // only be begun anew.
+        remark(format_args!("run {run}; to resume after an interruption, pass --run-id {run}"));
+
+        let began = Instant::now();
+        let mut results = Results::new(run, output, progress(total, "transfers"), history, id_file);
+        if let Some(lines) = group {
+            let are_paid = homes.send_group(lines, signals.next(), &mut results).await?;
+            let finished = results.finish(total, began.elapsed().as_secs_f64());
+            // A refused group ends with status 1, unless the summary has a higher one.
+            let status = finished.status.max(if are_paid { 0 } else { 1 });
+            return Ok(Finished { status, ..finished });
+        }
+
+        if let Err(error) = Sender::new(&homes, lines, self.window.get()).send(signals.next(), &mut results).await {
+            remark(format_args!("the rest of the lines cannot be read back from the temporary files: {error}"));
+        }
+        Ok(results.finish(total, began.elapsed().as_secs_f64()))
+    }
+
+    fn client_options(&self) -> ClientOptions {
+        match self.window.get() {
+            // If a home rejects a call because of one line, the client splits it. The parts must not overtake each other.
+            1 => ClientOptions { calls_in_flight: 1, transfers_per_call: STRETCH_MAX, ..Default::default() },
+            _ => ClientOptions::default(),
+        }
+    }
+
+    /// Reads and checks all lines. Also returns true if the chain has room for their references and notes.
+    async fn check(
+        &mut self,
+        client: &Client,
+        input: impl Read,
+        options: TableOptions,
+        shown: &str,
+    ) -> Result<(Checked, bool), CommandFailure> {
+        let within = self.deadline.deadline;
+        // `--history` excludes `--at` and `--alone`, which are the defaults of a till, and lists of payers.
+        let has_history = self.history.is_some();
+        if let Some(till) = client.till(within).await?
+            && !has_history
+        {
+            self.flags.decide_at(till.site);
+        }
+
+        let allows_lists = !has_history;
+        let mut nodes = client.nodes(within).await?;
+        // Accounts keep the name of a home that has left the bank.
+        nodes.extend(client.heirs().into_keys().map(|node| (node, None)));
+        let options = TableOptions { nodes: nodes.keys().copied().collect(), ..options };
+        let options = self.flags.table_options(options, allows_lists);
+
+        let mut checked = Checked::read(input, shown, options, self.flags.clone())?;
+        checked.check_homes(&nodes).map_err(|error| CommandFailure::usage(format!("{shown}, {error}")))?;
+        let records_details = may_hold_details(client).await?;
+        checked.with_metadata.check(client, shown).await?;
+        checked.check_recordable(records_details, shown)?;
+
+        // A spreadsheet rounds long numbers. With a rounded reference, an earlier payment would be made again.
+        checked.check_round_numbers(client, within, shown).await?;
+        if !self.distinct_spellings {
+            let guard = SpellingGuard { client, within, file: shown };
+            std::mem::take(&mut checked.respelled).check(&guard, self.run_id.is_some()).await?;
+        }
+        Ok((checked, records_details))
+    }
+
+    /// Begins a new run, or resumes that of `--run-id`.
+    async fn begin(&self, client: Client) -> Homes {
+        // If a home has forgotten an id, its payment is searched for in the blocks after this height.
+        let (run, height_before_run) = match self.run_id {
+            Some(run) => (run, Height(0)),
+            // Existing blocks cannot have entries of a run that begins now.
+            None => (new_id(&client).await, client.seen()),
+        };
+
+        let within = self.deadline.deadline;
+        let ids = Ids::new(run);
+        let forgotten = ForgottenPayments::new(&client, ids, within, height_before_run);
+        Homes { client, within, ids, forgotten, is_new_run: self.run_id.is_none() }
+    }
+}
+
+/// Returns false if the nodes report that the chain has no room for references and notes, and will not get it when the
+/// first is used.
+async fn may_hold_details(client: &Client) -> Result<bool, CommandFailure> {
+    let report = client.status().await?;
+    let statuses = || report.nodes.values().flatten();
+    let has_room = |status: &Status| status.levels.as_ref().is_some_and(|levels| levels.may_hold(LEVEL_WITH_EXTRAS));
+
+    // A node that is not ready may lack the block that raised the level. In doubt the details are sent, because a site
+    // rejects those that it cannot record, whereas a line without its reference could be paid twice.
+    Ok(statuses().any(has_room) || statuses().all(|status| status.state != State::Ready))
+}
+
+/// Largest difference between clocks without a warning, in milliseconds. Homes accept ids that are this far ahead.
+const CLOCKS_APART_MAX: u64 = 60_000;
+
+/// Returns the id of a run that begins now.
+///
+/// Its time is that of the slowest clock of all homes, because a home rejects ids that are far ahead of its clock.
+async fn new_id(client: &Client) -> TransferId {
+    let clocks = client.status().await.map(|report| report.clocks).unwrap_or_default();
+    for (node, clock) in clocks.iter().filter(|(_, clock)| clock.apart_ms() > CLOCKS_APART_MAX) {
+        let side = if clock.least_ms > 0 { "ahead of" } else { "behind" };
+        let seconds = clock.apart_ms() / 1_000;
+        remark(format_args!(
+            "The clock of node {node} is {seconds} s {side} this machine's. Synchronize the clocks (NTP)."
+        ));
+    }
+    let lead = clocks.values().map(|ClockLead { least_ms, .. }| *least_ms).min().unwrap_or_default();
+    TransferId::from_parts(client.now_ms().saturating_add_signed(lead), client.new_id().into())
+}
+
+/// Opens a table for reading, or stdin for `-`. A workbook is read as text, and the returned options
+/// have its cells.
+pub(in crate::cli) fn opened(
+    file: &Path,
+    options: &TableOptions,
+) -> Result<(Box<dyn Read>, TableOptions), CommandFailure> {
+    let shown = shown(file);
+    let input: Box<dyn Read> = match file.as_os_str() == "-" {
+        true => Box::new(std::io::stdin().lock()),
+        false => {
+            Box::new(File::open(file).map_err(|error| CommandFailure::usage(format!("cannot read {shown}: {error}")))?)
+        }
+    };
+    as_text(input, options).map_err(|what| CommandFailure::usage(format!("{shown}: {what}")))
+}
+
+/// Returns the name of a file in messages.
+pub(in crate::cli) fn shown(file: &Path) -> String {
+    if file.as_os_str() == "-" { "stdin".to_owned() } else { file.display().to_string() }
+}
+
+/// Returns a progress bar on stderr, which is hidden if stderr is no terminal.
+pub(in crate::cli::commands) fn progress(total: u64, things: &str) -> ProgressBar {
+    if !std::io::stderr().is_terminal() {
+        return ProgressBar::hidden();
+    }
+    let style = ProgressStyle::with_template(&format!("{{bar:40}} {{pos}}/{{len}} {things}, {{elapsed}}"));
+    ProgressBar::new(total).with_style(style.unwrap_or_else(|_| ProgressStyle::default_bar()))
+}

@@ -1,0 +1,14 @@
+//! Flags, questions and output that several commands share.
+
+pub(super) mod clocks;
+pub(super) mod columns;
+pub(super) mod confirm;
+pub(super) mod flags;
+pub(super) mod giving_up;
+pub(super) mod listing;
+pub(super) mod long_reference;
+pub(super) mod metadata;
+pub(super) mod quorum;
+pub(super) mod respelling;
+pub(super) mod sending;
+pub(super) mod suggestions;
