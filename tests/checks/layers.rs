@@ -136,6 +136,9 @@ fn the_actors_and_their_parts_import_each_other_in_no_circle() {
 #[test]
 fn the_modules_of_the_service_import_each_other_in_no_circle() {
     assert_no_circle_within("service");
+    for folder in entries(&source().join("service")).filter(|path| path.is_dir()) {
+        assert_no_circle_within(&format!("service/{}", folder.file_name().unwrap().display()));
+    }
 }
 
 #[test]
