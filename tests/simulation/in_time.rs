@@ -48,7 +48,13 @@ fn broken_promise(condition: Condition, visit: &Visit, reply: &Reply) -> Option<
     let is_declined = matches!(reply.status, 402 | 404 | 409 | 422) && reply.body["reason"]["code"] != "too_late";
     let is_put_off = visit.needs() == Needs::Decision && reply.body["next_step"] == "repeat";
     let is_whole = reply.body["rest"].as_u64().unwrap_or(0) == 0;
-    let must_serve = visit.needs() == Needs::Nothing || visit.needs() != Needs::Impossible && condition.is_working();
+    let must_serve = match visit.needs() {
+        Needs::Nothing => true,
+        Needs::Impossible => false,
+        // A search, a claim and a move can take more than eight round trips.
+        Needs::OtherSale | Needs::Decision if condition == Condition::Slow => false,
+        _ => condition.is_working(),
+    };
 
     if reply.took > time_limit(condition, visit) {
         Some("is answered too late")

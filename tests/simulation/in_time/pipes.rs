@@ -17,8 +17,7 @@ use crate::lines::PACKET_BYTES;
 use crate::network::{CarryBytes, Direction, SimNetwork};
 use crate::world::World;
 
-/// One round trip for TCP, and one for TLS.
-const HANDSHAKE_ROUND_TRIPS: usize = 2;
+/// The size of each half of the TLS handshake. A simulated client connects at once, so TCP's handshake is left out.
 const HANDSHAKE_PACKET_BYTES: usize = 500;
 
 /// Returns a machine at `site`. The port of a node is its position.
@@ -29,26 +28,26 @@ pub fn machine(world: &World, site: NodeId) -> SimulatedMachine {
 
     let connect = move |address: std::net::SocketAddr| {
         let node = nodes[usize::from(address.port())];
-        let listener = accesses[&node][0].listener.clone().unwrap();
+        let far_end = SimulatedListener::connect(accesses[&node][0].listener.as_ref().unwrap());
         if node == site {
-            return Ok(SimulatedListener::connect(&listener));
+            return Ok(far_end);
         }
 
         let (client, near_end) = duplex(1 << 16);
-        tokio::spawn(relay(network.clone(), (site, node), near_end, listener));
+        tokio::spawn(relay(network.clone(), (site, node), near_end, far_end));
         Ok(client)
     };
     SimulatedMachine { wall_clock_ms: now_ms, connect: Box::new(connect) }
 }
 
-async fn relay(network: Addr<SimNetwork>, there: Direction, near_end: DuplexStream, listener: Addr<SimulatedListener>) {
+async fn relay(network: Addr<SimNetwork>, there: Direction, near_end: DuplexStream, far_end: DuplexStream) {
     let back = (there.1, there.0);
-    for way in [there, back].repeat(HANDSHAKE_ROUND_TRIPS) {
+    for way in [there, back] {
         sleep_until(send_packet(&network, way, HANDSHAKE_PACKET_BYTES).await).await;
     }
 
     let (from_client, to_client) = split(near_end);
-    let (from_node, to_node) = split(SimulatedListener::connect(&listener));
+    let (from_node, to_node) = split(far_end);
     join(pump(&network, there, from_client, to_node), pump(&network, back, from_node, to_client)).await;
 }
 

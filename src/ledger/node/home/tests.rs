@@ -135,6 +135,7 @@ fn r9_only_a_collection_that_began_after_the_request_and_left_nothing_out_refuse
     let mut home = home();
     submit(&mut home, request(1, "C", 130));
     submit(&mut home, request(2, "C", 140));
+    home.set_link(node("C"), false);
     let not_heard = BTreeSet::from([node("C")]);
     let unclean = home.collection_done(2, None);
     assert_eq!(unclean, [Effect::Act(HomeAction::Settle(Some(2)))], "no refusal rests on an adopted block");
