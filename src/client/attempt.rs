@@ -22,14 +22,14 @@ use crate::wire::reach::{Awaited, Budget};
 /// Time after an order's deadline in which the client still gets the site's decision, and completes the receipt.
 pub(super) const GRACE: Duration = Duration::from_secs(5);
 
-/// One attempt at a request. The default is that of a plain read, which has only the time limit in its arguments.
+/// An attempt at a request. The default is that of a plain read, which has only the time limit in its arguments.
 #[derive(Clone, Default)]
 pub(super) struct Attempt {
     /// The end of an order's grace period, or `None` during a search that has its own limit.
     end: Option<Instant>,
     /// The limit of all waiting for other sites, if a till has sent the request to its site's HTTP server (A10).
     pub(super) budget: Option<Budget>,
-    /// The budget of a till's order that only another site can decide. It limits only the wait for that decision.
+    /// The budget of a till's order that only another site can decide. Only its extended end applies.
     forwarding_budget: Option<Budget>,
     /// The greatest height that the server has returned to that till, also for requests without a budget.
     pub(super) seen_by_till: Option<Arc<AtomicU64>>,
@@ -58,11 +58,15 @@ impl Attempt {
 
     /// Returns `until`, or the end of the order if that comes first.
     pub(super) fn limit(&self, until: Instant) -> Instant {
-        self.end.map_or(until, |end| end.min(until))
+        self.ends().fold(until, Instant::min)
     }
 
     pub(super) fn is_out_of_time(&self) -> bool {
-        self.end.is_some_and(|end| end <= Instant::now())
+        self.ends().any(|end| end <= Instant::now())
+    }
+
+    fn ends(&self) -> impl Iterator<Item = Instant> {
+        self.end.into_iter().chain(self.forwarding_budget.as_ref().map(Budget::extended_end))
     }
 
     /// Returns the site that answers a request with a budget.

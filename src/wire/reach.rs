@@ -13,7 +13,7 @@ use futures_util::future::{Either, select};
 use tokio::sync::Notify;
 use tokio::time::{Instant, timeout_at};
 
-use crate::ledger::home::BUDGET_MS;
+use crate::ledger::home::{BUDGET_MS, WAIT_MS_MAX};
 use crate::types::{Height, NodeId};
 
 const BUDGET: Duration = Duration::from_millis(BUDGET_MS);
@@ -107,6 +107,11 @@ impl Budget {
 
     pub(crate) fn end(&self) -> Instant {
         self.began() + BUDGET
+    }
+
+    /// Returns the end of the wait for an order that only another site can decide.
+    pub(crate) fn extended_end(&self) -> Instant {
+        self.began() + Duration::from_millis(WAIT_MS_MAX)
     }
 
     /// Returns true if the request may still wait for this event.

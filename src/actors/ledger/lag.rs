@@ -51,7 +51,7 @@ impl Lag {
         let is_overdue = |old: &&LagSample| now - old.at >= OVERDUE_AFTER && old.announced > applied;
         let Some(old) = self.samples.front().filter(is_overdue) else { return false };
 
-        // One block may be arriving right now.
+        // Allow for a block that is arriving right now.
         let progress = u128::from(applied.0.saturating_sub(old.applied.0));
         let expected = 1 + progress * u128::from(BUDGET_MS) / (now - old.at).as_millis();
         u128::from(announced.0.saturating_sub(applied.0)) > expected

@@ -163,7 +163,7 @@ impl Client {
             report(SendEvent::Sending(id));
             let mut result = send(id).await;
             ids_used += 1;
-            if !needs_new_id(&result, is_given, ids_used, delivery.left()) {
+            if !needs_new_id(&result, is_given, ids_used, delivery.left()) || self.attempt.is_out_of_time() {
                 // A new end or refill is a transfer of 0.
                 if let (Ok(receipt), Action::Transfer { amount, .. }) = (&mut result, order)
                     && receipt.is_approved()

@@ -227,7 +227,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
     /// Returns the time at which the client stops asking.
     fn asking_ends_at(&self) -> Instant {
         let end = if self.is_enforced { self.client.attempt.limit(self.until + GRACE) } else { self.until };
-        self.forwarding_budget().map_or(end, |budget| end.min(budget.began() + Duration::from_millis(WAIT_MS_MAX)))
+        self.forwarding_budget().map_or(end, |budget| end.min(budget.extended_end()))
     }
 
     /// Returns true if the deadline had passed before anything was sent. The home is then asked to refuse the requests,
