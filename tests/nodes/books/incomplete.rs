@@ -57,7 +57,7 @@ const OTHER_QUERIES: [&str; 7] =
 
 /// Commands that answer with the outcome of their change, or that need files of their own.
 const NOT_RUN: &str = "transfer refund cancel run hold charge adjust release supply settle drain open freeze replace close \
-                       reopen expire refill invite upgrade restore check check-history node config genesis demo bench";
+                       reopen expire refill init invite upgrade restore check check-history node config genesis demo bench";
 
 async fn cut_off_c(bank: &Bank) {
     bank.set_around("C", Way::Cut);
