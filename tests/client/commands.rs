@@ -175,7 +175,7 @@ async fn the_help_of_every_command_begins_with_its_summary_and_only_its_long_for
     let lists = whole.lines().skip_while(|line| !line.starts_with("Usage")).take_while(|line| *line != "Options:");
     let names: Vec<_> = lists.filter_map(|line| line.strip_prefix("  ")?.split(' ').next()).collect();
     let names = names.into_iter().filter(|name| *name != "help").collect::<Vec<_>>();
-    assert!(whole.starts_with("A distributed ledger") && names.starts_with(&["demo", "node"]), "{whole}");
+    assert!(whole.starts_with("A distributed ledger") && names.starts_with(&["demo", "init", "node"]), "{whole}");
     assert!(names.contains(&"transfer") && names.contains(&"follow") && names.len() >= 18, "{names:?}");
     for name in names {
         let (status, help) = text_of(&[name, "--help"]).await;
@@ -292,7 +292,11 @@ async fn a_transfer_reports_its_outcome_as_text_json_and_exit_status() {
     );
     let (status, text) = text_of(&[&transfer("5")[..], &["--wait", "settled"]].concat()).await;
     let again = format!("Retry the same command with --id {ID}, or look it up with: paxbank outcome {ID} A");
-    assert_eq!((status, text), (4, format!("A→bob@B 5  approved as entry A:6, not yet settled\nid {ID}\n{again}\n")));
+    let why = "The site has no quorum to settle payments, because B and C are unreachable.";
+    assert_eq!(
+        (status, text),
+        (4, format!("A→bob@B 5  approved as entry A:6, not yet settled\nid {ID}\n{again}\n{why}\n"))
+    );
     let (status, value) = json_of(&[&transfer("5")[..], &["--wait", "settled"]].concat()).await;
     let reason = &value["reason"];
     assert_eq!((status, &value["outcome"], &reason["code"]), (4, &json!("approved"), &json!("not_settled")));

@@ -54,11 +54,14 @@ async fn q3_a_void_is_not_sent_until_its_site_knows_the_sale() {
     bank.until("B", |status| status.peers_up.is_empty()).await;
     assert_eq!(http.post("/v1/transfers", &payment("C", "B", 9, "sale")).await.0, 200);
 
-    // The offline till does not use up its minute.
+    // The offline till asks no other site, and does not use up its minute (A10).
+    let at_till = json!({ "of": "sale", "reference": "at the till" });
+    let unknown = json!({ "reason/code": "unknown_payment", "reason/not_heard": ["A", "C"] });
+    assert_has(&timeout(PATIENCE, till.post("/v1/refunds?within_ms=60000", &at_till)).await.unwrap(), 409, &unknown);
+
     let id = bank.client().new_id();
     let void = json!({ "of": "sale", "reference": "void", "id": id });
     let not_all_heard = json!({ "error/code": "not_all_heard" });
-    assert_has(&timeout(PATIENCE, till.post("/v1/refunds?within_ms=60000", &void)).await.unwrap(), 503, &not_all_heard);
     assert_has(&http.post("/v1/refunds?within_ms=1000", &void).await, 503, &not_all_heard);
 
     let given_up = json!({ "of": "sale", "reference": "other", "id": bank.client().new_id() });

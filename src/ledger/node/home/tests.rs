@@ -135,7 +135,6 @@ fn r9_only_a_collection_that_began_after_the_request_and_left_nothing_out_refuse
     let mut home = home();
     submit(&mut home, request(1, "C", 130));
     submit(&mut home, request(2, "C", 140));
-    home.set_link(node("C"), false);
     let not_heard = BTreeSet::from([node("C")]);
     let unclean = home.collection_done(2, None);
     assert_eq!(unclean, [Effect::Act(HomeAction::Settle(Some(2)))], "no refusal rests on an adopted block");
@@ -143,7 +142,9 @@ fn r9_only_a_collection_that_began_after_the_request_and_left_nothing_out_refuse
     let reason =
         Reason::InsufficientFunds { height: Height(0), spendable: Amount::new(100), not_heard: not_heard.clone() };
     assert!(matches!(effects[0], Effect::Persist(Record::Refused { number: 1, .. })));
-    assert_eq!(effects[1], reply(0, Answer::Refused(reason)));
+    let Effect::Act(HomeAction::Reply(1, answers)) = &effects[1] else { panic!("{effects:?}") };
+    assert_eq!(answers.iter().collect::<Vec<_>>(), [(0, Answer::Refused(reason))]);
+    assert_eq!(answers.split_of(0).unwrap().slow, not_heard, "C is connected, so it is only slow");
     assert_eq!(effects[2], Effect::Act(HomeAction::Settle(Some(2))), "the later request waits for a later collection");
     assert_eq!(home.parked_len(), 1);
 }
