@@ -74,7 +74,7 @@ impl SumFindings {
     }
 }
 
-/// One pass over the rows.
+/// A single pass over the rows.
 struct SumScan<'a> {
     rows: &'a [FundedRow<'a>],
     /// The place in the file of the rows that this pass reads first.

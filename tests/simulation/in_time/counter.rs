@@ -23,9 +23,9 @@ const HOUR_MS: u64 = 3_600_000;
 /// The role of the till's site.
 #[derive(Clone, Copy, Debug)]
 pub enum SiteKind {
-    /// One of two shops that dial three voters.
+    /// A shop in a chain with two shops and three voters.
     Shop,
-    /// One of three equal nodes.
+    /// A voter in a bank of three equal nodes.
     Voter,
 }
 
