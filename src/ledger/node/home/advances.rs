@@ -212,9 +212,8 @@ impl Floats {
         after: Option<AccountId>,
         count: usize,
     ) -> Option<DebtsPage> {
-        // Only the float's home has current figures, and other nodes answer from the chain. So does a node that has
-        // taken over the float from another one, until it has restarted (R18).
-        let current = if local.mode.is_ready() { local.spendable(float) } else { None };
+        // Only the float's home has current figures, and other nodes answer from the chain.
+        let current = if local.mode.knows_own_balances() { local.spendable(float) } else { None };
         let in_chain = || local.bank.balance(float)?.checked_sub(local.bank.marks().held_of(float));
         let page = DebtsPage::new(float, local.bank.height(), current.or_else(in_chain)?);
         let all = if current.is_some() { local.own_debts() } else { local.bank.marks().debts() };

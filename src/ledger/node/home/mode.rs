@@ -37,6 +37,13 @@ impl Mode {
         matches!(self, Self::Serving { is_ready: true, .. })
     }
 
+    /// Returns true if the node knows the unsettled balances of its accounts, as it does from its start. A node that
+    /// has taken over the accounts of another knows them only after its restart (R18).
+    #[inline]
+    pub(super) fn knows_own_balances(self) -> bool {
+        matches!(self, Self::Serving { .. })
+    }
+
     #[inline]
     pub(super) fn is_draining(self) -> bool {
         matches!(self, Self::Serving { is_draining: true, .. })

@@ -120,8 +120,7 @@ impl LocalBank {
             PartBalance::new(part, site, settled, self.bank.marks().held_of(part), self.bank.watermark(site));
         let in_chain = PartBalance { owed: self.bank.marks().debts().owed_by(part), ..in_chain };
 
-        // A node that has taken over the accounts of another knows their balances only after its restart (R18).
-        if !self.mode.is_ready() {
+        if !self.mode.knows_own_balances() {
             return in_chain;
         }
 
