@@ -46,7 +46,8 @@ impl Client {
 
         let successor = self.read_once_at(site, new, ReadLevel::Local).await;
         let money = successor.map(|balance| balance.total.checked_sub(balance.owed).unwrap_or_default());
-        Ok(Receipt { balance: money.map(|money| PayerBalance::new(money, !receipt.not_heard.is_empty())), ..receipt })
+        let is_incomplete = !receipt.not_heard.is_empty() || !receipt.out_of_reach.is_empty();
+        Ok(Receipt { balance: money.map(|money| PayerBalance::new(money, is_incomplete)), ..receipt })
     }
 
     /// Reads the balance of a replaced account. If the replacement is settled, first waits for the sites that respond.
