@@ -19,6 +19,7 @@ use std::time::Duration;
 
 use futures_util::future::{join, join_all};
 use futures_util::stream::{self, StreamExt as _};
+use serde_json::json;
 use tokio::time::sleep;
 
 use crate::seeds::Seeds;
@@ -51,8 +52,6 @@ fn broken_promise(condition: Condition, visit: &Visit, reply: &Reply) -> Option<
     let must_serve = match visit.needs() {
         Needs::Nothing => true,
         Needs::Impossible => false,
-        // A search, a claim and a move can take more than eight round trips.
-        Needs::OtherSale | Needs::Decision if condition == Condition::Slow => false,
         _ => condition.is_working(),
     };
 
@@ -147,6 +146,64 @@ async fn run(seed: u64) {
 fn a10_a_till_gets_its_answer_in_time() {
     let seeds = Seeds::choose(140).divided_by(10);
     crate::campaign("its_answer_in_time", seeds, |seed| simulate(run(seed)), drop);
+}
+
+#[test]
+fn a10_a_starting_shop_answers_reads_at_once_and_orders_when_it_is_ready() {
+    simulate(async {
+        let mut counter = Counter::start(SiteKind::Shop, 0).await;
+        let site = counter.site;
+        let sell_offline = async {
+            let cards = join(counter.sell_card(site), counter.sell_card(counter.other)).await;
+            counter.settle().await;
+            Condition::Dead.begin(&counter).await;
+            join(counter.sell(site, &cards.0, 15), counter.sell(site, &cards.1, 15)).await;
+            cards
+        };
+        let (card, visitor) = pipes::machine(counter.world(), site).run(Box::pin(sell_offline)).await;
+
+        counter.bank.0.kill(site).await;
+        counter.bank.0.revive(site).await;
+
+        let checked = async {
+            let read =
+                async |account: &str| counter.send(site, &format!("/v1/accounts/{account}?within_ms=500"), None).await;
+            for known in [read(&card).await, read(&visitor).await] {
+                assert_eq!(known.body["available"], counter::CARD_VALUE - 15, "{known}");
+                assert!(known.body["incomplete"].is_object(), "{known}");
+            }
+            assert_eq!(read("float/debts").await.body["owed"], 15);
+
+            assert_eq!(read("card-0").await.body["error"]["code"], "unknown_account");
+            // Another site may have sold this card during the night.
+            assert_eq!(read("card-0@east").await.body["error"]["code"], "not_ready");
+
+            let frozen =
+                counter.send(site, &format!("/v1/accounts/{card}/state"), Some(&json!({"state": "frozen"}))).await;
+            assert_eq!(frozen.body["outcome"], "approved", "{frozen}");
+        };
+        pipes::machine(counter.world(), site).run(Box::pin(checked)).await;
+    });
+}
+
+#[test]
+fn the_successor_of_a_card_whose_funds_are_unreachable_has_an_incomplete_balance() {
+    simulate(async {
+        let counter = Counter::start(SiteKind::Shop, 0).await;
+        let checked = async {
+            let lost = counter.sell_card(counter.other).await;
+            let successor = json!({"to": counter.sell_card(counter.site).await});
+            counter.settle().await;
+            Condition::Dead.begin(&counter).await;
+
+            let reply = counter.send(counter.site, &format!("/v1/accounts/{lost}/replace"), Some(&successor)).await;
+            assert!(
+                reply.body["balance"] == counter::CARD_VALUE && reply.body["balance_incomplete"] == true,
+                "{reply}"
+            );
+        };
+        pipes::machine(counter.world(), counter.site).run(Box::pin(checked)).await;
+    });
 }
 
 #[test]

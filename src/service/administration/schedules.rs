@@ -31,7 +31,7 @@ impl Service {
         if self.account(rule.rest_to).await?.settled.is_none() {
             self.collect(within).await?;
             if self.account(rule.rest_to).await?.settled.is_none() {
-                return Err(self.unknown_account(rule.rest_to).await);
+                return Err(self.unknown_account(rule.rest_to, None).await);
             }
         }
         let what = if rule.renew { "cards that a top-up renews" } else { "accounts that expire" };

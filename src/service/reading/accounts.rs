@@ -52,7 +52,7 @@ impl Service {
         // The ledger also reports an account whose opening is only in its log (A3).
         let may_be_unsettled = read == ReadLevel::Settled && balance.settled() == Amount::ZERO;
         if balance.parts.is_empty() || may_be_unsettled && self.account(account.whole()).await?.is_unsettled() {
-            return Err(self.unknown_account(account).await);
+            return Err(self.unknown_account(account, budget).await);
         }
         balance.not_heard = not_heard;
         Ok(ReplyBody::WholeBalance { balance, peers_up: self.board_status().await?.peers_up })
@@ -83,15 +83,15 @@ impl Service {
         check_height(height, seen)?;
         let is_opened_in_log = spendable.is_some() && read != ReadLevel::Settled;
         let settled = settled.or(is_opened_in_log.then_some(Amount::ZERO));
-        let Some(settled) = settled else { return Err(self.unknown_account(account).await) };
+        let Some(settled) = settled else { return Err(self.unknown_account(account, None).await) };
         Ok(Balance { account, spendable, settled, height, not_heard, state })
     }
 
     /// Checks that the chain has an account, or that this node has opened it. Returns the height of the chain.
-    async fn check_exists(&self, account: AccountId, seen: Height) -> Result<Height, Failure> {
+    async fn check_exists(&self, account: AccountId, seen: Height, budget: Option<&Budget>) -> Result<Height, Failure> {
         let AccountView { height, settled, spendable, .. } = self.account(account).await?;
         check_height(height, seen)?;
-        if settled.or(spendable).is_some() { Ok(height) } else { Err(self.unknown_account(account).await) }
+        if settled.or(spendable).is_some() { Ok(height) } else { Err(self.unknown_account(account, budget).await) }
     }
 
     pub(in crate::service) async fn holds(&self, account: AccountId) -> Result<ReplyBody, Failure> {
@@ -100,7 +100,7 @@ impl Service {
         self.ports.holds.send(ReadHolds { account, reply_to }).await.map_err(|_| stopped())?;
         let holds = await_reply(holds, PATIENCE).await?;
         if holds.is_empty() {
-            self.check_exists(account, Height(0)).await?;
+            self.check_exists(account, Height(0), None).await?;
         }
         Ok(ReplyBody::Holds(holds.into_iter().take(HOLDS_TOLD_MAX).map(Hold::from).collect()))
     }
@@ -116,7 +116,7 @@ impl Service {
         budget: Option<&Budget>,
     ) -> Result<ReplyBody, Failure> {
         self.check_readable(budget).await?;
-        let height = self.check_exists(account, seen).await?;
+        let height = self.check_exists(account, seen, budget).await?;
         let count = usize::try_from(count).unwrap_or(usize::MAX).clamp(1, HOLDS_TOLD_MAX);
         // An extra hold shows whether there is a next page.
         let mut holds = Vec::new();
@@ -167,12 +167,14 @@ impl Service {
         })
     }
 
-    pub(in crate::service) async fn unknown_account(&self, account: AccountId) -> Failure {
-        // The account may be opened by a block that this node lacks.
-        if let Err(failure) = self.check_ready().await {
+    pub(in crate::service) async fn unknown_account(&self, account: AccountId, budget: Option<&Budget>) -> Failure {
+        // A starting node knows which accounts it has opened. Those of other sites may be in blocks that it lacks.
+        let home = account.whole().home();
+        let readiness = if home == self.node { self.check_readable(budget).await } else { self.check_ready().await };
+        if let Err(failure) = readiness {
             return failure;
         }
-        let home = account.whole().home();
+
         let mut message = format!("Unknown account: {account}.");
         if let Ok(status) = self.board_status().await
             && home != self.node

@@ -46,7 +46,7 @@ impl Service {
         check_height(height, seen)?;
         match page {
             Some(page) => Ok(ReplyBody::Debts(page)),
-            None => Err(self.unknown_account(float).await),
+            None => Err(self.unknown_account(float, budget).await),
         }
     }
 
