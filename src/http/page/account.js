@@ -57,7 +57,7 @@ export function account(root, visit) {
         const form = taskForm(text, [], async (_, step, task) => {
             if (next === 'frozen') await task.confirm(`Freeze ${name}? It cannot pay at any site until it is unfrozen.`, 'Freeze');
             // Only a request that waits for settlement learns which sites were not reached.
-            const told = await step(`${path}/state?within_ms=3000`, { state: next, id: newId() });
+            const told = await step(`${path}/state?within_ms=8000`, { state: next, id: newId() });
             await look().catch(() => {});
             return `${name} is ${told.still_frozen ? 'unfrozen at this site' : next}.`;
         }, said);

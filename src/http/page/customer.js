@@ -35,7 +35,7 @@ async function setAll(accounts, state, task) {
     await task.confirm(`${verb} ${list(accounts.map(({ account }) => account))}?`, verb);
     const results = await Promise.allSettled(accounts.map(async (one) => {
         // A state may be set twice. An id from an earlier try would be answered without changing the account again.
-        await task.step(`/v1/accounts/${encodeURIComponent(one.account)}/state?within_ms=4000`, { state, id: newId() });
+        await task.step(`/v1/accounts/${encodeURIComponent(one.account)}/state?within_ms=8000`, { state, id: newId() });
         one.state = state;
     }));
     const failures = results.flatMap((result, number) => (result.status === 'rejected' ? `${accounts[number].account}: ${result.reason.message}` : []));

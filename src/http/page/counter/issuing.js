@@ -49,7 +49,8 @@ export function* replaceCard(form) {
     if (taken.length) return numberInUse(taken);
 
     const path = `/v1/accounts/${encodeURIComponent(lost)}`;
-    const frozen = yield* change(`${path}/state?within_ms=3000`, { state: 'frozen' });
+    // The first step must outlast the five seconds for which a starting node approves nothing.
+    const frozen = yield* change(`${path}/state?within_ms=8000`, { state: 'frozen' });
     yield* after(`${lost} is frozen.`, openReplacement(card, lost));
     const move = change(`${path}/replace?within_ms=4000`, { to: card, at: site });
     const moved = yield* after(`${lost} is frozen, and ${card} is open.`, move);

@@ -91,7 +91,7 @@ export function* hold(form) {
     // This counts back from the next day, because 23:59:59 comes twice if the clocks go back at midnight.
     const until_ms = startOf(form.draft.until, 1) - 1000;
     const body = { id: yield* call('newId'), from, to, ...money, until_ms };
-    return yield* place({ kind: 'hold', path: '/v1/holds?within_ms=4000', body }, form);
+    return yield* place({ kind: 'hold', path: '/v1/holds?within_ms=10000', body }, form);
 }
 
 /**
