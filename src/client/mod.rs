@@ -153,7 +153,7 @@ pub use paying::prepared::Legs;
 #[cfg(feature = "cli")]
 pub(crate) use paying::prepared::PreparedLeg;
 #[cfg(feature = "http")]
-pub(crate) use paying::prepared::{BatchObjection, PreparedLegs};
+pub(crate) use paying::prepared::{BatchObjection, Intent, PreparedLegs};
 pub use paying::receipt::{OrderResult, Receipt};
 pub use paying::schedules::Sweep;
 #[cfg(feature = "cli")]

@@ -5,9 +5,10 @@
 //! the prepared order takes it through the steps in `sending.rs`.
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 use std::pin::pin;
 
-use futures_util::future::{BoxFuture, join};
+use futures_util::future::{BoxFuture, join_all};
 use tracing::{Instrument as _, Span, debug, debug_span, field};
 
 use super::checked_leg::CheckedLeg;
@@ -114,12 +115,28 @@ pub(crate) struct PreparedLegs<'a> {
     #[cfg_attr(not(feature = "http"), allow(dead_code, reason = "only HTTP reports the legs that are not sent"))]
     pub(crate) legs: Cow<'a, [OneLeg]>,
     pub(crate) checked: CheckedLegs,
-    /// The positions among the sendable legs of those that are given up, in ascending order.
-    given_up: Vec<usize>,
+    /// The intent of each sendable leg, or nothing if `delivery` holds for all.
+    intents: Vec<Intent>,
     are_keys_valid: bool,
     delivery: Delivery,
     client: Client,
     span: Span,
+}
+
+/// The purpose of sending an attempt. Each variant allows less than the one before it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Intent {
+    Pay,
+    /// The attempt must not pay any more, but its site may still allow a new try (R22).
+    Overdue,
+    GiveUp,
+}
+
+impl Intent {
+    fn apply(self, client: &mut Client, delivery: &mut Delivery) {
+        delivery.gives_up |= self != Self::Pay;
+        client.attempt.is_wanted &= self != Self::GiveUp;
+    }
 }
 
 /// The reason why none of many legs is sent.
@@ -193,17 +210,9 @@ impl PreparedLeg<'_> {
         self.delivery.wait = wait.unwrap_or(usual);
     }
 
-    /// Turns this attempt into a request to give up.
     #[cfg(feature = "http")]
-    pub(crate) fn give_up(&mut self) {
-        self.delivery.gives_up = true;
-        self.client.attempt.is_wanted = false;
-    }
-
-    /// Keeps this attempt from paying, like [`PreparedLeg::give_up`], but does not rule out a new try.
-    #[cfg(feature = "http")]
-    pub(crate) fn make_overdue(&mut self) {
-        self.delivery.gives_up = true;
+    pub(crate) fn set_intent(&mut self, intent: Intent) {
+        intent.apply(&mut self.client, &mut self.delivery);
     }
 
     /// Checks the leg, and sends it. Returns the checked leg with its result.
@@ -255,21 +264,21 @@ impl Order<ManyLegs> {
         }
         let checked = client.check_legs(&legs, together, delivery.left()).instrument(span.clone()).await;
         let delivery = Delivery { together, ..delivery };
-        Ok(PreparedLegs { legs, checked, given_up: Vec::new(), are_keys_valid, delivery, client, span })
+        Ok(PreparedLegs { legs, checked, intents: Vec::new(), are_keys_valid, delivery, client, span })
     }
 }
 
 impl PreparedLegs<'_> {
-    /// Turns the legs at these ascending positions into requests to give up. One such leg ends a whole group.
+    /// Sets the intent of each leg. A group takes the strictest one.
     #[cfg(feature = "http")]
-    pub(crate) fn give_up_at(&mut self, positions: &[usize]) {
-        let sendable = (0..self.legs.len()).filter(|position| !self.checked.errors.contains_key(position));
-        let ended = sendable.enumerate().filter(|(_, position)| positions.binary_search(position).is_ok());
-        self.given_up = ended.map(|(among_sendable, _)| among_sendable).collect();
+    pub(crate) fn set_intents(&mut self, intents: &[Intent]) {
+        let sendable = (0..intents.len()).filter(|position| !self.checked.errors.contains_key(position));
+        let intents = sendable.map(|position| intents[position]);
 
-        if self.delivery.together && !std::mem::take(&mut self.given_up).is_empty() {
-            self.delivery.gives_up = true;
-            self.client.attempt.is_wanted = false;
+        match intents.clone().max() {
+            None | Some(Intent::Pay) => {}
+            Some(strictest) if self.delivery.together => strictest.apply(&mut self.client, &mut self.delivery),
+            Some(_) => self.intents = intents.collect(),
         }
     }
 
@@ -286,9 +295,9 @@ impl PreparedLegs<'_> {
         }
 
         span.record("id", legs.first().map(|first| field::display(first.id())));
-        let results = match self.given_up[..] {
+        let results = match self.intents[..] {
             [] => client.send_legs(legs, delivery).instrument(span.clone()).await,
-            _ => self.send_or_give_up().instrument(span.clone()).await,
+            _ => self.send_by_intent().instrument(span.clone()).await,
         };
 
         for (leg, result) in legs.iter().zip(&results) {
@@ -297,23 +306,25 @@ impl PreparedLegs<'_> {
         Ok(results)
     }
 
-    /// Gives up on some legs of a batch, and sends the others.
-    fn send_or_give_up(&self) -> BoxFuture<'_, Vec<LegResult>> {
+    /// Sends the legs of each intent as a batch of their own.
+    fn send_by_intent(&self) -> BoxFuture<'_, Vec<LegResult>> {
         Box::pin(async move {
-            let Self { client, delivery, given_up, .. } = self;
-            let legs = &self.checked.sendable;
-            let ended: Vec<_> = given_up.iter().map(|position| legs[*position].clone()).collect();
-            let goes_on = |position: &usize| given_up.binary_search(position).is_err();
-            let others: Vec<_> = (0..legs.len()).filter(goes_on).map(|position| legs[position].clone()).collect();
-
-            let giving_up = client.with_attempt(|attempt| attempt.is_wanted = false);
-            let (of_ended, mut results) =
-                join(giving_up.give_up(&ended, *delivery), client.send_legs(&others, *delivery)).await;
-            for (position, result) in given_up.iter().zip(of_ended) {
-                results.insert(*position, result);
-            }
-            results
+            let batches = [Intent::GiveUp, Intent::Overdue, Intent::Pay].map(|intent| self.send_with(intent));
+            let by_position: BTreeMap<_, _> = join_all(batches).await.into_iter().flatten().collect();
+            by_position.into_values().collect()
         })
+    }
+
+    /// Sends the legs with this intent, and returns their positions and results.
+    async fn send_with(&self, intent: Intent) -> Vec<(usize, LegResult)> {
+        let positions: Vec<_> = (0..self.intents.len()).filter(|position| self.intents[*position] == intent).collect();
+        let legs: Vec<_> = positions.iter().map(|position| self.checked.sendable[*position].clone()).collect();
+
+        let mut client = self.client.clone();
+        let mut delivery = self.delivery;
+        intent.apply(&mut client, &mut delivery);
+        let results = client.send_legs(&legs, delivery).await;
+        positions.into_iter().zip(results).collect()
     }
 }
 

@@ -10,7 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::{Arc, Mutex};
 
-use crate::client::{LegKind, ManyLegs, OneLeg, Order, PreparedLeg, PreparedLegs, Refusal, locked};
+use crate::client::{Intent, LegKind, ManyLegs, OneLeg, Order, PreparedLeg, PreparedLegs, Refusal, locked};
 use crate::http::requests::answer::Problem;
 use crate::ledger::details::canonical;
 use crate::output::json::{Code, NextStep, OutcomeCode, OutcomeJson, Purpose};
@@ -112,17 +112,13 @@ impl Refusals {
         send: impl AsyncFnOnce(&mut PreparedLeg<'a>) -> Result<Box<OutcomeJson>, Problem>,
     ) -> Result<Recorded<Box<OutcomeJson>>, Problem> {
         let sent = &order.legs;
-        let attempt = LegAttempt { sent, prepared: &prepared.leg };
-        let is_overdue = self.earlier_refusal(attempt) == Some(IdRefusal::CameLate);
-        let has_ended = !is_overdue && self.has_ended(attempt);
+        let intent = self.intent(LegAttempt { sent, prepared: &prepared.leg });
+        prepared.set_intent(intent);
 
-        if is_overdue {
-            // Only the site knows whether somebody has given the order up since.
-            prepared.make_overdue();
-        } else if has_ended {
-            // Giving up bars an id for good, and the next try of a release derives the same one from its key.
+        // Giving up bars an id for good, and the next try of a release derives the same one from its key.
+        let has_ended = intent == Intent::GiveUp;
+        if has_ended {
             prepared.leg.to_mut().id = sent.id;
-            prepared.give_up();
         }
 
         let mut outcome = send(prepared).await?;
@@ -139,18 +135,27 @@ impl Refusals {
         send: impl AsyncFnOnce(&PreparedLegs<'a>) -> Result<Vec<Box<OutcomeJson>>, Problem>,
     ) -> Result<Recorded<Vec<Box<OutcomeJson>>>, Problem> {
         let sent = &order.legs.legs;
-        let has_ended = |at: &usize| self.has_ended(LegAttempt { sent: &sent[*at], prepared: &batch.legs[*at] });
-        let ended: Vec<_> = (0..sent.len()).filter(has_ended).collect();
-        batch.give_up_at(&ended);
+        let attempts = sent.iter().zip(batch.legs.iter()).map(|(sent, prepared)| LegAttempt { sent, prepared });
+        let intents: Vec<_> = attempts.map(|attempt| self.intent(attempt)).collect();
+        batch.set_intents(&intents);
 
         let mut outcomes = send(batch).await?;
-        let gives_up_all = order.gives_up || order.legs.together && !ended.is_empty();
+        let gives_up_all = order.gives_up || order.legs.together && intents.contains(&Intent::GiveUp);
         for (at, outcome) in outcomes.iter_mut().enumerate() {
-            let gives_up = gives_up_all || ended.binary_search(&at).is_ok();
+            let gives_up = gives_up_all || intents[at] == Intent::GiveUp;
             outcome.state_next_step(if gives_up { Purpose::GivingUp } else { Purpose::Row });
             self.record(LegAttempt { sent: &sent[at], prepared: &batch.legs[at] }, outcome);
         }
         Ok(Recorded { may_be_approved: outcomes.iter().any(|outcome| may_be_approved(outcome)), result: outcomes })
+    }
+
+    fn intent(&self, attempt: LegAttempt<'_>) -> Intent {
+        match self.earlier_refusal(attempt) {
+            // Only the site knows whether somebody has given the order up since.
+            Some(IdRefusal::CameLate) => Intent::Overdue,
+            _ if self.has_ended(attempt) => Intent::GiveUp,
+            _ => Intent::Pay,
+        }
     }
 
     /// Returns true if an attempt must not pay any more.

@@ -66,8 +66,8 @@ def test_the_samples_pass_over_a_node_that_is_down_and_one_that_hangs(voters: Vo
         assert run("node", "app/online.js", SHOP_TOKEN=voters.token) == python.result() == blocks(PAGE, "text")
 
 
-@pytest.mark.parametrize("order", ["ABC", "BAC"])
-def test_a_home_that_stalls_beyond_the_limit_declines_nobody(voters: Voters, order: str) -> None:
+@pytest.mark.parametrize(("order", "up_to"), [("ABC", False), ("BAC", False), ("CAB", True)])
+def test_a_home_that_stalls_beyond_the_limit_declines_nobody(voters: Voters, order: str, up_to: bool) -> None:
     home = voters.nodes["A"]
     signals = [signal.SIGSTOP, signal.SIGSTOP, signal.SIGCONT]
 
@@ -80,5 +80,6 @@ def test_a_home_that_stalls_beyond_the_limit_declines_nobody(voters: Voters, ord
     with httpx.Client(verify=ssl.create_default_context(cafile=voters.ca), trust_env=False) as network:
         bank = Client(urls, token=voters.token, timeout=1, transport=httpx.MockTransport(stall_for_two_attempts))
         before = bank.balance("A").available
-        assert isinstance(bank.pay("A", "B", 7, reference=order, deadline=PATIENCE), Paid)
-        assert not signals and bank.balance("A").available == before - 7
+        paid = bank.pay("A", "B", before + 1 if up_to else 7, up_to=up_to, reference=order, deadline=PATIENCE)
+        assert isinstance(paid, Paid)
+        assert not signals and bank.balance("A").available == (0 if up_to else before - 7)

@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use tokio::time::sleep;
 
-use super::{Scene, home, play, sale};
+use super::{Scene, home, outcomes, play, sale};
 use crate::campaign::scripted;
 use crate::stories::sites;
 
@@ -15,14 +15,19 @@ impl Scene<'_> {
         assert_eq!(self.post("transfers", &sale(&json!({}))).await["outcome"], "approved");
         let sale = self.with_id(sale(more));
 
+        let answer = self.post_during_a_stall("transfers", &sale).await;
+        assert_eq!(answer["reason"]["code"], "too_late", "{answer}");
+        (sale, answer["next_step"].clone())
+    }
+
+    async fn post_during_a_stall(&mut self, route: &str, body: &Value) -> Value {
         self.nemesis.world.pause(home(), true);
-        let call = self.nemesis.world.accesses()[&sites()[0]][0].http.post("/v1/transfers?within_ms=4000", &[], &sale);
+        let path = format!("/v1/{route}?within_ms=4000");
+        let call = self.nemesis.world.accesses()[&sites()[0]][0].http.post(&path, &[], body);
         sleep(Duration::from_secs(6)).await;
         self.nemesis.world.pause(home(), false);
 
-        let answer = call.response.await.unwrap().body;
-        assert_eq!(answer["reason"]["code"], "too_late", "{answer}");
-        (sale, answer["next_step"].clone())
+        call.response.await.unwrap().body
     }
 
     /// Sends a copy of a request to each node, and returns the next steps.
@@ -89,4 +94,24 @@ async fn end_stalled_sales(scene: &mut Scene<'_>) {
 #[test]
 fn r22_a_stalled_sale_that_has_ended_is_never_revived() {
     scripted("is_never_revived", || play(end_stalled_sales));
+}
+
+async fn resend_stalled_card_sales(scene: &mut Scene<'_>) {
+    let [first, wanted, abandoned, new] = ["first", "wanted", "abandoned", "new"]
+        .map(|name| scene.with_id(sale(&json!({ "to": format!("{name}@C"), "open": true, "reference": name }))));
+    assert_eq!(scene.post("transfers", &first).await["outcome"], "approved");
+    let column = |answer: &Value, field| outcomes(answer).iter().map(|row| row[field].clone()).collect::<Vec<_>>();
+
+    let stalled = scene.post_during_a_stall("batches", &json!({ "transfers": [wanted, abandoned] })).await;
+    assert_eq!(column(&stalled, "next_step"), ["new_id"; 2], "{stalled}");
+    scene.post("transfers?give_up=true", &abandoned).await;
+
+    let resent = scene.post("batches", &json!({ "transfers": [wanted, new, abandoned] })).await;
+    assert_eq!(column(&resent, "outcome"), ["refused", "approved", "refused"], "{resent}");
+    assert_eq!(column(&resent, "next_step"), ["new_id", "final", "final"], "{resent}");
+}
+
+#[test]
+fn r22_the_card_sales_of_a_stalled_batch_ask_for_new_ids_until_they_are_given_up() {
+    scripted("of_a_stalled_batch", || play(resend_stalled_card_sales));
 }
