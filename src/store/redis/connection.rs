@@ -3,10 +3,14 @@
 //! A server is not a safe store if it can lose acknowledged writes, evicts data, or is a replica.
 
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread;
 use std::time::Duration;
 
 use ::redis::io::tcp::TcpSettings;
 use ::redis::{Cmd, ConnectionAddr, FromRedisValue, IntoConnectionInfo, RedisConnectionInfo, RedisError};
+use tracing::warn;
 
 use super::address::{RedisAddress, RedisPlace};
 use super::info::unsafe_role;
@@ -19,6 +23,8 @@ use crate::types::shell::quoted;
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Longer than a sync of a working disk. After this time, the node retries.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time after which a process logs that its first connection hangs.
+const REPORT_SILENCE_AFTER: Duration = Duration::from_millis(700);
 
 /// Error replies that mean: nothing was changed, and a retry may succeed.
 pub(super) const TRANSIENT_CODES: [&str; 8] =
@@ -72,9 +78,29 @@ impl CallKind {
     }
 }
 
+/// Logs a warning unless the result is dropped soon. Connecting blocks its thread until the timeouts, so a start would
+/// otherwise be silent for seconds. The callers of later connections report their own failures.
+fn watch_first_connection(address: &RedisAddress) -> Option<mpsc::Sender<()>> {
+    static IS_FIRST: AtomicBool = AtomicBool::new(true);
+    if !IS_FIRST.swap(false, Ordering::Relaxed) {
+        return None;
+    }
+
+    let (guard, dropped) = mpsc::channel();
+    let address = address.to_string();
+    let watch = move || {
+        if dropped.recv_timeout(REPORT_SILENCE_AFTER) == Err(RecvTimeoutError::Timeout) {
+            warn!("waiting for the store: {address} has not responded yet");
+        }
+    };
+    thread::Builder::new().spawn(watch).ok()?;
+    Some(guard)
+}
+
 impl RedisConnection {
     /// Connects and checks the server. Logs no warning about accepted unsafe settings if `warned` is true.
     pub(super) fn open(address: &RedisAddress, warned: &mut bool) -> Result<Self, StoreError> {
+        let _guard = watch_first_connection(address);
         let raw = Self::connect(address).map_err(|error| Self::explain_failed_connect(address, &error))?;
         let mut connection = Self { raw, loaded: BTreeMap::new(), last_state: RedisState::default() };
         connection.log_in(address)?;

@@ -156,15 +156,22 @@ fn the_words_of_other_servers_get_our_flags_and_commands() {
 
 #[test]
 fn a_narrating_node_says_that_it_waits_for_its_redis() {
-    let address = format!("redis://{}", crate::common::ports::free_address());
-    let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_paxbank"));
-    command.arg("node").args(single_node(&address, &["--narrate"])).env_remove("RUST_LOG");
-    let mut node = command.stderr(Stdio::piped()).spawn().unwrap();
+    let hanging = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    for (address, finding) in [
+        (format!("redis://{}", crate::common::ports::free_address()), "cannot connect"),
+        (format!("redis://{}", hanging.local_addr().unwrap()), "has not responded yet"),
+    ] {
+        let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_paxbank"));
+        command.arg("node").args(single_node(&address, &["--narrate"])).env_remove("RUST_LOG");
+        let mut node = command.stderr(Stdio::piped()).spawn().unwrap();
 
-    let first_line = BufReader::new(node.stderr.take().unwrap()).lines().next().unwrap().unwrap();
-    node.kill().unwrap();
-    node.wait().unwrap();
-    assert!(first_line.contains("waiting for the store") && first_line.contains(&address), "{first_line}");
+        let first_line = BufReader::new(node.stderr.take().unwrap()).lines().next().unwrap().unwrap();
+        node.kill().unwrap();
+        node.wait().unwrap();
+        for part in ["waiting for the store", &address, finding] {
+            assert!(first_line.contains(part), "{first_line}");
+        }
+    }
 }
 
 #[tokio::test]
