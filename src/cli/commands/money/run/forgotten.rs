@@ -53,6 +53,12 @@ struct StepRange {
     valid: u64,
 }
 
+impl StepRange {
+    fn middle(&self) -> u64 {
+        self.expired.midpoint(self.valid)
+    }
+}
+
 /// The expired ids of a run, and the lines that were paid before their ids expired.
 pub(super) struct ForgottenPayments {
     client: Client,
@@ -275,35 +281,24 @@ impl ForgottenPayments {
             }
         }
 
-        let unknown_payee = self.unknown_payee().await?;
         loop {
-            let open = ranges.iter().filter(|(_, range)| range.valid - range.expired > 1);
-            let probes: Vec<_> = open.map(|(account, range)| (*account, range.expired.midpoint(range.valid))).collect();
-            if probes.is_empty() {
-                break;
+            ranges.retain(|_, range| range.valid - range.expired > 1);
+            if ranges.is_empty() {
+                return Ok(without_valid_id);
             }
 
-            let probe = |(account, step): &(AccountId, u64)| {
-                Transfer(self.ids.last_of(*step), *account, unknown_payee, Amount::new(1))
-            };
-            let transfers: Vec<_> = probes.iter().map(probe).collect();
-            let replies = self.client.submit_transfers(&transfers, Wait::Local, self.within).await;
-
-            for ((account, step), reply) in probes.into_iter().zip(replies) {
-                let Some(range) = ranges.get_mut(&account) else { continue };
-                match reply? {
-                    Outcome::Unknown(Unknown { id, why: Why::Expired }) => {
-                        range.expired = step;
-                        // Only the id that the home has named counts: greater ids of the same step may not have
-                        // expired.
-                        raise(expired, account, id);
+            let probes = ranges.iter().map(|(account, range)| (*account, self.ids.last_of(range.middle())));
+            let found = BTreeMap::from_iter(self.probe(probes.collect()).await?);
+            for (account, range) in &mut ranges {
+                match found.get(account) {
+                    Some(id) => {
+                        range.expired = range.middle();
+                        raise(expired, *account, *id);
                     }
-                    Outcome::Refused(_) => range.valid = step,
-                    other => return Err(format!("{account} cannot be looked up: {other:?}").into()),
+                    None => range.valid = range.middle(),
                 }
             }
         }
-        Ok(without_valid_id)
     }
 
     /// Returns an account that this bank never has, at a node that does not belong to it.
