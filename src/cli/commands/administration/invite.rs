@@ -143,6 +143,7 @@ impl Invite {
         let values: Vec<NewValue> = plans.iter().flat_map(|plan| plan.values.clone()).collect();
         access_file::checked_with(&access, &before, &values).map_err(|error| error.to_string())?;
         let identities = plans.iter().map(|plan| self.identity(plan)).collect::<Result<Vec<_>, _>>()?;
+
         // A token is written before its section, which could not bring it back.
         for TillToken { secret, file, overwrites } in plans.iter().flat_map(|plan| &plan.token) {
             if !overwrites {
@@ -151,6 +152,7 @@ impl Invite {
             certs::write_file(file, format!("{secret}\n"), 0o600)?;
         }
         access_file::set_values(&access, &values)?;
+
         let written = plans.iter().zip(identities).map(|(plan, identity)| self.write_invitation(bank, plan, identity));
         let written = written.collect::<Result<Vec<_>, _>>()?;
         if !bank.takes_new_keys() {
@@ -159,6 +161,7 @@ impl Invite {
                 "Until {older} runs this release, shops receive only limits and permissions from the voters."
             ));
         }
+
         let mut lines = vec![match read_access()? == before {
             true => format!("{} stays as it is.", access.display()),
             false if bank.voters.iter().all(|voter| self.is_access_file_of(*voter, &access)) => {
@@ -167,6 +170,7 @@ impl Invite {
             false => format!("{} has changed: copy it to the voters.", access.display()),
         }];
         lines.extend(written.iter().map(|shop| shop.human.clone()).filter(|text| !text.is_empty()));
+
         let mut shops: Vec<_> = written.into_iter().map(|shop| shop.json).collect();
         let json = if self.all { json!({ "shops": shops }) } else { shops.remove(0) };
         Ok(Report { human: lines.join("\n"), json })

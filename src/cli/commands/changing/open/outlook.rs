@@ -114,6 +114,7 @@ impl<'a> Outlook<'a> {
     pub(super) fn lines(&self) -> Vec<String> {
         let rule_end = |(end, accounts): (&&str, &Vec<AccountId>)| match accounts.len() - 1 {
             0 => format!("By its rule, {} {end}.", accounts[0]),
+            1 => format!("By its rule, {} {end}, and so does {}.", accounts[0], accounts[1]),
             others => format!("By its rule, {} {end}, and so do {others} more.", accounts[0]),
         };
         let mut lines: Vec<_> = self.rule_ends.iter().map(rule_end).collect();
