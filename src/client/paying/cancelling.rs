@@ -37,6 +37,8 @@ impl Client {
     /// unknown, and [`Receipt::not_heard`] lists the site. [`Client::cancel_at`] needs only one site, and so does a
     /// client that the access file binds to a site, because no other site takes its payments.
     ///
+    /// An approval lacks [`Receipt::amount`] if the search for its entries fails afterwards.
+    ///
     /// Other accounts may have used the same id, and [`Client::find`] finds their payments. For a payment with several
     /// payers, see [`Client::cancel_list`].
     ///

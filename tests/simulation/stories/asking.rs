@@ -63,6 +63,9 @@ pub async fn ask_about_all(world: &mut World, diary: &Diary) -> Counts {
     for (leg, answer) in diary.answers.iter().filter(|(_, answer)| !has_lost_store || is_settled(answer)) {
         inquiry.check_earlier_answer(leg, answer, has_lost_store);
     }
+    for (leg, answer) in diary.bare_approvals.iter().filter(|(_, answer)| !has_lost_store || is_settled(answer)) {
+        inquiry.check_bare_approval(leg, answer);
+    }
     for leg in &legs {
         inquiry.check_executions(leg);
         inquiry.find(leg).await;
@@ -163,6 +166,12 @@ impl Inquiry {
             _ => true,
         };
         self.expect(holds, "a till's answer", leg, answer);
+    }
+
+    fn check_bare_approval(&mut self, leg: &Leg, answer: &Answer) {
+        let Ok(Receipt { outcome: Outcome::Approved(approval), id, .. }) = answer else { panic!("{answer:?}") };
+        let holds = self.facts.of(leg).iter().any(|one| Some(one.id) == *id && one.site == approval.origin);
+        self.expect(holds, "a cancellation's answer", leg, answer);
     }
 
     fn check_final_answer(&mut self, way: &str, leg: &Leg, answer: &Answer) {
