@@ -87,9 +87,10 @@ impl Closing<'_> {
                     return approval.is_some_and(|one| Some(one.id) == row.hold.or(sale) && one.site == site);
                 }
 
-                // Any site may stand in for a home, and any site may have a hold that the client has to look for.
+                // Any site may stand in for a home, and may have had a hold or a sale that the client has to look for.
+                let is_sought = sent.hold.is_some() || sent.body["of"].is_string();
                 let is_home = sent.from.iter().any(|payer| payer.home() == site);
-                place.allows_stand_in() || place.site().map_or(is_home || sent.hold.is_some(), |named| named == site)
+                place.allows_stand_in() || place.site().map_or(is_home || is_sought, |named| named == site)
             })
         })
     }
