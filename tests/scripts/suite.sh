@@ -6,18 +6,26 @@ cd "$(dirname "$0")/../.."
 suite=$1
 shift
 
-# No other suite shares the build of the unit tests, so it can always be incremental.
-[ "$suite" != lib ] || export CARGO_INCREMENTAL=${CARGO_INCREMENTAL:-1}
-source tests/scripts/build-settings.sh
-
 if [ "$suite" = lib ]; then
-    # The package of the proofs is left out, because it needs the optimised library.
-    exec cargo test "${optimised[@]}" --locked --features http --lib -- "$@"
+    targets=(--lib)
 elif [ "$suite" = proofs ]; then
-    exec cargo test "${packages[@]}" --test model --test properties -- "$@"
+    targets=(--test model --test properties)
 elif [ -e "tests/$suite/main.rs" ]; then
-    exec cargo test "${packages[@]}" --test "$suite" -- "$@"
+    targets=(--test "$suite")
+else
+    suites=$(find tests -mindepth 2 -maxdepth 2 -name main.rs | cut -d/ -f2 | sort | xargs)
+    echo "tests: there is no suite $suite; there are lib proofs $suites" >&2
+    exit 2
 fi
-suites=$(find tests -mindepth 2 -maxdepth 2 -name main.rs | cut -d/ -f2 | sort | xargs)
-echo "tests: there is no suite $suite; there are lib proofs $suites" >&2
-exit 2
+
+# These suites compute for longer than an optimised build takes. The others mostly wait, so a short build matters more.
+case $suite in
+    core_random | hostile | nemesis | simulation | stores) OPTIMISED=${OPTIMISED:-1} ;;
+    proofs) OPTIMISED=1 ;;
+esac
+
+if [ "${OPTIMISED:-0}" = 1 ]; then
+    source tests/scripts/build-settings.sh
+    exec cargo test "${packages[@]}" "${targets[@]}" -- "$@"
+fi
+exec cargo test --locked --features system-tests "${targets[@]}" -- "$@"

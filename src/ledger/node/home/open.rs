@@ -248,4 +248,5 @@ impl Home {
 }
 
 #[cfg(test)]
+#[cfg(feature = "node")]
 mod tests;
