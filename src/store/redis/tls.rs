@@ -9,7 +9,6 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ::redis::{ClientTlsConfig, ErrorKind, RedisError, TlsCertificates};
-use rustls::crypto::ring::default_provider;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::sign::CertifiedKey;
@@ -18,6 +17,7 @@ use rustls::{AlertDescription, ClientConfig, ClientConnection, RootCertStore};
 use super::address::{RedisAddress, RedisPlace};
 use crate::wire::access::advice::{Trust, certificate_advice, tls_cause};
 use crate::wire::access::pem::{has_key, pem_text, private_key};
+use crate::wire::access::tls::crypto_provider;
 
 /// Trusted authorities and the client certificate for `rediss://`.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -159,7 +159,7 @@ fn read_identity(certificate: &Path, key: &Path) -> Result<ClientIdentity, Redis
     let certificate = PemFile::read(CERTIFICATE, certificate)?;
     let key = PemFile::read(KEY, key)?;
     let chain = certificate.certificates(CERTIFICATE)?;
-    match CertifiedKey::from_der(chain, key.key()?, &default_provider()) {
+    match CertifiedKey::from_der(chain, key.key()?, &crypto_provider()) {
         Ok(_) => Ok(ClientIdentity { certificate, key }),
         Err(rustls::Error::InconsistentKeys(_)) => Err(RedisTlsError::KeyDoesNotFit {
             certificate: certificate.path.display().to_string(),

@@ -9,7 +9,6 @@ use std::time::Duration;
 use rustls::ServerConfig;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor};
-use rustls::crypto::ring::default_provider;
 use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 #[cfg(feature = "node")]
@@ -32,6 +31,12 @@ use crate::wire::wall_clock_ms;
 pub(crate) const OTHER_CLOCK: &str = "is good by the clock of this machine, and not by the node's; compare the clocks";
 
 const NO_PARTY: &str = "its certificate names no node or client. For details, run paxbank certs show";
+
+/// Returns the cryptography of all TLS connections.
+#[allow(deprecated, reason = "rustls prefers aws-lc for its post-quantum key exchange, but ring is far cheaper to build")]
+pub(crate) fn crypto_provider() -> CryptoProvider {
+    rustls::crypto::ring::default_provider()
+}
 
 /// The party at the other end of a connection, as its certificate names it.
 #[derive(Clone, Debug)]
@@ -115,7 +120,7 @@ pub(super) fn accepting(identity: &Identity, requires_certificate: bool) -> Resu
 /// Returns the TLS settings of a server that asks clients for no certificate.
 #[cfg(feature = "http")]
 pub(super) fn showing(certificates: Arc<dyn rustls::server::ResolvesServerCert>) -> Result<ServerConfig, String> {
-    let config = ServerConfig::builder_with_provider(default_provider().into()).with_protocol_versions(&[&TLS13]);
+    let config = ServerConfig::builder_with_provider(crypto_provider().into()).with_protocol_versions(&[&TLS13]);
     let config = config.map_err(|error| error.to_string())?;
     Ok(config.with_no_client_auth().with_cert_resolver(certificates))
 }
@@ -188,7 +193,7 @@ struct Verifier {
 
 impl Verifier {
     fn new(authorities: &Arc<RootCertStore>) -> Result<Self, String> {
-        let provider = Arc::new(default_provider());
+        let provider = Arc::new(crypto_provider());
         let clients = WebPkiClientVerifier::builder_with_provider(authorities.clone(), provider.clone());
         let clients = clients.build().map_err(|error| error.to_string())?;
         Ok(Self { provider, authorities: authorities.clone(), clients, requires_certificate: true })

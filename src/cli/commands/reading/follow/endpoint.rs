@@ -24,6 +24,7 @@ use tokio_rustls::TlsConnector;
 use url::{ParseError, Position, Url};
 
 use crate::wire::access::advice::{Trust, certificate_advice, tls_cause};
+use crate::wire::access::tls::crypto_provider;
 use crate::wire::clock::system_clock_ms;
 use crate::wire::connect::connect;
 
@@ -227,7 +228,7 @@ fn tls_settings(url: &Url) -> Result<(TlsConnector, ServerName<'static>), String
     if authorities.is_empty() {
         return Err("no CA certificates for https were found. Install ca-certificates, or set SSL_CERT_FILE".to_owned());
     }
-    let config = ClientConfig::builder_with_provider(Arc::new(rustls::crypto::ring::default_provider()));
+    let config = ClientConfig::builder_with_provider(Arc::new(crypto_provider()));
     let config = config.with_safe_default_protocol_versions().map_err(|error| error.to_string())?;
     Ok((Arc::new(config.with_root_certificates(authorities).with_no_client_auth()).into(), name))
 }
