@@ -255,7 +255,10 @@ fn is_tls_server(host: &str, port: u16) -> bool {
 
 /// Returns the first message of a TLS connection.
 fn hello(host: &str) -> Option<Vec<u8>> {
-    let config = ClientConfig::builder().with_root_certificates(RootCertStore::empty()).with_no_client_auth();
+    let builder = ClientConfig::builder_with_provider(crypto_provider().into());
+    let builder = builder.with_safe_default_protocol_versions().ok()?;
+    let config = builder.with_root_certificates(RootCertStore::empty()).with_no_client_auth();
+
     let name = ServerName::try_from(host.to_owned()).ok()?;
     let mut hello = Vec::new();
     ClientConnection::new(Arc::new(config), name).ok()?.write_tls(&mut hello).ok()?;

@@ -33,7 +33,10 @@ pub(crate) const OTHER_CLOCK: &str = "is good by the clock of this machine, and 
 const NO_PARTY: &str = "its certificate names no node or client. For details, run paxbank certs show";
 
 /// Returns the cryptography of all TLS connections.
-#[allow(deprecated, reason = "rustls prefers aws-lc for its post-quantum key exchange, but ring is far cheaper to build")]
+#[allow(
+    deprecated,
+    reason = "rustls prefers aws-lc for its post-quantum key exchange, but ring is far cheaper to build"
+)]
 pub(crate) fn crypto_provider() -> CryptoProvider {
     rustls::crypto::ring::default_provider()
 }
