@@ -1,12 +1,14 @@
 #!/usr/bin/env bash
 # Passes all tests on a fresh Debian machine with Rust. Installs what they need where it is missing, and says so.
 #
-# Plain `cargo test` is the quick run. This script optimises, and adds the slow tests and those that need other programs.
+# `cargo test --features demo` is the quick run. This script adds the slow tests, and those that need other programs.
 # The long campaigns are in tests/campaigns.sh.
 #
 #   tests/all.sh                   every suite
 #   tests/all.sh SUITE [FILTER]    builds and runs one: lib (the unit tests), or a folder of tests, such as nodes
+#   tests/all.sh --group NAME      one of the groups in tests/scripts/suites.sh
 #
+# One suite is built without optimisation unless it needs speed. OPTIMISED=1 or OPTIMISED=0 overrides that.
 # SIM_SEEDS, CORE_SEEDS, CALM_SEEDS, REDB_CUTS, REDIS_DAMAGES, REDIS_CUTS, NEMESIS_SECONDS: sizes. MODEL_SIZE=large and
 # PROPTEST_CASES: more states, more cases. PROPTEST_RNG_SEED: other cases. NO_SKIPS=1: a test that cannot run here fails.
 # SIM_FIRST_SEED: other seeds for the simulation.
@@ -27,8 +29,11 @@ esac
 
 source tests/scripts/tools.sh
 
-if [ $# -gt 0 ]; then
+if [ "${1:-}" = --group ]; then
+    exec tests/scripts/suites.sh "${@:2}"
+elif [ $# -gt 0 ]; then
     exec tests/scripts/suite.sh "$@"
 fi
-tests/scripts/suites.sh
+cargo test --locked --quiet --features demo
+tests/scripts/suites.sh nodes waiting computing
 echo "tests: all passed, $SECONDS s"

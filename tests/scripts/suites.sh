@@ -1,6 +1,10 @@
 #!/usr/bin/env bash
-# Builds all test programs and runs them, several at the same time. Prints the duration of each, the output of those that
-# failed, the slowest tests and the skipped ones. tests/all.sh calls it, after it has installed what they need.
+# tests/scripts/suites.sh GROUP...: builds these groups of suites with optimisation, and runs the groups side by side.
+# Prints the duration of each suite, the output of those that failed, the slowest tests and the skipped ones.
+#
+#   nodes         the longest suite, which waits for real processes
+#   waiting       the other suites that use real time
+#   computing     the suites that only compute
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 work=$(mktemp -d)
@@ -10,17 +14,20 @@ source tests/scripts/build-settings.sh
 
 # build NICENESS TARGETS...: builds test programs, and lists the name, the package and the path of each.
 build() {
-    nice -n "$1" cargo test "${packages[@]}" "${@:2}" --no-run --message-format=json-render-diagnostics |
+    nice -n "$1" cargo test "${packages[@]}" --quiet "${@:2}" --no-run --message-format=json-render-diagnostics |
         jq -r 'select(.profile.test? and .executable) | [.target.name, (.manifest_path | rtrimstr("/Cargo.toml")), .executable] | @tsv' |
         sort
 }
 
 # report NAME COMMAND...: runs a suite, and prints one line about it.
 report() {
-    local name=$1 began=$SECONDS result=passed
+    local name=$1 result=passed TIMEFORMAT='%0R %0U %0S' wall user system
     shift
-    "$@" > "$work/$name.log" 2>&1 < /dev/null || { result=FAILED && echo "$name" >> "$work/failed"; }
-    printf 'tests: %-22s %s  %4d s  %s\n' "$name" "$result" $((SECONDS - began)) \
+    { time "$@" > "$work/$name.log" 2>&1 < /dev/null; } 2> "$work/$name.time" ||
+        { result=FAILED && echo "$name" >> "$work/failed"; }
+
+    read -r wall user system < "$work/$name.time"
+    printf 'tests: %-22s %s  %4d s, %4d s of processor time  %s\n' "$name" "$result" "$wall" $((user + system)) \
         "$(awk '/^test result/ { n += $4 } END { print n + 0, "tests" }' "$work/$name.log")"
 }
 
@@ -31,18 +38,26 @@ run() {
     done
 }
 
-# Suites that use real time mostly wait, so they start first. The others only compute: they are built and run in the
-# processor time that is left. There they can stand still for seconds, which no test with a real timeout survives.
-longest='^nodes\s'
-waiting='^(checks|client|hostile|nemesis|paxos_banking|sockets|stores|three_nodes)\s'
-build 0 --lib --test nodes > "$work/first"
-echo "tests: the library is built, $SECONDS s"
-grep -E "$longest" "$work/first" | run 0 &
-build 10 > "$work/programs" || { wait && exit 1; }
-echo "tests: all suites are built, $SECONDS s"
-{ grep -E "$waiting" "$work/programs" | run 0; report documentation cargo test "${packages[@]}" --doc; } &
-grep -vE "$longest|$waiting" "$work/programs" | run 19
+# The suites that only compute get the processor time that is left. There they can stand still for seconds, which no test
+# with a real timeout survives, so a new suite counts as waiting.
+computing='^(core_random|model|properties|simulation)\s'
+run_group() {
+    case $1 in
+        nodes) build 0 --test nodes | run 0 ;;
+        waiting)
+            nice cargo build "${packages[@]}" --quiet --profile test --example three_nodes &&
+                build 10 --test '*' | grep -vE "^nodes\s|$computing" | run 0
+            ;;
+        computing) build 10 --test '*' | grep -E "$computing" | run 19 ;;
+        *) echo "tests: there is no group $1; see the head of $0" >&2 && false ;;
+    esac
+}
+
+for group; do
+    { run_group "$group" || echo "$group" >> "$work/unbuilt"; } &
+done
 wait
+[ ! -e "$work/unbuilt" ] || { echo "tests: FAILED to build: $(xargs < "$work/unbuilt")" >&2 && exit 1; }
 
 echo "tests: the slowest:"
 (cd "$work" && grep -HE '^test .* <[0-9.]+s>$' -- *.log) |

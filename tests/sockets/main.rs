@@ -9,6 +9,7 @@ mod archives;
 mod bank;
 mod certificates;
 mod clients;
+mod embedded;
 mod levels;
 mod mixed;
 mod names;

@@ -186,26 +186,3 @@ async fn an_unused_id_is_refused_as_expired_once_its_home_has_forgotten_newer_on
     let receipt = client.send(&pay("A", "B", 1).id(1.into())).await.unwrap();
     assert_eq!(receipt.result(), OrderResult::Refused(Refusal::Expired));
 }
-
-#[actix_rt::test]
-#[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
-async fn a_second_client_pays_more_references_than_the_ledger_remembers() {
-    let genesis = Genesis::with_equal_openings(["A", "B", "C"].map(|name| name.parse().unwrap()), Amount::new(100_000));
-    let config = ClusterConfig::new(genesis.unwrap(), StoreAddress::Memory);
-    let cluster = Cluster::start(config, Entropy::from_seed(1), Box::new(|_| true)).await.unwrap();
-    cluster.wait_until_connected().await.unwrap();
-    let first_order = pay("A", "B", 1).reference("first").settled();
-    assert!(cluster.client().send(&first_order).await.unwrap().is_approved());
-
-    let second = cluster.client();
-    for batch in 0..70 {
-        let legs = (0..1_000).map(|row| pay("A", "B", 1).reference(&format!("{batch}-{row}")));
-        for receipt in second.send(&Order::batch(legs).settled().within(Duration::from_secs(60))).await.unwrap() {
-            assert!(receipt.unwrap().is_approved(), "batch {batch}");
-        }
-    }
-
-    assert!(second.send(&first_order).await.unwrap().is_approved());
-    let view = cluster.node("A".parse().unwrap()).unwrap().bank().await.unwrap();
-    assert_eq!(view.spendable[&account("A")], Amount::new(29_999));
-}
