@@ -1,7 +1,10 @@
 //! Certificates for tests. The `openssl` command creates them in a temporary directory.
 
 use std::process::Command;
+use std::sync::Arc;
 
+use rustls::crypto::CryptoProvider;
+use rustls::{ClientConfig, ConfigBuilder, ServerConfig, WantsVerifier};
 use tempfile::TempDir;
 
 /// A certificate authority, and the certificates that it has signed.
@@ -69,4 +72,19 @@ impl Authority {
         ];
         settings.iter().flat_map(|(name, value)| [format!("--tls-{name}"), (*value).to_owned()]).collect()
     }
+}
+
+/// Begins the settings of a TLS client that a test plays itself.
+pub fn tls_client() -> ConfigBuilder<ClientConfig, WantsVerifier> {
+    ClientConfig::builder_with_provider(crypto_provider()).with_safe_default_protocol_versions().unwrap()
+}
+
+/// Begins the settings of a TLS server that a test plays itself.
+pub fn tls_server() -> ConfigBuilder<ServerConfig, WantsVerifier> {
+    ServerConfig::builder_with_provider(crypto_provider()).with_safe_default_protocol_versions().unwrap()
+}
+
+#[allow(deprecated, reason = "the product is built with ring")]
+fn crypto_provider() -> Arc<CryptoProvider> {
+    Arc::new(rustls::crypto::ring::default_provider())
 }

@@ -15,6 +15,7 @@ use tokio::time::Instant;
 use crate::access::identities::SecuredBank;
 use crate::access::rights::{bank, paxbank, token};
 use crate::common::bank::account;
+use crate::common::certificates::tls_client;
 use crate::common::orders::send_request;
 use crate::common::process::PATIENCE;
 use crate::http::requests::{Http, transfer};
@@ -144,7 +145,7 @@ async fn a_client_that_half_closes_its_tls_connection_gets_its_answer() {
     let address = http.at.strip_prefix("https://").unwrap();
     let mut roots = rustls::RootCertStore::empty();
     roots.add(CertificateDer::from_pem_file(known.file("bank.pem")).unwrap()).unwrap();
-    let config = rustls::ClientConfig::builder().with_root_certificates(roots).with_no_client_auth();
+    let config = tls_client().with_root_certificates(roots).with_no_client_auth();
     let socket = tokio::net::TcpStream::connect(address).await.unwrap();
     let connector = tokio_rustls::TlsConnector::from(Arc::new(config));
     let mut stream = connector.connect("127.0.0.1".try_into().unwrap(), socket).await.unwrap();

@@ -22,7 +22,7 @@ use tokio::time::timeout;
 use tokio_rustls::TlsAcceptor;
 
 use crate::common::bank::{Bank, Stores};
-use crate::common::certificates::Authority;
+use crate::common::certificates::{Authority, tls_server};
 use crate::common::commands::succeeds;
 use crate::common::process::PATIENCE;
 
@@ -182,7 +182,7 @@ async fn https_needs_a_trusted_certificate(bank: &Bank, directory: &Path) {
     authority.sign("shop", "IP:127.0.0.1");
     let certificate = CertificateDer::from_pem_file(authority.file("shop.pem")).unwrap();
     let key = PrivateKeyDer::from_pem_file(authority.file("shop.key")).unwrap();
-    let config = rustls::ServerConfig::builder().with_no_client_auth().with_single_cert(vec![certificate], key);
+    let config = tls_server().with_no_client_auth().with_single_cert(vec![certificate], key);
     let tls = TlsAcceptor::from(Arc::new(config.unwrap()));
     let arguments = format!("--position tls --from 1 --account C --post https://{address}/paid?shop=1");
 

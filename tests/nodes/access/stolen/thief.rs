@@ -13,9 +13,9 @@ use paxos_banking::wire::client::{
 };
 use paxos_banking::wire::frame::frame_of;
 use paxos_banking::wire::{read_frame, write_frame};
+use rustls::RootCertStore;
 use rustls::pki_types::pem::PemObject as _;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::{ClientConfig, RootCertStore, ServerConfig};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use tokio::io::AsyncWriteExt as _;
@@ -23,6 +23,7 @@ use tokio::net::TcpStream;
 use tokio::time::{Instant, sleep};
 use tokio_rustls::{TlsAcceptor, TlsConnector};
 
+use crate::common::certificates::{tls_client, tls_server};
 use crate::common::liar::{Liar, moved_by};
 
 const PAUSE: Duration = Duration::from_millis(100);
@@ -56,7 +57,7 @@ pub fn connector(identity: &Path) -> TlsConnector {
     let mut chain: Vec<_> = CertificateDer::pem_file_iter(identity).unwrap().map(Result::unwrap).collect();
     let mut roots = RootCertStore::empty();
     roots.add(chain.pop().unwrap()).unwrap();
-    let client = ClientConfig::builder().with_root_certificates(roots);
+    let client = tls_client().with_root_certificates(roots);
     Arc::new(client.with_client_auth_cert(chain, PrivateKeyDer::from_pem_file(identity).unwrap()).unwrap()).into()
 }
 
@@ -80,8 +81,7 @@ impl Thief {
         let chain = vec![CertificateDer::from_pem_file(identity).unwrap()];
         let key = PrivateKeyDer::from_pem_file(identity).unwrap();
         let connector = connector(identity);
-        let acceptor =
-            Arc::new(ServerConfig::builder().with_no_client_auth().with_single_cert(chain, key).unwrap()).into();
+        let acceptor = Arc::new(tls_server().with_no_client_auth().with_single_cert(chain, key).unwrap()).into();
         (status.height, status.clock_ms, status.access) = (Height(u64::MAX), Some(u64::MAX / 4), None);
         status.heirs = status.homes.keys().map(|node| (*node, liar.site)).collect();
         status.levels.as_mut().unwrap().voters = [liar.site].into();
