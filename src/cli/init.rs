@@ -5,6 +5,7 @@
 
 mod keys;
 mod plan;
+mod service;
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -16,7 +17,7 @@ use std::time::Duration;
 use clap::Args;
 
 use self::plan::HeadOffice;
-use super::certs::{ACCESS, read_file, write_file};
+use super::certs::{ACCESS, read_file, trace_of_authority, write_file};
 use super::node::with_temporary_node;
 use super::{CommandFailure, Report};
 use crate::client::{Client, ClientOptions};
@@ -38,7 +39,7 @@ const EXAMPLES: &str = "Examples:
 const NOTES: &str = "\
 Run this command once, on the server of head office. It creates a ledger whose only voter is hq, and the credentials
 of an administrator, a manager, the backup and monitoring. The node will listen on the ports 7001, 8001 and 8080 of all
-network interfaces.
+network interfaces, with IPv4 unless --host is an IPv6 address.
 
 An interrupted run can be repeated. Otherwise the command refuses existing keys or an existing store. After a lost
 disk, use paxbank restore.
@@ -108,7 +109,7 @@ impl Init {
         }
 
         fs::remove_file(&marker).and_then(|()| sync_name(&marker)).map_err(cannot_use(&marker))?;
-        Ok(office.report())
+        Ok(office.report(user))
     }
 }
 
@@ -150,6 +151,7 @@ fn check_unused(office: &HeadOffice) -> Result<(), CommandFailure> {
         is_secret || file.ends_with(ACCESS) || *file == office.config()
     };
     let in_folder = files_in(&office.folder)?.into_iter().find(is_of_a_ledger);
+    let in_folder = in_folder.or_else(|| trace_of_authority(&office.folder));
     let in_store = files_in(&office.store)?.into_iter().find(|file| !file.ends_with("lost+found"));
 
     let Some(file) = in_folder.or(in_store) else { return Ok(()) };

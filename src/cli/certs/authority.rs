@@ -1,5 +1,6 @@
 //! The authority of a bank, which signs the certificates of nodes and clients.
 
+use std::collections::BTreeSet;
 use std::time::{Duration, UNIX_EPOCH};
 
 use rcgen::{
@@ -19,6 +20,9 @@ const DAY: u64 = 24 * 3_600;
 const NODE_DAYS: u64 = 2 * 365;
 const CLIENT_DAYS: u64 = 365;
 const AUTHORITY_DAYS: u64 = 10 * 365;
+
+/// The common name of each authority that `paxbank` creates.
+const NAME: &str = "paxbank authority";
 
 /// An authority: its key and its certificate.
 pub(super) struct Authority {
@@ -46,7 +50,7 @@ fn with_validity(mut params: CertificateParams, days: u64) -> (CertificateParams
 
 fn params() -> Result<CertificateParams, String> {
     let mut params = CertificateParams::new(Vec::new()).map_err(error_text)?;
-    params.distinguished_name.push(DnType::CommonName, "paxbank authority");
+    params.distinguished_name.push(DnType::CommonName, NAME);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::DigitalSignature];
     Ok(params)
@@ -119,6 +123,13 @@ pub(in crate::cli) fn blocks(text: &str, label: &str) -> Vec<String> {
         rest = after;
     }
     found
+}
+
+/// Returns those of these PEM certificates that `paxbank` has created, in a form that ignores their order and layout.
+pub(super) fn own_certificates(pems: &[String]) -> BTreeSet<Vec<u8>> {
+    let certificates = pems.iter().filter_map(|pem| CertificateDer::from_pem_slice(pem.as_bytes()).ok());
+    let is_own = |der: &Vec<u8>| der.windows(NAME.len()).any(|bytes| bytes == NAME.as_bytes());
+    certificates.map(|der| der.to_vec()).filter(is_own).collect()
 }
 
 /// Returns true if a certificate in PEM can be read.

@@ -4,6 +4,7 @@
 //! authorities that it trusts. The folder also has the key of the authority, and the access file.
 
 mod issued;
+mod missing;
 mod same_key;
 mod shops;
 
@@ -11,6 +12,7 @@ use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+pub(in crate::cli) use self::missing::{recover_identity, trace_of_authority};
 pub(in crate::cli) use self::shops::INVITATION;
 use super::authority::{Authority, Signed, blocks, is_certificate};
 use crate::input::access_file;
@@ -27,6 +29,8 @@ use crate::wire::access::{Identity, Party};
 pub(in crate::cli) const AUTHORITY: &str = "authority.pem";
 /// The file with the authorities' certificates, for clients with a token, browsers and curl.
 const TRUSTED: &str = "bank.pem";
+/// The certificate of the new authority alone, while one is replaced. Firefox imports only the first one of a file.
+const NEW_FOR_BROWSERS: &str = "bank-new.crt";
 pub(in crate::cli) const ACCESS: &str = "access.toml";
 
 /// Prefix of the line with the hosts in an identity file. `certs renew` reads it.
@@ -46,7 +50,7 @@ pub(super) struct Folder {
     trusted: Vec<String>,
     /// The authority that signs after the next step to a new authority.
     next: Option<Authority>,
-    /// True if this process has created the folder.
+    /// True if this process has created the authority.
     pub(super) is_new: bool,
 }
 
@@ -70,16 +74,36 @@ pub(super) struct Made {
 impl Folder {
     /// Opens the folder, or creates it with a new authority.
     pub(super) fn make(path: &Path) -> Result<Self, String> {
+        let folder = Self::open_or_new(path)?;
+        if folder.is_new {
+            folder.create_directory()?;
+            folder.save()?;
+        }
+        Ok(folder)
+    }
+
+    /// Opens the folder, or returns one with a new authority that is not saved yet. Fails if the folder had an
+    /// authority, whose key is elsewhere.
+    pub(super) fn open_or_new(path: &Path) -> Result<Self, String> {
         if path.join(AUTHORITY).exists() {
             return Self::open(path);
         }
-        create_parents(&path.join(AUTHORITY))
-            .map_err(|error| format!("{} cannot be created: {error}", path.display()))?;
+        if let Some(trace) = trace_of_authority(path) {
+            return Err(format!(
+                "The CA key {} is missing, and {} shows that this folder already has a CA, so nothing was written. \
+                 Copy the key back for this command. For a separate, new cluster, use an empty folder.",
+                path.join(AUTHORITY).display(),
+                trace.display()
+            ));
+        }
+
         let signer = Authority::new()?;
         let trusted = vec![signer.certificate.clone()];
-        let folder = Self { path: path.to_owned(), signer, trusted, next: None, is_new: true };
-        folder.save()?;
-        Ok(folder)
+        Ok(Self { path: path.to_owned(), signer, trusted, next: None, is_new: true })
+    }
+
+    fn create_directory(&self) -> Result<(), String> {
+        create_parents(&self.access()).map_err(|error| format!("{} cannot be created: {error}", self.path.display()))
     }
 
     pub(super) fn open(path: &Path) -> Result<Self, String> {
@@ -101,7 +125,25 @@ impl Folder {
         if !trusted.iter().all(|pem| is_certificate(pem)) {
             return Err(wrong("a certificate in it cannot be read".to_owned()));
         }
-        Ok(Self { path: path.to_owned(), signer, trusted, next, is_new: false })
+
+        let folder = Self { path: path.to_owned(), signer, trusted, next, is_new: false };
+        folder.check_key_is_current()?;
+        Ok(folder)
+    }
+
+    /// Creates the identities of new parties with their hosts, after it has checked all of them.
+    pub(super) fn add(&mut self, parties: &BTreeMap<Party, Vec<String>>) -> Result<Vec<Made>, String> {
+        self.check_new(parties)?;
+
+        // The access file comes first, because a later run takes an authority without one for an incomplete folder.
+        self.create_directory()?;
+        self.grant(parties.keys())?;
+        if self.is_new {
+            self.save()?;
+        }
+
+        self.report_second_keys(parties.keys())?;
+        parties.iter().map(|(party, hosts)| self.issue(*party, hosts)).collect()
     }
 
     /// Does one of three steps to a new authority. Returns what the user must do next.
@@ -110,6 +152,8 @@ impl Folder {
     pub(super) fn next_authority(&mut self) -> Result<String, String> {
         let trusted_file = self.path.join(TRUSTED);
         let trusted_file = trusted_file.display();
+        let browser_file = self.path.join(NEW_FOR_BROWSERS);
+        let browser_file = browser_file.display();
 
         let next_step = match self.next.take() {
             None if self.trusted.len() == 1 => {
@@ -118,8 +162,9 @@ impl Folder {
                 self.next = Some(next);
                 format!(
                     "Step 1 of 3: these files trust both authorities. Copy each file to its machine.\n\
-                     Also copy {trusted_file} to every till, Prometheus, proxy and browser that uses it, and make them \
-                     reload it, or they cannot connect after step 2. Then run this again"
+                     Also copy {trusted_file} to every till, Prometheus and proxy that uses it, and make them reload \
+                     it.\nImport {browser_file} into every browser. Whatever misses its file cannot connect after \
+                     step 2. Then run this again"
                 )
             }
             Some(next) => {
@@ -133,7 +178,7 @@ impl Folder {
                 format!(
                     "Step 3 of 3: the old authority is not trusted any more once each file is at its machine.\n\
                      Also copy {trusted_file} again to everything that uses it, because the earlier copies still trust \
-                     the old authority"
+                     the old authority. In browsers, delete the old authority"
                 )
             }
         };
@@ -147,12 +192,23 @@ impl Folder {
         // Only keep the certificate of a former authority, and not its key.
         let former = if self.next.is_none() { self.trusted[1..].concat() } else { String::new() };
         let text = format!("{}{next}{former}", self.signer.pem());
-        write(&self.path.join(AUTHORITY), &text, 0o600)?;
+        // The key may be a link to a removable disk, and must stay there.
+        rewrite(&self.path.join(AUTHORITY), &SavedText::default(), &text, 0o600)?;
         self.save_trusted()
     }
 
-    pub(super) fn save_trusted(&self) -> Result<(), String> {
-        write(&self.path.join(TRUSTED), self.trusted.concat(), 0o644)
+    /// Writes the files with the certificates of the authorities.
+    fn save_trusted(&self) -> Result<(), String> {
+        write(&self.path.join(TRUSTED), self.trusted.concat(), 0o644)?;
+
+        let file = self.path.join(NEW_FOR_BROWSERS);
+        if self.trusted.len() > 1 {
+            return write(&file, &self.next.as_ref().unwrap_or(&self.signer).certificate, 0o644);
+        }
+        if file.exists() {
+            fs::remove_file(&file).map_err(|error| format!("{} cannot be removed: {error}", file.display()))?;
+        }
+        Ok(())
     }
 
     pub(super) fn access(&self) -> PathBuf {
@@ -164,7 +220,7 @@ impl Folder {
     }
 
     /// Checks that no file would be overwritten, and that the access file can be read.
-    pub(super) fn check_new<'a>(&self, parties: impl Iterator<Item = &'a Party>) -> Result<(), String> {
+    fn check_new(&self, parties: &BTreeMap<Party, Vec<String>>) -> Result<(), String> {
         let access = self.access();
         match read(&access)? {
             Some(saved) => drop(access_file::parse(&access, &saved.text).map_err(|error| error.to_string())?),
@@ -178,7 +234,7 @@ impl Folder {
             }
         }
         let mut names = Vec::new();
-        for party in parties {
+        for (party, hosts) in parties {
             let name = name(*party);
             let file = self.file(&name);
             if [AUTHORITY, TRUSTED].contains(&format!("{}.pem", name.to_lowercase()).as_str()) || name == PLAIN {
@@ -188,8 +244,13 @@ impl Folder {
                 return Err(format!("The name {name} is used twice, and both would share one file."));
             }
             if file.exists() {
-                let renew = paxbank("certs renew").arg(self.path.display()).arg(&name);
-                return Err(format!("{} already exists. To issue a new certificate, run {renew}", file.display()));
+                let (wanted, which) = match hosts.is_empty() {
+                    true => (name, ""),
+                    false => (format!("{name}={}", hosts.join(",")), " that also has these hosts"),
+                };
+                let renew = paxbank("certs renew").arg(self.path.display()).arg(wanted);
+                let file = file.display();
+                return Err(format!("{file} already exists. To issue a new certificate{which}, run {renew}"));
             }
             names.push(name.to_lowercase());
         }
@@ -207,12 +268,14 @@ impl Folder {
     }
 
     fn issue_as(&mut self, party: Party, is_limited: bool, hosts: &[String]) -> Result<Made, String> {
-        let hosts: Vec<_> = hosts.iter().map(|host| bare_host(host).to_owned()).collect();
+        let hosts = with_hosts(Vec::new(), hosts);
         let signed = self.signer.sign(party, is_limited, &hosts, None)?;
         self.save_identity(party, is_limited, &hosts, signed)
     }
 
     fn save_identity(&self, party: Party, is_limited: bool, hosts: &[String], signed: Signed) -> Result<Made, String> {
+        self.recover_trusted()?;
+
         let file = self.file(&name(party));
         let party = party.uri(is_limited);
         let hosts = if hosts.is_empty() { String::new() } else { format!("{HOSTS}{}\n", hosts.join(", ")) };
@@ -239,14 +302,9 @@ impl Folder {
         // The hosts of the existing file, if there is one.
         let known = if file.exists() { self.parties(&[node.to_string()])?.remove(&party) } else { None };
         if known.is_none() {
-            self.check_new([party].iter())?;
+            self.check_new(&[(party, Vec::new())].into())?;
         }
-        let mut all = known.clone().unwrap_or_default();
-        for host in hosts.iter().map(|host| bare_host(host).to_owned()) {
-            if !all.contains(&host) {
-                all.push(host);
-            }
-        }
+        let all = with_hosts(known.clone().unwrap_or_default(), hosts);
         self.check_not_withdrawn([party].iter())?;
         let has_role = known.is_some() && self.is_limited(party) == is_limited;
         match known {
@@ -269,8 +327,8 @@ impl Folder {
             let party = identity.party().ok_or_else(|| format!("{} is not an identity file", file.display()))?;
             let text = read(&file)?.unwrap_or_default().text;
             let hosts = text.lines().find_map(|line| line.strip_prefix(HOSTS)).unwrap_or_default();
-            let hosts = hosts.split(',').map(str::trim).filter(|host| !host.is_empty()).map(str::to_owned).collect();
-            parties.insert(party, hosts);
+            let hosts: Vec<_> = hosts.split(',').map(str::trim).filter(|host| !host.is_empty()).collect();
+            parties.insert(party, with_hosts(Vec::new(), &hosts));
         }
         Ok(parties)
     }
@@ -283,7 +341,7 @@ impl Folder {
     }
 
     /// Adds new clients to the access file.
-    pub(super) fn grant<'a>(&self, parties: impl Iterator<Item = &'a Party>) -> Result<(), String> {
+    fn grant<'a>(&self, parties: impl Iterator<Item = &'a Party>) -> Result<(), String> {
         let file = self.access();
         let saved = read(&file)?;
         let header = || format!("{ACCESS_FILE_HEADER}\nwithdrawn = []\n");
@@ -356,6 +414,17 @@ pub(in crate::cli) fn bare_host(address: &str) -> &str {
         (None, Some((host, port))) if !port.contains(':') => host,
         _ => address,
     }
+}
+
+/// Appends those further hosts to a list that it lacks. Drops their ports, and the final dots of names from a DNS zone,
+/// because no client accepts a certificate with either.
+pub(super) fn with_hosts(mut hosts: Vec<String>, further: &[impl AsRef<str>]) -> Vec<String> {
+    for host in further.iter().map(|host| bare_host(host.as_ref()).trim_end_matches('.')) {
+        if !hosts.iter().any(|known| known == host) {
+            hosts.push(host.to_owned());
+        }
+    }
+    hosts
 }
 
 fn name(party: Party) -> String {

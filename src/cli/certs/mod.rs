@@ -15,8 +15,10 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 
 pub(super) use self::authority::blocks as pem_blocks;
-pub(super) use self::folder::{ACCESS, ACCESS_FILE_HEADER, AUTHORITY, INVITATION, WantedIdentity, bare_host};
-use self::folder::{Folder, Made};
+pub(super) use self::folder::{
+    ACCESS, ACCESS_FILE_HEADER, AUTHORITY, INVITATION, WantedIdentity, bare_host, recover_identity, trace_of_authority,
+};
+use self::folder::{Folder, Made, with_hosts};
 use super::{CommandFailure, Report, remark};
 pub(super) use crate::input::storage::{read as read_file, rewrite as rewrite_file, write as write_file};
 use crate::types::shell::{ShellCommand, paxbank};
@@ -26,7 +28,12 @@ use crate::wire::access::{Identity, Party};
 const EXAMPLES: &str = "Examples:
   paxbank certs new keys A=10.0.0.1 B=10.0.0.2 C=10.0.0.3 --client admin --client shop
   paxbank node --config a.toml --identity A.pem --access access.toml      at each node, with its own file
-  PAXBANK_IDENTITY=keys/admin.pem paxbank status --nodes 10.0.0.1:8001";
+  PAXBANK_IDENTITY=keys/admin.pem paxbank status --nodes 10.0.0.1:8001
+
+  Later:
+  paxbank certs renew keys --same-key                     once a year
+  paxbank certs renew keys A=new.example --same-key       for a new host name
+  paxbank certs token keys manager                        to replace a token";
 
 const NOTES: &str = "\
 The folder contains authority.pem, which is the CA key and can issue any certificate. Keep the folder off the nodes,
@@ -71,7 +78,8 @@ struct New {
 struct Renew {
     /// Folder with the files.
     folder: PathBuf,
-    /// Names of the nodes and clients to renew [default: all].
+    /// Names of the nodes and clients to renew [default: all]. NODE=HOST,... also adds these hosts to a node's
+    /// certificate.
     names: Vec<String>,
     /// Rotate the CA. This takes three steps: each time, run this command and copy the files to their machines,
     /// including bank.pem to the tills.
@@ -96,7 +104,10 @@ pub(super) fn node(text: &str) -> Result<(NodeId, Vec<String>), String> {
     let wrong = || "a node is NAME=HOST, such as A=10.0.0.1 or A=bank-a.example,10.0.0.1".to_owned();
     let (name, hosts) = text.split_once('=').ok_or_else(wrong)?;
     let hosts: Vec<_> = hosts.split(',').map(str::trim).filter(|host| !host.is_empty()).map(str::to_owned).collect();
-    if hosts.is_empty() || hosts.iter().any(|host| host.contains(|c: char| c.is_whitespace() || c == '/')) {
+    let is_no_host = |host: &String| {
+        host.contains(|c: char| c.is_whitespace() || c == '/') || bare_host(host).trim_end_matches('.').is_empty()
+    };
+    if hosts.is_empty() || hosts.iter().any(is_no_host) {
         return Err(wrong());
     }
     if let Some(host) = hosts.iter().find(|host| host.contains('=')) {
@@ -129,11 +140,6 @@ pub(super) fn make(
 /// Creates the authority and the identities of a new bank with one node. An interrupted call can be repeated.
 pub(super) fn issue_first(folder: &Path, node: NodeId, hosts: &[String], clients: &[&str]) -> Result<(), String> {
     let mut folder = Folder::make(folder)?;
-    if !folder.is_new {
-        // The interrupted call may have written only the first of the authority's two files.
-        folder.save_trusted()?;
-    }
-
     folder.issue(Party::Node(node), hosts)?;
     for client in clients {
         folder.issue(Party::Client(client.parse().map_err(|error| format!("{error}"))?), &[])?;
@@ -146,10 +152,19 @@ pub(super) fn node_identity(folder: &Path, wanted: &WantedIdentity) -> Result<St
     Folder::open(folder)?.node_identity(wanted)
 }
 
+/// Reminds the operator that a change of the folder is lost with the next restore, unless it is copied.
+pub(super) fn remind_of_safe_copy(folder: &Path) {
+    remark(format_args!("update your safe copy of {}, because an earlier copy would undo this", folder.display()));
+}
+
 impl Certificates {
-    /// Returns true if the command writes no file. A new token exists only in the output.
+    /// Returns true if the command writes no file.
     pub(super) fn is_read_only(&self) -> bool {
-        matches!(self.what, CertsCommand::Show(_) | CertsCommand::Access(_) | CertsCommand::Token(_))
+        match &self.what {
+            CertsCommand::Show(_) | CertsCommand::Access(_) => true,
+            CertsCommand::Token(token) => token.is_read_only(),
+            CertsCommand::New(_) | CertsCommand::Renew(_) | CertsCommand::Withdraw(_) => false,
+        }
     }
 
     pub(super) fn run(self) -> Result<Report, CommandFailure> {
@@ -188,10 +203,8 @@ impl New {
             }
         }
 
-        let mut folder = Folder::make(&self.folder)?;
-        folder.check_new(parties.keys())?;
-        let made = parties.iter().map(|(party, hosts)| folder.issue(*party, hosts)).collect::<Result<Vec<_>, _>>()?;
-        folder.grant(parties.keys())?;
+        let mut folder = Folder::open_or_new(&self.folder)?;
+        let made = folder.add(&parties)?;
 
         if folder.is_new {
             remark(format_args!(
@@ -208,13 +221,30 @@ impl New {
 impl Renew {
     fn run(self) -> Result<Report, String> {
         let mut folder = Folder::open(&self.folder)?;
+
         // Read all files before anything changes.
-        let parties = folder.parties(&self.names)?;
+        let without_hosts = |text: &String| text.split('=').next().unwrap_or_default().to_owned();
+        let names: Vec<_> = self.names.iter().map(without_hosts).collect();
+        let mut parties = folder.parties(&names)?;
+        for text in self.names.iter().filter(|text| text.contains('=')) {
+            let (name, further) = node(text)?;
+            let hosts = parties.get_mut(&Party::Node(name));
+            let hosts = hosts.ok_or_else(|| format!("{name} is not a node, and only nodes have hosts"))?;
+            *hosts = with_hosts(std::mem::take(hosts), &further);
+        }
+
         let mut report = match self.same_key {
             true => self.keep_keys(&mut folder, parties)?,
             false => self.make_keys(&mut folder, &parties)?,
         };
-        report.json["not_reached"] = json!(folder.report_unreached(&self.names, self.same_key));
+
+        if names.is_empty() {
+            folder.report_skipped()?;
+        }
+        report.json["not_reached"] = json!(folder.report_unreached(&names, self.same_key));
+        if self.authority {
+            remind_of_safe_copy(&self.folder);
+        }
         Ok(report)
     }
 
@@ -265,6 +295,8 @@ impl Withdraw {
             human +=
                 &format!("\n{name} has tokens, too, which still count: delete `tokens` below [client.{name}] there.");
         }
+
+        remind_of_safe_copy(&self.folder);
         Ok(Report { human, json: json!({ "withdrawn": withdrawn, "access": access }) })
     }
 }

@@ -1,22 +1,45 @@
 //! `paxbank certs token`: creates a token, which identifies a client without a certificate.
 
 use std::fs::File;
+use std::path::{Path, PathBuf};
 
 use clap::Args;
 use serde_json::json;
 
+use super::{ACCESS, remind_of_safe_copy, write_file};
 use crate::cli::Report;
+use crate::input::access_file;
+use crate::input::toml_edit::NewValue;
+use crate::types::ClientName;
 use crate::types::text_file::SavedText;
 use crate::wire::access::identity::Fingerprint;
+use crate::wire::access::rights::PLAIN;
 
 /// Creates a token for a client without a certificate, and shows the line for the access file.
+///
+/// With a folder and a client, it replaces that client's token in the folder's access file, and writes the new token to
+/// CLIENT.token there.
 #[derive(Args)]
-pub(super) struct MakeToken {}
+pub(super) struct MakeToken {
+    /// Folder with the access file. The CA key is not needed.
+    #[arg(requires = "client")]
+    folder: Option<PathBuf>,
+    /// The client whose token is replaced, such as manager.
+    client: Option<ClientName>,
+}
 
 impl MakeToken {
-    #[expect(clippy::unused_self, reason = "as all commands")]
+    /// Returns true if the new token exists only in the output.
+    pub(super) fn is_read_only(&self) -> bool {
+        self.folder.is_none()
+    }
+
     pub(super) fn run(self) -> Result<Report, String> {
         let token = new_token()?;
+        if let Some((folder, client)) = self.folder.zip(self.client) {
+            return replace_token(&folder, client, &token);
+        }
+
         let fingerprint = Fingerprint::of(token.as_bytes());
         let human = format!(
             "{token}\n# give it only to the client, as PAXBANK_TOKEN; add to the access file, below [client.NAME]:\ntokens = \
@@ -24,6 +47,32 @@ impl MakeToken {
         );
         Ok(Report { human, json: json!({ "token": token, "fingerprint": fingerprint.to_string() }) })
     }
+}
+
+/// Makes `token` the only token of a client. Fails if that could revoke the wrong one.
+fn replace_token(folder: &Path, client: ClientName, token: &str) -> Result<Report, String> {
+    let access = folder.join(ACCESS);
+    let shown = access.display();
+    let rights = access_file::read_even_if_empty(&access).map_err(|error| error.to_string())?.rights;
+    let grants = rights.clients.get(&client).filter(|_| client.as_str() != PLAIN);
+    let grants = grants.ok_or_else(|| format!("{shown} has no client {client}. Check the name."))?;
+    if grants.tokens.len() > 1 {
+        return Err(format!(
+            "{client} has several tokens. Create a token with paxbank certs token alone, and replace the right one in \
+             {shown}."
+        ));
+    }
+
+    // The token is written before its fingerprint, which could not bring it back.
+    let file = folder.join(format!("{client}.token"));
+    write_file(&file, format!("{token}\n"), 0o600)?;
+    let fingerprint = Fingerprint::of(token.as_bytes()).to_string();
+    access_file::set_values(&access, &[NewValue::new(&["client", client.as_str()], "tokens", json!([fingerprint]))])?;
+
+    remind_of_safe_copy(folder);
+    let effect = if grants.tokens.is_empty() { "It is accepted" } else { "It replaces the old one" };
+    let human = format!("{} has the new token of {client}. {effect} once each node has {shown}.", file.display());
+    Ok(Report { human, json: json!({ "token_file": file, "fingerprint": fingerprint, "access": access }) })
 }
 
 /// Returns the token in `PAXBANK_TOKEN`, or in the file that `PAXBANK_TOKEN_FILE` names.

@@ -8,9 +8,11 @@ use serde_json::json;
 
 use super::Init;
 use super::keys::{ADMIN, CREDENTIALS};
+use super::service::Service;
 use crate::cli::certs::{ACCESS, AUTHORITY};
 use crate::cli::node::NodeFlags;
 use crate::cli::{Report, config, remark};
+use crate::platform::users::SystemUser;
 use crate::store::StoreAddress;
 use crate::types::shell::{paxbank, quoted, quoted_path};
 use crate::types::{Amount, NodeId, Unit};
@@ -18,9 +20,6 @@ use crate::types::{Amount, NodeId, Unit};
 const PEER_PORT: u16 = 7001;
 const CLIENT_PORT: u16 = 8001;
 const HTTP_PORT: u16 = 8080;
-
-/// The folder in which the systemd unit looks for the settings.
-const SYSTEMD_FOLDER: &str = "/etc/paxbank";
 
 /// A head office that is about to be set up. Its paths are absolute.
 pub(super) struct HeadOffice {
@@ -34,6 +33,8 @@ pub(super) struct HeadOffice {
 }
 
 pub(super) fn host(text: &str) -> Result<String, String> {
+    // A name from a DNS zone ends with a dot, which no client accepts in a certificate.
+    let text = text.trim_end_matches('.');
     let is_wildcard = text.parse().is_ok_and(|address: IpAddr| address.is_unspecified());
     if is_wildcard || ServerName::try_from(text).is_err() {
         return Err("expected a name or address without a port, such as hq.example or 10.0.0.1".to_owned());
@@ -131,7 +132,7 @@ impl HeadOffice {
         config::node_flags(&self.config(), &self.settings())
     }
 
-    pub(super) fn report(&self) -> Report {
+    pub(super) fn report(&self, user: Option<SystemUser>) -> Report {
         let Self { node, folder, unit, opening, .. } = self;
         let console = cfg!(feature = "http").then(|| format!("https://{}", self.address(HTTP_PORT)));
 
@@ -140,7 +141,7 @@ impl HeadOffice {
             format!("\nCredentials in {}:", folder.display()),
         ];
         lines.extend(CREDENTIALS.map(|(file, purpose)| format!("  {file:13}  {purpose}")));
-        lines.push(self.next_steps());
+        lines.push(self.next_steps(user));
         lines.extend(console.iter().map(|url| format!("The web console will be at {url}.")));
 
         let json = json!({
@@ -152,12 +153,24 @@ impl HeadOffice {
         Report { human: lines.join("\n"), json }
     }
 
-    fn next_steps(&self) -> String {
-        let Self { node, folder, .. } = self;
-        let start = match self.user.is_some() && folder == Path::new(SYSTEMD_FOLDER) {
-            true => format!("systemctl enable --now paxbank@{node}"),
-            false => paxbank("node").option("config", self.config().display()).to_string(),
+    fn next_steps(&self, user: Option<SystemUser>) -> String {
+        let Self { node, folder, store, host, .. } = self;
+        let service = Service { node: *node, folder, store, user: self.user.as_deref().zip(user) };
+        let start = service.start_commands().join("\n     ");
+
+        let mut name_note = String::new();
+        if host.parse::<IpAddr>().is_err() {
+            let config = self.config();
+            name_note = format!(
+                "   If {host} has only an IPv6 address, first replace each 0.0.0.0 with [::] in {}.\n",
+                config.display()
+            );
+        }
+        let backup_note = match self.is_ipv6() {
+            true => "   The unit paxbank-backup@ takes no IPv6 address, so give it a host name.\n",
+            false => "",
         };
+
         let nodes = quoted(self.address(CLIENT_PORT));
         let admin = quoted_path(folder.join(ADMIN));
         let folder = folder.display();
@@ -169,13 +182,13 @@ Next steps:
 1. Open the ports {PEER_PORT} and {CLIENT_PORT} to the shops, and start head office:
      {start}
      export PAXBANK_NODES={nodes} PAXBANK_IDENTITY={admin}
-2. Invite each shop, start its server with the invitation, and add it:
+{name_note}2. Invite each shop, start its server with the invitation, and add it:
      {invite} SHOP --advance AMOUNT --http-listen SHOP_SERVER:{HTTP_PORT}
      paxbank members add SHOP --from {node} --cash AMOUNT --float AMOUNT
 3. If cards should expire, run paxbank expiry before you sell or import any.
 4. Run the backup on another machine, with backup.pem:
      paxbank export --follow bank.jsonl --nodes {nodes} --identity backup.pem
-5. Copy the keys and settings in {folder} to a safe place, but not the store.
+{backup_note}5. Copy the keys and settings in {folder} to a safe place, now and after each change, but not the store.
    Then delete the CA key {AUTHORITY} here.
 "
         )

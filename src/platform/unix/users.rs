@@ -2,7 +2,7 @@
 
 use std::fs::{self, Permissions};
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::{PermissionsExt as _, lchown};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, lchown};
 use std::path::Path;
 use std::process::Command;
 
@@ -23,6 +23,17 @@ impl SystemUser {
             String::from_utf8_lossy(&output.stdout).trim().parse().map_err(unknown)
         };
         Ok(Self { uid: number("-u")?, gid: number("-g")? })
+    }
+
+    /// Returns true if the mode of a directory lets this user enter it. Ignores further groups and access lists.
+    pub(crate) fn can_enter(self, directory: &Path) -> bool {
+        let Ok(found) = directory.metadata() else { return true };
+        let bit = match (found.uid() == self.uid, found.gid() == self.gid) {
+            (true, _) => 0o100,
+            (false, true) => 0o010,
+            (false, false) => 0o001,
+        };
+        self.uid == 0 || found.mode() & bit != 0
     }
 
     /// Makes this user the owner of a file, or of a directory and its content. Follows no links within the directory.

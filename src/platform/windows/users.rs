@@ -11,6 +11,10 @@ impl SystemUser {
         Err("--user is not available on Windows. Run the command as the user of the node.".to_owned())
     }
 
+    pub(crate) fn can_enter(self, _directory: &Path) -> bool {
+        match self {}
+    }
+
     pub(crate) fn take_over(self, _path: &Path) -> io::Result<()> {
         match self {}
     }

@@ -7,6 +7,8 @@ mod files;
 mod fire;
 mod head_office;
 mod imports;
+mod later;
+mod missing;
 mod settings;
 mod setup;
 mod thief;

@@ -15,13 +15,14 @@ use crate::manual::recipes::shell;
 use crate::manual::terminal::Terminal;
 
 /// The pages whose `console` blocks need no demo, because another test runs them.
-const WITH_OWN_TEST: [&str; 6] = [
-    "docs/operations/redis.md",  // manual/processes.rs
-    "docs/operations/backup.md", // manual/trial.rs
-    "docs/operations/chain.md",  // shops/nat/guide.rs
-    "docs/reference/shops.md",   // shops/nat/recipe.rs
-    "docs/reference/http.md",    // manual/responses.py
-    "docs/start/tutorial.md",    // manual/processes.rs
+const WITH_OWN_TEST: [&str; 7] = [
+    "docs/operations/redis.md",       // manual/processes.rs
+    "docs/operations/backup.md",      // manual/trial.rs
+    "docs/operations/chain.md",       // shops/nat/guide.rs
+    "docs/operations/head-office.md", // access/stolen/later.rs
+    "docs/reference/shops.md",        // shops/nat/recipe.rs
+    "docs/reference/http.md",         // manual/responses.py
+    "docs/start/tutorial.md",         // manual/processes.rs
 ];
 
 const PAGES_AT_ONCE: usize = 3;

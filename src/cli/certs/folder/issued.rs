@@ -2,6 +2,8 @@
 //!
 //! Each line has the URI of a party, the fingerprint of its certificate, and for people the day on which that ends.
 
+use std::collections::BTreeMap;
+
 use super::Folder;
 use crate::cli::remark;
 use crate::input::storage::{read, rewrite};
@@ -9,7 +11,7 @@ use crate::types::text_file::SavedText;
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::{Identity, Party};
 
-const ISSUED: &str = "issued.txt";
+pub(super) const ISSUED: &str = "issued.txt";
 
 impl Folder {
     pub(super) fn add_issued(&self, line: &str) -> Result<(), String> {
@@ -25,6 +27,12 @@ impl Folder {
             return Err(format!("{} lists no certificate of {name}", self.path.join(ISSUED).display()));
         }
         Ok(found)
+    }
+
+    /// Returns the URI and the fingerprint of the last certificate of each name.
+    pub(super) fn last_issued(&self) -> Result<BTreeMap<String, (String, Fingerprint)>, String> {
+        let issued = self.read_issued()?.text;
+        Ok(certificates(&issued).map(|(name, uri, print)| (name.to_owned(), (uri.to_owned(), print))).collect())
     }
 
     /// Returns true if the last certificate of a party was that of a limited site. Its file may have left the folder.
@@ -62,12 +70,18 @@ impl Folder {
 
 /// Returns the URI and the fingerprint of each certificate with this name, the oldest first.
 fn certificates_of<'a>(issued: &'a str, name: &'a str) -> impl Iterator<Item = (&'a str, Fingerprint)> {
-    issued.lines().filter_map(move |line| {
+    certificates(issued)
+        .filter_map(move |(its_name, uri, fingerprint)| (its_name == name).then_some((uri, fingerprint)))
+}
+
+/// Returns the name, the URI and the fingerprint of each certificate, the oldest first.
+fn certificates(issued: &str) -> impl Iterator<Item = (&str, &str, Fingerprint)> {
+    issued.lines().filter_map(|line| {
         let mut words = line.split_whitespace();
         let uri = words.next()?;
         let fingerprint = words.next()?.parse().ok()?;
-        let (_, its_name) = uri.split_once('/')?;
-        (its_name == name).then_some((uri, fingerprint))
+        let (_, name) = uri.split_once('/')?;
+        Some((name, uri, fingerprint))
     })
 }
 

@@ -40,21 +40,23 @@ impl Folder {
         let invite = paxbank("invite").arg(self.path.display());
         for (obstacle, shops) in &unreached {
             let why = match obstacle {
-                Obstacle::NoIdentity => format!("the folder lacks NAME.pem. Run {invite} NAME, and take NAME.toml"),
+                Obstacle::NoIdentity => {
+                    format!("the folder lacks NAME.pem. Run {invite} NAME, follow its advice, and then renew NAME")
+                }
                 Obstacle::OtherKey => {
-                    format!("the shop server has an earlier key. Run {invite} NAME, and take NAME.toml")
+                    format!("the shop server has an earlier key. Run {invite} NAME, and take NAME.toml to each shop")
                 }
                 Obstacle::OwnAccessFile => {
-                    format!("the shop server has its own access file. Take {}", self.access().display())
+                    format!("the shop server has its own access file. Take {} to each shop", self.access().display())
                 }
             };
-            remark(format_args!("the renewal does not reach {}, because {why} to each shop", nodes_text(shops)));
+            remark(format_args!("the renewal does not reach {}, because {why}", nodes_text(shops)));
         }
         unreached.into_values().flatten().collect()
     }
 
     /// Returns the shops that have limits or an invitation.
-    fn shops(&self) -> BTreeSet<NodeId> {
+    pub(super) fn shops(&self) -> BTreeSet<NodeId> {
         let limited = access_file::read_even_if_empty(&self.access()).map(|file| file.restrictions.sites);
         let files = self.path.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
         let invitations = files.filter(|file| file.extension().is_some_and(|kind| kind == INVITATION));

@@ -13,7 +13,7 @@ use rustls::pki_types::ServerName;
 use serde_json::json;
 
 use self::bank::InvitingBank;
-use self::file::{have_same_key, keep_earlier};
+use self::file::{Invitation, have_same_key, keep_earlier};
 use self::limits::LimitFlags;
 use self::plan::{Planner, ShopPlan, TillToken};
 use crate::cli::commands::NodesArgs;
@@ -125,6 +125,14 @@ impl Invite {
         let text = TomlText::new(&path, &access.text.whole);
         let access_table = &text.parse().map_err(|error| error.to_string())?;
         let planner = Planner { flags: self, bank, access: &access, access_table };
+
+        // The plans depend on each shop's key and role, and on whether that key is revoked.
+        for shop in self.shop.as_ref().map_or_else(|| planner.all_shops(), |(name, _)| vec![*name]) {
+            if let Some(identity) = Invitation::read(&self.folder, shop)?.identity() {
+                certs::recover_identity(&self.folder, shop, &identity)?;
+            }
+        }
+
         let shops = match &self.shop {
             Some((name, hosts)) => return Ok(vec![planner.plan(*name, hosts)?]),
             None => planner.all_shops(),
@@ -160,6 +168,10 @@ impl Invite {
             remark(format_args!(
                 "Until {older} runs this release, shops receive only limits and permissions from the voters."
             ));
+        }
+
+        if self.new_token {
+            certs::remind_of_safe_copy(&self.folder);
         }
 
         let mut lines = vec![match read_access()? == before {

@@ -5,15 +5,15 @@ use std::collections::BTreeMap;
 use super::Office;
 use crate::common::ports::free_address;
 
-const INIT: &str = "paxbank init keys --host 127.0.0.1 --currency EUR --opening 1000.00";
+pub(super) const INIT: &str = "paxbank init keys --host 127.0.0.1 --currency EUR --opening 1000.00";
 const ADD: &str = "paxbank members add north --deadline 50s";
 
-fn empty_office() -> Office {
+pub(super) fn empty_office() -> Office {
     Office { nodes: BTreeMap::new(), directory: tempfile::tempdir().unwrap() }
 }
 
 /// Returns a script that runs with the administrator's certificate.
-fn as_admin(script: &str) -> String {
+pub(super) fn as_admin(script: &str) -> String {
     format!("unset PAXBANK_TOKEN; export PAXBANK_IDENTITY=keys/admin.pem\n{script}")
 }
 
@@ -58,6 +58,17 @@ async fn init_finishes_a_killed_run_and_never_begins_a_second_ledger() {
     office.fails(&format!("rm -r keys/store; {INIT}"), "paxbank restore").await;
     // A run that was killed at its very end has left the marker of a ledger that may be in use.
     office.ok(&format!("cp marker keys/init.unfinished; {INIT}; test ! -e keys/store")).await;
+}
+
+#[tokio::test]
+async fn init_says_what_a_name_or_an_ipv6_address_needs() {
+    let office = empty_office();
+    let steps = office.ok(&INIT.replace("127.0.0.1", "hq.example.")).await;
+    assert!(steps.contains("https://hq.example:8080") && steps.contains("0.0.0.0 with [::]"), "{steps}");
+    office.ok("openssl verify -CAfile keys/bank.pem -verify_hostname hq.example keys/hq.pem").await;
+
+    let steps = office.ok(&INIT.replace("127.0.0.1", "::1").replace("keys", "six")).await;
+    assert!(steps.contains("paxbank-backup@ takes no IPv6 address") && !steps.contains("0.0.0.0"), "{steps}");
 }
 
 #[tokio::test]

@@ -10,6 +10,7 @@ use serde_json::Value;
 use crate::cli::certs::{INVITATION, pem_blocks, read_file, rewrite_file, write_file};
 use crate::cli::config;
 use crate::cli::remark;
+use crate::input::toml_edit::text_in;
 use crate::input::toml_file::TomlText;
 use crate::store::durable::move_aside;
 use crate::types::NodeId;
@@ -67,6 +68,13 @@ impl Invitation {
         let text = format!("{HEADER}\n{lines}");
         config::node_flags(&self.path, &text).map_err(|why| format!("the shop would not start: {why}"))?;
         Ok(text)
+    }
+
+    /// Returns the text of the shop's identity file, which the invitation contains.
+    pub(super) fn identity(&self) -> Option<String> {
+        let file = TomlText::new(&self.path, &self.earlier.text);
+        let table = file.parse().ok()?;
+        text_in(&table, &[], "identity").map(str::to_owned)
     }
 
     /// Returns true if the invitation has the key of this identity.
