@@ -13,6 +13,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 pub(crate) use absences::{Absences, BacklogsKnown, FloatsHeard, ReadPeerFloats, ReadSiteNews, SiteClosed, SiteEvent};
+use backups::BackupDeadlines;
 use replays::Replays;
 pub(crate) use replays::{REPORT_PROTOCOL, ReplaysKnown, WhenReplaysKnown};
 pub(crate) use room::Room;
@@ -36,6 +37,7 @@ use crate::wire::access::Access;
 use crate::wire::client::{PeerStatuses, State, Status};
 
 mod absences;
+mod backups;
 mod events;
 mod replays;
 mod room;
@@ -160,6 +162,7 @@ pub struct Board {
     dials: BTreeSet<NodeId>,
     stores: Stores,
     absences: Option<Absences>,
+    backup_deadlines: BackupDeadlines,
     time: TimeKeeper,
     /// The sites whose entries wait for their limits (T7).
     waiting_sites: BTreeSet<NodeId>,
@@ -245,6 +248,7 @@ impl Board {
             dials,
             stores: Stores::default(),
             absences: None,
+            backup_deadlines: BackupDeadlines::default(),
             time: TimeKeeper::default(),
             waiting_sites: BTreeSet::new(),
             halted: None,

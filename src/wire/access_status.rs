@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::site_report::SiteNews;
 use crate::ledger::{Guesses, SiteAllowance};
-use crate::types::{NodeId, text};
+use crate::types::{Height, NodeId, text};
 
 /// Certificates, TLS and access file of a node.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -60,12 +60,27 @@ pub struct AccessStatus {
     /// The patterns of the accounts that can pay at tills, for clients that may read all accounts.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) cards: BTreeSet<String>,
+    /// At a voter: the progress of the clients whose names start with `backup`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) backups: Vec<BackupProgress>,
     /// Advice about what has to be fixed.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "text::deserialize_option")]
     pub trouble: Option<String>,
     /// The kinds of that advice, for the node's own metrics. They are not sent.
     #[serde(skip)]
     pub(crate) warnings: BTreeSet<NodeWarning>,
+}
+
+/// The progress of a backup, as one voter has seen it.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct BackupProgress {
+    #[serde(deserialize_with = "text::deserialize")]
+    pub(crate) client: String,
+    /// The last block that the client had when it asked this node for all later ones, or 0 if it has not asked.
+    pub(crate) height: Height,
+    /// The last block that the client should have by now. `None` while the node has only just started.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) due: Option<Height>,
 }
 
 /// A condition that does not keep a node from working yet, but needs an operator.

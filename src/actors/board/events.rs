@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use actix::{Context, Handler};
+use tokio::time::Instant;
 
 use super::{Board, Halted};
 use crate::actors::message::{Applied, Happened, HelloHeard, LinkChanged, NodeEvent};
@@ -29,6 +30,7 @@ impl Board {
         let height = block.height();
         self.status.height = height;
         self.status.tip = block.hash();
+        self.backup_deadlines.record(height, Instant::now());
         let is_far_behind = self.voters_height.0.saturating_sub(height.0) > FAR_BEHIND;
         self.fetching = is_far_behind.then(|| BlockProgress::after(self.fetching, height, self.voters_height));
         if let (Some(totals), Some(change)) = (&mut self.money, block.change()) {
@@ -57,6 +59,7 @@ impl Board {
             Happened::Admitted if status.state == State::Baby => status.state = State::Zombie,
             Happened::Ready if status.state != State::Stopped => {
                 status.state = State::Ready;
+                self.backup_deadlines.start(status.height, Instant::now());
                 narrate(|| format!("  {} is ready at height {}.", status.node, status.height));
             }
             Happened::Admitted | Happened::Ready | Happened::Voters(_) => {}

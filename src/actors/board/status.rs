@@ -105,6 +105,7 @@ impl Board {
         }
         let is_added_or_named_voter = !self.is_founder || self.voters.contains(&self.status.node);
         status.peers_at = if is_added_or_named_voter { self.peers_at.clone() } else { None };
+        status.backups = self.backups();
         status.waiting.clone_from(&self.waiting_sites);
         status.replaying = self.replaying_shops();
         status.guesses.clone_from(&self.time.saved.guesses);

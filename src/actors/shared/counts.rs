@@ -10,7 +10,7 @@ use tokio::time::Instant;
 
 use crate::ledger::refusal::Refusal;
 use crate::ledger::{Answer, Answers, Cause, Wait};
-use crate::types::{Height, NodeId};
+use crate::types::NodeId;
 
 /// The outcomes of payments, in the order of the numbers in [`Counts::payments`].
 pub const ENDS: [&str; 7] =
@@ -41,8 +41,6 @@ pub struct Counts {
     paid_twice: AtomicU64,
     /// The settled payments, by the site that approved them.
     settled: Mutex<BTreeMap<NodeId, u64>>,
-    /// The last block that each follower of the chain has, by its name in the access file.
-    followers: Mutex<BTreeMap<String, Height>>,
 }
 
 /// A histogram of durations.
@@ -153,17 +151,6 @@ impl Counts {
     #[cfg(feature = "http")]
     pub(crate) fn settled(&self, site: NodeId) -> u64 {
         self.settled.lock().unwrap_or_else(PoisonError::into_inner).get(&site).copied().unwrap_or_default()
-    }
-
-    /// Records that a client has asked for all blocks after `height`.
-    pub(crate) fn record_follower(&self, client: String, height: Height) {
-        self.followers.lock().unwrap_or_else(PoisonError::into_inner).insert(client, height);
-    }
-
-    /// Returns the height after which a client has last asked this node for all blocks, or 0.
-    #[cfg(feature = "http")]
-    pub(crate) fn follower_height(&self, client: &str) -> Height {
-        self.followers.lock().unwrap_or_else(PoisonError::into_inner).get(client).copied().unwrap_or_default()
     }
 
     /// Returns the number of settled payments whose reference another site had used for the same account (S11).

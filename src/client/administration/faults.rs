@@ -38,6 +38,7 @@ pub(crate) enum Fault {
     StoreUnusable,
     StoreFillsUp,
     ReplicaMissing,
+    BackupStale,
     RefilledWithoutSite,
     OpenAccess,
     MayBeginAnew,

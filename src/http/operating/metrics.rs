@@ -26,6 +26,7 @@ use crate::http::requests::answer::{Problem, Problems};
 use crate::ledger::{DebtsPage, LimitUse, SiteAllowance};
 use crate::node::monitor::{Hindrance, Monitor, NO_INDEX};
 use crate::store::room::free_bytes;
+use crate::types::{ClientName, Height};
 use crate::wire::access::Access;
 use crate::wire::client::{State, Status};
 use crate::wire::wall_clock_ms;
@@ -107,11 +108,13 @@ impl Metrics {
         Ok(numbers)
     }
 
-    /// Returns the clients that the access file allows to read the chain.
-    fn chain_readers(&self) -> Vec<String> {
-        let Some(credentials) = self.access.as_ref().map(Access::now) else { return Vec::new() };
+    /// Returns the clients that the access file allows to read the chain, each with the last block that it has.
+    fn chain_readers(&self) -> Vec<(ClientName, Height)> {
+        let Some(access) = &self.access else { return Vec::new() };
+        let credentials = access.now();
         let clients = credentials.rights().into_iter().flat_map(|rights| &rights.clients);
-        clients.filter(|(_, grants)| grants.may_read_all()).map(|(name, _)| name.to_string()).collect()
+        let readers = clients.filter(|(_, grants)| grants.may_read_all());
+        readers.map(|(name, _)| (*name, access.followers().height(*name))).collect()
     }
 }
 
@@ -123,7 +126,7 @@ struct Numbers {
     unsettled: Option<u128>,
     floats: Vec<DebtsPage>,
     places: Option<(usize, usize)>,
-    chain_readers: Vec<String>,
+    chain_readers: Vec<(ClientName, Height)>,
     /// Free bytes, by directory.
     disks: Vec<(String, u64)>,
     memory: Option<u64>,
@@ -131,7 +134,7 @@ struct Numbers {
 }
 
 impl Numbers {
-    async fn read(monitor: &Monitor, disks: &[PathBuf], chain_readers: Vec<String>) -> Self {
+    async fn read(monitor: &Monitor, disks: &[PathBuf], chain_readers: Vec<(ClientName, Height)>) -> Self {
         let free = |disk: &PathBuf| Some((disk.display().to_string(), free_bytes(disk)?));
         let (status, unsettled, floats) = join3(
             timeout(STORE_TIMEOUT, monitor.whole_status()),
@@ -283,8 +286,7 @@ impl Numbers {
     fn followers(&self, encoder: &mut DescriptorEncoder<'_>) -> fmt::Result {
         let help = "The last block that a client had when it asked this node for all later ones";
         let mut heights = encoder.encode_descriptor("follower_height", help, None, MetricType::Gauge)?;
-        for client in &self.chain_readers {
-            let height = self.monitor.counts().follower_height(client);
+        for (client, height) in &self.chain_readers {
             heights.encode_family(&[("client", client.as_str())])?.encode_gauge(&to_f64(height.0))?;
         }
         Ok(())

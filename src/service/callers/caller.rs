@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::units::uses_unit_of;
 use crate::ledger::{Details, Found, LEVEL_FIRST, LEVEL_NEWEST, LEVEL_WITH_METADATA, ReceiptAccount, Verdict};
 use crate::service::{bad_call, failure};
-use crate::types::{AccountId, ClientName, NodeId};
+use crate::types::{AccountId, ClientName, Height, NodeId};
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::rights::{Denial, Grants, PLAIN};
 use crate::wire::access::tls::Shown;
@@ -292,6 +292,15 @@ impl Caller {
         match identify(&credentials, authentication).map(|(_, name)| name) {
             Ok(name) => Reads::Some(credentials, name, access.facts().clone()),
             Err(_) => Reads::Nothing,
+        }
+    }
+
+    /// Records that the client has asked for all blocks after `height`, if the access file names it.
+    pub(in crate::service) fn record_follower(&self, height: Height) {
+        if let Self::Known(access, authentication) = self
+            && let Ok((_, client)) = identify(&access.now(), authentication)
+        {
+            access.followers().record(client, height);
         }
     }
 

@@ -270,13 +270,11 @@ impl ClientConnection {
         }
     }
 
-    /// Adds the progress of a *follower*, a client that copies the chain, to the metrics. It asks for the next blocks
-    /// when it has stored the earlier ones.
+    /// Records the progress of a *follower*, a client that copies the chain. It asks for the next blocks when it has
+    /// stored the earlier ones.
     fn count_follower(&self, ask: &CallBody) {
-        if let CallBody::Chain { from, to: Height(u64::MAX) } = ask
-            && let (Some(counts), Some(client)) = (&self.counts, self.caller.name())
-        {
-            counts.record_follower(client, Height(from.0.saturating_sub(1)));
+        if let CallBody::Chain { from, to: Height(u64::MAX) } = ask {
+            self.caller.record_follower(Height(from.0.saturating_sub(1)));
         }
     }
 

@@ -4,10 +4,10 @@
 //! that the other side of a connection has presented. It is *let in* if a trusted authority has signed it, and it is
 //! not *withdrawn*.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 #[cfg(feature = "http")]
@@ -26,7 +26,7 @@ use super::party::Party;
 use super::restrictions::Restrictions;
 use super::rights::{PLAIN, Rights};
 use super::tls::{self, Shown};
-use crate::types::NodeId;
+use crate::types::{ClientName, Height, NodeId};
 use crate::wire::access_status::NodeWarning;
 use crate::wire::client::AccessStatus;
 use crate::wire::socket::Socket;
@@ -211,6 +211,7 @@ pub struct Access {
     credentials: watch::Receiver<Arc<Credentials>>,
     facts: BankFacts,
     secured_peers: SecuredPeers,
+    followers: Followers,
     /// At a shop: the certificates that its voters reject. Its own file may be older (T5).
     withdrawn_by_voters: watch::Sender<BTreeSet<Fingerprint>>,
 }
@@ -229,6 +230,21 @@ impl SecuredPeers {
     }
 }
 
+/// The progress of the clients that copy the chain, since this process has started.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Followers(Arc<Mutex<BTreeMap<ClientName, Height>>>);
+
+impl Followers {
+    pub(crate) fn record(&self, client: ClientName, height: Height) {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).insert(client, height);
+    }
+
+    /// Returns the height after which a client has last asked this node for all blocks, or 0.
+    pub(crate) fn height(&self, client: ClientName) -> Height {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner).get(&client).copied().unwrap_or_default()
+    }
+}
+
 impl std::fmt::Debug for Access {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(f, "{:?}", self.now().identity)
@@ -242,6 +258,7 @@ impl Access {
             credentials,
             facts: BankFacts::default(),
             secured_peers: SecuredPeers::default(),
+            followers: Followers::default(),
             withdrawn_by_voters: Default::default(),
         }
     }
@@ -278,6 +295,10 @@ impl Access {
 
     pub(crate) fn secured_peers(&self) -> &SecuredPeers {
         &self.secured_peers
+    }
+
+    pub(crate) fn followers(&self) -> &Followers {
+        &self.followers
     }
 
     /// The TLS settings of the HTTP server. Clients need no certificate, and the node presents its current one.

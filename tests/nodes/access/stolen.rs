@@ -1,6 +1,7 @@
 //! A shop that `paxbank invite` has made, its till, and the thief of both, with TLS on loopback (T1 to T6).
 
 mod authority;
+mod backups;
 mod boxes;
 mod due_work;
 mod files;

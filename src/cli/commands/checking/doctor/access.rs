@@ -1,12 +1,14 @@
 //! The checks of `paxbank doctor` for access: who can connect to the nodes, and whether their access files agree.
 //!
 //! It also checks the *limited* sites: shops that may settle only a certain amount a day, which is their *allowance*.
+//! And it checks that the clients whose names start with `backup` keep copying the history.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::CheckResults;
 use crate::client::{Fault, Status, StatusReport};
-use crate::types::{NodeId, nodes_text};
+use crate::types::{Height, NodeId, nodes_text};
+use crate::wire::access_status::BackupProgress;
 
 const OPEN_ACCESS_ADVICE: &str =
     "Restrict its ports to nodes and clients, or start it with --identity and --access (see paxbank certs).";
@@ -82,6 +84,48 @@ fn check_parts(statuses: &[&Status], findings: &mut CheckResults) {
         let advice =
             "List the cards in `parts` in the site's section of the access file, or narrow the till's `debit`.";
         findings.warning(Fault::ShopSettings, *site, message, advice);
+    }
+}
+
+/// Warns about each backup that has stopped or never started.
+pub(super) fn check_backups(report: &StatusReport, findings: &mut CheckResults) {
+    const ADVICE: &str = "Start paxbank export --follow, or read its log, because its certificate may have expired. If \
+                          the client only exports periodically, give it a name that does not start with backup.";
+
+    let voters: BTreeSet<NodeId> = report.nodes.keys().copied().filter(|node| !report.is_shop(*node)).collect();
+    let statuses = || report.believed().filter(|status| voters.contains(&status.node));
+    let newest = statuses().map(|status| status.height).max().unwrap_or_default();
+    let mut by_client: BTreeMap<&str, BTreeMap<NodeId, &BackupProgress>> = BTreeMap::new();
+    for status in statuses() {
+        for progress in status.access.iter().flat_map(|access| &access.backups) {
+            by_client.entry(&progress.client).or_default().insert(status.node, progress);
+        }
+    }
+
+    for (client, by_voter) in by_client {
+        let subject = format!("client {client}");
+        let copied = by_voter.values().map(|progress| progress.height).max().unwrap_or_default();
+        let due = by_voter.values().filter_map(|progress| progress.due).max().unwrap_or(newest);
+        // A backup reads from one voter, so only all of them together can tell that it has stopped.
+        let can_tell = |voter: &NodeId| by_voter.get(voter).is_some_and(|progress| progress.due.is_some());
+        let unsure: Vec<_> = voters.iter().filter(|voter| !can_tell(voter)).collect();
+
+        if copied >= due {
+            findings.ok(&subject, format!("has copied {copied} of {} blocks", newest.max(copied)));
+        } else if !unsure.is_empty() {
+            let message = format!(
+                "its progress is unknown, because {} cannot report it. A voter does so from a minute after its start, \
+                 unless it has an older version",
+                nodes_text(unsure)
+            );
+            findings.ok(&subject, message);
+        } else if copied == Height(0) {
+            let message = "the backup is not running, and has copied nothing since the voters started";
+            findings.warning(Fault::BackupStale, &subject, message, ADVICE);
+        } else {
+            let message = format!("the backup has stopped or is far behind, with {copied} of {newest} blocks");
+            findings.warning(Fault::BackupStale, &subject, message, ADVICE);
+        }
     }
 }
 

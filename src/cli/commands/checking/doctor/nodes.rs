@@ -90,6 +90,7 @@ fn check_bank(report: &StatusReport, findings: &mut CheckResults) {
     check_level(&statuses, findings);
     check_clocks(report, findings);
     access::check_all(&statuses, findings);
+    access::check_backups(report, findings);
 
     if report.voters().is_some() {
         check_founders(&statuses, findings);
