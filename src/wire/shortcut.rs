@@ -1,8 +1,9 @@
 //! A way around the socket for a client in the process of its node, such as the HTTP server.
 //!
 //! The client connects and greets as any other. Then each order crosses to the node's thread as a value, together with
-//! the channel for its reply, and so do the searches that precede a charge or a void. Everything else stays on the
-//! socket, so the connection has the same rights, the same audit lines and the same end.
+//! the channel for its reply, and so do the questions that precede an order: the search for a hold or a sale, and the
+//! check of a key. Everything else stays on the socket, so the connection has the same rights, the same audit lines and
+//! the same end.
 
 use std::cell::Cell;
 use std::io;
@@ -76,7 +77,7 @@ impl CallBody {
     /// Returns true for the questions that take the shortcut. Their calls and replies are small, and read the same as
     /// values and as bytes.
     pub(crate) fn takes_shortcut(&self) -> bool {
-        matches!(self, Self::TraceHold { .. } | Self::ReferPage { .. })
+        matches!(self, Self::TraceHold { .. } | Self::ReferPage { .. } | Self::Used { .. })
     }
 
     /// Returns true for the further questions that take the shortcut for a till, because the node needs its budget.

@@ -98,6 +98,14 @@ impl Service {
     /// Returns what the index knows of the first key in these details.
     async fn past_of(&self, index: &Statements, account: AccountId, details: &Details) -> Result<Past, Failure> {
         let durable = if account.is_remote_part() { Some(self.height_for_part(account).await?) } else { None };
+
+        // The fast path: nearly all keys are new.
+        if let Ok(index) = index
+            && let Some(past) = index.filter.past_if_new(account, details, durable.unwrap_or_default())
+        {
+            return Ok(past);
+        }
+
         let query = PastQuery { id: 0.into(), from: account, to: account, details: details.clone() };
         Ok(self.ask_past(index, vec![query], durable).await?.pop().unwrap_or_default())
     }
@@ -107,6 +115,8 @@ impl Answerer {
     /// Finds the entry for which an account has used a key, in the log of this node or in its chain.
     pub(in crate::service) async fn used(&self, account: AccountId, key: Details) -> Result<ReplyBody, Failure> {
         let past = self.service.past_of(&self.statements, account, &key).await?;
+
+        // The Ledger has the entries that the index lacks, and notices if some blocks are in neither of them.
         match self.service.ports.find_use.send(FindUse { account, key, past }).await.map_err(|_| stopped())? {
             Ok(used) => Ok(ReplyBody::Used(used.map(|used| (used.id, used.amount)))),
             Err(_) => Err(failure(FailureCode::NotReady, "The index is behind the chain. Try again.")),

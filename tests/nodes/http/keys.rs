@@ -180,8 +180,8 @@ async fn k4_a_key_is_used_once_with_a_reference_beside_it_or_without() {
         ("/v1/batches", json!({ "transfers": [payment] })),
     ];
     let orders = [(None, Some("R")), (Some("S"), None), (Some("T"), Some("U"))];
-    // After a restart, only the index has the keys.
-    for is_restarted in [false, true] {
+    // After a restart, only the index has the keys. After the second one, that index is built again.
+    for restarts in 0..3 {
         let http = Http::of(&bank, "B").await;
         for (path, body) in &requests {
             for (number, (first, second)) in orders.into_iter().enumerate() {
@@ -193,14 +193,17 @@ async fn k4_a_key_is_used_once_with_a_reference_beside_it_or_without() {
                 };
                 twice(&http, path, &key, &with(first)).await;
                 let (status, answer) = post(&http, path, &key, &with(second)).await;
-                assert!(status == 409 && answer.to_string().contains("conflict"), "{key} {is_restarted}: {answer}");
+                assert!(status == 409 && answer.to_string().contains("conflict"), "{key} {restarts}: {answer}");
             }
         }
         assert_eq!([card(&http, "total").await, card(&http, "held").await], [94, 3]);
-        if !is_restarted {
+        if restarts < 2 {
             bank.settled().await;
             for node in ["A", "C"] {
                 bank.kill(node).await;
+                if restarts == 1 {
+                    std::fs::remove_file(bank.store_directory(node).join(format!("{node}.redb.index"))).unwrap();
+                }
                 bank.run(node).await;
                 bank.all_ready().await;
             }

@@ -121,7 +121,11 @@ fn the_filter_calls_no_used_reference_new_at_any_site() {
         let mut payment = Described { request, until: Deadline::NEVER, details, past: Past::default() };
         let mut asked = vec![&mut payment];
         filter.remove_new(&mut asked, Height(needed));
-        asked.is_empty().then_some(payment.past.reached.0)
+        let height = asked.is_empty().then_some(payment.past.reached);
+
+        let of_key = filter.past_if_new(from, &payment.details, Height(needed));
+        assert_eq!(of_key.map(|past| past.reached), height, "the check of a key agrees with that of an order");
+        height.map(|height| height.0)
     };
     assert_eq!(height_if_new(chain.accounts[0], "new", 0), None, "the index is not open");
     filter.publish(Some(&start(&chain, &path).0));
