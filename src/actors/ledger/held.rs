@@ -13,7 +13,7 @@ use crate::actors::message::{BankView, Durable, Examined};
 use crate::actors::shared::outbox::Outbox;
 use crate::ledger::HomeAction;
 use crate::ledger::effect::{Effect, Urgency, WaitsFor};
-use crate::types::CollectionNumber;
+use crate::types::{CollectionNumber, Seq};
 
 /// An action that waits in the outbox until earlier writes are durable.
 pub(super) enum HeldAction {
@@ -22,10 +22,12 @@ pub(super) enum HeldAction {
     Examined(Examined),
     /// Tells the Proposer that this home's own entries in the block of this collection are durable.
     EntriesDurable(CollectionNumber),
-    /// Marks the end of a write of decisions, for the pacing in `Turns`.
+    /// Marks the end of a write of decisions, for the pacing in `Turns` and for searches of the log.
     DecisionsWritten {
         decisions: usize,
         decided_at: Instant,
+        /// The first entry among these decisions, unless all are refusals.
+        first_entry: Option<Seq>,
     },
     /// Marks the end of a write that has taken over a part of a checkpoint.
     CheckpointPartWritten,
@@ -54,12 +56,19 @@ pub(super) struct HeldCounts {
     pub(super) reader_replies: usize,
     /// Times of the decisions that are not written yet, the oldest first.
     unwritten: VecDeque<Instant>,
+    /// The first entry of each write of the log that is not durable yet, the oldest first.
+    unwritten_entries: VecDeque<Seq>,
 }
 
 impl HeldCounts {
     /// Returns the age of the oldest decision that is not written yet.
     pub(super) fn unwritten_for(&self) -> Option<Duration> {
         self.unwritten.front().map(Instant::elapsed)
+    }
+
+    /// Returns true if this entry of the node's own log is on its disk.
+    pub(super) fn is_written(&self, seq: Seq) -> bool {
+        self.unwritten_entries.front().is_none_or(|first| seq < *first)
     }
 
     fn add(&mut self, action: &HeldAction) {
@@ -69,7 +78,10 @@ impl HeldCounts {
             HeldAction::Examined(_) | HeldAction::View(..) => self.views += 1,
             HeldAction::CheckpointPartWritten => self.checkpoint_parts += 1,
             HeldAction::ReaderReply { size, .. } => self.reader_replies += size,
-            HeldAction::DecisionsWritten { decided_at, .. } => self.unwritten.push_back(*decided_at),
+            HeldAction::DecisionsWritten { decided_at, first_entry, .. } => {
+                self.unwritten.push_back(*decided_at);
+                self.unwritten_entries.extend(*first_entry);
+            }
             HeldAction::Home(_) | HeldAction::EntriesDurable(_) | HeldAction::Narrate(_) => {}
         }
     }
@@ -81,8 +93,11 @@ impl HeldCounts {
             HeldAction::Examined(_) | HeldAction::View(..) => self.views -= 1,
             HeldAction::CheckpointPartWritten => self.checkpoint_parts -= 1,
             HeldAction::ReaderReply { size, .. } => self.reader_replies -= size,
-            HeldAction::DecisionsWritten { .. } => {
+            HeldAction::DecisionsWritten { first_entry, .. } => {
                 self.unwritten.pop_front();
+                if first_entry.is_some() {
+                    self.unwritten_entries.pop_front();
+                }
             }
             HeldAction::Home(_) | HeldAction::EntriesDurable(_) | HeldAction::Narrate(_) => {}
         }

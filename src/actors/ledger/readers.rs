@@ -19,7 +19,7 @@ use crate::actors::message::{
 use crate::actors::shared::task::next_turn;
 use crate::ledger::effect::WaitsFor;
 use crate::ledger::home::Tracing;
-use crate::ledger::{Action, Entry, Found, Home, Ticket};
+use crate::ledger::{Action, Approval, Entry, Found, Home, Ticket};
 use crate::types::{Amount, Seq, sum};
 use crate::wire::client::{AccountsPage, Condition, ListedAccount};
 
@@ -263,8 +263,11 @@ impl Handler<ReadHoldTrace> for LedgerActor {
     fn handle(&mut self, ReadHoldTrace { id, reply_to }: ReadHoldTrace, _: &mut Context<Self>) {
         let entries = self.core.trace_hold(id);
 
-        // A settled hold is durable at a majority (R3). If it lacks its details, the caller will read its block here.
-        let writes = if entries.iter().all(Found::is_settled_with_details) { WaitsFor::Nothing } else { WaitsFor::All };
+        // A settled hold is durable at a majority, and an unsettled one once its own write is done (R3). If a hold lacks
+        // its details, the caller will read its block from this node's store.
+        let is_durable = |approval: Approval| approval.height.is_some() || self.outbox.held().is_written(approval.seq);
+        let is_complete = entries.iter().all(|found| found.approval_with_details().is_some_and(is_durable));
+        let writes = if is_complete { WaitsFor::Nothing } else { WaitsFor::All };
         self.reply_after(writes, reply_to, (self.core.bank().height(), entries), 1);
     }
 }
@@ -275,8 +278,9 @@ impl Handler<SearchLog> for LedgerActor {
     fn handle(&mut self, SearchLog { query, reply_to }: SearchLog, _: &mut Context<Self>) {
         let excerpt = self.core.search_log(&query);
 
-        // Most searches find nothing, and then reveal only the height.
-        let is_durable = excerpt.entries.is_empty() && self.outbox.held().blocks == 0;
+        // The answer reveals only its entries and the height, so it need not wait for the writes of other callers.
+        let held = self.outbox.held();
+        let is_durable = held.blocks == 0 && excerpt.entries.iter().all(|entry| held.is_written(entry.seq));
         let size = 1 + excerpt.entries.len() / ENTRIES;
         self.reply_after(if is_durable { WaitsFor::Nothing } else { WaitsFor::All }, reply_to, excerpt, size);
     }

@@ -239,9 +239,12 @@ impl Found {
         !self.parts.is_empty() && self.parts.iter().all(|part| part.from != self.from)
     }
 
-    /// Returns true for a settled approval whose block need not be read.
-    pub(crate) fn is_settled_with_details(&self) -> bool {
-        matches!(self.verdict, Verdict::Approved(Approval { height: Some(_), .. })) && self.details.is_some()
+    /// Returns the approval of an entry that has its details, so that no block has to be read for them.
+    pub(crate) fn approval_with_details(&self) -> Option<Approval> {
+        match self.verdict {
+            Verdict::Approved(approval) if self.details.is_some() => Some(approval),
+            _ => None,
+        }
     }
 
     /// Returns true if the id is refused, and its home does not know any request with it. It was cancelled before, or

@@ -68,7 +68,8 @@ impl Service {
                 let traces: Vec<_> = visible(traces);
 
                 // The fast path of a charge, which needs nothing from the store.
-                if traces.iter().all(Found::is_settled_with_details) && !(traces.is_empty() && in_chain) {
+                let is_complete = traces.iter().all(|found| found.approval_with_details().is_some());
+                if is_complete && !(traces.is_empty() && in_chain) {
                     return Ok(ReplyBody::Traces { height, traces });
                 }
                 traces

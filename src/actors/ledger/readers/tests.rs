@@ -55,6 +55,28 @@ async fn r3_a_search_of_the_log_waits_for_a_write_only_if_it_finds_something() {
 }
 
 #[actix_rt::test]
+async fn r3_a_search_of_the_log_does_not_wait_for_later_writes_than_those_of_its_entries() {
+    let recorder = Recorder::new(tokio::time::pause);
+    let ledger = ledger(&recorder);
+    ledger.send(submit(&recorder, &[(1, "B", 60)])).await.unwrap();
+    recorder.expect([log(1, vec![transfer(1, "A", "B", 60)])]).await;
+    ledger.send(submit(&recorder, &[(2, "C", 5)])).await.unwrap();
+    recorder.expect([log(2, vec![transfer(2, "A", "C", 5)])]).await;
+    recorder.confirm_write();
+    recorder.expect([Answers::from([(10, approved(1))]).into()]).await;
+
+    let [mut of_written, mut of_unwritten, mut of_both] = ["B", "C", "A"].map(|name| {
+        let (reply_to, excerpt) = oneshot::channel();
+        ledger.do_send(SearchLog { query: LogQuery::any_of([LogKey::Account(name.parse().unwrap())]), reply_to });
+        excerpt
+    });
+    recorder.expect_nothing().await;
+    assert_eq!(of_written.try_recv().unwrap().entries.len(), 1);
+    assert_eq!(of_unwritten.try_recv(), Err(TryRecvError::Empty));
+    assert_eq!(of_both.try_recv(), Err(TryRecvError::Empty));
+}
+
+#[actix_rt::test]
 async fn pages_of_a_log_that_wait_for_a_write_count_as_several_readers() {
     let recorder = Recorder::new(tokio::time::pause);
     let ledger = ledger(&recorder);

@@ -98,7 +98,9 @@ fn q4_an_open_hold_is_described_without_its_block_as_it_was_in_the_log() {
 
         sites.settle(&["A"]);
         let home = sites.running("A");
-        assert!(home.trace_hold(1.into()).iter().all(Found::is_settled_with_details));
+        let is_settled_with_details =
+            |found: &Found| found.approval_with_details().is_some_and(|approval| approval.height.is_some());
+        assert!(home.trace_hold(1.into()).iter().all(is_settled_with_details));
         assert_eq!(story(home), unsettled);
 
         // The list stays until the last of its parts has ended.
