@@ -107,6 +107,8 @@ pub struct Reconcile {
     waited: bool,
     height: Height,
     tip: Hash,
+    /// Like `height`, but includes the blocks that came without a fetch and are not durable yet.
+    learned: Height,
     peers: BTreeMap<NodeId, PeerProgress>,
     /// The greatest height that a peer has reported. If it is above this node's height, the node fetches blocks.
     wanted: Height,
@@ -159,6 +161,7 @@ impl Reconcile {
             waited: false,
             height,
             tip,
+            learned: height,
             peers: peers.into_iter().map(|peer| (peer, PeerProgress::default())).collect(),
             wanted: height,
             fetch: None,
@@ -403,10 +406,16 @@ impl Reconcile {
         effects
     }
 
+    /// Notes that the node has the blocks up to `height` in memory, so that they are not fetched.
+    pub(crate) fn on_learned(&mut self, height: Height) {
+        self.learned = self.learned.max(height);
+    }
+
     /// Handles a new durable block, which can come from any source.
     pub fn on_applied(&mut self, height: Height, tip: Hash) -> Effects {
         self.height = height;
         self.tip = tip;
+        self.learned = self.learned.max(height);
         self.wanted = self.wanted.max(height);
         self.progress = true;
 
@@ -542,7 +551,10 @@ impl Reconcile {
 
         match longest {
             Some((target, from)) if target > self.height => {
-                self.fetch = Some(Fetch { from, target, awaited: false, parts: 0, delivered: Vec::new() });
+                // Blocks that only wait for their write count as a delivered frame. A peer's HELLO often follows right
+                // behind a large block, which would otherwise cross a slow connection twice.
+                let delivered = Vec::from_iter((self.learned > self.height).then_some(self.learned));
+                self.fetch = Some(Fetch { from, target, awaited: false, parts: 0, delivered });
                 let retry = act(ReconcileAction::Start(ReconcileTimer::Retry));
                 self.fetch_more().into_iter().chain([retry]).collect()
             }

@@ -1,9 +1,9 @@
 use super::*;
 use crate::ledger::Block;
-use crate::ledger::effect::{HaltReason, Record};
+use crate::ledger::effect::{HaltReason, Record, Urgency};
 use crate::node::testing::{Recorder, Role, Sent, TestNode, chain, genesis, node, to};
 use crate::paxos::roles::HelloHeard;
-use crate::paxos::roles::RoleMessage::{Admitted, Applied, CompareTip, Fetched, Gap, Halt, Ready};
+use crate::paxos::roles::RoleMessage::{Admitted, Applied, Apply, CompareTip, Fetched, Gap, Halt, Ready};
 use crate::paxos::{ReconcileAck, ReconcileRequest};
 use crate::store::StoreError;
 use crate::types::{Hash, Incarnation};
@@ -299,4 +299,28 @@ async fn blocks_read_ahead_are_dropped_when_the_peers_link_breaks() {
     reconcile.tell(LinkChanged { peer: node("B"), up: false, votes: false });
     reconcile.receive("B", blocks(2, 2));
     recorder.expect([Sent::ReadBlocks(blocks(2, 2), FRAME)]).await;
+}
+
+#[actix_rt::test]
+async fn r2_a_block_that_only_waits_for_its_write_is_not_fetched_but_a_lost_one_is() {
+    let recorder = Recorder::new(tokio::time::pause);
+    let (ready, chain) = (zombie(&recorder).await, chain(2));
+    ready.receive("B", ack(0, genesis().id()));
+    recorder.expect([CompareTip(node("B"), Height(0), genesis().id()).into(), Ready.into()]).await;
+
+    // The first block has come with its ACCEPT, and the second one is lost.
+    ready.tell(Apply(chain[0].clone(), Urgency::Later));
+    ready.tell(Gap(Height(1)));
+    recorder.expect([asked("B"), asked("C")]).await;
+    ready.receive("B", ack(1, chain[0].hash()));
+    recorder.expect([CompareTip(node("B"), Height(1), chain[0].hash()).into()]).await;
+
+    ready.tell(Gap(Height(2)));
+    recorder.advance(RETRY + SLACK).await;
+    recorder.expect([asked("B"), asked("C")]).await;
+    ready.receive("B", ack(2, chain[1].hash()));
+    let request = to("B", Message::BlocksRequest(blocks(2, 2)));
+    recorder.expect([CompareTip(node("B"), Height(2), chain[1].hash()).into(), request]).await;
+    ready.receive("B", BlocksResponse { blocks: sent(&chain[1..]) });
+    recorder.expect([Fetched(chain[1..].to_vec()).into()]).await;
 }

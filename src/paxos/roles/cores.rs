@@ -184,6 +184,10 @@ impl Reconcile {
                 self.on_bytes(from);
                 Vec::new()
             }
+            ToReconcile::Learned(height) => {
+                self.on_learned(height);
+                Vec::new()
+            }
             ToReconcile::Applied(block) => {
                 let mut effects = self.on_applied(block.height(), block.hash());
                 let admits_this_store =

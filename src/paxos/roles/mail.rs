@@ -125,6 +125,7 @@ pub enum ToReconcile {
     BlocksResponse(NodeId, BlocksResponse),
     Arriving(NodeId),
     SiteAdded(NodeId),
+    Learned(Height),
     Applied(Arc<Block>),
     Distance(Distance),
 }

@@ -8,6 +8,7 @@ use super::{
     Distance, Examine, LinkChanged, RoleMessage, ToAcceptor, ToLearner, ToLedger, ToLiaison, ToLink, ToProposer,
     ToReconcile, ToRoot,
 };
+use crate::ledger::effect::Urgency;
 use crate::paxos::Message;
 use crate::paxos::liaison::{Pull, ShopMessage};
 use crate::types::{Ballot, Height, NodeId};
@@ -34,7 +35,15 @@ pub fn route(me: NodeId, message: RoleMessage, mut post: impl FnMut(Mail)) {
         M::CollectionDone(outcome) => post(Ledger(ToLedger::CollectionDone(outcome))),
 
         // From the Learner.
-        M::Apply(block, urgency) => post(Ledger(ToLedger::Apply(block, urgency))),
+        M::Apply(block, urgency) => {
+            let height = block.height();
+            post(Ledger(ToLedger::Apply(block, urgency)));
+
+            // An urgent block was fetched, so the Reconcile actor knows of it.
+            if urgency != Urgency::Now {
+                post(Reconcile(ToReconcile::Learned(height)));
+            }
+        }
 
         // From the Ledger.
         M::Examined(answer) => post(Acceptor(ToAcceptor::Examined(answer))),
