@@ -9,7 +9,6 @@ use tokio::time::Instant;
 
 use super::LedgerActor;
 use super::lag::Lag;
-use crate::client::millis;
 use crate::paxos::roles::{Distance, LinkChanged};
 use crate::types::{Height, NodeId};
 use crate::wire::reach::{Reach, ReachSignal, Readiness};
@@ -63,7 +62,6 @@ impl LedgerActor {
         distances.learn(distance);
 
         self.reach.round_trip = distances.all_answer_within();
-        self.core.set_round_trip(millis(self.reach.round_trip));
         self.update_reach(ctx);
     }
 

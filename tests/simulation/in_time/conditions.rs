@@ -14,7 +14,7 @@ use crate::network::{Direction, Set};
 use crate::sites::node;
 
 /// The time after which a real node closes a silent connection.
-const SILENCE: Duration = Duration::from_secs(6);
+pub const SILENCE: Duration = Duration::from_secs(6);
 
 const GOOD: Line = Line { delay: Duration::from_millis(20), lost_percent: 0, bytes_per_second: 1_000_000 };
 

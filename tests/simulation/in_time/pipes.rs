@@ -17,7 +17,8 @@ use crate::lines::PACKET_BYTES;
 use crate::network::{CarryBytes, Direction, SimNetwork};
 use crate::world::World;
 
-/// The size of each half of the TLS handshake. A simulated client connects at once, so TCP's handshake is left out.
+/// One round trip for TCP, and one for TLS.
+const HANDSHAKE_ROUND_TRIPS: usize = 2;
 const HANDSHAKE_PACKET_BYTES: usize = 500;
 
 /// Returns a machine at `site`. The port of a node is its position.
@@ -42,7 +43,7 @@ pub fn machine(world: &World, site: NodeId) -> SimulatedMachine {
 
 async fn relay(network: Addr<SimNetwork>, there: Direction, near_end: DuplexStream, far_end: DuplexStream) {
     let back = (there.1, there.0);
-    for way in [there, back] {
+    for way in [there, back].repeat(HANDSHAKE_ROUND_TRIPS) {
         sleep_until(send_packet(&network, way, HANDSHAKE_PACKET_BYTES).await).await;
     }
 

@@ -21,8 +21,6 @@ pub(super) struct Links {
     responses: BTreeMap<NodeId, ArrivalNumber>,
     /// True while the node lacks more blocks than it can fetch within a till's budget.
     pub(super) is_far_behind: bool,
-    /// The time within which the peers respond. It is 0 for near peers.
-    pub(super) round_trip_ms: u64,
 }
 
 impl Links {

@@ -166,6 +166,31 @@ fn s8_a_transfer_within_the_account_asks_for_nothing_ahead() {
 }
 
 #[test]
+fn s8_a_refund_asks_only_for_funds_that_it_lacks() {
+    let [shop, customer] = ["shop@A", "bob@A"].map(account);
+    let amount = Amount::new(10);
+    let asks = |takings, is_refund: bool| {
+        let mut home = home_with(&[("bob@A", 0), ("shop@A", takings), ("shop..A@B", 100_000)]);
+        drop(home.raise_level(LEVEL_WITH_UNIT));
+        let sale = Paid { by: customer, amount, refunded: Amount::ZERO, by_this: false };
+        let debit = Described {
+            request: Request { id: 2.into(), from: shop, to: customer, amount, wait: Wait::Local },
+            until: Deadline::NEVER,
+            details: Details { refund_of: is_refund.then(|| 1.into()), ..Details::default() },
+            past: Past { paid: is_refund.then_some(sale), ..Past::default() },
+        };
+
+        let effects = home.submit_described([(ticket(0), &debit)]);
+        assert_eq!(home.log().len(), usize::from(takings >= 10), "{effects:?}");
+        asks_for_funds(&effects)
+    };
+
+    // With 200, the other site has a surplus. With 20, this one has little left.
+    assert_eq!([200, 20, 4].map(|takings| asks(takings, true)), [false, false, true]);
+    assert_eq!([200, 20, 4].map(|takings| asks(takings, false)), [true, true, true]);
+}
+
+#[test]
 fn s8_the_first_payment_at_a_site_asks_for_nothing_ahead() {
     let mut home = home();
     drop(pay(&mut home, 1, "B..B@A", 20));

@@ -149,7 +149,7 @@ impl Home {
         }
 
         let Some(pending) = self.pending.get(number) else { return };
-        let (stage, _) = pending.stages.at(self.clock.now(), self.links.round_trip_ms);
+        let (stage, _) = pending.stages.at(self.clock.now());
         let waited = Waited {
             number: Some(number),
             not_heard,
@@ -202,9 +202,6 @@ impl Home {
         attempt: Attempt,
         wants_reserve: bool,
     ) {
-        // A refund for another shop takes no reserve from that shop, which needs its takings for its own refunds (C6).
-        let wants_reserve = wants_reserve && !order.refunds_for_other_shop();
-
         let first = &order.legs[0].payment.request;
         step.repeated_ms = self.repetitions.repeated_ms(first.from, first.id);
 
@@ -212,7 +209,7 @@ impl Home {
             Attempt::Passes(accounts) => {
                 let leg @ Leg { payment: Described { request, details, .. }, .. } = &order.legs[0];
                 let seq = self.approve(step, request, Some(details).filter(|one| !one.is_empty()), accounts);
-                if wants_reserve {
+                if wants_reserve && may_ask_ahead(leg) {
                     self.request_reserve(step, request, accounts);
                 }
                 for waiter in waiters {
@@ -291,8 +288,7 @@ impl Home {
 
         let mut firsts = Vec::with_capacity(plan.legs.len());
         for (leg, planned) in order.legs.iter().zip(&plan.legs) {
-            // An account that is emptied asks for no more money (S8).
-            let wants_reserve = wants_reserve && leg.price != Price::All;
+            let wants_reserve = wants_reserve && may_ask_ahead(leg);
 
             firsts.push(self.local.last_seq().next());
             for PlannedEntry { request, action, details } in &planned.entries {
@@ -367,4 +363,12 @@ impl Home {
             }
         }
     }
+}
+
+/// Returns true if the payers of a leg may request a reserve after they have paid (S8).
+///
+/// An account that is emptied needs no more money. A refund does not show where its account will pay next, and would
+/// draw half of the central takings to the shop that makes it.
+fn may_ask_ahead(leg: &Leg) -> bool {
+    leg.price != Price::All && leg.payment.details.refund_of.is_none()
 }

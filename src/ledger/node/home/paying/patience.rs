@@ -6,8 +6,11 @@
 //! |---|---|---|
 //! | patience | 1.5 s, or 5 s | Another site may change the result. |
 //! | budget | 2.6 s after the request's arrival | The whole price cannot be paid here, not even with an advance. |
-//! | extension | eight round trips, and at most 7.6 s | The chain also shows the missing money at a connected site. |
+//! | extension | 7.6 s after the request's arrival | The chain also shows the missing money at a connected site. |
 //! | over | | None |
+//!
+//! The extension does not depend on the measured round trip, because a large block can fill a fast connection at any
+//! moment. An order stops waiting in any stage when its site turns out to be offline or far behind.
 
 use super::AdmittedOrder;
 use crate::ledger::{Deadline, Leg};
@@ -25,13 +28,6 @@ pub(crate) const BUDGET_MS: u64 = 2_600;
 /// The longest wait of a till. A refund that has searched for its whole budget still has its patience.
 pub(crate) const WAIT_MS_MAX: u64 = BUDGET_MS + LONG_PATIENCE_MS;
 
-/// A first visit takes four round trips, and two more if it arrives during another settlement. The rest allows for a
-/// lost packet, and for the error of the estimate.
-const EXTENSION_ROUND_TRIPS: u64 = 8;
-
-/// The part of an extension that does not depend on the connection.
-const EXTENSION_BASE_MS: u64 = 500;
-
 /// The time before its deadline that an order keeps for its decision and its answer.
 const ANSWER_MS: u64 = 1_000;
 
@@ -48,10 +44,9 @@ pub(in crate::ledger::node::home) enum Stage {
 /// The ends of an order's stages.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) struct Stages {
-    began: Deadline,
     pub(super) patience_ends: Deadline,
     budget_ends: Deadline,
-    extension_ends_by: Deadline,
+    extension_ends: Deadline,
 }
 
 impl Stages {
@@ -71,25 +66,23 @@ impl Stages {
         let latest = after(now, waiting_ms_max(left_ms));
         let patience_ends = after(now, patience_ms).min(latest);
         Self {
-            began: now,
             patience_ends,
             budget_ends: after(arrived, BUDGET_MS).clamp(patience_ends, latest),
-            extension_ends_by: after(arrived, WAIT_MS_MAX).clamp(patience_ends, latest),
+            extension_ends: after(arrived, WAIT_MS_MAX).clamp(patience_ends, latest),
         }
     }
 
     /// Returns the stages of an order that has only its patience.
     pub(super) fn ending_at(end: Deadline) -> Self {
-        Self { began: end, patience_ends: end, budget_ends: end, extension_ends_by: end }
+        Self { patience_ends: end, budget_ends: end, extension_ends: end }
     }
 
-    /// Returns the stage at this time, and its end. The round trip may be measured only while the order waits.
-    pub(super) fn at(&self, now: Deadline, round_trip_ms: u64) -> (Stage, Deadline) {
-        let extension_ms = EXTENSION_BASE_MS + EXTENSION_ROUND_TRIPS * round_trip_ms;
+    /// Returns the stage at this time, and its end.
+    pub(super) fn at(&self, now: Deadline) -> (Stage, Deadline) {
         let ends = [
             (Stage::Patience, self.patience_ends),
             (Stage::Budget, self.budget_ends),
-            (Stage::Extension, after(self.began, extension_ms).min(self.extension_ends_by)),
+            (Stage::Extension, self.extension_ends),
         ];
         ends.into_iter().find(|(_, end)| now < *end).unwrap_or((Stage::Over, Deadline::NEVER))
     }
@@ -121,31 +114,30 @@ mod tests {
     use crate::ledger::node::home::tests::request;
 
     /// Returns the ends of the stages of a till's sale that has arrived at the time 0.
-    fn ends(waits_from: u64, deadline: u64, round_trip_ms: u64) -> Vec<u64> {
+    fn ends(waits_from: u64, deadline: u64) -> Vec<u64> {
         let plain = Leg::plain(request(1, "B", 150), Deadline(deadline));
         let legs = [Leg { manner: Manner::default().alone(), arrived: Some(Deadline(0)), ..plain }];
         let stages = Stages::new(&AdmittedOrder::new(&legs), Deadline(waits_from), Deadline(deadline));
 
-        let next = |now: &u64| Some(stages.at(Deadline(*now), round_trip_ms).1.0).filter(|end| *end < u64::MAX);
+        let next = |now: &u64| Some(stages.at(Deadline(*now)).1.0).filter(|end| *end < u64::MAX);
         std::iter::successors(Some(waits_from), next).skip(1).collect()
     }
 
     #[test]
-    fn only_a_slow_connection_extends_the_budget() {
-        assert_eq!(ends(0, 10_000, 40), [1_500, 2_600]);
-        assert_eq!(ends(0, 10_000, 600), [1_500, 2_600, 5_300]);
-        assert_eq!(ends(0, 60_000, 4_000), [1_500, 2_600, 7_600]);
+    fn the_extension_lasts_until_the_longest_wait_of_a_till() {
+        assert_eq!(ends(0, 10_000), [1_500, 2_600, 7_600]);
+        assert_eq!(ends(0, 60_000), [1_500, 2_600, 7_600]);
     }
 
     #[test]
     fn earlier_waits_use_up_the_budget_but_not_the_patience() {
-        assert_eq!(ends(500, 10_000, 40), [2_000, 2_600]);
-        assert_eq!(ends(2_600, 10_000, 40), [4_100]);
+        assert_eq!(ends(500, 10_000), [2_000, 2_600, 7_600]);
+        assert_eq!(ends(2_600, 10_000), [4_100, 7_600]);
     }
 
     #[test]
     fn all_stages_end_before_the_deadline() {
-        assert_eq!(ends(0, 6_000, 1_600), [1_500, 2_600, 5_000]);
-        assert_eq!(ends(0, 1_000, 1_600), [500]);
+        assert_eq!(ends(0, 6_000), [1_500, 2_600, 5_000]);
+        assert_eq!(ends(0, 1_000), [500]);
     }
 }

@@ -214,12 +214,12 @@ impl PendingOrders {
     }
 
     /// Moves the next order whose stage has ended to its next stage, and returns it.
-    pub(super) fn start_next_stage(&mut self, now: Deadline, round_trip_ms: u64) -> Option<ArrivalNumber> {
+    pub(super) fn start_next_stage(&mut self, now: Deadline) -> Option<ArrivalNumber> {
         self.by_stage_end.first().filter(|(end, _)| *end <= now)?;
         let (_, number) = self.by_stage_end.pop_first()?;
 
         let pending = self.orders.get_mut(&number)?;
-        let (_, end) = pending.stages.at(now, round_trip_ms);
+        let (_, end) = pending.stages.at(now);
         pending.stage_ends = end;
         self.by_stage_end.extend((end < Deadline::NEVER).then_some((end, number)));
         Some(number)

@@ -144,7 +144,7 @@ impl Home {
 
             // Refuse late orders first, so that the attempts below cannot approve them (R10).
             self.refuse_late(&mut step);
-            while let Some(number) = self.pending.start_next_stage(self.clock.now(), self.links.round_trip_ms) {
+            while let Some(number) = self.pending.start_next_stage(self.clock.now()) {
                 if self.is_ready() {
                     self.attempt_again(&mut step, number, None);
                 }
@@ -176,11 +176,6 @@ impl Home {
         let mut step = Step::default();
         self.decide_pending(&mut step, None);
         self.finish(step)
-    }
-
-    /// Records the time within which the peers respond.
-    pub(crate) fn set_round_trip(&mut self, round_trip_ms: u64) {
-        self.links.round_trip_ms = round_trip_ms;
     }
 
     /// Returns false while this site is offline or far behind.

@@ -381,7 +381,8 @@ fn l14_the_first_payment_at_a_site_opens_the_remote_part() {
 fn a2_a_site_that_decides_alone_pays_the_whole_price_or_refuses_for_good() {
     let mut till = Till::new();
     let has_40 = |(answer, _): Told| matches!(answer, Answer::Refused(Reason::InsufficientFunds { spendable, .. }) if spendable.units() == 40);
-    assert!(has_40(till.pay_impatiently(&alone(1, "alice@A", 60))));
+    assert_eq!(till.pay_impatiently(&alone(1, "alice@A", 60)), WAITS, "B is connected, and has the rest");
+    assert!(has_40(told(&till.wait(5_000))));
     till.settle(&[("alice..A@B", "alice@A", 50)]);
     assert!(has_40(till.pay(&alone(1, "alice@A", 60))), "the money came too late");
     assert!(is_approved(&till.pay(&alone(2, "alice@A", 60))));

@@ -125,7 +125,7 @@ mod tests {
         assert_eq!(pending.start_next_hedge(Deadline(20)), Some(1));
         pending.assert_invariants();
 
-        assert_eq!(pending.start_next_stage(Deadline(20), 0), Some(1));
+        assert_eq!(pending.start_next_stage(Deadline(20)), Some(1));
         pending.assert_invariants();
 
         assert!(pending.pop_overdue(Deadline(25)).is_some());
