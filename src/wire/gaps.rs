@@ -37,6 +37,9 @@ pub struct Gaps {
     /// The connected sites that did not respond in time to a till's read. Only a client finds these.
     #[serde(skip)]
     pub(crate) slow: BTreeSet<NodeId>,
+    /// The connected sites that a till's read has not asked, because its site is offline or its time was over.
+    #[serde(skip)]
+    pub(crate) unasked: BTreeSet<NodeId>,
     /// The node reaches no majority, so no block settles its own entries either.
     pub is_cut_off: bool,
     /// The node knows that it lacks blocks, or has not caught up since its start.
@@ -53,7 +56,7 @@ impl Gaps {
         let is_cut_off = !unlinked.is_empty() && !status.are_a_majority(peers_up.iter().chain([node]));
         let is_behind = *behind > 0 || *state != State::Ready;
         let not_heard = unlinked.iter().chain(&waiting).chain(&replaying).copied().collect();
-        let gaps = Self { not_heard, waiting, replaying, slow: BTreeSet::new(), is_cut_off, is_behind };
+        let gaps = Self { not_heard, waiting, replaying, is_cut_off, is_behind, ..Self::default() };
         (gaps != Self::default()).then_some(gaps)
     }
 
@@ -83,12 +86,17 @@ impl Gaps {
     /// Returns a sentence for people about the answer of this node.
     pub fn text(&self, node: NodeId) -> String {
         let mut clauses = Vec::new();
-        let unlinked = &(&(&self.not_heard - &self.waiting) - &self.replaying) - &self.slow;
+        let explained = [&self.waiting, &self.replaying, &self.slow, &self.unasked];
+        let unlinked = explained.into_iter().fold(self.not_heard.clone(), |rest, sites| &rest - sites);
         if !unlinked.is_empty() || self.is_behind || self.not_heard.is_empty() {
             clauses.push(self.text_about_links(node, &unlinked));
         }
         if !self.slow.is_empty() {
             clauses.push(format!("{}, so the newest entries made there may be missing", unresponsive_text(&self.slow)));
+        }
+        if !self.unasked.is_empty() {
+            let sites = nodes_text(&self.unasked);
+            clauses.push(format!("node {node} has not asked {sites}, so the newest entries made there may be missing"));
         }
         if !self.waiting.is_empty() {
             clauses.push(format!("{}, and are not settled", waiting_text(&self.waiting)));

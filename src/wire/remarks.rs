@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 
-use super::client::{Condition, Failure, State, Status};
+use super::client::{Condition, Failure, FailureCode, State, Status};
 use crate::types::text;
 use crate::types::{AccountId, Height, NodeId, TransferId, nodes_text};
 
@@ -178,6 +178,11 @@ impl Failure {
     /// Returns true for [`MAY_BE_LOST`]. Released programs build and match a failure, so it has no other field for that.
     pub(crate) fn says_may_be_lost(&self) -> bool {
         self.message == MAY_BE_LOST
+    }
+
+    /// Returns true if a node cannot answer yet because its index is being opened or built, or is behind its chain.
+    pub(crate) fn says_index_is_behind(&self) -> bool {
+        self.code == FailureCode::NotReady && self.message.to_ascii_lowercase().starts_with("the index is ")
     }
 
     /// Returns true for a whole [`id_ahead_message`], whatever its wording. A text that only quotes one does not count.

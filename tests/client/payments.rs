@@ -5,11 +5,11 @@
 
 use std::time::Duration;
 
-use paxos_banking::client::{Client, ClientError, Outcome, Payment};
+use paxos_banking::client::{Client, ClientError, Order, OrderError, OrderResult, Outcome, Payment};
 use paxos_banking::ledger::{Answer, Approval, Cause, Reason, Trace, Verdict, Wait};
-use paxos_banking::types::{Amount, Height, Seq};
+use paxos_banking::types::{AccountId, Amount, Height, Seq};
 use paxos_banking::wire::client::{
-    CLIENT_PROTOCOL_NEWEST, Call, CallBody, FailureCode, Outcome as WireOutcome, ReplyBody, Transfer, Welcome,
+    CLIENT_PROTOCOL_NEWEST, Call, CallBody, Failure, FailureCode, Outcome as WireOutcome, ReplyBody, Transfer, Welcome,
 };
 use serde_json::json;
 use tokio::time::Instant;
@@ -209,8 +209,50 @@ async fn a_site_that_does_not_respond_is_named_and_nothing_is_said_to_be_cancell
     let (status, value) = json_of(&ask).await;
     assert_eq!((status, &value["outcome"], &value["reason"]["not_heard"]), (4, &json!("unknown"), &json!(["C"])));
     let (status, text) = text_of(&ask).await;
-    assert!(status == 4 && text.contains("unknown: C did not respond in time"), "{text}");
+    assert!(status == 4 && text.contains("unknown: There is no answer from C"), "{text}");
     // Other sites can also spend the money of an account with a long name (N1).
     let (status, value) = json_of(&["cancel", ID, "a-name-of-thirty-bytes-or-more@A", "--nodes", &home.address]).await;
     assert_eq!((status, &value["reason"]["not_heard"]), (4, &json!(["C"])), "{value}");
+}
+
+#[tokio::test]
+async fn an_approval_whose_amount_a_cancellation_does_not_find_has_an_unknown_result() {
+    let mut bank = Bank::new().await;
+    let home = home(&mut bank, cancelling(|| WireOutcome::new(0, approved("A", 3, None))));
+    for name in ["B", "C"] {
+        bank.close(name);
+    }
+
+    let id = ID.parse().unwrap();
+    let receipt = client([&home.address]).cancel_at(id, "A".parse().unwrap(), LONG).await.unwrap();
+    assert!(matches!(receipt.outcome, Outcome::Approved(_)) && receipt.amount.is_none(), "{receipt:?}");
+    assert!(matches!(receipt.result(), OrderResult::Unknown(unknown) if unknown.id == id), "{receipt:?}");
+}
+
+/// Sends a batch whose key was used for other payments. Its home finds that use only after it has failed so often.
+async fn send_with_used_key(mut failures: usize, deadline: Duration) -> Result<ClientError, OrderError> {
+    let mut bank = Bank::new().await;
+    let home = home(&mut bank, move |call| match call.ask {
+        CallBody::Used { .. } if failures > 0 => {
+            failures -= 1;
+            let message = "The index is being built, and is at height 3 of 9000.".to_owned();
+            vec![Act::Send(ReplyBody::Failed(Failure { code: FailureCode::NotReady, message }))]
+        }
+        CallBody::Used { .. } => vec![Act::Send(ReplyBody::Used(Some((ID.parse().unwrap(), Amount::new(1)))))],
+        _ => panic!("{call:?} was sent"),
+    });
+
+    let client = client([&home.address]);
+    let payment = Order::pay("A".parse::<AccountId>().unwrap(), "B".parse().unwrap(), Amount::new(20));
+    let mut results = client.send(&Order::batch([payment]).reference("K").within(deadline)).await?;
+    Ok(results.remove(0).unwrap_err())
+}
+
+#[tokio::test]
+async fn k4_a_key_does_not_count_as_unused_while_the_index_is_behind() {
+    let found_later = send_with_used_key(2, LONG).await;
+    assert!(matches!(found_later, Ok(ClientError::Conflict(_))), "{found_later:?}");
+
+    let never_found = send_with_used_key(usize::MAX, Duration::from_secs(4)).await;
+    assert!(matches!(never_found, Err(OrderError::Client(ClientError::NotReady(_)))), "{never_found:?}");
 }

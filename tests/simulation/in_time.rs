@@ -22,9 +22,11 @@ use futures_util::stream::{self, StreamExt as _};
 use serde_json::json;
 use tokio::time::sleep;
 
+use crate::network::Set;
 use crate::seeds::Seeds;
+use crate::sites::node;
 use crate::world::simulate;
-use conditions::Condition;
+use conditions::{Condition, SILENCE};
 use counter::{Counter, Reply, SiteKind, Visit};
 use routes::{EXEMPT, Needs, SAMPLES};
 
@@ -38,6 +40,8 @@ fn time_limit(condition: Condition, visit: &Visit) -> Duration {
         (Condition::Dead, _) | (Condition::FarBehind, Needs::Funds) => AT_ONCE,
         (_, Needs::Decision) => LONGEST,
         (Condition::Busy | Condition::FarBehind, _) => USUAL,
+        // Until the site notices the outage, it cannot tell it from a delay.
+        (Condition::Silent | Condition::OtherSilent, Needs::Funds) => SILENCE + AT_ONCE,
         (_, Needs::AllFunds | Needs::OtherSale) | (Condition::Slow | Condition::Narrow, Needs::Funds) => LONGEST,
         _ => USUAL,
     }
@@ -146,6 +150,46 @@ async fn run(seed: u64) {
 fn a10_a_till_gets_its_answer_in_time() {
     let seeds = Seeds::choose(140).divided_by(10);
     crate::campaign("its_answer_in_time", seeds, |seed| simulate(run(seed)), drop);
+}
+
+#[test]
+fn a10_a_sudden_delay_on_a_good_connection_declines_no_visitor() {
+    for kind in [SiteKind::Shop, SiteKind::Voter] {
+        simulate(async {
+            let counter = Counter::start(kind, 0).await;
+            let checked = async {
+                let visitor = counter.sell_card(counter.other).await;
+                counter.settle().await;
+
+                Condition::Silent.begin(&counter).await;
+                let recover = async {
+                    sleep(USUAL + Duration::from_millis(300)).await;
+                    counter.world().set(Set::Clogged([].into())).await;
+                };
+                // The price is above the limit of an advance.
+                join(counter.sell(counter.site, &visitor, 35), recover).await;
+            };
+            pipes::machine(counter.world(), counter.site).run(Box::pin(checked)).await;
+        });
+    }
+}
+
+#[test]
+fn a_shop_does_not_blame_a_voter_that_it_has_not_asked() {
+    simulate(async {
+        let mut counter = Counter::start(SiteKind::Shop, 0).await;
+        for voter in ["B", "C"] {
+            counter.bank.0.kill(node(voter)).await;
+        }
+        sleep(2 * SILENCE).await;
+
+        let read = counter.send(counter.site, "/v1/accounts/A", None);
+        let reply = pipes::machine(counter.world(), counter.site).run(Box::pin(read)).await;
+        let gaps = &reply.body["incomplete"];
+        let message = gaps["message"].as_str().unwrap();
+        assert!(message.contains("has not asked A,") && !message.contains("respond"), "{reply}");
+        assert!(gaps["not_heard"].as_array().unwrap().contains(&json!("A")), "{reply}");
+    });
 }
 
 #[test]

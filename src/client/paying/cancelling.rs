@@ -37,7 +37,8 @@ impl Client {
     /// unknown, and [`Receipt::not_heard`] lists the site. [`Client::cancel_at`] needs only one site, and so does a
     /// client that the access file binds to a site, because no other site takes its payments.
     ///
-    /// An approval lacks [`Receipt::amount`] if the search for its entries fails afterwards.
+    /// If the search for the entries of an approval fails, [`Receipt::outcome`] is still approved, but the receipt lacks
+    /// [`Receipt::amount`], and [`Receipt::result`] is unknown. Repeat the call to get the amount.
     ///
     /// Other accounts may have used the same id, and [`Client::find`] finds their payments. For a payment with several
     /// payers, see [`Client::cancel_list`].
@@ -70,7 +71,8 @@ impl Client {
         let receipt = self.cancel_each(id, payers, deadline).await?;
         match (&receipt.outcome, receipt.payer) {
             (Outcome::Approved(_), Some(part)) if receipt.amount.is_none() => {
-                Ok(self.find_approval(id, Payer::Part(part)).await.unwrap_or(receipt))
+                let described = self.find_approval(id, Payer::Part(part)).await;
+                Ok(described.unwrap_or(Receipt { lacks_amount: true, ..receipt }))
             }
             // Below format level 5, this payer may be in a list that the others have paid alone.
             (Outcome::Refused(_), Some(part)) if payers.len() == 1 && self.leaves_payers_out(part).await => {

@@ -7,9 +7,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
 
-use crate::client::{Client, ClientError, Details, OneLeg, OrderError};
+use crate::client::{Client, ClientError, Details, NodeError, OneLeg, OrderError, moment_after};
 use crate::ledger::details::canonical;
 pub(crate) use crate::ledger::details::keys::reference_for;
 use crate::ledger::details::keys::{OrderKind, short_hash};
@@ -23,9 +23,12 @@ pub(crate) const RECORDING_LEGS: usize = 16;
 /// Time limit for a site that was silent at the last request.
 const SILENT_WITHIN: Duration = Duration::from_millis(250);
 
+/// Pause before a site is asked again whose index is behind.
+const INDEX_RETRY_DELAY: Duration = Duration::from_millis(200);
+
 impl Client {
     /// Has the first legs of a batch record its keys, in turn. Returns false if one of their payers has used one of the
-    /// keys for other legs.
+    /// keys for other legs. If a site cannot tell yet, all legs get a fault, so that none is sent.
     pub(in crate::client) async fn claim_batch_keys(
         &self,
         keys: &[String],
@@ -41,11 +44,20 @@ impl Client {
             parts.extend(leg.possible_parts());
         }
         let keys: Vec<_> = keys.into_iter().map(|key| Details { order_key: Some(key), ..Details::default() }).collect();
-        self.find_uses(&parts, &keys, within).await.iter().all(|legs| legs.units() == hash)
+
+        match self.find_uses(&parts, &keys, within).await {
+            Ok(hashes) => hashes.iter().all(|legs| legs.units() == hash),
+            Err(error) => {
+                for leg in legs {
+                    leg.record_fault(Err(error.clone().into()));
+                }
+                true
+            }
+        }
     }
 
     /// Gives a single payment or hold its key. Returns false if one of its payers has used the key for another request,
-    /// be it as the reference of that request, or beside it.
+    /// be it as the reference of that request, or beside it. If a site cannot tell yet, the leg gets a fault.
     #[cfg(feature = "http")]
     pub(super) async fn claim_key(&self, key: &str, leg: &mut OneLeg, within: Duration) -> bool {
         if !leg.can_record_key() {
@@ -66,25 +78,66 @@ impl Client {
             self.find_uses(&parts, &beside, within),
             self.find_uses(&parts, &instead, within),
         );
-        let (hashes, amounts) = Box::pin(uses).await;
-        if hashes.is_empty() { amounts.is_empty() } else { hashes.iter().all(|legs| legs.units() == hash) }
+        match Box::pin(uses).await {
+            (Ok(hashes), _) if !hashes.is_empty() => hashes.iter().all(|legs| legs.units() == hash),
+            (Ok(_), Ok(amounts)) => amounts.is_empty(),
+            (Err(error), _) | (_, Err(error)) => {
+                leg.record_fault(Err(error.into()));
+                true
+            }
+        }
     }
 
     /// Returns the amounts of the entries for which these parts have used these keys. Passes over silent sites, so that a
     /// till works offline (K4).
-    async fn find_uses(&self, parts: &BTreeSet<AccountId>, keys: &[Details], within: Duration) -> Vec<Amount> {
+    ///
+    /// # Errors
+    /// [`ClientError::NotReady`] if the index of a site has not caught up in time.
+    async fn find_uses(
+        &self,
+        parts: &BTreeSet<AccountId>,
+        keys: &[Details],
+        within: Duration,
+    ) -> Result<Vec<Amount>, ClientError> {
         let mut questions = Vec::new();
         for &account in parts {
             let ask =
                 |key: &Details| self.ask_briefly(account.home(), CallBody::Used { account, key: key.clone() }, within);
             questions.extend(keys.iter().map(ask));
         }
-        join_all(questions).await.into_iter().filter_map(use_in).map(|(_, amount)| amount).collect()
+
+        let mut amounts = Vec::new();
+        for reply in join_all(questions).await {
+            amounts.extend(use_in(reply?).map(|(_, amount)| amount));
+        }
+        Ok(amounts)
     }
 
-    async fn ask_briefly(&self, site: NodeId, question: CallBody, within: Duration) -> Option<ReplyBody> {
+    /// Asks a site that may be silent, and returns `None` if it is.
+    ///
+    /// A site whose index is behind is asked again. It may have the key, and would pay the order a moment later.
+    async fn ask_briefly(
+        &self,
+        site: NodeId,
+        question: CallBody,
+        within: Duration,
+    ) -> Result<Option<ReplyBody>, ClientError> {
         let patience = if self.directory.was_silent(site) { SILENT_WITHIN } else { self.patience(within) };
-        self.try_once(site, Instant::now() + patience, question).await.ok()
+        let until = moment_after(Instant::now(), within / 2);
+
+        loop {
+            let error = match self.try_once(site, Instant::now() + patience, question.clone()).await {
+                Ok(reply) => return Ok(Some(reply)),
+                Err((error, _)) => error.node_error(),
+            };
+            let Some(error) = error.filter(|error| is_index_behind(error)) else { return Ok(None) };
+
+            let resume = Instant::now() + INDEX_RETRY_DELAY;
+            if resume >= until {
+                return Err(ClientError::NotReady(error));
+            }
+            sleep_until(resume).await;
+        }
     }
 
     /// Returns the id and the amount of the entry for which an account has used the key in `key`, as far as the site of
@@ -119,6 +172,10 @@ impl Client {
             Err(_) => Ok(None),
         }
     }
+}
+
+fn is_index_behind(error: &NodeError) -> bool {
+    matches!(error, NodeError::Failed { failure, .. } if failure.says_index_is_behind())
 }
 
 fn use_in(reply: Option<ReplyBody>) -> Option<(TransferId, Amount)> {

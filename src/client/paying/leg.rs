@@ -11,7 +11,7 @@ use crate::client::{ClientError, Lookup};
 use crate::ledger::exclusions::LegOptions;
 use crate::ledger::extras::TOGETHER_MAX;
 use crate::ledger::{Details, DetailsError, Manner, Metadata, MetadataError, Price, ReferenceKind, SiteError};
-use crate::types::{AccountId, AccountList, Amount, ListError, NodeId, TransferId, unresponsive_text};
+use crate::types::{AccountId, AccountList, Amount, ListError, NodeId, TransferId, nodes_text};
 
 /// The operation of a leg.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -180,7 +180,7 @@ impl OrderError {
 }
 
 fn not_heard_text(sites: &BTreeSet<NodeId>) -> String {
-    if sites.is_empty() { String::new() } else { format!(" {}.", unresponsive_text(sites)) }
+    if sites.is_empty() { String::new() } else { format!(" There is no answer from {}.", nodes_text(sites)) }
 }
 
 fn ids_text(ids: &[TransferId]) -> String {

@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::cancelling::LOOKUP_WITHIN;
 use super::checked_leg::CheckedLeg;
 use super::schedules::Sweep;
 use crate::client::Refusal;
-use crate::client::error::{Outcome, Unknown};
+use crate::client::error::{Outcome, Unknown, Why};
 use crate::client::short::Till;
 use crate::ledger::{
     AccountState, Cause, HoldState, LeftBehind, Obstacle, PayerBalance, PaymentPart, Reason, ReceiptAccount, Split,
@@ -31,6 +32,9 @@ pub enum OrderResult {
     /// The order was refused, and nothing was paid.
     Refused(Refusal),
     /// The order may have been executed. Send it again with the same reference or id to find out.
+    ///
+    /// A [cancellation](crate::client::Client::cancel) also has this result if it has found an approval, but not its
+    /// amount. Repeat the cancellation then.
     Unknown(Unknown),
 }
 
@@ -139,6 +143,8 @@ pub struct Receipt {
     pub(crate) is_payment: bool,
     /// True if the payment was made before, and `refunded` may be too small.
     pub(crate) lacks_refunds: bool,
+    /// True if a cancellation has found an approval, and the search for its amount has failed.
+    pub(crate) lacks_amount: bool,
     /// Like `id_known`, but also true for any repeated hold, and if the site knew the id from an earlier attempt of this call.
     pub(crate) is_repeated: bool,
     /// True if the site has refused this very request because it arrived late, or because the site stalled.
@@ -167,6 +173,12 @@ impl Receipt {
     }
 
     fn result_of_approval(&self) -> OrderResult {
+        if self.lacks_amount
+            && let Some(id) = self.id
+        {
+            return OrderResult::Unknown(Unknown { id, why: Why::Deadline { within: LOOKUP_WITHIN, last: None } });
+        }
+
         let amount = self.amount.unwrap_or_default();
         let standing = match self.hold_state {
             Some(HoldState::Charged { amount: charged, .. }) => charged,
@@ -221,6 +233,7 @@ impl Receipt {
             swept: Vec::new(),
             is_payment: true,
             lacks_refunds: id.is_some(),
+            lacks_amount: false,
             is_repeated: false,
             came_late: false,
         }

@@ -16,8 +16,10 @@ use crate::wire::reach::{Awaited, Budget};
 /// The result of asking each site of an account once.
 struct BalanceRound {
     balance: FromNode<WholeBalance>,
-    /// The connected sites that did not respond.
+    /// The connected sites without an answer.
     slow: BTreeSet<NodeId>,
+    /// Those of them that the budget did not allow to ask.
+    unasked: BTreeSet<NodeId>,
     /// The sites whose logs do not continue the chain of the till's site, because a block came between the answers.
     out_of_step: BTreeSet<NodeId>,
     /// The greatest height in any answer.
@@ -78,6 +80,7 @@ impl Client {
         // Only a site itself knows the unsettled payments out of its part.
         let sites = own.parts.iter().map(|part| part.site).chain(self.sites_with_new_parts(node, &peers_up));
         let mut slow: BTreeSet<_> = sites.filter(|other| *other != site && peers_up.contains(other)).collect();
+        let unasked = slow.iter().copied().filter(|other| !self.attempt.may_ask(*other)).collect();
         let left = sites_until.saturating_duration_since(Instant::now());
         let answers = self.ask_sites(slow.clone(), left, |_, _| question(ReadLevel::Local, own.height)).await;
 
@@ -96,6 +99,7 @@ impl Client {
         let left_out = reported.filter(|part| balance.current_parts().all(|current| current.account != part.account));
         Ok(BalanceRound {
             slow,
+            unasked,
             out_of_step: left_out.map(|part| part.site).collect(),
             longest: others.iter().map(|other| other.height).max().unwrap_or_default(),
             may_have_gaps: read == ReadLevel::Settled || self.misses_a_site(node, &peers_up),
@@ -109,8 +113,10 @@ impl Client {
         let mut gaps = of_site.map(|gaps| gaps.told).unwrap_or_default();
 
         gaps.is_behind |= was_behind || !round.out_of_step.is_empty();
-        gaps.slow = &round.slow - &gaps.not_heard;
-        gaps.not_heard.extend(&gaps.slow);
+        let missing = &round.slow - &gaps.not_heard;
+        gaps.unasked = &missing & &round.unasked;
+        gaps.slow = &missing - &round.unasked;
+        gaps.not_heard.extend(missing);
         (gaps != Gaps::default()).then_some(FromNode { node: site, told: gaps })
     }
 }

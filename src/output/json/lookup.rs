@@ -8,7 +8,7 @@ use super::split::SplitJson;
 use super::{Code, Digits, ReasonJson};
 use crate::client::{Client, ClientError, Findings, HoldState, Payer, Receipt, Refusal, Why};
 use crate::ledger::{Action, Found, Verdict};
-use crate::types::{AccountId, TransferId, nodes_text, unresponsive_text};
+use crate::types::{AccountId, TransferId, nodes_text};
 use crate::wire::remarks::MAY_BE_LOST;
 
 /// Message for an id that is refused for one account, which may be only one payer of a paid list.
@@ -185,11 +185,11 @@ impl OutcomeJson {
                 ReasonJson { not_heard: Some(not_heard), ..ReasonJson::new(Code::NOT_SEEN, Some(why)) }
             }
             (false, true) => {
-                let why = format!("No site that responded has seen this id, but {}.", unresponsive_text(&not_heard));
+                let why = format!("No site that responded has seen this id, but there is no answer from {missing}.");
                 ReasonJson::not_all_heard(why, &not_heard)
             }
             (false, false) => {
-                let why = format!("{}, and may have approved the request.", unresponsive_text(&not_heard));
+                let why = format!("There is no answer from {missing}, which may have approved the request.");
                 ReasonJson::not_all_heard(why, &not_heard)
             }
         };

@@ -10,7 +10,7 @@ use super::split::SplitJson;
 use super::{Code, Digits, NextStep, ReachJson, ReasonJson, SweepJson};
 use crate::client::{Outcome, Receipt};
 use crate::ledger::{Action, Approval, Cause, Found, Verdict, Wait};
-use crate::types::{AccountId, Amount, Height, NodeId, Seq, TransferId, Unit, unresponsive_text};
+use crate::types::{AccountId, Amount, Height, NodeId, Seq, TransferId, Unit, nodes_text};
 
 /// The outcome of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
@@ -217,8 +217,9 @@ impl OutcomeJson {
                 outcome.set_reason(OutcomeCode::Refused, ReasonJson::of_refusal(reason, receipt, unit));
             }
             Outcome::Unknown(_) if !receipt.not_heard.is_empty() => {
-                let unresponsive = unresponsive_text(&receipt.not_heard);
-                let message = format!("{unresponsive}, and may have made the payment or may still make it.");
+                let sites = nodes_text(&receipt.not_heard);
+                let message =
+                    format!("There is no answer from {sites}, which may have made the payment or may still make it.");
                 outcome.set_reason(OutcomeCode::Unknown, ReasonJson::not_all_heard(message, &receipt.not_heard));
             }
             Outcome::Unknown(unknown) => {

@@ -1,6 +1,7 @@
 //! Client connections from the till's site to other sites. They share the delay, the bandwidth and the outages of the
 //! links between the nodes. In other campaigns, clients reach every node at once.
 
+use std::io::ErrorKind;
 use std::time::Duration;
 
 use actix::Addr;
@@ -29,7 +30,8 @@ pub fn machine(world: &World, site: NodeId) -> SimulatedMachine {
 
     let connect = move |address: std::net::SocketAddr| {
         let node = nodes[usize::from(address.port())];
-        let far_end = SimulatedListener::connect(accesses[&node][0].listener.as_ref().unwrap());
+        let Some(processes) = accesses.get(&node) else { return Err(ErrorKind::ConnectionRefused.into()) };
+        let far_end = SimulatedListener::connect(processes[0].listener.as_ref().unwrap());
         if node == site {
             return Ok(far_end);
         }

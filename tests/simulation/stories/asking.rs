@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
 use paxos_banking::access::rights::Grants;
-use paxos_banking::client::{Client, ClientError, Details, Outcome, PaymentsQuery, Receipt};
+use paxos_banking::client::{Client, ClientError, Details, OrderResult, Outcome, PaymentsQuery, Receipt};
 use paxos_banking::ledger::HomeLimits;
 use paxos_banking::node::simulated::{feed, outcome};
 use paxos_banking::types::{AccountId, Amount, Height, TransferId};
@@ -169,9 +169,12 @@ impl Inquiry {
     }
 
     fn check_bare_approval(&mut self, leg: &Leg, answer: &Answer) {
-        let Ok(Receipt { outcome: Outcome::Approved(approval), id, .. }) = answer else { panic!("{answer:?}") };
-        let holds = self.facts.of(leg).iter().any(|one| Some(one.id) == *id && one.site == approval.origin);
-        self.expect(holds, "a cancellation's answer", leg, answer);
+        let Ok(receipt @ Receipt { outcome: Outcome::Approved(approval), id, .. }) = answer else {
+            panic!("{answer:?}")
+        };
+        let is_made = self.facts.of(leg).iter().any(|one| Some(one.id) == *id && one.site == approval.origin);
+        let claims_no_amount = matches!(receipt.result(), OrderResult::Unknown(unknown) if Some(unknown.id) == *id);
+        self.expect(is_made && claims_no_amount, "a cancellation's answer", leg, answer);
     }
 
     fn check_final_answer(&mut self, way: &str, leg: &Leg, answer: &Answer) {

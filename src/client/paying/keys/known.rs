@@ -46,7 +46,7 @@ impl Client {
     ) -> Result<bool, OrderError> {
         let reply = match is_named {
             true => self.ask_until_heard(part.home(), question, within).await?,
-            false => self.ask_briefly(part.home(), question, within).await,
+            false => self.ask_briefly(part.home(), question, within).await?,
         };
         Ok(match reply {
             Some(ReplyBody::Used(used)) => used.is_some(),

@@ -52,7 +52,7 @@ fn a_refusal_is_only_final_if_every_site_was_heard() {
         let unknown = outcome(vec![found], &["B"]);
         let reason = unknown.reason.unwrap();
         assert_eq!((unknown.outcome, &*reason.code), (OutcomeCode::Unknown, "not_all_heard"));
-        assert!(reason.message.unwrap().contains("B did not respond") && reason.not_heard == Some([node("B")].into()));
+        assert!(reason.message.unwrap().contains("no answer from B") && reason.not_heard == Some([node("B")].into()));
     }
 }
 
