@@ -83,7 +83,7 @@ class Change {
         if (rows.every((row) => !row.result && !row.isInDoubt()) && call.isRejected()) call.throwError();
         for (const row of rows) row.result = this.#resultOf(row);
         for (const row of rows.filter((row) => row.needsSearch())) await search(call, row).catch(() => undefined);
-        return rows.map((row) => row.result as Result);
+        return rows.map((row) => (row.result?.status === 'refused' ? row.qualify(row.result) : (row.result as Result)));
     }
 
     #resultOf(row: Row): Result {

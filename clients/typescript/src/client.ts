@@ -104,7 +104,8 @@ export class Client extends Operations<Promise<PaymentResult>, Promise<ChangeRes
     /**
      * Ends a payment, hold, charge or refund whose result was `unknown`, without executing it. Returns the approval if
      * an earlier attempt was made, and `refused` if none was. If another client made that attempt, pass its `id`,
-     * because only that id stops an attempt that is still on its way.
+     * because only that id stops an attempt that is still on its way, or a call that is still running there. Without
+     * it, such a call may pay after the refusal.
      */
     async giveUp(request: PreparedRequest, options?: SendOptions): Promise<PaymentResult | ChangeResult> {
         return this.#send(request, true, options);

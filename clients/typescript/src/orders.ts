@@ -22,6 +22,8 @@ const DOUBTS_MAX = 10_000;
 /** After so many ids that the site could not use, the node chooses the id. It knows the site's clock and refunds. */
 const UNUSABLE_IDS_MAX = 3;
 
+const WITHOUT_ID = "Giving up without the order's id cannot stop another client's running call, which may still pay.";
+
 interface Attempt {
     node?: Node;
     givesUp?: boolean;
@@ -39,6 +41,8 @@ class Order {
 
     /** The id that was sent last. */
     id?: string;
+    /** True if this client has sent the order, or was given its id. Otherwise `id` was only made for giving up. */
+    hasKnownId = false;
     /** The offset of a demo's clock when that id was made. */
     testOffset: string | null = null;
     /** The last id that a site has refused. */
@@ -119,6 +123,7 @@ export class Row {
     ) {
         this.#isEnded = this.#rivals().some((other) => other.#endsOthers());
         this.#callersId = intent.fields.id ? canonical(String(intent.fields.id)) : undefined;
+        order.hasKnownId ||= Boolean(this.#callersId) || !manner.givesUp;
         this.#inheritedId = order.id;
         this.#staleId = this.mayRenew() ? order.refusedId : undefined;
 
@@ -139,6 +144,14 @@ export class Row {
     stepWhileUnknown(): NextStep {
         if (!this.isFinal) return 'repeat';
         return this.isIdAhead ? 'new_id' : 'person';
+    }
+
+    /** Adds to a refusal that it is not final for other clients, if the order was given up without its id. */
+    qualify(refusal: Refused): Refused {
+        if (this.order.hasKnownId || refusal.code === 'conflict') return refusal;
+        // The site's message promises that the request will never be executed, which is true only of its id.
+        const reason = refusal.code === 'too_late' ? 'Nothing has been paid so far.' : refusal.message;
+        return { ...refusal, message: `${reason} ${WITHOUT_ID}` };
     }
 
     /** Returns true if the row may follow a refusal with a new try. */

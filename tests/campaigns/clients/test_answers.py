@@ -140,6 +140,24 @@ def test_a_payment_has_the_limit_of_a_single_address_and_other_requests_their_sh
     assert queries("give_up", {"pay": SALE}, REMEMBERED) == [short | {"give_up": "true"}] * 2
 
 
+def test_giving_up_without_an_id_says_that_another_client_may_still_pay(stage: Stage) -> None:
+    def warns(args: Json) -> bool:
+        stage.nodes[0].answers = [REMEMBERED]
+        result = stage.call("give_up", args)
+        assert result["status"] == "refused"
+        return "another client's running call" in result["message"]
+
+    stage.set([LOST])
+    assert warns({"pay": SALE})
+    assert not warns({"pay": SALE | {"id": "01ARZ3NDEKTSV4RRFFQ69G5FAV"}})
+
+    # The client remembers the id of its own attempt, but an id that it has made for giving up proves nothing.
+    for name, args, is_warned in (("pay", SALE, False), ("give_up", {"pay": SALE}, True)):
+        stage.set([LOST_STORE])
+        assert stage.call(name, args)["status"] == "unknown"
+        assert warns({"pay": SALE}) == is_warned
+
+
 def test_failing_over_does_not_make_a_payer_without_funds_wait_twice(stage: Stage) -> None:
     stage.set([HUNG], [WAITED_FOR_FUNDS, PAID], [PAID])
     assert (stage.call("pay", SALE, deadline=6)["status"], stage.ids()) == ("refused", 1)

@@ -232,7 +232,7 @@ class Change(Call):
             return self._unknown("repeat" if self._error.next_step == "other_node" else row.step_while_unknown())
         if isinstance(row.result, Unknown):
             return replace(row.result, next_step=row.step_while_unknown())
-        return row.result
+        return row.qualify(row.result) if isinstance(row.result, Refused) else row.result
 
 
 def rank(result: Result | None) -> int:

@@ -43,7 +43,8 @@ class Client(Operations[PaymentResult, ChangeResult]):
         """Ends a payment, hold, charge or refund whose result was `Unknown`, without executing it.
 
         Returns the approval if an earlier attempt was made, and `Refused` if none was. If another client made that
-        attempt, pass its `id`, because only that id stops an attempt that is still on its way.
+        attempt, pass its `id`, because only that id stops an attempt that is still on its way, or a call that is still
+        running there. Without it, such a call may pay after the refusal.
         """
         return self._run(self._session.send(request, id, deadline, gives_up=True))
 
@@ -149,7 +150,8 @@ class AsyncClient(Operations[Coroutine[Any, Any, PaymentResult], Coroutine[Any, 
         """Ends a payment, hold, charge or refund whose result was `Unknown`, without executing it.
 
         Returns the approval if an earlier attempt was made, and `Refused` if none was. If another client made that
-        attempt, pass its `id`, because only that id stops an attempt that is still on its way.
+        attempt, pass its `id`, because only that id stops an attempt that is still on its way, or a call that is still
+        running there. Without it, such a call may pay after the refusal.
         """
         return await self._run(self._session.send(request, id, deadline, gives_up=True))
 

@@ -29,6 +29,8 @@ DOUBTS_MAX = 10_000
 # After so many ids that the site could not use, the node chooses the id. It knows the site's clock and refunds.
 UNUSABLE_IDS_MAX = 3
 
+WITHOUT_ID = "Giving up without the order's id cannot stop another client's running call, which may still pay."
+
 LOCKS_BY_PID: dict[int, threading.RLock] = {}
 
 
@@ -72,6 +74,8 @@ class Order:
 
     id: str | None = None
     """The id that was sent last."""
+    has_known_id: bool = False
+    """True if this client has sent the order, or was given its id. Otherwise `id` was only made for giving up."""
     test_offset: str | None = None
     """The offset of a demo's clock when that id was made."""
     refused_id: str | None = None
@@ -144,6 +148,7 @@ class Row:
         self._may_have_arrived = False
 
         self._callers_id = canonical(str(intent.body["id"])) if intent.body.get("id") is not None else None
+        order.has_known_id |= bool(self._callers_id) or not gives_up
         self._inherited_id = order.id
         self._sent_id: str | None = None
         self._stale_id = order.refused_id if self.may_renew() else None
@@ -169,6 +174,14 @@ class Row:
         if not self.is_final:
             return "repeat"
         return "new_id" if self.is_id_ahead else "person"
+
+    def qualify(self, refusal: Refused) -> Refused:
+        """Adds to a refusal that it is not final for other clients, if the order was given up without its id."""
+        if self.order.has_known_id or refusal.code == "conflict":
+            return refusal
+        # The site's message promises that the request will never be executed, which is true only of its id.
+        reason = "Nothing has been paid so far." if refusal.code == "too_late" else refusal.message
+        return replace(refusal, message=f"{reason} {WITHOUT_ID}")
 
     def may_renew(self) -> bool:
         """Returns true if the row may follow a refusal with a new try."""
