@@ -10,10 +10,10 @@ use super::delivery::Delivery;
 use super::forgotten::{Fate, IdResolver};
 use super::sending::LegResult;
 use super::transfers::AccountRequest;
-use crate::client::{Client, OrderError, ReadLevel, millis};
+use crate::client::{Client, ClientError, OrderError, ReadLevel, millis};
 use crate::ledger::{Found, Verdict, Wait, WholeBalance};
 use crate::types::{AccountId, NodeId, TransferId};
-use crate::wire::client::{CallBody, ReplyBody};
+use crate::wire::client::{CallBody, Known, ReplyBody};
 
 /// Rows that are sent as one batch or group.
 pub(crate) struct PreparedRows<'a> {
@@ -64,6 +64,18 @@ impl Client {
         let reply = self.ask(Some(site), false, within, |_| CallBody::Trace { id }).await;
         let Ok((_, ReplyBody::Traces { traces, .. })) = reply else { return false };
         traces.iter().any(|found| matches!(found.verdict, Verdict::Approved(_)))
+    }
+
+    /// Returns a site's memory of some ids, each for one of its accounts. Empty if the site is not ready.
+    pub(crate) async fn recall_at(
+        &self,
+        site: NodeId,
+        ids: &[(TransferId, AccountId)],
+        within: Duration,
+    ) -> Result<Vec<Known>, ClientError> {
+        let node = self.directory.serving_node(site);
+        let (_, reply) = self.ask(Some(node), false, within, |_| CallBody::Recall { ids: ids.to_vec() }).await?;
+        Ok(if let ReplyBody::Recalled { known, .. } = reply { known } else { Vec::new() })
     }
 
     /// Repeats a change of an account at the site that approved it before its store was lost (R19).

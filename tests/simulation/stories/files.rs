@@ -74,6 +74,8 @@ struct File {
     /// The positions in `lines` of the present rows, if the file was edited.
     edited_rows: Option<Vec<usize>>,
     flags: Vec<String>,
+    /// The id that the operator has chosen for the first process.
+    chosen_id: Option<TransferId>,
     outputs: Vec<RunOutput>,
     /// The rows that the file had for each output.
     versions: Vec<Vec<usize>>,
@@ -188,7 +190,8 @@ impl File {
     async fn run(&mut self, dice: &mut Dice, deadline: &str, interruption: impl Future) {
         let mut flags = self.flags.clone();
         flags.push(format!("--deadline={deadline}"));
-        flags.extend(self.outputs.first().map(|first| format!("--run-id={}", first.run_id)));
+        let run_id = self.outputs.first().map(|first| first.run_id).or(self.chosen_id);
+        flags.extend(run_id.map(|run_id| format!("--run-id={run_id}")));
         let connect = |options| Client::new(addresses(), options).unwrap().with_entropy(dice.0.split());
 
         match Box::pin(run_file(&self.text(), &flags, connect, interruption)).await {

@@ -14,6 +14,7 @@
 mod metadata;
 mod prefixes;
 mod random;
+mod resuming;
 mod spellings;
 mod totals;
 mod writer;

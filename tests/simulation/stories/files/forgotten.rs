@@ -35,6 +35,8 @@ fn a_group_with_a_list_of_payers_is_paid_under_later_ids_and_then_reported_as_pa
 fn resume_a_line_without_its_group() {
     let [busy, quiet, _] = accounts();
     play(vec![sale(&[busy], 1)], "--together", async |scene| {
+        // Only an id without a mark can be resumed without --together.
+        scene.file.chosen_id = Some(scene.bank.new_id());
         // The first process only begins the run. No site sees the group before the busy payer has forgotten its ids.
         scene.run().await;
         scene.forget_ids_of(&[busy]).await;

@@ -59,6 +59,29 @@ impl LineFlags {
         self.are_ordinary() && self.at.is_none() && self.reference.is_none()
     }
 
+    /// Returns the flags in the form that a run id remembers, which must therefore never change.
+    pub(super) fn texts(&self) -> Vec<String> {
+        let Self { up_to, fill_to, all, at, alone, reference } = self;
+        // `100` and `100.00` are the same total.
+        let total_text = |total: &TypedAmount| match total.in_unit_quietly(Unit::spoken()) {
+            Ok(amount) => amount.units().to_string(),
+            Err(_) => total.text().to_owned(),
+        };
+        let texts = [
+            up_to.then(|| "up-to".to_owned()),
+            fill_to.as_ref().map(|total| format!("fill-to {}", total.as_ref().map(total_text).unwrap_or_default())),
+            all.then(|| "all".to_owned()),
+            at.map(|site| format!("at {site}")),
+            alone.then(|| "alone".to_owned()),
+            reference.as_ref().map(|text| format!("reference {text}")),
+        ];
+        texts.into_iter().flatten().collect()
+    }
+
+    pub(super) fn is_alone(&self) -> bool {
+        self.alone
+    }
+
     pub(super) fn price(&self) -> Price {
         match self.fill_to {
             Some(_) => Price::FillTo,

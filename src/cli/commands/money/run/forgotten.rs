@@ -31,11 +31,11 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 
 use super::end::Reply;
-use super::ids::Ids;
+use super::ids::{Ids, LineKey};
 use super::lines::TransferLine;
 use super::past::{EarlierPayments, SearchError};
 use crate::client::{CheckedLeg, Client, ClientError, Outcome, Transfer, Unknown, Why};
-use crate::ledger::{Approval, Wait, funds_requests_max};
+use crate::ledger::{Approval, Found, Wait, funds_requests_max};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId};
 use crate::wire::wall_clock_ms;
 
@@ -71,6 +71,8 @@ pub(super) struct ForgottenPayments {
     queued: RefCell<BTreeMap<AccountId, TransferId>>,
     /// For each home that was searched, the sites that its last settlement has not reached.
     not_heard: RefCell<BTreeMap<NodeId, BTreeSet<NodeId>>>,
+    /// The homes that `read_entries_once` has searched.
+    read_homes: RefCell<BTreeSet<NodeId>>,
     /// Held by the call of `learn` that asks the homes for all waiting calls. Reading what is known needs no lock.
     learning: Mutex<()>,
 }
@@ -96,6 +98,7 @@ impl ForgottenPayments {
             expired: RefCell::default(),
             queued: RefCell::default(),
             not_heard: RefCell::default(),
+            read_homes: RefCell::default(),
             learning: Mutex::default(),
         }
     }
@@ -131,6 +134,22 @@ impl ForgottenPayments {
 
         let has_heard_payee = !self.not_heard.borrow().values().any(|sites| sites.contains(&line.triplet.to.home()));
         Ok(Some((id, self.client.answer_to_row(&leg, entries, has_heard_payee))))
+    }
+
+    /// Reads the entries that a home has made for earlier processes, unless the home was searched before.
+    pub(super) async fn read_entries_once(&self, home: NodeId) -> Result<(), SearchError> {
+        if self.read_homes.borrow().contains(&home) {
+            return Ok(());
+        }
+        self.await_decisions(home).await?;
+        self.past.read_new_entries(&self.client, home, self.within).await?;
+        self.read_homes.borrow_mut().insert(home);
+        Ok(())
+    }
+
+    /// Returns the entries of a line, as far as they were read.
+    pub(super) fn entries_of(&self, line: LineKey) -> Result<Vec<Found>, SearchError> {
+        self.past.find(line)
     }
 
     /// Records the approval of a line, which needs no search from now on.

@@ -1,13 +1,18 @@
 //! Keeps the id of a run in a file beside the transfers, until all lines are decided.
 //!
 //! A user who begins the same file anew before that gets an error with the id, and pays nothing twice.
+//!
+//! If a run goes on after its equal rows were edited, a second file remembers them, because the id cannot change. Each
+//! line there has the id of the run, and the id that the edited file would have got. Scripts read the first file, so
+//! that has nothing but the id.
 
 use std::fs::File;
-use std::io;
+use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
 
+use super::run_id::MarkedId;
 use crate::cli::{CommandFailure, remark};
-use crate::store::durable::{create_new, sync};
+use crate::store::durable::{create_new, sync, sync_name};
 use crate::types::TransferId;
 use crate::types::text_file::SavedText;
 
@@ -28,18 +33,14 @@ impl KeptId {
 
     /// Fails if a run of the file has not ended, unless `given` is the id of that run.
     pub(super) fn check_can_begin(&self, given: Option<TransferId>) -> Result<(), CommandFailure> {
-        let text = match File::open(&self.path).and_then(SavedText::read) {
-            Ok(saved) => saved.text,
-            Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
-            Err(error) => return Err(CommandFailure::usage(format!("cannot read {}: {error}", self.path.display()))),
-        };
+        let Some(text) = read(&self.path)? else { return Ok(()) };
         let Self { shown, path } = self;
         let kept = text.trim().parse::<TransferId>().ok();
         if kept.is_some() && kept == given {
             return Ok(());
         }
         let advice = match kept {
-            Some(run) => format!("To resume it, pass --run-id {run}"),
+            Some(run) => format!("To resume it, pass --run-id {run} with the same flags as before"),
             None => "To resume it, pass the id that it printed to --run-id".to_owned(),
         };
         Err(CommandFailure::usage(format!(
@@ -68,15 +69,54 @@ impl KeptId {
         Ok(())
     }
 
-    /// Deletes the id, after all lines are decided.
+    /// Returns true if an earlier process has left a file that must be deleted when the run ends.
+    pub(super) fn exists(&self) -> bool {
+        self.path.exists() || self.edits_path().exists()
+    }
+
+    /// Returns the last edit with which a run was resumed.
+    pub(super) fn last_edit(&self, run: TransferId) -> Result<Option<MarkedId>, CommandFailure> {
+        let text = read(&self.edits_path())?.unwrap_or_default();
+        let run = run.to_string();
+        // A line that a crash has cut off is skipped, because nothing was sent after it.
+        let edit = |line: &str| MarkedId::recognize(line.strip_prefix(&run)?.trim().parse().ok()?);
+        Ok(text.lines().rev().find_map(edit))
+    }
+
+    /// Writes an edit durably, before anything is sent. Returns false if no file can be written there.
+    pub(super) fn keep_edit(&self, run: TransferId, edited: MarkedId) -> bool {
+        let path = self.edits_path();
+        let append = || {
+            let mut file = File::options().append(true).create(true).open(&path)?;
+            file.write_all(format!("\n{run} {}", edited.id()).as_bytes())?;
+            file.sync_all()?;
+            sync_name(&path)
+        };
+        append().is_ok()
+    }
+
+    fn edits_path(&self) -> PathBuf {
+        self.path.with_extension("run-edits")
+    }
+
+    /// Deletes the id and the edits, after all lines are decided.
     pub(super) fn end(self) {
-        if let Err(error) = std::fs::remove_file(&self.path)
-            && error.kind() != io::ErrorKind::NotFound
-        {
-            remark(format_args!(
-                "the run has ended, and {} cannot be deleted: {error}; delete it",
-                self.path.display()
-            ));
+        for path in [&self.path, &self.edits_path()] {
+            if let Err(error) = std::fs::remove_file(path)
+                && error.kind() != io::ErrorKind::NotFound
+            {
+                remark(format_args!("the run has ended, and {} cannot be deleted: {error}; delete it", path.display()));
+            }
         }
+    }
+}
+
+/// Returns the text of a file, or `None` if there is no such file.
+fn read(path: &Path) -> Result<Option<String>, CommandFailure> {
+    match File::open(path).and_then(SavedText::read) {
+        Ok(saved) => Ok(Some(saved.text)),
+        // A name that is too long cannot have been written either.
+        Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::InvalidFilename) => Ok(None),
+        Err(error) => Err(CommandFailure::usage(format!("cannot read {}: {error}", path.display()))),
     }
 }

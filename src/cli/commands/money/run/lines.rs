@@ -10,6 +10,7 @@ use std::time::Duration;
 use tempfile::SpooledTempFile;
 
 use super::balancing::LineFlags;
+use super::equal_rows::{AmbiguousLines, LineLabel, Place};
 use super::ids::{Ids, LineKey, content};
 use super::metadata::LinesWithMetadata;
 use super::references::{LineReferences, use_of};
@@ -45,6 +46,7 @@ pub(super) struct Checked {
     /// First line that refunds a payment.
     refund: Option<u64>,
     references: LineReferences,
+    has_order_at_site: bool,
     pub(super) with_metadata: LinesWithMetadata,
     /// The first payments whose references a spreadsheet may have rounded.
     doubtful: Vec<(RoundNumber, Triplet)>,
@@ -59,9 +61,12 @@ pub(super) struct Checked {
 /// Checked lines, to be sent in their order.
 pub(super) struct TransferLines {
     spool: BufReader<SpooledTempFile>,
+    count: u64,
     left: u64,
     numbers: LineNumbers,
-    ids: Ids,
+    pub(super) ids: Ids,
+    /// True if a line with a reference names a site.
+    pub(super) has_order_at_site: bool,
     /// True if the chain has room for references and notes.
     records_details: bool,
     flags: LineFlags,
@@ -70,6 +75,9 @@ pub(super) struct TransferLines {
 /// A checked line with the key of its ids.
 #[derive(Clone, Debug)]
 pub(super) struct TransferLine {
+    /// The position of the line in the input.
+    pub(super) number: u64,
+    pub(super) place: Place,
     pub(super) triplet: Triplet,
     pub(super) details: Details,
     pub(super) key: LineKey,
@@ -109,6 +117,7 @@ impl Checked {
             invalid_details: None,
             refund: None,
             references: LineReferences::default(),
+            has_order_at_site: false,
             with_metadata: LinesWithMetadata::default(),
             doubtful: Vec::new(),
             respelled: RespelledLines::default(),
@@ -178,7 +187,8 @@ impl Checked {
         if details.refund_of.is_some() {
             self.refund.get_or_insert(number);
         }
-        self.repeats.add(content(triplet))?;
+        self.has_order_at_site |= details.reference.is_some() && from.is_remote_part();
+        self.repeats.add(content(triplet), LineLabel::new(details, others))?;
         self.references.add(number, *from, details)?;
         self.with_metadata.add(number, *from, details);
         rmp_serde::encode::write(&mut self.spool, &(number, from, to, amount, details, others))
@@ -224,14 +234,14 @@ impl Checked {
         }
         let Some(uses) = self.references.uses.take() else { return Ok(None) };
         let mut numbers = uses.count()?;
-        if numbers.greatest < 2 {
+        if numbers.summary.greatest < 2 {
             return Ok(None);
         }
         // A payer uses a reference twice. Read the lines again for the second use, then for the first, to name both.
         let mut used = None;
         let second = self.find(|from, details| {
             let hash = use_of(from, details);
-            let is_second = hash.map(|hash| numbers.next(hash)).transpose()? == Some(2);
+            let is_second = hash.map(|hash| numbers.next(hash)).transpose()?.is_some_and(|place| place.number == 2);
             if is_second {
                 used = hash;
             }
@@ -291,9 +301,16 @@ impl Checked {
         let lines = || {
             let mut spool = self.spool.into_inner().map_err(io::IntoInnerError::into_error)?;
             spool.rewind()?;
-            let spool = BufReader::new(spool);
-            let numbers = self.repeats.count()?;
-            Ok(TransferLines { spool, left: self.count, numbers, ids, records_details, flags: self.flags })
+            Ok(TransferLines {
+                spool: BufReader::new(spool),
+                count: self.count,
+                left: self.count,
+                numbers: self.repeats.count()?,
+                ids,
+                has_order_at_site: self.has_order_at_site,
+                records_details,
+                flags: self.flags,
+            })
         };
         lines().map_err(|error: io::Error| temp_file_error(&error))
     }
@@ -305,7 +322,7 @@ fn read_spooled_line(spool: &mut impl Read) -> io::Result<(u64, Triplet, Details
     Ok((number, Triplet { from, to, amount }, details, others))
 }
 
-fn temp_file_error(error: &io::Error) -> CommandFailure {
+pub(super) fn temp_file_error(error: &io::Error) -> CommandFailure {
     let directory = std::env::temp_dir();
     CommandFailure::usage(format!(
         "the lines cannot be saved in {}: {error}. Nothing was sent. Free some space there, or set TMPDIR to another \
@@ -315,14 +332,25 @@ fn temp_file_error(error: &io::Error) -> CommandFailure {
 }
 
 impl TransferLines {
+    /// Returns the lines of the whole file that only their order tells apart.
+    pub(super) fn ambiguous(&self) -> AmbiguousLines {
+        self.numbers.summary.ambiguous
+    }
+
+    /// Returns to the first line.
+    pub(super) fn rewind(&mut self) -> Result<(), CommandFailure> {
+        self.left = self.count;
+        self.spool.rewind().and_then(|()| self.numbers.rewind()).map_err(|error| temp_file_error(&error))
+    }
+
     fn read(&mut self) -> io::Result<TransferLine> {
-        let (_, triplet, stored_details, others) = read_spooled_line(&mut self.spool)?;
-        let number = self.numbers.next(content(&triplet))?;
+        let (number, triplet, stored_details, others) = read_spooled_line(&mut self.spool)?;
+        let place = self.numbers.next(content(&triplet))?;
         // The details are not part of the id, because the level of the chain may be raised between two runs.
-        let key = self.ids.line(&triplet, number);
+        let key = self.ids.line(&triplet, place.number);
         let details = if self.records_details { stored_details } else { Details::default() };
         let balancing = self.flags.balancing(triplet, &details, others);
-        Ok(TransferLine { triplet, details, key, balancing })
+        Ok(TransferLine { number, place, triplet, details, key, balancing })
     }
 }
 

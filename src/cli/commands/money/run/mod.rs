@@ -1,6 +1,7 @@
 //! `paxbank run`: makes the transfers of a file.
 //!
 //! - [`RunFile::run`] is the command: `lines` checks the file, `sender` sends it, and `results` prints the outcomes
+//! - `resuming` stops a resumed run whose flags or equal lines have changed
 //! - `preview` shows the checked lines instead, for `--dry-run`
 //! - `replay` runs the tables of `paxbank members lost` that have more than payments
 //! - `simulated` sends a file without printing, for the simulation
@@ -11,6 +12,7 @@ mod book;
 mod corrected;
 mod credits;
 mod end;
+mod equal_rows;
 mod forgotten;
 mod ids;
 mod kept_id;
@@ -25,9 +27,12 @@ mod repeats;
 mod replay;
 mod respelled;
 mod results;
+mod resuming;
 mod rounded;
 mod rounds;
+mod run_id;
 mod sender;
+mod sent_before;
 pub mod simulated;
 mod slice;
 mod stretches;
@@ -57,7 +62,7 @@ use book::HistoryWriter;
 use forgotten::ForgottenPayments;
 use ids::Ids;
 use kept_id::KeptId;
-use lines::Checked;
+use lines::{Checked, TransferLines};
 use preview::Preview;
 pub(in crate::cli) use replay::repeat_approvals;
 use results::Results;
@@ -84,10 +89,13 @@ const NOTES: &str = "\
 All lines are validated before the first is sent. The file can have any size, because it is not kept in memory.
 
 Each run has an id, which is printed on stderr and kept in FILE.run-id until the run ends. While that file exists, the
-run can only be resumed, not restarted. To resume, run the same file with the same --run-id: decided payments are
-reported again, and the others are sent. Payment ids are derived from the run id and the payment's content, and if a
-site has forgotten an id, its chain and log are searched, so nothing is paid twice. A forgotten refusal is decided
-again.
+run can only be resumed, not restarted. To resume, run the same file with the same flags and --run-id: decided
+payments are reported again, and the others are sent. Payment ids are derived from the run id and the payment's
+content, and if a site has forgotten an id, its chain and log are searched, so nothing is paid twice. A forgotten
+refusal is decided again.
+
+A resumed run sends nothing and exits with status 2 if it has other flags for sites, amounts, references or columns, or
+if lines with equal accounts and amounts were moved or partly deleted. An id that you chose yourself has no such check.
 
 In a CSV file or spreadsheet, the columns reference, note and for work like the flags of paxbank transfer. An account
 can use a reference only once, so a file with a reference in every line is safe to repeat even without --run-id. A
@@ -155,8 +163,10 @@ impl RunFile {
         let shown = shown(&self.file);
 
         // FILE.run-id has the id of an unfinished run. A run with another id would pay its lines again.
-        let id_file = if self.dry_run { None } else { KeptId::of(&self.file, &shown) };
-        if let Some(id_file) = &id_file {
+        let id_file = KeptId::of(&self.file, &shown);
+        if let Some(id_file) = &id_file
+            && !self.dry_run
+        {
             id_file.check_can_begin(self.run_id)?;
         }
 
@@ -176,30 +186,35 @@ impl RunFile {
         if checked.has_read_hidden && !self.dry_run {
             confirm_hidden_cells()?;
         }
-        if self.dry_run {
-            let preview = Preview::new(output, self.flags, checked.columns(), &checked.skipped);
-            let mut lines = checked.into_lines(Ids::new(client.new_id()), records_details)?;
+
+        let preview =
+            self.dry_run.then(|| Preview::new(output, self.flags.clone(), checked.columns(), &checked.skipped));
+        let total = checked.count();
+        let is_paid_once = checked.is_paid_once();
+        let (homes, mut lines) = self.begin(client, checked, records_details).await?;
+        let edit = Box::pin(self.check_resume(&homes, &mut lines, id_file.as_ref(), &shown)).await?;
+        if let Some(preview) = preview {
             return match self.together {
-                true => preview.show(together::all(&client, &mut lines, within).await?.into_iter().map(Ok)),
+                true => preview.show(together::all(&homes.client, &mut lines, within).await?.into_iter().map(Ok)),
                 false => preview.show(lines),
             };
         }
 
         let history =
             self.history.as_deref().map(|file| HistoryWriter::new(file, self.run_id.is_some())).transpose()?;
-        let homes = self.begin(client).await;
         let run = homes.ids.run();
-        let total = checked.count();
         if total == 0 {
             remark(format_args!("{shown} contains no payments."));
         }
 
-        // A file in which each line has a reference can be begun anew at any time, so its run id need not be kept.
-        let id_file = if checked.is_paid_once() { None } else { id_file };
-        let mut lines = checked.into_lines(homes.ids, records_details)?;
         let group = if self.together { Some(together::all(&homes.client, &mut lines, within).await?) } else { None };
 
         let mut signals = Signals::new()?;
+        if let Some(edit) = edit {
+            edit.keep(run, id_file.as_ref());
+        }
+        // A file in which each line has a reference can be begun anew at any time, so its run id need not be kept.
+        let id_file = id_file.filter(|id_file| !is_paid_once || id_file.exists());
         if let Some(id_file) = &id_file {
             id_file.keep(run)?;
         }
@@ -271,18 +286,29 @@ impl RunFile {
     }
 
     /// Begins a new run, or resumes that of `--run-id`.
-    async fn begin(&self, client: Client) -> Homes {
+    async fn begin(
+        &self,
+        client: Client,
+        checked: Checked,
+        records_details: bool,
+    ) -> Result<(Homes, TransferLines), CommandFailure> {
         // If a home has forgotten an id, its payment is searched for in the blocks after this height.
         let (run, height_before_run) = match self.run_id {
             Some(run) => (run, Height(0)),
+            None if self.dry_run => (client.new_id(), client.seen()),
             // Existing blocks cannot have entries of a run that begins now.
             None => (new_id(&client).await, client.seen()),
         };
 
+        let mut lines = checked.into_lines(Ids::new(run), records_details)?;
+        if self.run_id.is_none() {
+            lines.ids = Ids::new(self.marked_id(run, &lines));
+        }
+
         let within = self.deadline.deadline;
-        let ids = Ids::new(run);
+        let ids = lines.ids;
         let forgotten = ForgottenPayments::new(&client, ids, within, height_before_run);
-        Homes { client, within, ids, forgotten, is_new_run: self.run_id.is_none() }
+        Ok((Homes { client, within, ids, forgotten, is_new_run: self.run_id.is_none() }, lines))
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::io;
 
+use super::equal_rows::LineLabel;
 use super::ids::bits;
 use super::repeats::Repeats;
 use crate::ledger::Details;
@@ -24,7 +25,7 @@ impl LineReferences {
         let (Some(used), Some(reference)) = (use_of(payer, details), &details.reference) else { return Ok(()) };
         self.count += 1;
         self.first.get_or_insert_with(|| (line, printable(reference)));
-        self.uses.get_or_insert_with(Repeats::new).add(used)
+        self.uses.get_or_insert_with(Repeats::new).add(used, LineLabel::default())
     }
 }
 

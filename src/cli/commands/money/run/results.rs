@@ -174,7 +174,9 @@ impl Results {
             human.push_str(&format!("\nMoney was out of reach for {} of them.", self.out_of_reach));
         }
         if !is_over {
-            human.push_str(&format!("\nTo resume, run the same file with --run-id {run}. Nothing is paid twice."));
+            human.push_str(&format!(
+                "\nTo resume, run the same file with --run-id {run} and the same flags. Nothing is paid twice."
+            ));
         }
         Finished { report: Some(Report { human, json: json!(null) }), status }
     }

@@ -1,6 +1,6 @@
 //! Runs `paxbank run` in a simulation, without files, signals or output.
 
-use clap::Parser;
+use clap::{CommandFactory as _, Parser};
 use serde_json::Value;
 
 use super::RunFile;
@@ -8,7 +8,7 @@ use super::book::CallTimes;
 use super::end::End;
 use super::sender::{ResultSink, Sender};
 use super::together;
-use crate::cli::CommandFailure;
+use crate::cli::{Arguments, CommandFailure};
 use crate::client::{CheckedLeg, Client, ClientOptions, Transfer};
 use crate::types::TransferId;
 
@@ -33,6 +33,14 @@ impl ResultSink for RunOutput {
     }
 }
 
+/// Returns the names of all flags of `paxbank run`, with the global ones.
+pub fn flag_names() -> Vec<String> {
+    let paxbank = Arguments::command();
+    let own = paxbank.find_subcommand("run").into_iter().flat_map(|run| run.get_arguments());
+    let global = paxbank.get_arguments().filter(|flag| flag.is_global_set());
+    own.chain(global).filter_map(|flag| flag.get_long()).map(str::to_owned).collect()
+}
+
 /// Checks the text of a file, and sends it with these flags until `interruption` ends.
 ///
 /// # Errors
@@ -47,12 +55,13 @@ pub async fn run_file(
     let parsed = SimulatedArguments::try_parse_from(arguments);
     let mut command = parsed.map_err(|error| CommandFailure::usage(error.to_string()))?.command;
 
-    let client = connect(command.client_options());
+    let client = command.nodes.till.into_iter().fold(connect(command.client_options()), Client::till_at);
     let options = command.table.clone();
     let (checked, records_details) = command.check(&client, text.as_bytes(), options, "the file").await?;
 
-    let homes = command.begin(client).await;
-    let mut lines = checked.into_lines(homes.ids, records_details)?;
+    let (homes, mut lines) = command.begin(client, checked, records_details).await?;
+    Box::pin(command.check_resume(&homes, &mut lines, None, "the file")).await?;
+
     let mut output = RunOutput { run_id: homes.ids.run(), lines: Vec::new() };
     if command.together {
         let lines = together::all(&homes.client, &mut lines, homes.within).await?;

@@ -1,0 +1,95 @@
+//! Tests of resumed runs that need a real process: workbooks, pipes, the environment, and the files beside the input.
+//! The seeded clerk in `tests/simulation/stories/files` covers the other corrections.
+
+use super::*;
+
+const FLAGS_DIFFER: &str = "The flags differ";
+const ROWS_DIFFER: &str = "The equal rows of";
+
+impl Desk {
+    /// Runs `file` with this content, and returns the command that resumes the run.
+    async fn begin_run(&self, flags: &str, content: impl AsRef<[u8]>, status: i32) -> String {
+        let answer = self.read(format!("run file {flags}").trim(), content).await;
+        assert_eq!(answer.status, status, "{answer:?}");
+        format!("run file --run-id {}", answer.json["run_id"].as_str().unwrap())
+    }
+
+    /// Runs a file from a pipe, as the till of a site unless that is empty. Returns the status and all output.
+    async fn run_piped(&self, text: &str, till: &str, flags: &[&str]) -> (i32, String) {
+        let mut paxbank = Command::new(env!("CARGO_BIN_EXE_paxbank"));
+        paxbank.args(["run", "-"]).args(flags).env("PAXBANK_NODES", &self.nodes).env("PAXBANK_TILL", till);
+        let mut child = paxbank.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        child.stdin.take().unwrap().write_all(text.as_bytes()).await.unwrap();
+        let output = child.wait_with_output().await.unwrap();
+        (output.status.code().unwrap(), String::from_utf8([output.stderr, output.stdout].concat()).unwrap())
+    }
+
+    fn files(&self) -> Vec<String> {
+        let entries = std::fs::read_dir(&self.folder).unwrap();
+        let mut names: Vec<_> = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
+        names.sort();
+        names
+    }
+}
+
+#[tokio::test]
+async fn a_resumed_run_must_read_its_workbook_or_pipe_as_it_began() {
+    let (_bank, desk) = bank().await;
+    let workbook = invoice(text("")).write(Format::Xlsx);
+    let resume = desk.begin_run("--ignore-column Reference", &workbook, 0).await;
+
+    for flag in ["--sheet S", "--visible-only", "--decimal-mark point", "--amounts-in EUR", "--sheet S --dry-run"] {
+        let answer = desk.run(&format!("{resume} --ignore-column Reference {flag}")).await;
+        assert!(answer.status == 2 && answer.said.contains(FLAGS_DIFFER), "{flag}: {answer:?}");
+    }
+    let answer = desk.run(&format!("{resume} --ignore-column reference --window 5")).await;
+    assert_eq!(answer.json["approved"], 1, "{answer:?}");
+
+    let fee = "A B 1.00\n";
+    let (_, said) = desk.run_piped(fee, "A", &[]).await;
+    let run = said.split("--run-id ").nth(1).unwrap().split_whitespace().next().unwrap();
+    for till in ["", "C"] {
+        let (status, said) = desk.run_piped(fee, till, &["--run-id", run]).await;
+        assert!(status == 2 && said.contains(FLAGS_DIFFER) && said.contains("till"), "{till}: {said}");
+    }
+    let (status, said) = desk.run_piped(fee, "", &["--run-id", run, "--at", "A", "--alone"]).await;
+    assert!(status == 0 && said.contains("1 approved"), "{said}");
+
+    assert_eq!(desk.balance("B").await, 10_000_000 + 1_250 + 100);
+}
+
+#[tokio::test]
+async fn a_resumed_run_remembers_an_accepted_edit_of_equal_rows_until_it_ends() {
+    let (mut bank, desk) = bank().await;
+    let (rent, fee, late) = ("A B 50.00\n", "A B 1.00\n", "C A 2.00\n");
+    bank.kill("C").await;
+    let resume = desk.begin_run("--deadline 3s", [rent, rent, late].concat(), 3).await;
+    let impatient = format!("{resume} --deadline 3s");
+
+    // Without one of the paid rows, the other one may be meant as unpaid. Without both, only C can tell.
+    desk.assert_refuses_text(&impatient, &[rent, late].concat(), "Line 1, or an equal row, was already sent").await;
+    desk.assert_refuses_text(&impatient, late, "cannot be checked").await;
+    assert_eq!(desk.files(), ["file", "file.run-id"]);
+
+    // The id knows nothing of the appended rows, but the file beside it does.
+    let appended = desk.read(&impatient, [rent, rent, fee, fee, late].concat()).await;
+    assert_eq!((appended.status, &appended.json["approved"]), (3, &json!(4)), "{appended:?}");
+    desk.assert_refuses_text(&impatient, &[rent, rent, fee, late].concat(), ROWS_DIFFER).await;
+
+    bank.run("C").await;
+    bank.all_ready().await;
+    desk.assert_accepts_text(&resume, late).await;
+    assert_eq!(desk.files(), ["file"]);
+    assert_eq!(desk.balance("B").await, 10_000_000 + 10_200);
+}
+
+#[tokio::test]
+async fn a_resumed_run_of_many_equal_rows_accepts_more_rows_but_not_fewer() {
+    let (_bank, desk) = bank().await;
+    let rows = |count| "A B 0.01\n".repeat(count);
+    let resume = desk.begin_run("--window 1000", rows(5_000), 0).await + " --window 1000";
+
+    desk.assert_refuses_text(&resume, &rows(4_999), ROWS_DIFFER).await;
+    desk.assert_accepts_text(&resume, &rows(5_500)).await;
+    assert_eq!(desk.balance("B").await, 10_000_000 + 5_500);
+}
