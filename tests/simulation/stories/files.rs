@@ -5,6 +5,7 @@
 
 mod forgotten;
 mod offline;
+mod resuming_clerk;
 mod scene;
 
 use std::collections::{BTreeMap, BTreeSet};
