@@ -1,8 +1,12 @@
 //! Sends a stretch of lines so that none overtakes a line that waits for money.
 //!
-//! The sites decide the lines of a *round* at once or not at all. A site *defers* the first line that would have to wait,
-//! and all that follow it. The first deferred line of the file is then sent alone, and may wait, because all lines before
-//! it are decided. Most stretches need one round.
+//! Ann has 10 at A. A file has B pay her 40, and then has her pay 50 and 5. B's credit reaches A only with the next
+//! block, so the 50 have to wait. In a plain batch, A would pay the 5 meanwhile, and then refuse the 50. The order of the
+//! file demands the opposite, so A must leave the 5 alone until the 50 are decided.
+//!
+//! The sites therefore decide the lines of a *round* at once or not at all. A site *defers* the first line that would
+//! have to wait, and all that follow it. The first deferred line of the file is then sent alone, and may wait, because
+//! all lines before it are decided. Most stretches need one round.
 
 use super::credits::UnsettledCredits;
 use super::end::{End, HeldBackReason};
