@@ -2,6 +2,7 @@
 //!
 //! *Terms* are the details that need format level 3: those of holds and groups. The mark of an advance or
 //! a repayment is stored with them, and needs level 5. `keys.rs` has the details that need level 6 or higher.
+//! `kind.rs` says what each combination of details means.
 
 pub(crate) mod keys;
 
@@ -180,15 +181,10 @@ impl Details {
         self.paid_to.as_deref().copied().unwrap_or(from)
     }
 
-    /// Returns true for a hold, and for the release of a hold.
-    pub(crate) fn is_hold(&self, amount: Amount) -> bool {
-        self.until_ms.is_some() || self.from_hold.is_some() && amount == Amount::ZERO
-    }
-
     /// Returns true for a payment with a reference that any site could make: it is no refund, and concerns no hold.
     #[cfg(feature = "client")]
     pub(crate) fn is_invoice(&self) -> bool {
-        self.reference.is_some() && self.refund_of.is_none() && self.until_ms.is_none() && self.from_hold.is_none()
+        self.reference.is_some() && !self.is_refund() && !self.begins_hold() && !self.ends_hold()
     }
 
     /// Removes all details that need a higher format level than this one, for a program that does not know them.

@@ -10,7 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use super::debts::{Debt, DebtMark, Debts};
 use super::details::Details;
-use super::entry::{AccountState, Action, Operation};
+use super::entry::{AccountState, Operation};
+use super::kind::EntryKind;
 use crate::types::{AccountId, Amount, Hasher, TransferId};
 
 /// The debit account of a hold, and the id of its request.
@@ -48,25 +49,27 @@ pub(in crate::ledger) enum AccountEvent {
 impl AccountEvent {
     /// Returns the event of an entry, if it has one. Most transfers have none.
     pub(in crate::ledger) fn of(operation: &Operation, details: Option<&Details>) -> Option<Self> {
-        let ended = |from| details.and_then(|details| details.from_hold).map(|id| Self::Ended((from, id)));
-        let is_claim = || details.is_some_and(|details| details.paid_to.is_some());
+        let action = &operation.action;
+        let [from, to] = action.accounts();
+        let ended = || details?.from_hold.map(|id| Self::Ended((*from, id)));
 
-        match operation.action {
-            Action::Hold { from, to, amount } if amount > Amount::ZERO || is_claim() => {
+        match EntryKind::of(action, details) {
+            EntryKind::Hold | EntryKind::Claim => {
                 let Details { until_ms, note, .. } = details?;
-                Some(Self::Held((from, operation.id), Held { to, amount, until_ms: (*until_ms)?, note: note.clone() }))
+                let held = Held { to: *to, amount: action.amount(), until_ms: (*until_ms)?, note: note.clone() };
+                Some(Self::Held((*from, operation.id), held))
             }
-            Action::Hold { from, .. } => ended(from),
-            Action::Transfer { from, to, amount } => match details?.debt {
-                Some(mark @ DebtMark::Advance) => Some(Self::Debt(mark, Debt::new(to, from, amount))),
-                Some(mark @ DebtMark::Repayment) => Some(Self::Debt(mark, Debt::new(from, to, amount))),
-                None => ended(from),
+            EntryKind::Release => ended(),
+            EntryKind::Transfer(_) | EntryKind::ScheduleChange(_) => match details?.debt {
+                Some(mark @ DebtMark::Advance) => Some(Self::Debt(mark, Debt::new(*to, *from, action.amount()))),
+                Some(mark @ DebtMark::Repayment) => Some(Self::Debt(mark, Debt::new(*from, *to, action.amount()))),
+                None => ended(),
             },
-            Action::Set { account, state } => Some(match details.and_then(|details| details.successor.as_deref()) {
-                Some(&successor) if state == AccountState::Frozen => Self::Replaced { part: account, successor },
-                _ => Self::State(account, state),
-            }),
-            Action::Open { .. } => None,
+            EntryKind::Succession { state: AccountState::Frozen, successor } => {
+                Some(Self::Replaced { part: *from, successor: *successor })
+            }
+            EntryKind::Succession { state, .. } | EntryKind::StateChange(state) => Some(Self::State(*from, state)),
+            EntryKind::Opening => None,
         }
     }
 

@@ -167,7 +167,7 @@ impl Action {
 
     /// Returns the amount of [`Action::parts`].
     #[inline]
-    fn amount(&self) -> Amount {
+    pub(super) fn amount(&self) -> Amount {
         match self {
             Self::Transfer { amount, .. } | Self::Hold { amount, .. } => *amount,
             Self::Open { .. } => Amount::ZERO,

@@ -9,6 +9,7 @@ pub(super) mod encumbrances;
 pub mod entry;
 #[doc(hidden)]
 pub mod extras;
+pub(crate) mod kind;
 #[doc(hidden)]
 pub mod level;
 pub(crate) mod metadata;
