@@ -204,7 +204,7 @@ impl Block {
         runs.any(|(run, _)| {
             let extras = self.extras_of(run.origin);
             run.entries().any(|entry| match entry.operation.action {
-                Action::Hold { .. } => extras.details(entry.seq).is_some_and(|details| details.paid_to.is_some()),
+                Action::Hold { .. } => extras.details(entry.seq).is_some_and(Details::is_for_other_shop),
                 Action::Set { state, .. } => !state.is_open(),
                 Action::Transfer { .. } => {
                     let schedule = extras.details(entry.seq).and_then(|details| details.schedule.as_deref());

@@ -68,7 +68,7 @@ impl CardHistory {
     pub(crate) fn add_credit(&mut self, id: TransferId, payer: AccountId, amount: Amount, details: Option<&Details>) {
         // A sale with several payers has several entries under one id.
         let is_top_up = self.kept > Amount::ZERO && self.last_sale != Some(id);
-        self.is_used |= is_top_up || details.is_some_and(|details| details.refund_of.is_some());
+        self.is_used |= is_top_up || details.is_some_and(Details::is_refund);
 
         self.is_opened_by_sale |= self.opening == Some(opening_id(id, payer));
         self.last_sale = Some(id);

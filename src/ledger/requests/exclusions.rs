@@ -6,6 +6,7 @@
 use super::leg::Manner;
 use super::split::Price;
 use crate::ledger::entries::details::Details;
+use crate::ledger::entries::kind::RequestKind;
 use crate::types::Amount;
 
 /// The options of one leg.
@@ -42,25 +43,25 @@ const EXCLUSIONS: &[Exclusion] = &[
         subject: "a refund",
         excluded: "`fill_to` or `all`",
         reason: "it gives back a fixed amount",
-        applies_to: |leg| leg.details.refund_of.is_some() && !leg.price.is_fixed(),
+        applies_to: |leg| leg.details.is_refund() && !leg.price.is_fixed(),
     },
     Exclusion {
         subject: "a refund",
         excluded: "several payers",
         reason: "it comes out of the account that was paid",
-        applies_to: |leg| leg.details.refund_of.is_some() && leg.has_several_payers,
+        applies_to: |leg| leg.details.is_refund() && leg.has_several_payers,
     },
     Exclusion {
         subject: "a charge of a hold",
         excluded: "`up_to`, `fill_to` or `all`",
         reason: "it takes a fixed amount of the money that is held",
-        applies_to: |leg| leg.details.from_hold.is_some() && (leg.manner.pays_part || !leg.price.is_fixed()),
+        applies_to: |leg| leg.details.ends_hold() && (leg.manner.pays_part || !leg.price.is_fixed()),
     },
     Exclusion {
         subject: "a hold",
         excluded: "`from_hold`",
         reason: "the money would be reserved twice; replace the hold with `instead_of`",
-        applies_to: |leg| leg.details.until_ms.is_some() && leg.details.from_hold.is_some(),
+        applies_to: |leg| leg.details.begins_hold() && leg.details.ends_hold(),
     },
     Exclusion {
         subject: "a hold or its release",
@@ -72,10 +73,7 @@ const EXCLUSIONS: &[Exclusion] = &[
         subject: "a payment or a hold",
         excluded: "several payees",
         reason: "only a refund goes to a list, which has the payers of its payment",
-        applies_to: |LegOptions { details, has_several_payees, .. }| {
-            let is_refund = details.refund_of.is_some() && details.until_ms.is_none() && details.from_hold.is_none();
-            *has_several_payees && !is_refund
-        },
+        applies_to: |leg| leg.has_several_payees && RequestKind::of(leg.details, leg.amount) != RequestKind::Refund,
     },
     Exclusion {
         subject: "`fill_to`",

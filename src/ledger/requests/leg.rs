@@ -31,7 +31,7 @@ impl LeastPaid {
     pub(crate) fn of(price: Price, manner: Manner, details: &Details) -> Self {
         match price {
             Price::Fixed if !manner.pays_part => Self::All,
-            Price::FillTo | Price::All if details.until_ms.is_none() => Self::Nothing,
+            Price::FillTo | Price::All if !details.begins_hold() => Self::Nothing,
             _ => Self::Something,
         }
     }
@@ -174,12 +174,12 @@ impl Leg {
     /// have no such choice.
     pub(crate) fn has_choice_of_payers(&self) -> bool {
         let details = &self.payment.details;
-        !self.others.is_empty() && details.from_hold.is_none() && details.refund_of.is_none()
+        !self.others.is_empty() && !details.ends_hold() && !details.is_refund()
     }
 
     /// Returns true for a refund to several payers (L16).
     pub(crate) fn is_split_refund(&self) -> bool {
-        self.payment.details.refund_of.is_some() && !self.others.is_empty()
+        self.payment.details.is_refund() && !self.others.is_empty()
     }
 
     /// Returns the format level that the entries need, apart from their names.

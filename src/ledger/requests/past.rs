@@ -5,6 +5,7 @@
 
 use crate::ledger::entries::details::Details;
 use crate::ledger::entries::entry::Operation;
+use crate::ledger::entries::kind::RequestKind;
 use crate::ledger::requests::cause::Deadline;
 use crate::ledger::requests::request::Request;
 use crate::types::{AccountId, Amount, Height, Seq, TransferId, sum};
@@ -62,9 +63,9 @@ pub enum Source {
 impl Source {
     /// Returns the source of an entry of this amount. A release spends nothing, and has its hold in its key (K1).
     pub(crate) fn of(details: &Details, amount: Amount) -> Self {
-        match details.from_hold {
-            Some(hold) if !details.is_hold(amount) => Self::Hold(hold),
-            _ => Self::Balance,
+        match RequestKind::of(details, amount) {
+            RequestKind::Charge(hold) => Self::Hold(hold),
+            RequestKind::Payment | RequestKind::Refund | RequestKind::Hold | RequestKind::Release(_) => Self::Balance,
         }
     }
 }

@@ -73,7 +73,7 @@ impl RefundRelabeler {
         operation: &Operation,
         details: Option<&Details>,
     ) -> Option<(TransferId, Details)> {
-        let details = details.filter(|details| details.refund_of.is_some())?;
+        let details = details.filter(|details| details.is_refund())?;
         let id = operation.id;
         let from = operation.account();
         match &mut self.latest {

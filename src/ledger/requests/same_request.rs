@@ -77,7 +77,7 @@ fn has_same_details(leg: &LegTerms<'_>, made: &Details, entries: &[Found], total
     }
 
     let has_other_end = asked.until_ms != made.until_ms && entries[0].hold_state == Some(HoldState::Open);
-    (refunded.is_none() || has_same_refund) && (asked.from_hold.is_none() || has_same_hold) && !has_other_end
+    (refunded.is_none() || has_same_refund) && (!asked.ends_hold() || has_same_hold) && !has_other_end
 }
 
 fn is_same_change(asked: &Action, successor: Option<AccountId>, entry: &Found) -> bool {

@@ -123,7 +123,7 @@ impl Floats {
         // Holds, refunds and payments without a fixed price are no sales. Neither is a payment out of the float itself,
         // or between two parts of one account.
         let mut wholes = payers.map(|payer| local.bank.whole_of(payer));
-        let is_sale = leg.price.is_fixed() && details.refund_of.is_none() && !details.has_terms();
+        let is_sale = leg.price.is_fixed() && details.is_ordinary_payment();
         if !is_sale || wholes.any(|whole| whole == float || whole == local.bank.whole_of(request.to)) {
             return Err(Obstacle::NotASale);
         }

@@ -108,7 +108,7 @@ impl Home {
         self.forwarding.note_if_replaced(&self.local, *from);
         self.forwarding.note_if_replaced(&self.local, *to);
         self.agenda.note_money(&self.local, *to);
-        if details.is_some_and(|details| details.from_hold.is_some()) {
+        if details.is_some_and(Details::ends_hold) {
             self.agenda.note_money(&self.local, *from);
         }
     }

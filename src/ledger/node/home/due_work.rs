@@ -235,9 +235,9 @@ impl Home {
         time_ms: u64,
     ) -> Option<Details> {
         let details = details.cloned().unwrap_or_default();
-        let is_plain = !details.has_terms() && details.refund_of.is_none();
         let may_refill = self.local.is_home_of(request.to) && !self.limited.is_limited();
-        let is_refill = self.repetitions.is_refill(request.from, request.id) && is_plain && may_refill;
+        let is_refill =
+            self.repetitions.is_refill(request.from, request.id) && details.is_ordinary_payment() && may_refill;
         if !is_refill {
             return None;
         }

@@ -143,7 +143,7 @@ pub(super) fn restriction(
         // The request names no hold: it is a payment, or a new hold if it has an end time.
         let is_over = until_ms.is_some_and(|until_ms| until_ms <= clock.wall_ms());
         // Only a pay-out to the card that replaces it may take money out of a frozen account.
-        let empties_frozen = details.is_some_and(|details| details.replaces.is_some() && details.refund_of.is_none());
+        let empties_frozen = details.is_some_and(Details::replaces_payer);
         let restriction = account_restriction(local, request, accounts);
         return restriction
             .filter(|refusal| !(empties_frozen && *refusal == Refusal::Frozen))

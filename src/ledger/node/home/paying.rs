@@ -120,7 +120,7 @@ impl<'a> AdmittedOrder<'a> {
 
     /// Returns true if the order refunds a sale of another shop (C6).
     pub(super) fn refunds_for_other_shop(&self) -> bool {
-        self.parts().any(|(_, part)| part.details.paid_to.is_some())
+        self.parts().any(|(_, part)| part.details.is_for_other_shop())
     }
 
     fn into_owned(self) -> AdmittedOrder<'static> {
@@ -376,7 +376,7 @@ impl Home {
             return Err(Objection::Refused(self.local.grounds(request.from, refusal)));
         }
 
-        if details.refund_of.is_none() || details.is_hold(request.amount) {
+        if details.refunded_payment(request.amount).is_none() {
             return Ok(None);
         }
 

@@ -158,8 +158,7 @@ impl References {
         let used @ Used { from, to, .. } = Used::new(seq, operation, details);
         self.has_remote_parts |= from.is_remote_part();
 
-        let refunds_for_other_shop = details.paid_to.is_some();
-        if refunds_for_other_shop {
+        if details.is_for_other_shop() {
             self.site_refunds.add(used, details);
         } else if let Some(payment) = used.refund_of {
             self.refunds.entry((from, payment)).or_default().push(Used { to: details.refunded_payer(to), ..used });

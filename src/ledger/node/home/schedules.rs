@@ -40,7 +40,7 @@ pub(super) fn grounds_if_expired(
     accounts: TransferAccounts,
 ) -> Option<Grounds> {
     // An open hold can still be charged after the account has expired.
-    if local.are_plain(accounts) || details.is_some_and(|details| details.from_hold.is_some()) {
+    if local.are_plain(accounts) || details.is_some_and(Details::ends_hold) {
         return None;
     }
 

@@ -14,6 +14,7 @@ use super::holds::ENDED_AT_ONCE;
 use super::references::{ClaimChange, ClaimOwner};
 use super::successors::{FORWARDING_ENTRIES_MAX, Succession, funded_parts};
 use super::{ArrivalNumber, Home, HomeAction, Step, holds};
+use crate::ledger::kind::TransferKind;
 use crate::ledger::node::effect::Effect;
 use crate::ledger::{AccountOrder, Deadline, Details, Operation};
 use crate::types::{AccountId, Amount};
@@ -79,7 +80,7 @@ impl Home {
 
         // Skip repayments, because the loop in `repay_debts` continues by itself. Skip advances, because the payment
         // that follows needs their money.
-        if details.is_none_or(|details| details.debt.is_none()) {
+        if !TransferKind::of(details).changes_debt() {
             // The payer gains spendable money if the entry has ended a hold.
             self.repayments.note_credit(&self.local, from);
             self.repay_debts(step);

@@ -43,7 +43,7 @@ impl HoldLists {
         let mut listed_end = run.first;
         for (first, details) in extras.all_details() {
             group_end = group_end.max(first.plus(details.together.max(1).into()));
-            let is_new_hold = details.until_ms.is_some() && first >= listed_end;
+            let is_new_hold = details.begins_hold() && first >= listed_end;
             let Some(hold) = operation_at(first).filter(|hold| is_new_hold && hold.parts().2 > Amount::ZERO) else {
                 continue;
             };

@@ -62,7 +62,7 @@ impl LimitedSites {
     ) -> bool {
         let Some(budget) = self.own_budget() else { return true };
 
-        details.is_some_and(|details| details.from_hold.is_some())
+        details.is_some_and(Details::ends_hold)
             || self.allows_part(local, request.from)
                 && self.allows_part(local, request.to)
                 && budget.allows_entry(&local.bank, local.me, &request.action(details), details)

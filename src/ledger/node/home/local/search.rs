@@ -184,8 +184,7 @@ impl LocalBank {
             }
             (LogKey::Account(_), _) => [None, None],
             (LogKey::Replacement, _) => {
-                let empties_account = details.is_some_and(|one| one.replaces.is_some() && one.refund_of.is_none());
-                [empties_account.then_some(LogKey::Replacement), None]
+                [details.is_some_and(Details::replaces_payer).then_some(LogKey::Replacement), None]
             }
         };
         keys.iter().flatten().for_each(&mut visit);
@@ -197,7 +196,7 @@ impl LocalBank {
         let details = self.book.extras().details(seq);
 
         // Only the first entry of a refund has a reference.
-        if details.is_some_and(|details| details.refund_of.is_some() && details.reference.is_none()) {
+        if details.is_some_and(|details| details.is_refund() && details.reference.is_none()) {
             let mut refunds = RefundRelabeler::default();
             let relabel = |at| refunds.relabel(self.unsettled_entry(at)?, self.book.extras().details(at));
             let with_earlier = each(Seq(seq.0.saturating_sub(REQUEST_SPAN))..seq.next());

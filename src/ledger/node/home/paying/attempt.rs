@@ -391,7 +391,7 @@ impl Judge<'_> {
         silent_for_payee: Option<&BTreeSet<NodeId>>,
     ) -> OutOfReach {
         let mut by_site = OutOfReach::new();
-        if leg.is_simple() || leg.payment.details.refund_of.is_some() {
+        if leg.is_simple() || leg.payment.details.is_refund() {
             return by_site;
         }
 

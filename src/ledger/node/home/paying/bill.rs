@@ -174,11 +174,11 @@ pub(super) fn least_accepted(leg: &Leg, price: Amount) -> Amount {
     let least = match leg.price {
         Price::All => Amount::ZERO,
         // A partial payment accepts any positive amount, but a refund never shrinks for lack of funds.
-        _ if leg.manner.pays_part && leg.payment.details.refund_of.is_none() => price.min(Amount::new(1)),
+        _ if leg.manner.pays_part && !leg.payment.details.is_refund() => price.min(Amount::new(1)),
         _ => price,
     };
 
-    let is_hold = leg.payment.details.until_ms.is_some();
+    let is_hold = leg.payment.details.begins_hold();
     if is_hold { least.max(Amount::new(1)) } else { least }
 }
 
@@ -241,7 +241,7 @@ impl Judge<'_> {
 
         let Described { request, details, .. } = &leg.payment;
         let most = sum(parts.iter().map(|part| part.request.amount));
-        if details.from_hold.is_some() && most < request.amount {
+        if details.ends_hold() && most < request.amount {
             return Err(Objection::Refused(self.local.grounds(request.from, Refusal::MoreThanHeld)));
         }
 
@@ -272,7 +272,7 @@ impl Judge<'_> {
 /// Returns one payer's row of a bill. A charge is capped at the amount that this payer holds.
 fn bill_part(local: &LocalBank, leg: &Leg, Described { request, details, .. }: &Described) -> BillPart {
     let mut details = details.clone();
-    let may_empty = leg.allowance.may_empty.contains(&request.from) && details.until_ms.is_none();
+    let may_empty = leg.allowance.may_empty.contains(&request.from) && !details.begins_hold();
     if may_empty && local.state_of(request.from) == AccountState::Frozen {
         details.replaces = Some(Box::new(local.bank.whole_of(request.from)));
     }
@@ -319,7 +319,7 @@ pub(in crate::ledger::node::home) fn divide(
             amounts.push(amount);
 
             // Later bills see this payment, unless it is a hold. They can spend it only if the payee is at this home.
-            if details.until_ms.is_none() && position + 1 < bills.len() {
+            if !details.begins_hold() && position + 1 < bills.len() {
                 if local.is_home_of(*to) {
                     let receiver = division.money_of(*to, *id, &mut has);
                     receiver.set(sum([receiver.now, amount]));

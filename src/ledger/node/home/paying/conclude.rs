@@ -332,7 +332,7 @@ impl Home {
             let grounds =
                 if at == position { grounds.clone() } else { self.local.grounds(request.from, Refusal::Together) };
             // The payee may be the one who charges a hold, and must not learn the payer's balance.
-            if details.from_hold.is_some() { grounds.without_balance() } else { grounds }
+            if details.ends_hold() { grounds.without_balance() } else { grounds }
         };
         let all_grounds: Vec<_> = legs.iter().enumerate().map(grounds_of).collect();
 

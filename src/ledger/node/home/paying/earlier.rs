@@ -343,7 +343,7 @@ impl Home {
         let accounts = self.local.find_accounts(request.from, request.to);
         match self.known_ids().look_up(request, Some(details), accounts) {
             // The payee may be the one who charges a hold, and must not learn the payer's balance.
-            Lookup::Decided(Outcome::Refused(grounds, _)) if details.from_hold.is_some() => {
+            Lookup::Decided(Outcome::Refused(grounds, _)) if details.ends_hold() => {
                 Some(Earlier::Refused(grounds.without_balance()))
             }
             known => self.recognize_id(request.id, self.local.owner(request.from, accounts), known),

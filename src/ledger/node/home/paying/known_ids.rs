@@ -3,6 +3,7 @@
 //! The *memory* keeps the outcomes of recent ids. The *horizon* of an account is the id up to which it has forgotten
 //! them, so that unknown ids count as expired. A *leg* is one payment, which has an entry for each of its payers.
 
+use crate::ledger::kind::RequestKind;
 use crate::ledger::node::home::repeating::Repetitions;
 use crate::ledger::node::home::{LocalBank, TransferAccounts};
 use crate::ledger::node::outcome::{Content, Lookup};
@@ -74,7 +75,7 @@ impl KnownIds<'_> {
         let has_forgotten =
             |one: &Request| self.look_up(one, None, self.local.find_accounts(one.from, one.to)) == Lookup::Expired;
         // A release pays nothing, so its sum does not show whether the entry that ended the hold is missing.
-        let is_release = leg.payment.details.from_hold.is_some() && price == Amount::ZERO;
+        let is_release = RequestKind::of(&leg.payment.details, price).is_release();
         match sum(entries.iter().map(|entry| entry.amount)) {
             _ if entries.is_empty() => Ok(entries),
             // Each account forgets its ids separately, so a payer that has forgotten this id may have paid the rest.

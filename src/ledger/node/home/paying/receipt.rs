@@ -56,7 +56,7 @@ impl Home {
         let is_settled = first.is_none_or(|seq| seq < self.local.log_first());
         let accounts = match entries {
             _ if !waiter.gets_accounts => Vec::new(),
-            _ if is_settled || leg.payment.details.until_ms.is_some() => self.accounts_of(leg, &[]),
+            _ if is_settled || leg.payment.details.begins_hold() => self.accounts_of(leg, &[]),
             [] => self.accounts_of(leg, &[PaymentPart::new(from, to, amount)]),
             _ => self.accounts_of(leg, entries),
         };
@@ -99,7 +99,7 @@ impl Home {
             matches!(grounds.refusal(), Refusal::RefundTooLarge { .. }).then(|| self.refunds().left_for(leg)).flatten();
         let accounts = if waiter.gets_accounts { self.accounts_of(leg, &[]) } else { Vec::new() };
 
-        let is_sale = facts.obstacle != Some(Obstacle::NotASale) && leg.payment.details.from_hold.is_none();
+        let is_sale = facts.obstacle != Some(Obstacle::NotASale) && !leg.payment.details.ends_hold();
         let payable = match grounds.refusal() {
             Refusal::CutOff { spendable, .. } if is_sale => {
                 // A refusal can be repeated after funds have arrived. Tills offer `payable` as a partial payment, so

@@ -25,7 +25,7 @@ impl GroupTrial {
     /// Adds the effects of a request that has passed.
     pub(in crate::ledger::node::home) fn add(&mut self, request: &Request, details: &Details) {
         self.ended_holds.extend(details.from_hold.map(|id| (request.from, id)));
-        self.new_holds += usize::from(details.until_ms.is_some());
+        self.new_holds += usize::from(details.begins_hold());
     }
 }
 
@@ -75,7 +75,7 @@ pub(in crate::ledger::node::home) struct Judge<'a> {
 #[inline]
 pub(super) fn refusal_if_malformed(request: &Request, details: Option<&Details>) -> Option<Refusal> {
     // A hold is released by a payment of 0 out of it.
-    if request.amount == Amount::ZERO && details.is_none_or(|details| details.from_hold.is_none()) {
+    if request.amount == Amount::ZERO && !details.is_some_and(Details::ends_hold) {
         return Some(Refusal::AmountZero);
     }
     (request.from == request.to).then_some(Refusal::SameAccount)
@@ -151,8 +151,7 @@ impl Judge<'_> {
 
         // A refund out of a replaced card gets a refusal that names the successor, instead of a plain "frozen" (C5).
         if let Some(refusal) = holds::restriction(self.local, self.clock, request, details, accounts) {
-            let is_frozen_refund =
-                refusal == Refusal::Frozen && details.is_some_and(|details| details.refund_of.is_some());
+            let is_frozen_refund = refusal == Refusal::Frozen && details.is_some_and(Details::is_refund);
             if is_frozen_refund && let Some(grounds) = successors::grounds_against_refund_from(self.local, request.from)
             {
                 return Err(Objection::Refused(grounds));
@@ -171,7 +170,7 @@ impl Judge<'_> {
         if hold.is_some_and(|id| trial.ended_holds.contains(&id)) {
             return refused(Refusal::NotHeld);
         }
-        let makes_hold = details.is_some_and(|details| details.until_ms.is_some());
+        let makes_hold = details.is_some_and(Details::begins_hold);
         if makes_hold && !holds::has_room_for_holds(self.local, trial.new_holds + 1) {
             return Err(Objection::NotNow(Answer::Busy));
         }

@@ -110,7 +110,7 @@ impl Claims {
         waited: Waited<'_>,
     ) -> ClaimVerdict {
         // The fast path: the order has no refund.
-        if order.legs.iter().all(|leg| leg.payment.details.refund_of.is_none()) {
+        if order.legs.iter().all(|leg| !leg.payment.details.is_refund()) {
             return ClaimVerdict::Clear;
         }
 
@@ -126,7 +126,7 @@ impl Claims {
             }
 
             let seller = local.bank.home_of(sale.payee);
-            if refund.details.paid_to.is_some() && local.level() < LEVEL_WITH_REFUNDS_ELSEWHERE {
+            if refund.details.is_for_other_shop() && local.level() < LEVEL_WITH_REFUNDS_ELSEWHERE {
                 return ClaimVerdict::Fails { leg, objection: refund_elsewhere(local, seller, sale) };
             }
 

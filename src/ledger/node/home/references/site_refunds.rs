@@ -74,8 +74,8 @@ impl References {
     /// Remembers the refunds in a block, except for those that this home has made out of the account that was paid.
     pub(in crate::ledger::node::home) fn learn_refunds(&mut self, local: &LocalBank, block: &Block) {
         for run in block.runs() {
-            let refunds = block.extras_of(run.origin).all_details().filter(|(_, one)| one.refund_of.is_some());
-            for (seq, details) in refunds.filter(|(_, one)| run.origin != local.me || one.paid_to.is_some()) {
+            let refunds = block.extras_of(run.origin).all_details().filter(|(_, one)| one.is_refund());
+            for (seq, details) in refunds.filter(|(_, one)| run.origin != local.me || one.is_for_other_shop()) {
                 let operation = usize::try_from(seq.0 - run.first.0).ok().and_then(|index| run.operations.get(index));
                 let Some(operation) = operation else { continue };
                 let refund = Used { height: Some(block.height()), ..Used::new(seq, operation, details) };

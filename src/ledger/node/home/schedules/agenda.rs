@@ -171,7 +171,7 @@ impl Agenda {
                 Action::Set { account, .. } => self.note_change(local, account),
                 // The end of a hold frees money at its site.
                 Action::Transfer { from, .. } | Action::Hold { from, .. }
-                    if details.is_some_and(|details| details.from_hold.is_some()) =>
+                    if details.is_some_and(|details| details.ends_hold()) =>
                 {
                     self.note_money(local, from);
                 }

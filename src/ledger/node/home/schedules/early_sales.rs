@@ -7,6 +7,7 @@
 use std::collections::BTreeMap;
 
 use crate::ledger::chain::accounts::Place;
+use crate::ledger::kind::TransferKind;
 use crate::ledger::node::home::LocalBank;
 use crate::ledger::{Action, Block, Details, DueMark, Operation, Refill};
 use crate::types::{AccountId, Seq};
@@ -58,15 +59,15 @@ impl EarlySales {
     /// Counts one entry. Moves within an account, sweeps and forwarded money are not sales.
     fn count(&mut self, local: &LocalBank, operation: &Operation, time_ms: u64, details: Option<&Details>) {
         let Action::Transfer { from, to, amount } = operation.action else { return };
-        let is_refund = details.is_some_and(|details| details.refund_of.is_some());
-        let empties = |details: &Details| details.due == Some(DueMark::Expired) || details.replaces.is_some();
+        let is_refund = details.is_some_and(Details::is_refund);
+        let empties = |details: &Details| details.due == Some(DueMark::Expired) || details.replaces_payer();
         if local.bank.is_within_an_account(&operation.action) || !is_refund && details.is_some_and(empties) {
             return;
         }
 
         self.add(local, from, time_ms, amount.units().into());
         // A refund cancels a sale. An advance does too, because its repayment is counted instead.
-        if is_refund || details.is_some_and(|details| details.debt.is_some()) {
+        if is_refund || TransferKind::of(details).changes_debt() {
             self.add(local, to, time_ms, -i128::from(amount.units()));
         }
     }

@@ -3,6 +3,7 @@
 //! A *load* is a top-up. Its site writes the new end into the entry, so a renewal needs no other node.
 
 use crate::ledger::entries::calendar::{DAY_MS, TIME_MAX_MS};
+use crate::ledger::kind::TransferKind;
 use crate::ledger::node::home::LocalBank;
 use crate::ledger::{Action, Bank, Details, Schedule};
 use crate::types::{AccountId, Amount};
@@ -13,7 +14,7 @@ const TOLERANCE_MS: u64 = 2 * DAY_MS;
 /// Returns the payee of an entry that is a load (G1). Reads no state, so that a site and its voters always agree.
 fn loaded_part(action: &Action, details: Option<&Details>) -> Option<AccountId> {
     let &Action::Transfer { from, to, amount } = action else { return None };
-    let is_ordinary = details.is_none_or(|one| one.refund_of.is_none() && one.debt.is_none() && one.due.is_none());
+    let is_ordinary = matches!(TransferKind::of(details), TransferKind::Payment | TransferKind::Replacement);
     (is_ordinary && amount > Amount::ZERO && from.whole() != to.whole()).then_some(to)
 }
 
@@ -37,7 +38,7 @@ pub(in crate::ledger::node::home) fn with_renewal(
 
     // Money that only passes through an expired account, to a debt or a successor, must not revive it (E3).
     let has_expired = local.expires_ms(account).is_some_and(|expires_ms| expires_ms <= time_ms);
-    if has_expired && details.is_none_or(|details| details.from_hold.is_none()) {
+    if has_expired && !details.is_some_and(Details::ends_hold) {
         return None;
     }
 

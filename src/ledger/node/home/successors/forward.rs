@@ -6,10 +6,11 @@
 use std::collections::BTreeSet;
 
 use super::{receiver_for, successor_of};
+use crate::ledger::kind::TransferKind;
 use crate::ledger::node::home::advances::DebtCover;
 use crate::ledger::node::home::own_entry::OwnEntry;
 use crate::ledger::node::home::{Links, LocalBank};
-use crate::ledger::{Block, DebtMark, Details};
+use crate::ledger::{Block, Details};
 use crate::types::{AccountId, Amount, sum};
 
 /// The most unfinished accounts that are examined after one block. The bound is needed because unpaid debts accumulate
@@ -57,7 +58,7 @@ impl ForwardQueue {
         }
 
         for (entry, _, details) in block.entries() {
-            if details.is_some_and(|details| details.debt == Some(DebtMark::Advance)) {
+            if TransferKind::of(details) == TransferKind::Advance {
                 let (_, debtor, _) = entry.operation.parts();
                 self.note_if_replaced(local, debtor);
             }
