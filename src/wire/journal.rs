@@ -110,7 +110,7 @@ pub enum MovementKind {
     Payment,
     /// The refund of a payment.
     Refund,
-    /// The money of a replaced account, paid to its successor.
+    /// The money of a replaced account, paid to its successor, or the pay-out of a frozen account.
     Replacement,
     /// The repayment of an advance.
     Repayment,

@@ -49,11 +49,8 @@ impl CallLeg {
     /// Returns true if the leg could only record a reference: one payer pays 0, and the details have only texts.
     pub(crate) fn has_form_of_record(&self) -> bool {
         let is_plain = self.price.is_fixed() && !self.up_to;
-        let has_only_texts = self.details.reference.is_some() && self.details.refund_of.is_none();
-        matches!(self.transfers[..], [Transfer(.., Amount::ZERO)])
-            && is_plain
-            && has_only_texts
-            && !self.details.has_terms()
+        let has_only_texts = self.details.reference.is_some() && self.details.is_ordinary_payment();
+        matches!(self.transfers[..], [Transfer(.., Amount::ZERO)]) && is_plain && has_only_texts
     }
 }
 

@@ -4,6 +4,7 @@ use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
+use crate::ledger::kind::TransferKind;
 use crate::ledger::{Details, DueMark};
 use crate::types::names::fragment::NameFragment;
 use crate::types::{AccountId, Amount, Height, NodeId, Seq};
@@ -185,7 +186,12 @@ pub(crate) enum Booking {
 impl Booking {
     /// Returns the columns of a transfer that is no turnover, and `None` for a payment.
     pub(crate) fn special(details: Option<&Details>) -> Option<Self> {
-        details?.debt.map(|_| Self::Debt).or(details?.due.map(Self::Due))
+        match TransferKind::of(details) {
+            TransferKind::Payment | TransferKind::Refund | TransferKind::Replacement => None,
+            TransferKind::Advance | TransferKind::Repayment => Some(Self::Debt),
+            TransferKind::Refill => Some(Self::Due(DueMark::Refill)),
+            TransferKind::Sweep | TransferKind::SweepRefund => Some(Self::Due(DueMark::Expired)),
+        }
     }
 }
 

@@ -219,8 +219,7 @@ impl ChainIndex {
             if self.add_keys_of_details(end - rows.len() as u64, sides[0].account, payer, &details).is_err() {
                 return false;
             }
-            if row.replaces
-                && row.refund_of.is_none()
+            if row.replaces_payer()
                 && let Some((payee, _)) = self.accounts.nth(sides[1].account as usize)
             {
                 self.replacements.add(payer, payee);
@@ -470,7 +469,7 @@ impl ChainIndex {
             for row in details_rows(details, seq, SaleAccounts { payer, payee }) {
                 self.push(&row);
             }
-            if details.replaces.is_some() && details.refund_of.is_none() {
+            if details.replaces_payer() {
                 self.replacements.add(*from, *to);
             }
             self.check_paid_twice(id, *from, details)?;

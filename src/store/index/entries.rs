@@ -12,6 +12,7 @@ use super::row::{
     DETAILS_ROWS_MAX, DetailsRow, ENTRY_ROWS_MAX, ROW_BYTES, Row, Span, USUAL_DETAILS_ROWS_MAX, decode_details,
 };
 use crate::ledger::Details;
+use crate::ledger::kind::TransferKind;
 use crate::ledger::split::refund_part_id;
 use crate::types::{PAYERS_MAX, TransferId};
 
@@ -71,7 +72,7 @@ impl ChainIndex {
     /// entries of the refunding account.
     fn find_continued_refund(&self, rows: &[Row]) -> io::Result<Option<RefundLabel>> {
         let [Row::Transfer { id, sides: [debit, _], .. }, Row::Details(own), ..] = rows else { return Ok(None) };
-        if own.refund_of.is_none() {
+        if !own.is_refund() {
             return Ok(None);
         }
 
@@ -89,7 +90,7 @@ impl ChainIndex {
                 if refund_part_id(first, parts) == *id {
                     return Ok(Some(RefundLabel { id: first, reference: details.reference }));
                 }
-            } else if details.debt.is_none() {
+            } else if !TransferKind::of(Some(&details)).changes_debt() {
                 break;
             }
 

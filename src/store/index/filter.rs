@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use super::names::ReadAccess;
 use crate::ledger::Details;
 use crate::ledger::details::canonical;
+use crate::ledger::kind::TransferKind;
 use crate::types::text::SearchText;
 use crate::types::{AccountId, Amount, TransferId};
 use crate::wire::client::{ListedPayment, PaymentsQuery};
@@ -43,7 +44,7 @@ impl<'a> PaymentFilter<'a> {
     pub(crate) fn accepts(&self, details: &Details) -> bool {
         let has_reference = |wanted: &str| details.reference_key().as_deref() == Some(wanted);
         let has_note = |wanted: &SearchText<'_>| details.note.as_deref().is_some_and(|note| wanted.is_in(note));
-        details.debt.is_none()
+        !TransferKind::of(Some(details)).changes_debt()
             && self.reference.as_deref().is_none_or(has_reference)
             && self.note.as_ref().is_none_or(has_note)
             && details.metadata.matches(&self.query.metadata)

@@ -243,7 +243,7 @@ impl PageSearch<'_> {
                 let Some([row, following @ ..]) = rows.get(offset..) else { return Err(unreadable()) };
                 let examined = match following {
                     // Its id and its reference may be in an earlier entry.
-                    [Row::Details(details), ..] if details.refund_of.is_some() => self.examine_at(position)?,
+                    [Row::Details(details), ..] if details.is_refund() => self.examine_at(position)?,
                     _ => self.examine(position, *row, || Some(decode_details(following)?.1)),
                 };
                 if examined.is_break() {

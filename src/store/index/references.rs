@@ -15,6 +15,7 @@ use super::key_table::KeyHash;
 use super::row::{DetailsRow, Row, TransferSide};
 use crate::ledger::answers::RepeatedEntry;
 use crate::ledger::details::canonical;
+use crate::ledger::kind::TransferKind;
 use crate::ledger::order_history::Debit;
 use crate::ledger::{Details, DueMark, Paid, Used};
 use crate::types::{AccountId, Amount, Height, TransferId, sum};
@@ -261,7 +262,7 @@ impl ChainIndex {
                 && amount > Amount::ZERO
                 && let Some((part, _)) = self.accounts.nth(debit.account as usize)
                 // Advances and repayments cannot be refunded (A6).
-                && rows.details().is_none_or(|details| details.debt.is_none())
+                && !TransferKind::of(rows.details().as_ref()).changes_debt()
             {
                 by_part.entry(part).or_insert(amount);
             }

@@ -8,6 +8,7 @@ use std::io::Write as _;
 
 use super::sums::SumsRow;
 use crate::ledger::details::{NOTE_BYTES_MAX, REFERENCE_BYTES_MAX};
+use crate::ledger::kind::{KindMarks, TransferKind};
 use crate::ledger::metadata::STORED_METADATA_BYTES_MAX;
 use crate::ledger::{DebtMark, Details, DueMark, Metadata, Source};
 use crate::types::{AccountId, Amount, Hash, Height, NodeId, PART_NAME_BYTES_MAX, Seq, TransferId};
@@ -163,9 +164,23 @@ impl DetailsRow {
         rows_for(reference + note + usize::from(self.metadata_length))
     }
 
+    pub(super) fn kind(&self) -> TransferKind {
+        KindMarks { debt: self.debt, due: self.due, is_refund: self.is_refund(), replaces: self.replaces }.kind()
+    }
+
+    /// Like [`Details::is_refund`].
+    pub(super) fn is_refund(&self) -> bool {
+        self.refund_of.is_some()
+    }
+
+    /// Like [`Details::replaces_payer`].
+    pub(super) fn replaces_payer(&self) -> bool {
+        self.replaces && !self.is_refund()
+    }
+
     /// Returns true for the refund of a sweep.
     pub(super) fn returns_sweep(&self) -> bool {
-        self.refund_of.is_some() && self.due == Some(DueMark::Expired)
+        self.is_refund() && self.due == Some(DueMark::Expired)
     }
 }
 

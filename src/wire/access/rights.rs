@@ -189,7 +189,7 @@ impl Grants {
             Right::Debit(transfers, details) => {
                 let is_out_of_hold = |index: usize| {
                     let mut of_transfer = details.iter().filter(|(at, _)| usize::try_from(*at) == Ok(index));
-                    of_transfer.next_back().is_some_and(|(_, details)| details.from_hold.is_some())
+                    of_transfer.next_back().is_some_and(|(_, details)| details.ends_hold())
                 };
                 let allow = |(index, transfer)| self.allow_transfer(facts, transfer, is_out_of_hold(index));
                 transfers.iter().enumerate().try_for_each(allow)?;
@@ -225,7 +225,7 @@ impl Grants {
 
     fn allow_leg(&self, facts: &BankFacts, leg: &CallLeg) -> Result<(), Denial> {
         let CallLeg { transfers, details, price, .. } = leg;
-        transfers.iter().try_for_each(|transfer| self.allow_transfer(facts, transfer, details.from_hold.is_some()))?;
+        transfers.iter().try_for_each(|transfer| self.allow_transfer(facts, transfer, details.ends_hold()))?;
         for &Transfer(_, _, card, _) in transfers {
             if leg.sale.is_some() && !any_covers(&self.may_open(), card.whole(), facts) {
                 return Err(Denial::Open(card.whole()));

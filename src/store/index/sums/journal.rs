@@ -8,9 +8,10 @@ use std::collections::BTreeMap;
 use std::io;
 
 use super::unreadable;
-use crate::ledger::{DebtMark, Details, DueMark, Metadata};
+use crate::ledger::kind::TransferKind;
+use crate::ledger::{Details, Metadata};
 use crate::store::index::book::ChainIndex;
-use crate::store::index::row::{DETAILS_ROWS_MAX, DetailsRow, Row, TransferSide, decode_details};
+use crate::store::index::row::{DETAILS_ROWS_MAX, Row, TransferSide, decode_details};
 use crate::store::index::zones::ZONE_ROWS;
 use crate::types::{Amount, Height};
 use crate::wire::client::{JournalCall, JournalCursor, JournalPage, Movement, MovementKind};
@@ -112,7 +113,7 @@ impl ChainIndex {
     fn movement(&self, position: u64, row: Row, following: &[Row]) -> io::Result<Option<(Movement, Metadata)>> {
         let (row, details) = match following.first() {
             // A refund to several payers has its id and its reference in its first entry only.
-            Some(Row::Details(marks)) if marks.refund_of.is_some() => {
+            Some(Row::Details(marks)) if marks.is_refund() => {
                 let rows = self.read_entry(position, false)?;
                 (rows.entry(), rows.details_with_row())
             }
@@ -127,7 +128,7 @@ impl ChainIndex {
                 (id, time_ms, amount, MovementKind::NewMoney, None, account(side)?)
             }
             Row::Transfer { id, time_ms, amount, sides: [debit, credit], .. } => {
-                let kind = details.as_ref().map_or(MovementKind::Payment, |(marks, _)| kind_of(marks));
+                let kind = details.as_ref().map_or(MovementKind::Payment, |(marks, _)| movement_kind(marks.kind()));
                 (id, time_ms, amount, kind, Some(account(debit)?), account(credit)?)
             }
             _ => return Ok(None),
@@ -140,16 +141,15 @@ impl ChainIndex {
     }
 }
 
-/// Returns the kind of a transfer. The marks have the same precedence as in the columns of a report.
-fn kind_of(marks: &DetailsRow) -> MovementKind {
-    match (marks.debt, marks.due) {
-        (Some(DebtMark::Advance), _) => MovementKind::Advance,
-        (Some(DebtMark::Repayment), _) => MovementKind::Repayment,
-        (None, Some(DueMark::Refill)) => MovementKind::Refill,
-        (None, Some(DueMark::Expired)) if marks.returns_sweep() => MovementKind::SweepRefund,
-        (None, Some(DueMark::Expired)) => MovementKind::Sweep,
-        (None, None) if marks.refund_of.is_some() => MovementKind::Refund,
-        (None, None) if marks.replaces => MovementKind::Replacement,
-        (None, None) => MovementKind::Payment,
+fn movement_kind(kind: TransferKind) -> MovementKind {
+    match kind {
+        TransferKind::Payment => MovementKind::Payment,
+        TransferKind::Refund => MovementKind::Refund,
+        TransferKind::Replacement => MovementKind::Replacement,
+        TransferKind::Advance => MovementKind::Advance,
+        TransferKind::Repayment => MovementKind::Repayment,
+        TransferKind::Refill => MovementKind::Refill,
+        TransferKind::Sweep => MovementKind::Sweep,
+        TransferKind::SweepRefund => MovementKind::SweepRefund,
     }
 }
