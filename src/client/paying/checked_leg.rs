@@ -53,7 +53,7 @@ pub(crate) struct CheckedLeg {
 impl From<Payment> for CheckedLeg {
     fn from(payment: Payment) -> Self {
         Self {
-            kind: if payment.details.until_ms.is_some() { LegKind::Hold } else { LegKind::Transfer },
+            kind: if payment.details.begins_hold() { LegKind::Hold } else { LegKind::Transfer },
             payment,
             others: Vec::new(),
             price: Price::default(),
@@ -81,7 +81,7 @@ impl CheckedLeg {
     #[cfg(feature = "cli")]
     pub(crate) fn with_reference_kind(mut self) -> Self {
         let Payment { amount, details, .. } = self.payment;
-        let kind = super::leg::reference_kind(details.until_ms.is_some(), &details, amount);
+        let kind = super::leg::reference_kind(details.begins_hold(), &details, amount);
         self.payment.details = details.naming(kind);
         self
     }
@@ -111,7 +111,7 @@ impl CheckedLeg {
     }
 
     pub(crate) fn is_refund(&self) -> bool {
-        self.payment.details.refund_of.is_some()
+        self.payment.details.is_refund()
     }
 
     /// Returns true if one account is to pay a fixed price, or some of it.
@@ -166,7 +166,7 @@ impl CheckedLeg {
 
     /// Returns true if [`CheckedLeg::action`] has all by which a retry is compared (R15).
     pub(crate) fn is_told_by_action(&self) -> bool {
-        self.is_simple() && !self.may_pay_less() && !self.is_refund() && self.payment.details.from_hold.is_none()
+        self.is_simple() && !self.may_pay_less() && !self.is_refund() && !self.payment.details.ends_hold()
     }
 
     /// Returns the request of the first payer. It names no site if any site may decide it.

@@ -101,7 +101,7 @@ impl Client {
                 leg.payment.details = self.details_instead_of(old, &leg, within).await.map_err(failed_search)?;
                 leg.old_payers = self.payers_if_lacking(old, asked, within / 2).await?.map(Box::new);
             }
-        } else if asked.kind.is_hold() && leg.payment.details.until_ms.is_none() {
+        } else if asked.kind.is_hold() && !leg.payment.details.begins_hold() {
             leg.payment.details = leg.payment.details.held_until(self.end_of_hold(asked.id, from, within).await?);
         }
 
@@ -139,6 +139,6 @@ fn failed_search(error: ClientError) -> OrderError {
 
 /// Returns true if the check of a leg may have to ask the bank.
 fn needs_bank(leg: &OneLeg) -> bool {
-    let concerns_hold = leg.kind.is_hold() || leg.details.from_hold.is_some();
+    let concerns_hold = leg.kind.is_hold() || leg.details.ends_hold();
     leg.fault.is_none() && (concerns_hold || !leg.from.others().is_empty())
 }

@@ -186,7 +186,7 @@ impl OneLeg {
     /// Returns false for a leg whose payers are not known, and for a charge. The payee may send that, and has no right to
     /// the keys of the payer.
     fn can_record_key(&self) -> bool {
-        self.details.from_hold.is_none() && self.lookup.is_none() && self.fault.is_none()
+        !self.details.ends_hold() && self.lookup.is_none() && self.fault.is_none()
     }
 
     /// Returns the parts that pay this leg while all sites are up (S10). Only the payers that pay record a key.

@@ -10,6 +10,7 @@ use crate::client::short::Planned;
 use crate::client::{ClientError, Lookup};
 use crate::ledger::exclusions::LegOptions;
 use crate::ledger::extras::TOGETHER_MAX;
+use crate::ledger::kind::RequestKind;
 use crate::ledger::{Details, DetailsError, Manner, Metadata, MetadataError, Price, ReferenceKind, SiteError};
 use crate::types::{AccountId, AccountList, Amount, ListError, NodeId, TransferId, nodes_text};
 
@@ -294,8 +295,7 @@ impl OneLeg {
 
     /// Returns the part of a payer that the site of the leg spends.
     pub(in crate::client) fn part_of(&self, payer: AccountId, payee: AccountId) -> Result<AccountId, SiteError> {
-        let is_refund_alone =
-            self.manner.is_alone && self.details.refund_of.is_some() && payer.whole() != payee.whole();
+        let is_refund_alone = self.manner.is_alone && self.details.is_refund() && payer.whole() != payee.whole();
         match self.site {
             None => Ok(payer),
             // The site refuses this with `same_account`.
@@ -309,9 +309,9 @@ impl OneLeg {
 
 /// Returns the kind of request that the reference of a leg names (K1).
 pub(super) fn reference_kind(is_hold: bool, details: &Details, amount: Amount) -> ReferenceKind {
-    match details.from_hold {
+    match RequestKind::of(details, amount) {
         _ if is_hold => ReferenceKind::Hold,
-        Some(_) if amount == Amount::ZERO => ReferenceKind::Release,
+        RequestKind::Release(_) => ReferenceKind::Release,
         _ => ReferenceKind::Payment,
     }
 }

@@ -117,7 +117,7 @@ impl Client {
 
     fn needs_search(&self, leg: &CheckedLeg, receipt: &Receipt) -> bool {
         let details = &leg.payment.details;
-        if !details.reference_kind.is_payment() || details.until_ms.is_some() {
+        if !details.reference_kind.is_payment() || details.begins_hold() {
             return false;
         }
 

@@ -72,5 +72,5 @@ impl Client {
 
 fn is_repeated_hold(leg: &CheckedLeg, receipt: &Receipt) -> bool {
     let is_repeated = receipt.is_repeated || receipt.was_paid_before();
-    leg.payment.details.until_ms.is_some() && receipt.is_approved() && is_repeated
+    leg.payment.details.begins_hold() && receipt.is_approved() && is_repeated
 }

@@ -54,7 +54,7 @@ impl Client {
         // Only the payers that have money in the old hold know it.
         for payer in hold.payers() {
             old_details = self.details_of_hold(old, payer.whole(), to, within).await?;
-            if old_details.until_ms.is_some() {
+            if old_details.begins_hold() {
                 break;
             }
         }

@@ -8,8 +8,9 @@ use tokio::time::Instant;
 use super::references::{IsSought, newest_first};
 use crate::client::paying::keys::{RECORDING_LEGS, reference_for};
 use crate::client::{Client, ClientError, Findings, HoldState, Payer};
-use crate::ledger::{Action, Found, ReferenceKind, Verdict};
-use crate::types::{Amount, NodeId};
+use crate::ledger::kind::EntryKind;
+use crate::ledger::{Found, ReferenceKind, Verdict};
+use crate::types::NodeId;
 use crate::wire::client::{PaymentCursor, ReferOptions, Referred};
 
 /// Maximum number of holds whose charges are looked up for one name.
@@ -56,8 +57,7 @@ impl Client {
         let options = ReferOptions { any_request: true, before, ..ReferOptions::default() };
         let mut findings = self.search_reference_for(site, name, &options, is_sought, within).await?;
         // The search for an id may read the chain, so it is skipped if the name is known as that of a sale.
-        let is_sale =
-            |entry: &Referred| entry.is_payment() && entry.details.refund_of.or(entry.details.from_hold).is_none();
+        let is_sale = |entry: &Referred| entry.is_payment() && !entry.details.is_refund() && !entry.details.ends_hold();
         if let Ok(id) = name.parse()
             && before.is_none()
             && !findings.found.iter().any(is_sale)
@@ -169,15 +169,14 @@ fn time_after(first_search: &Findings<Referred>, within: Duration) -> Duration {
 fn entry_of(found: &Found) -> Option<Referred> {
     let Verdict::Approved(approval) = found.verdict else { return None };
     let details = found.details.clone().unwrap_or_default();
-    let kind = match found.action() {
+    let kind = match EntryKind::of(&found.action(), Some(&details)) {
         _ if found.only_names_payer() => return None,
-        Action::Open { .. } => ReferenceKind::Opening,
-        Action::Set { .. } => ReferenceKind::State,
-        Action::Hold { amount: Amount::ZERO, .. } => ReferenceKind::Release,
-        Action::Hold { .. } => ReferenceKind::Hold,
-        Action::Transfer { .. } if details.has_renewal() => ReferenceKind::Payment,
-        Action::Transfer { .. } if details.schedule.is_some() && details.due.is_none() => ReferenceKind::Schedule,
-        Action::Transfer { .. } => ReferenceKind::Payment,
+        EntryKind::Opening => ReferenceKind::Opening,
+        EntryKind::StateChange(_) | EntryKind::Succession { .. } => ReferenceKind::State,
+        EntryKind::Claim | EntryKind::Release => ReferenceKind::Release,
+        EntryKind::Hold => ReferenceKind::Hold,
+        EntryKind::ScheduleChange(_) => ReferenceKind::Schedule,
+        EntryKind::Transfer(_) => ReferenceKind::Payment,
     };
     let entry = Referred {
         height: approval.height.unwrap_or_default(),

@@ -135,7 +135,7 @@ impl Findings<Referred> {
 impl Found {
     /// Returns true for an approved payment that a refund can name.
     pub(in crate::client) fn may_have_refunds(&self) -> bool {
-        let is_refund = self.details.as_ref().is_some_and(|details| details.refund_of.is_some());
+        let is_refund = self.details.as_ref().is_some_and(|details| details.is_refund());
         let is_payment = matches!(self.action(), Action::Transfer { amount, .. } if amount > Amount::ZERO);
         matches!(self.verdict, Verdict::Approved(_)) && is_payment && !is_refund
     }

@@ -135,7 +135,7 @@ impl MetadataGroups {
     fn add_page(&mut self, rows: Vec<ListedPayment>, units: &UnitTable) -> Result<(), TotalsError> {
         for row in rows {
             let is_new = !self.previous.as_ref().is_some_and(|previous| is_same_request(previous, &row));
-            if row.details.refund_of.is_some() {
+            if row.details.is_refund() {
                 self.skipped_refunds += u64::from(is_new);
             } else {
                 let values = self.keys.iter().map(|key| row.details.metadata.get(key).map(str::to_owned)).collect();

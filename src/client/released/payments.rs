@@ -127,7 +127,7 @@ impl Client {
     ) -> Result<Receipt, ClientError> {
         let mut leg = CheckedLeg::from(hold.clone());
         let delivery = Delivery::new(wait, deadline);
-        if hold.details.until_ms.is_none() {
+        if !hold.details.begins_hold() {
             leg.payment.details = self.details_instead_of(old, &leg, delivery.left()).await?;
         }
         self.send_leg(&CheckedLeg { kind: LegKind::ReplaceHold(old), ..leg }, delivery).await

@@ -247,7 +247,7 @@ impl Client {
 impl Lookup {
     /// Returns true if an entry belongs to a sale of one of the named payers.
     fn may_name(&self, entry: &Referred) -> bool {
-        let is_sale = entry.is_payment() && entry.amount > Amount::ZERO && entry.details.refund_of.is_none();
+        let is_sale = entry.is_payment() && entry.amount > Amount::ZERO && !entry.details.is_refund();
         is_sale && named_payers(entry).any(|payer| self.allows_payer(&payer))
     }
 }
@@ -259,7 +259,7 @@ fn named_payers(entry: &Referred) -> impl Iterator<Item = AccountId> {
 /// Says what a request is, for the error of a refund that names it.
 fn describe(request: &Referred) -> &'static str {
     match request.kind {
-        ReferenceKind::Payment if request.details.refund_of.is_some() => "itself a refund",
+        ReferenceKind::Payment if request.details.is_refund() => "itself a refund",
         ReferenceKind::Payment => "a payment of 0",
         ReferenceKind::Hold => "a hold",
         ReferenceKind::Release => "the release of a hold",

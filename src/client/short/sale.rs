@@ -29,7 +29,7 @@ pub(super) struct Sale {
 impl Sale {
     pub(super) fn all_with_id(findings: &Findings) -> Vec<Self> {
         let sale = |first: &Found| {
-            let is_refund = first.details.as_ref().is_some_and(|details| details.refund_of.is_some());
+            let is_refund = first.details.as_ref().is_some_and(|details| details.is_refund());
             let is_payment = !is_refund && matches!(first.action(), Action::Transfer { .. });
             if !is_payment {
                 return None;
@@ -56,7 +56,7 @@ impl Sale {
     pub(super) fn all_with_reference(found: &[Referred]) -> Vec<Self> {
         let is_payment = |entry: &&Referred| {
             let details = &entry.details;
-            entry.amount > Amount::ZERO && details.refund_of.is_none() && details.reference_kind.is_payment()
+            entry.amount > Amount::ZERO && !details.is_refund() && details.reference_kind.is_payment()
         };
         let mut entries: Vec<_> = found.iter().filter(is_payment).collect();
         // `named` has the last payer first.

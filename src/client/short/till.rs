@@ -83,7 +83,7 @@ impl OneLeg {
 
     /// Returns false for a hold and for the end of a hold, whose payee a till never changes.
     fn is_plain_payment(&self) -> bool {
-        !self.kind.is_hold() && self.details.from_hold.is_none()
+        !self.kind.is_hold() && !self.details.ends_hold()
     }
 }
 

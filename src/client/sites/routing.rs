@@ -42,7 +42,7 @@ impl CheckedLeg {
             (Some(hold), _) => Some(SiteRequestKind::EndOfHold(hold)),
             // A charge or release that names a remote part has named the site of its hold.
             (None, Some(hold)) => (!from.is_remote_part()).then_some(SiteRequestKind::EndOfHold(hold)),
-            _ if details.until_ms.is_some() => Some(SiteRequestKind::Hold),
+            _ if details.begins_hold() => Some(SiteRequestKind::Hold),
             _ => self.is_order_at_site().then_some(SiteRequestKind::Order),
         }
     }
@@ -264,7 +264,7 @@ fn at_site_of(legs: &[CheckedLeg], part: AccountId) -> Vec<CheckedLeg> {
 fn is_group_at_site(legs: &[CheckedLeg]) -> bool {
     let payers = || legs.iter().flat_map(CheckedLeg::payers);
     let can_move = |leg: &CheckedLeg| {
-        let is_payment = !leg.is_refund() && !leg.payment.details.has_terms() && !leg.manner.is_alone;
+        let is_payment = leg.payment.details.is_ordinary_payment() && !leg.manner.is_alone;
         let names_site = leg.site_choice != SiteChoice::Open || leg.payers().all(|payer| payer.is_remote_part());
         is_payment && names_site && payers().all(|payer| payer != leg.payment.to)
     };
