@@ -4,6 +4,7 @@ use actix::{Context, Handler};
 
 use super::LedgerActor;
 use crate::actors::shared::counts::CountWith;
+use crate::ledger::kind::TransferKind;
 use crate::ledger::{Action, Bank, Block, Details};
 use crate::types::Amount;
 
@@ -22,12 +23,8 @@ impl LedgerActor {
 
 /// Returns true for a payment or a refund. Moves, advances, repayments, sweeps, refills and replacements are neither.
 fn is_payment(bank: &Bank, action: &Action, details: Option<&Details>) -> bool {
-    let is_automatic = |details: &Details| {
-        let is_replacement = details.replaces.is_some() && details.refund_of.is_none();
-        details.debt.is_some() || details.due.is_some() || is_replacement
-    };
     matches!(action, Action::Transfer { amount, .. } if *amount > Amount::ZERO)
-        && !details.is_some_and(is_automatic)
+        && matches!(TransferKind::of(details), TransferKind::Payment | TransferKind::Refund)
         && !bank.is_within_an_account(action)
 }
 

@@ -216,7 +216,7 @@ fn kind_of(leg: &OneLeg) -> OrderKind {
         (LegKind::Hold, _) => OrderKind::Hold,
         (_, Some(hold)) if leg.amount == Amount::ZERO => OrderKind::Release(hold),
         (_, Some(hold)) => OrderKind::Charge(hold),
-        _ if leg.details.refund_of.is_some() => OrderKind::Refund,
+        _ if leg.details.is_refund() => OrderKind::Refund,
         _ => OrderKind::Payment,
     }
 }

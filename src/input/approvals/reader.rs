@@ -181,10 +181,10 @@ impl ApprovalCells<'_> {
         let kind = kind.ok_or_else(|| format!("{action:?} is not an action; write one of {}", actions()))?;
         let parts = self.parts(kind, amounts)?;
         let details = self.details(kind, &parts[0])?;
-        let is_refund = details.refund_of.is_some();
+        let is_refund = details.is_refund();
         let has_wrong_list =
             |part: &PaymentPart| if is_refund { part.from != parts[0].from } else { part.to != parts[0].to };
-        let may_have_list = matches!(kind, ApprovalKind::Pay | ApprovalKind::PayOut) && details.from_hold.is_none();
+        let may_have_list = matches!(kind, ApprovalKind::Pay | ApprovalKind::PayOut) && !details.ends_hold();
         if parts.iter().any(has_wrong_list) || parts.len() > 1 && !may_have_list {
             return Err("only the payers of a payment can be a list, and the payees of its refund".to_owned());
         }

@@ -4,6 +4,7 @@ use std::borrow::Cow;
 
 use serde_json::{Value, json};
 
+use crate::ledger::kind::TransferKind;
 use crate::ledger::payment_parts::RefundRelabeler;
 use crate::ledger::{Action, Block, Details, Entry};
 use crate::output::json::{self, EntryJson};
@@ -34,7 +35,7 @@ pub(crate) fn payment_event(
     let to = to.whole();
     let is_wanted = accounts.is_empty() || accounts.iter().any(|account| [from, to].contains(&account.whole()));
     // Money that moves between the sites of one account is no payment. Nor are advances, repayments (A6) and entries of 0.
-    if from == to || amount == Amount::ZERO || details.is_some_and(|details| details.debt.is_some()) || !is_wanted {
+    if from == to || amount == Amount::ZERO || TransferKind::of(details).changes_debt() || !is_wanted {
         return None;
     }
     let mut data = json::value(&EntryJson::new(&entry, time_ms, details));

@@ -247,7 +247,7 @@ impl Service {
         let durable = match at_site {
             Some(remote_part) => Some(self.height_for_part(remote_part).await?),
             // The payment to refund may be in the last block.
-            None if parts().any(|part| part.details.refund_of.is_some()) => Some(self.head().await?.height),
+            None if parts().any(|part| part.details.is_refund()) => Some(self.head().await?.height),
             None => None,
         };
         self.look_up_at(index, legs, durable).await
@@ -287,7 +287,7 @@ impl Service {
     /// Fills in `past` for the requests that have a reference or are refunds. With `durable`, the answer of the index
     /// includes the blocks up to that height.
     async fn look_up_at(&self, index: &Statements, legs: &mut [Leg], durable: Option<Height>) -> Result<(), Failure> {
-        if legs.iter().any(|leg| leg.payment.details.refund_of.is_some()) {
+        if legs.iter().any(|leg| leg.payment.details.is_refund()) {
             Box::pin(self.find_sales(index, legs)).await?;
         }
         self.look_up_past(index, legs, durable).await
@@ -295,7 +295,7 @@ impl Service {
 
     /// Like [`Service::look_up_at`], but takes the accounts of refunds as they are.
     async fn look_up_past(&self, index: &Statements, legs: &mut [Leg], durable: Option<Height>) -> Result<(), Failure> {
-        let needs_index = |details: &Details| details.reference.is_some() || details.refund_of.is_some();
+        let needs_index = |details: &Details| details.reference.is_some() || details.is_refund();
         let concerned = legs.iter_mut().filter(|leg| needs_index(&leg.payment.details));
         let mut asked: Vec<_> = concerned.flat_map(Leg::questions_mut).collect();
         // The fast path: nearly all references are new.

@@ -26,7 +26,7 @@ impl Service {
     /// shop's account that was paid.
     pub(super) async fn find_sales(&self, index: &Statements, legs: &mut [Leg]) -> Result<(), Failure> {
         let is_unresolved = |part: &Described| part.details.replaces.is_none() && part.details.paid_to.is_none();
-        let needs_search = |leg: &&mut Leg| leg.payment.details.refund_of.is_some() && leg.parts().all(is_unresolved);
+        let needs_search = |leg: &&mut Leg| leg.payment.details.is_refund() && leg.parts().all(is_unresolved);
         let refunds: Vec<_> = legs.iter_mut().filter(needs_search).collect();
         let (height, pairs) = self.ports.replacements.send(ReadReplacements).await.map_err(|_| stopped())?;
         let mut unsettled = Replacements::default();
@@ -43,7 +43,7 @@ impl Service {
                 self.add_own_sales(&query, possible_payers).await?;
             }
             assign_payers(leg, &payers);
-            if leg.parts().any(|part| part.details.paid_to.is_some()) {
+            if leg.parts().any(|part| part.details.is_for_other_shop()) {
                 self.allow_level_if_possible(LEVEL_WITH_REFUNDS_ELSEWHERE, "refunds at other shops").await?;
             }
         }
@@ -91,9 +91,8 @@ impl Service {
     /// Returns the first deadline of the refunds whose payments this node does not know, or `None` if there are none.
     async fn first_deadline_of_unknown(&self, legs: &[Leg]) -> Result<Option<Deadline>, Failure> {
         // A refund to several payers also names those that paid nothing. The entries of a payment share a block (L16).
-        let is_missing = |leg: &&Leg| {
-            leg.payment.details.refund_of.is_some() && leg.parts().all(|refund| refund.past.paid.is_none())
-        };
+        let is_missing =
+            |leg: &&Leg| leg.payment.details.is_refund() && leg.parts().all(|refund| refund.past.paid.is_none());
         let missing: Vec<_> = legs.iter().filter(is_missing).collect();
         if missing.is_empty() {
             return Ok(None);

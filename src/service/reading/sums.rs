@@ -150,7 +150,7 @@ impl Service {
                 return;
             };
             let [payer, payee] = [from, to].map(|part| facts.whole_of(part));
-            let is_refund = details.is_some_and(|details| details.refund_of.is_some());
+            let is_refund = details.is_some_and(Details::is_refund);
             let is_payment = payer != payee && amount > Amount::ZERO && Booking::special(details).is_none();
             let seller = if is_refund { payer } else { payee };
             if is_payment && query.of.include(seller) && reads.may_read(seller) {
