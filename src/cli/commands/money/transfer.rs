@@ -18,6 +18,7 @@ use crate::client::payments::Payment;
 use crate::client::{
     CheckedLeg, Client, ClientError, HoldState, OneLeg, Order, Outcome, PreparedLeg, Receipt, Refusal, Unknown, Why,
 };
+use crate::ledger::kind::RequestKind;
 use crate::ledger::{Action, Cause, Details, Manner, Metadata, Price, Wait};
 use crate::output::json;
 use crate::output::render::{
@@ -345,7 +346,7 @@ fn advice_on_ending(leg: &CheckedLeg, id: TransferId, why: &Why, typed: Typed) -
     };
 
     // Cancelling covers only one id, and an earlier attempt with the same reference has another.
-    let is_release = details.from_hold.is_some() && leg.payment.amount == Amount::ZERO;
+    let is_release = RequestKind::of(details, leg.payment.amount).is_release();
     let has_flag = typed == Typed::CommandLine && !is_release;
     let remedy = match has_flag && (details.reference.is_some() || *why == Why::Interrupted) {
         true => give_up_command(id),

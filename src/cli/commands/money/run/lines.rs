@@ -184,7 +184,7 @@ impl Checked {
             }
         }
         self.count += 1;
-        if details.refund_of.is_some() {
+        if details.is_refund() {
             self.refund.get_or_insert(number);
         }
         self.has_order_at_site |= details.reference.is_some() && from.is_remote_part();

@@ -249,7 +249,7 @@ impl TableReplay<'_> {
     fn payers_of(&self, row: &LostApproval) -> Option<AccountList> {
         let payers: Vec<_> = match self.refunded_payment(row) {
             Some(payment) => payment.parts.iter().map(|part| part.from.whole()).collect(),
-            None if row.details.refund_of.is_some() => row.parts.iter().map(|part| part.to).collect(),
+            None if row.details.is_refund() => row.parts.iter().map(|part| part.to).collect(),
             None => row.parts.iter().map(|part| part.from).collect(),
         };
         let is_list = payers.len() > 1 && row.kind == ApprovalKind::Pay && row.amount() > Amount::ZERO;

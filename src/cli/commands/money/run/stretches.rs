@@ -164,7 +164,7 @@ impl DraftStretch {
 /// Returns the site that decides a line, or `None` if the line is always sent alone, because it depends on more than its
 /// payers' balances.
 pub(super) fn deciding_site(TransferLine { triplet, details, balancing, .. }: &TransferLine) -> Option<NodeId> {
-    if details.refund_of.is_some() || details.from_hold.is_some() {
+    if details.is_refund() || details.ends_hold() {
         return None;
     }
 

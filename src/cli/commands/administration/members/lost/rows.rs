@@ -8,6 +8,7 @@ use std::collections::BTreeMap;
 use crate::input::approvals::{ApprovalKind, LostApproval};
 use crate::ledger::details::check_visible;
 use crate::ledger::home::is_of_home;
+use crate::ledger::kind::EntryKind;
 use crate::ledger::split::refund_part_id;
 use crate::ledger::{AccountState, Action, Details, DueMark, Entry, PaymentPart, Schedule, Supply};
 use crate::types::{AccountId, Amount, Height};
@@ -87,10 +88,10 @@ fn is_needed(LostEntry { entry, details, .. }: &LostEntry) -> bool {
 fn names_payer_of_hold(LostEntry { entry, details, .. }: &LostEntry, group: &[Loss]) -> bool {
     let has_hold = |other: &Loss| {
         matches!(other, Loss::Entry(other) if other.entry.operation.id == entry.operation.id
-            && (other.details.until_ms.is_some() || other.details.from_hold.is_some()))
+            && (other.details.begins_hold() || other.details.ends_hold()))
     };
     matches!(entry.operation.action, Action::Transfer { amount: Amount::ZERO, .. })
-        && details.from_hold.is_none()
+        && !details.ends_hold()
         && group.iter().any(has_hold)
 }
 
@@ -100,7 +101,7 @@ fn of_group(entries: &[&LostEntry], lost_at: Height) -> Vec<LostApproval> {
     let [LostEntry { entry: first_entry, details: first_details, .. }, _, ..] = entries else { return rows };
     let first = rows[0].clone();
     let is_part = |(index, (row, LostEntry { details, .. })): (usize, (&LostApproval, &&LostEntry))| {
-        let is_payment = matches!(row.kind, ApprovalKind::Pay | ApprovalKind::PayOut) && details.from_hold.is_none();
+        let is_payment = matches!(row.kind, ApprovalKind::Pay | ApprovalKind::PayOut) && !details.ends_hold();
         let is_same_request = match details.refund_of {
             // The parts of a refund have ids that are derived from the first (L16).
             Some(_) => (row.id, row.from()) == (refund_part_id(first.id, index), first.from()),
@@ -111,7 +112,7 @@ fn of_group(entries: &[&LostEntry], lost_at: Height) -> Vec<LostApproval> {
     };
     if rows.iter().zip(entries).enumerate().all(is_part) {
         let mut parts: Vec<_> = rows.iter().map(|row| row.parts[0]).collect();
-        if first.details.refund_of.is_some() {
+        if first.details.is_refund() {
             // The last payer was refunded first.
             parts.reverse();
         }
@@ -130,20 +131,21 @@ fn of_entry(LostEntry { entry, details, time_ms }: &LostEntry, lost_at: Height) 
     let schedule = if details.has_renewal() { None } else { details.schedule.as_deref() };
     let refill = schedule.and_then(Schedule::refill);
     let is_unneeded_by_charge =
-        matches!(entry.operation.action, Action::Transfer { amount: Amount::ZERO, .. }) && details.from_hold.is_some();
-    let kind = match entry.operation.action {
+        matches!(entry.operation.action, Action::Transfer { amount: Amount::ZERO, .. }) && details.ends_hold();
+    let kind = match EntryKind::of(&entry.operation.action, Some(details)) {
         _ if is_unneeded_by_charge => ApprovalKind::Release,
-        Action::Transfer { .. } if details.due.is_some() => ApprovalKind::Fill,
-        Action::Transfer { .. } if refill.is_some() => ApprovalKind::Refill,
-        Action::Transfer { .. } if schedule == Some(&Schedule::StopRefill) => ApprovalKind::StopRefill,
-        Action::Transfer { .. } if schedule.is_some() => ApprovalKind::Expire,
-        Action::Transfer { .. } if details.replaces.is_some() && details.refund_of.is_none() => ApprovalKind::PayOut,
-        Action::Transfer { .. } => ApprovalKind::Pay,
-        Action::Hold { amount: Amount::ZERO, .. } => ApprovalKind::Release,
-        Action::Hold { .. } => ApprovalKind::Hold,
-        Action::Open { .. } => ApprovalKind::Open,
-        Action::Set { .. } if details.successor.is_some() => ApprovalKind::Replace,
-        Action::Set { state, .. } => ApprovalKind::Set(state),
+        // `is_needed` has left out the sweeps.
+        EntryKind::Transfer(_) if details.due.is_some() => ApprovalKind::Fill,
+        EntryKind::Transfer(_) if details.replaces_payer() => ApprovalKind::PayOut,
+        EntryKind::Transfer(_) => ApprovalKind::Pay,
+        EntryKind::ScheduleChange(Schedule::Refill(_)) => ApprovalKind::Refill,
+        EntryKind::ScheduleChange(Schedule::StopRefill) => ApprovalKind::StopRefill,
+        EntryKind::ScheduleChange(_) => ApprovalKind::Expire,
+        EntryKind::Claim | EntryKind::Release => ApprovalKind::Release,
+        EntryKind::Hold => ApprovalKind::Hold,
+        EntryKind::Opening => ApprovalKind::Open,
+        EntryKind::Succession { .. } => ApprovalKind::Replace,
+        EntryKind::StateChange(state) => ApprovalKind::Set(state),
     };
     let mut details =
         Details { together: 0, replaces: None, schedule: schedule.cloned().map(Box::new), ..details.clone() };
@@ -188,7 +190,7 @@ fn postpone_restrictions(approvals: Vec<LostApproval>) -> Vec<LostApproval> {
             ApprovalKind::Pay | ApprovalKind::Fill | ApprovalKind::Hold => {
                 for part in &approval.parts {
                     // The hold of a frozen account can still be charged.
-                    if approval.details.from_hold.is_none() {
+                    if !approval.details.ends_hold() {
                         last_debit.entry(part.from.whole()).or_insert(end_of_group.1);
                     }
                     last_credit.entry(part.to.whole()).or_insert(end_of_group.1);

@@ -178,7 +178,7 @@ impl SinceLoss {
     fn approval_of(&self, row: &LostApproval) -> Option<Approval> {
         let entries = || identities(row).filter_map(|identity| self.made.get(&identity));
         // The further entries of a refund have other ids.
-        let is_comparable = row.kind == ApprovalKind::Pay && row.details.refund_of.is_none();
+        let is_comparable = row.kind == ApprovalKind::Pay && !row.details.is_refund();
         if is_comparable && sum(entries().map(|entry| entry.amount)) != row.amount() {
             return None;
         }

@@ -32,7 +32,7 @@ impl RepeatedSales {
             return;
         }
         for part in &row.parts {
-            let (account, sign) = if row.details.refund_of.is_some() { (part.to, -1) } else { (part.from, 1) };
+            let (account, sign) = if row.details.is_refund() { (part.to, -1) } else { (part.from, 1) };
             if since_loss.last_refill_ms(account.whole()).is_some() {
                 let amount = sign * i128::from(part.amount.units());
                 self.0.entry(account.whole()).or_default().push(RepeatedSale {

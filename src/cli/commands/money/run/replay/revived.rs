@@ -25,7 +25,7 @@ impl RevivedCards {
     pub(super) async fn add_sweeps(&mut self, client: &Client, row: &LostApproval, end: &mut RowEnd) {
         let RowEnd::Answered(_, receipt) = end else { return };
         let Outcome::Approved(approval) = receipt.outcome else { return };
-        if !matches!(row.kind, ApprovalKind::Pay | ApprovalKind::PayOut) || row.details.refund_of.is_some() {
+        if !matches!(row.kind, ApprovalKind::Pay | ApprovalKind::PayOut) || row.details.is_refund() {
             return;
         }
 

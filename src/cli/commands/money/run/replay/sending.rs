@@ -30,7 +30,7 @@ impl ReplayRow {
         let id = self.approval.id;
         let mut parts = self.approval.parts.clone();
         let details = &self.approval.details;
-        let is_refund = details.refund_of.is_some();
+        let is_refund = details.is_refund();
         if is_refund {
             parts.reverse();
         }
@@ -49,9 +49,9 @@ impl ReplayRow {
         let mut to = approval.to();
         let mut others = Vec::new();
         match self.divided_among.as_ref().map(|payers| (payers.first(), payers.others().to_vec())) {
-            Some(payers) if approval.details.refund_of.is_some() => (to, others) = payers,
+            Some(payers) if approval.details.is_refund() => (to, others) = payers,
             Some(payers) => (from, others) = payers,
-            None if approval.details.refund_of.is_some() => {
+            None if approval.details.is_refund() => {
                 others.extend(approval.parts.iter().map(|part| part.to).filter(|other| *other != to));
             }
             None => others.extend(approval.parts[1..].iter().map(|part| part.from)),
@@ -144,7 +144,7 @@ impl RowSender {
             ApprovalKind::PayOut => return self.pay_out(row).await,
             // Only a refill can pay nothing, and use its reference for that (L17).
             ApprovalKind::Pay if row.approval.amount() == Amount::ZERO => self.balance(row, Price::FillTo).await,
-            ApprovalKind::Pay if row.divided_among.is_some() || row.approval.details.paid_to.is_some() => {
+            ApprovalKind::Pay if row.divided_among.is_some() || row.approval.details.is_for_other_shop() => {
                 self.balance(row, Price::Fixed).await
             }
             ApprovalKind::Pay | ApprovalKind::Fill | ApprovalKind::Hold | ApprovalKind::Release => {
