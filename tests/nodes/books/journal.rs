@@ -239,6 +239,24 @@ async fn bank_with_cards() -> Bank {
     bank
 }
 
+#[tokio::test]
+async fn a_pay_out_is_a_replacement_only_if_its_card_is_frozen() {
+    let bank = bank_with_cards().await;
+    let pay_outs = [
+        "freeze card-1@A",
+        "transfer card-1@A A --all --reference frozen --wait settled",
+        "transfer card-2@A A --all --reference open --wait settled",
+    ];
+    run_all(&bank, &pay_outs).await;
+    bank.settled().await;
+
+    let journal = succeeds(&bank, &format!("journal {ALWAYS}")).await;
+    for (reference, kind) in [("frozen", "replacement"), ("open", "payment")] {
+        let entry = rows(&journal, "entries").iter().find(|entry| entry["reference"] == reference);
+        assert_eq!(entry.map(|entry| &entry["kind"]), Some(&json!(kind)), "{journal}");
+    }
+}
+
 /// Returns these fields of each line of an answer.
 async fn lines(bank: &Bank, command: &str, fields: &[&str]) -> Value {
     let answer = succeeds(bank, command).await;
