@@ -33,6 +33,8 @@ impl Client {
         state.filter(|state| *state != HoldState::Ended || !hold.has_hidden_payers)
     }
 
+    /// Asks the site of a hold for its state. If that site runs release 0.7.0 or an earlier one, the client reads its
+    /// log and chain instead. If that fails too, for example for lack of permission, it asks the voters.
     fn state_of_entries<'a>(&'a self, entries: Vec<&'a Found>, within: Duration) -> BoxFuture<'a, Option<HoldState>> {
         Box::pin(async move {
             let is_hold =

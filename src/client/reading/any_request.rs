@@ -74,6 +74,9 @@ impl Client {
 
     /// Adds the requests that further nodes know under a name, except the `silent` ones. Only a node with a rebuilt index
     /// finds the holds and keys of releases up to 0.8.0.
+    ///
+    /// The index finds keys by a tag of 16 bits, which the rows of those releases lack. Any node may have rebuilt its
+    /// index, so all that have answered the first search are asked.
     pub(in crate::client) async fn add_requests_of_others(
         &self,
         requests: &mut Findings<Referred>,

@@ -15,7 +15,10 @@ use crate::wire::client::{CallBody, ReferOptions};
 use crate::wire::reach::Awaited;
 
 impl Client {
-    /// Waits until `site` knows a sale that another site has approved.
+    /// Waits until `site` knows a sale that another site has approved, and asks it to settle meanwhile.
+    ///
+    /// The wait takes three quarters of the remaining time at most. A till's wait ends with its budget (A10), and that of
+    /// any other locally approved refund after [`PATIENCE_MS`].
     ///
     /// # Errors
     /// [`OrderError::NotAllHeard`] if no block brings the sale in time. A site that approves locally waits only briefly,

@@ -537,8 +537,9 @@ fn decide_alone_at_site(leg: &mut OneLeg) {
     }
 }
 
-/// Returns true if payments with one reference look like one visit to a till. Otherwise they may be those of different
-/// customers, because receipt numbers start again.
+/// Returns true if payments with one reference look like one visit to a till: at most eight, with one payee and one
+/// deciding site, and close together by ledger time. Otherwise they may be those of different customers, because receipt
+/// numbers start again.
 ///
 /// Refunded payments count too, or a second void would reach the other customer.
 fn are_one_order(sales: &[&Sale]) -> bool {

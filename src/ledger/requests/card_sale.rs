@@ -47,7 +47,8 @@ impl CardSale {
     }
 }
 
-/// A summary of a card's entries, which are added from the oldest to the newest.
+/// A summary of a card's entries, which are added from the oldest to the newest. It covers all parts of the card, and
+/// ignores moves between them, such as those of a drain (V8).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct CardHistory {
     opening: Option<TransferId>,
@@ -87,6 +88,10 @@ impl CardHistory {
     }
 
     /// Returns true if a sale has opened the card, and all its sales were refused or voided.
+    ///
+    /// An opening belongs to a sale if its id ends with [`FOR_SALE`], or is derived from that of a voided payment.
+    /// Clients before protocol version 12 pay without a condition and set no mark, so no resale overtakes the payment
+    /// that follows their opening.
     pub(crate) fn can_be_resold(&self) -> bool {
         self.is_opened_by_sale && self.is_unsold()
     }

@@ -63,6 +63,10 @@ impl Answerer {
         self.settled_end(EndedHold { id, payee: hold.to, from_height, until_ms: until_ms.unwrap_or(u64::MAX) }).await
     }
 
+    /// Finds the end of a hold in the payer's rows of the index.
+    ///
+    /// Rows up to release 0.6.0 do not name the hold of a charge, so their blocks are read instead. Returns `None` if
+    /// that would take more than [`BLOCKS_MAX`] blocks.
     async fn settled_end(&self, hold: EndedHold) -> Result<Option<HoldState>, Failure> {
         let id = hold.id;
         let (reply_to, rows) = oneshot::channel();

@@ -107,6 +107,8 @@ impl ChainIndex {
     }
 
     /// Searches the entries of its payer for the charge of a hold (Q7).
+    ///
+    /// Skips the rows that are later than the hold's end, and reports no state after [`PAGE_READS`] rows.
     pub(super) fn find_charge(&self, hold: &EndedHold) -> io::Result<HoldRows> {
         let (payer, id) = hold.id;
         let mut rows = HoldRows::default();

@@ -113,6 +113,9 @@ impl LimitedSites {
 
     /// Returns the portion that a shop forwards itself. A limited site does that only where no voter can, and only for
     /// its own replacements: while it is cut off, or until the chain has the replacement.
+    ///
+    /// The shop counts the blocks, its log, and what the voters have yet to forward. A start forgets that count, and
+    /// ALLOWANCE raises it again.
     fn portion_at_shop(&self, local: &LocalBank, links: &Links, namer: NodeId, old: AccountId, amount: u64) -> u64 {
         if namer != local.me {
             return 0;
@@ -149,6 +152,9 @@ impl LimitedSites {
     }
 
     /// Returns the portion that this voter forwards out of the allowance of `namer`.
+    ///
+    /// The voters that have money of replaced accounts divide the room equally. If their portions still exceed half of
+    /// the limit, as after the restart of a voter, the excess delays further portions, and no sale.
     fn portion_at_voter(
         &mut self,
         local: &LocalBank,
