@@ -49,6 +49,9 @@ const HELD_MAX: usize = 256;
 const SHOP_PROBES: u64 = 16;
 
 /// Number of heartbeats between the later probes. At the full rate, probes would be most of a far shop's traffic (D8).
+///
+/// A far shop is measured every two minutes. A near one is measured again after a slow response, or when it has to
+/// repeat a SETTLE.
 const SHOP_PROBE_INTERVAL: u64 = 240;
 
 /// The longest response time that is reported for a limited shop, which could otherwise delay rounds on purpose (T2).

@@ -118,6 +118,8 @@ impl SendQueue {
     }
 
     /// Returns true if nobody waits for the peer to get this message. Notes when the peer was last involved.
+    ///
+    /// Only ACCEPT and COMMIT for a shop that dials out may wait, for up to 50 ms. Any other frame ends the wait.
     fn may_wait(&mut self, message: &Message) -> bool {
         let is_involved = match message {
             Message::Prepare(_) => true,

@@ -62,6 +62,7 @@ impl Client {
         if self.attempt.budget.is_some() { Heights::default() } else { self.read_heights(deadline).await }
     }
 
+    /// Asks the nodes for their heights, and waits only 500 ms for those that the others cannot reach (A7).
     async fn read_heights(&self, deadline: Duration) -> Heights {
         let until = Instant::now() + HEIGHTS_WITHIN.min(deadline / 3);
         let mut heights = Heights::default();

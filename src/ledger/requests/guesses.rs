@@ -45,6 +45,9 @@ impl Guesses {
     }
 
     /// Records an entry with the time `dated_ms`, which was made at `earliest_ms` or later.
+    ///
+    /// That adds two periods: the minute of the entry's date, and the time from `earliest_ms` until the voters respond.
+    /// The shop saves both in its `.time` file.
     pub(in crate::ledger) fn record_entry(&mut self, earliest_ms: u64, dated_ms: u64) {
         self.open_since_ms.get_or_insert(earliest_ms);
         let minute_ms = dated_ms - dated_ms % MINUTE_MS;

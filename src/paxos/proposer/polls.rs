@@ -84,8 +84,8 @@ impl Polls {
         self.by_shop.remove(&shop);
     }
 
-    /// Returns true if a request needs a new poll now. There is at most one for each tick, because each answer is
-    /// another copy of the log on a slow connection.
+    /// Returns true if a request needs a new poll now. Polls can overlap, but at most one starts in each tick, because
+    /// each answer is another copy of the log on a slow connection.
     fn is_due_for(&self, last_request: ArrivalNumber) -> bool {
         self.open.last().is_none_or(|newest| newest.last_request < last_request && newest.ticks > 0)
     }

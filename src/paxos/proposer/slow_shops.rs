@@ -31,6 +31,8 @@ pub(in crate::paxos) const INTERIM_TICKET: Ticket = Ticket { batch: u64::MAX - 1
 
 /// Returns true if a missing log is requested again after this number of ticks. The pauses double, because each answer
 /// is another copy of the log on a slow connection.
+///
+/// The repetitions come after 0.4, 1.2 and 2.8 s.
 pub(super) fn is_time_to_ask_again(ticks: u32) -> bool {
     (ticks + 1).is_power_of_two()
 }

@@ -68,6 +68,9 @@ impl Directory {
     /// that takes longer than most steps may (D8). Returns the new time limit of the step.
     ///
     /// A shop that is off costs no time, because no voter has a link to it. The client of a till never waits.
+    ///
+    /// The voter waits four seconds for the shop to connect, and the client eight for the shop's greeting. A freeze
+    /// does not get this extra time, because any site can make it.
     pub(in crate::client) async fn reach_shops(&self, sites: &[NodeId], until: Instant) -> Instant {
         let began = Instant::now();
         let shops: Vec<_> = sites.iter().copied().filter(|site| self.needs_call(*site)).collect();

@@ -323,6 +323,9 @@ impl Clock {
     ///
     /// The new store learns the settled ids from the chain. So an id that was dated by a wrong clock need not raise the
     /// horizon, which would lock out all clients whose clocks are right.
+    ///
+    /// The horizon is never below the node's newest settled id, if that is at most a minute ahead of the node's clock.
+    /// The proposer knows that clock from HELLO.
     pub(super) fn horizon_for_new_store(&self, local: &LocalBank, limited: &LimitedSites, node: NodeId) -> TransferId {
         let clock_ms = self.clocks(local).get(&node).copied();
         let settled =

@@ -344,6 +344,9 @@ impl Home {
     }
 
     /// Checks that the derived ids of refunds to several payers are free (L16). The search for retries has not seen them.
+    ///
+    /// The answer is `Busy` while another pending order has one of them, and `Conflict` if a decided request or another
+    /// leg has.
     fn check_derived_ids(&self, order: &AdmittedOrder<'_>) -> Result<(), Answer> {
         for refund in order.refunds.values().flat_map(|refunds| refunds.iter().skip(1)) {
             let (id, payer) = (refund.request.id, refund.request.from);

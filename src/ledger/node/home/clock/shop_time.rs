@@ -143,7 +143,7 @@ impl ShopTime {
 
 /// Returns the median of ascending times. Of two in the middle, it is the one that is closer to `own_ms`.
 ///
-/// Returns `None` if these two and `own_ms` all disagree, because either may be wrong.
+/// Returns `None` if these two and `own_ms` are all more than an hour apart, because either may be wrong.
 fn median(times_ms: &[u64], own_ms: u64) -> Option<u64> {
     let earlier_ms = *times_ms.get(times_ms.len().checked_sub(1)? / 2)?;
     let later_ms = times_ms[times_ms.len() / 2];

@@ -20,8 +20,8 @@ pub(in crate::ledger::node::home) struct Freezes {
 
 impl Freezes {
     /// Finds the freezes of this home that a node of release 0.3.0 loses when it applies this block (L9). Such a node
-    /// keeps no freeze for each site, so it drops the freeze when another site opens or reopens its part of the
-    /// account.
+    /// gives the whole account the state of the last entry, and a new part the state of the part at the home. So it drops
+    /// the freeze when another site opens or reopens its part, and may spend what it has until the repetition is settled.
     pub(in crate::ledger::node::home) fn note_lost_freezes(&mut self, local: &LocalBank, block: &Block) {
         // Only one format level is affected: release 0.3.0 reads no higher level, and lower levels have no freezes.
         if local.bank.level() != LEVEL_WITH_UNIT || local.encumbrances.states().next().is_none() {

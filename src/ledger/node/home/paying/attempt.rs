@@ -431,6 +431,9 @@ impl Judge<'_> {
     }
 
     /// Returns the sites that have not responded while an order has waited, for a refusal without a collection (A2).
+    ///
+    /// These are the sites that have sent no PROMISE since the order arrived, or that cannot be heard now. A shop to
+    /// which no voter has responded lists all sites.
     fn unresponsive_sites(&self, divided: &DividedOrder<'_>, waited: Waited<'_>) -> BTreeSet<NodeId> {
         let others = self.local.bank.nodes().filter(|site| *site != self.local.me);
         let Some(order) = waited.number else { return others.collect() };

@@ -151,6 +151,8 @@ impl Bill<'_> {
     fn entry_that_names(&self, Described { request, details, .. }: &Described, position: usize) -> PlannedEntry {
         let has_reference = match details {
             // Without its kind, the reference of a hold is only a text (K2), but would be a payment's on a transfer.
+            // The index of release 0.6.0 makes that mistake even with the kind. So the leg omits the reference if the
+            // chain is below level 7, and the bank began with a program that does not know that level.
             Details { until_ms: Some(_), reference_kind, .. } => {
                 !reference_kind.is_payment() && !self.leg.omits_references_of_zeros
             }
@@ -253,6 +255,8 @@ impl Judge<'_> {
     }
 
     /// Returns the payers of a charge with a reference that its hold has named, apart from the `holders`.
+    ///
+    /// A payer counts as named if the home has the hold's list (Q4), or else remembers that payer's entry (R10).
     fn named_by_hold(&self, leg: &Leg, holders: &[BillPart]) -> Vec<AccountId> {
         let Described { request, details, .. } = &leg.payment;
         if details.reference.is_none() || request.amount == Amount::ZERO {

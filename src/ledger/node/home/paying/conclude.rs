@@ -320,6 +320,7 @@ impl Home {
         let may_try_again = facts.came_late && !super::gives_up(legs) && !self.late_orders.was_given_up(legs);
 
         // A retry may get only the stored refusal, whose amount must then show that a list had the funds (R22).
+        // The packages recognize a stall by that amount once the mark in `late_orders.rs` is lost.
         let cause = &legs[position];
         if may_try_again
             && cause.has_choice_of_payers()

@@ -93,6 +93,8 @@ impl Comparison<'_> {
     }
 
     /// Returns true if the money of an entry came from this source, as far as the home can tell.
+    ///
+    /// An index of release 0.6.0 lacks the hold of a payment, and so does any index for a refund out of a hold.
     fn has_source(&self, used: &Used, source: Source) -> bool {
         if used.source != Source::Unrecorded {
             return used.source == source;

@@ -132,6 +132,9 @@ impl Agenda {
 
     /// Adds the accounts that a wrong clock may have affected (E8). Does so when the voters' time is first known, and
     /// after each jump of that time.
+    ///
+    /// All ends and refills are thus checked again when a shop learns of a lag, or when that time falls by over a
+    /// minute.
     pub(in crate::ledger::node::home) fn review(&mut self, timing: Timing<'_>) {
         let Timing { local, clock, voters_ms } = timing;
         let present = Review { lead_ms: voters_ms.saturating_sub(clock.now().0), is_guess: clock.is_guess() };
@@ -296,6 +299,9 @@ impl Agenda {
     }
 
     /// Returns the times of an account's sweep, as far as they are known at `voters_ms`.
+    ///
+    /// A restart forgets when the block with the end arrived, and counts from the time of its entry. Either time is
+    /// ignored while it is more than a grace period ahead of the voters.
     pub(in crate::ledger::node::home) fn sweep_times(
         &self,
         local: &LocalBank,

@@ -3,6 +3,8 @@
 //! A periodic refill is never made at the very start of its period: it waits for the logs of the other nodes, for other
 //! refills, or for a frozen account to be reopened. A sale in that gap belongs to the new period. So the refill treats
 //! the amount of the sale as money that the account still has, and does not replace it.
+//!
+//! The home adds up these sales in memory, from its log and from the blocks that it applies.
 
 use std::collections::BTreeMap;
 

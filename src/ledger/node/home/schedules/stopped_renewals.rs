@@ -66,6 +66,8 @@ impl StoppedRenewals {
 
     /// Returns true if the home should ask for a collection now. A site must be heard while it is connected, because it
     /// may be offline again when an account expires.
+    ///
+    /// The pauses between the attempts double, up to ten minutes.
     pub(super) fn begin_attempt(&mut self, links: &Links, now_ms: u64) -> bool {
         if now_ms < self.next_attempt_ms || self.unheard.is_subset(links.unheard()) {
             return false;

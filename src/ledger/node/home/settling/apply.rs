@@ -275,7 +275,8 @@ impl Home {
         self.checkpoints.is_saving()
     }
 
-    /// Writes the next part of the checkpoint. A part is small enough not to delay clients.
+    /// Writes the next part of the checkpoint. A part is small enough not to delay clients, and goes to the disk
+    /// together with another write.
     pub fn save(&mut self) -> Vec<Effect<HomeAction>> {
         if self.is_halted() {
             self.checkpoints.abandon();

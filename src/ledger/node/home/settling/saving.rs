@@ -85,7 +85,7 @@ impl Checkpoints {
     /// Returns the position from which a restart reads blocks, instead of ids from the checkpoint.
     ///
     /// Reading blocks is cheaper than writing the same ids into each checkpoint. So the checkpoint leaves out about the
-    /// last `ids` entries of this node, unless they are scattered among the entries of others.
+    /// last `ids` entries of this node, unless they are less than a sixteenth of the entries in those blocks.
     fn tail(&mut self, now: Progress, ids: u64, settled_at: &SettledAt) -> Progress {
         let is_near = |passed: &Progress| {
             now.entries - passed.entries <= TAIL_ENTRIES_PER_ID.saturating_mul(ids)
