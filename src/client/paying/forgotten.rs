@@ -1,10 +1,15 @@
-//! Finds out what became of an id that its site has forgotten, and so answers with `expired`.
+//! Finds out what became of an id that its site has forgotten, and therefore answers with `expired`.
 //!
-//! The site accepts no request with such an id, so the request is in a block if it was ever approved, unless a lost store
-//! had it (R19). A search yields a [`Fate`], which becomes the answer that the site would have given. `repeats.rs` then
-//! describes it like any other approval.
+//! For example, A has paid 5 to B, the answer was lost, and the caller asks much later. If it took `expired` for a
+//! refusal, it would charge the customer again. So the client searches the chain, and reports the approval that it
+//! finds there.
 //!
-//! A *leg* is one payment, hold or refund. It has several entries if it names a list of payers.
+//! The site accepts no request with such an id any more, so an id that is in no block was never paid. The exceptions
+//! are an incomplete search and a lost store (R19), which leave the outcome unknown.
+//!
+//! A search yields a [`Fate`], which becomes the answer that the site would have given. `repeats.rs` then describes it
+//! like any other approval. A *leg* is one payment, hold or refund, and has several entries if it names a list of
+//! payers.
 
 use std::sync::Arc;
 use std::time::Duration;

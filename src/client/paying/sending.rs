@@ -1,4 +1,8 @@
-//! The steps that every order takes after `prepared.rs` has completed and checked it:
+//! The steps that every order takes after `prepared.rs` has completed and checked it.
+//!
+//! Sending an order is more than one call. Suppose that A has paid 20 to B, that B has refunded 8, and that the till
+//! retries the sale. The retry must reach the site that decided the sale, or it could be paid twice. And that site's
+//! "approved" is not the whole answer, because the shop has kept only 12.
 //!
 //! 1. `with_valid_id` replaces an id that a site rejects for its time. Only single orders take this step.
 //! 2. `send_legs` diverts the legs that need several requests: those that open their payee or are given up, and voids.

@@ -1,6 +1,9 @@
 //! Finds the repeated payments that have no refunds, with one call for each site.
 //!
-//! Nearly all retries are of this kind. Only the others need a search of their own in `refunds.rs`.
+//! For example, a program retries a batch of 400 payments from A to B, of which one was refunded. Each receipt must say
+//! how much is kept, but 400 searches would use up the deadline if B hangs. So the client asks B which of the payments
+//! have no refunds, and asks A instead if B does not respond. Only the remaining payment needs a search of its own in
+//! `refunds.rs`.
 
 use std::collections::BTreeMap;
 use std::time::Duration;

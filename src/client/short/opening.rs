@@ -1,4 +1,11 @@
-//! Payments that open their payees first (Q5).
+//! Sends a payment that opens its payee first, such as the sale of a gift card (Q5).
+//!
+//! For example, a till at C sells a new card for 50, which takes two requests: the opening and the payment. Its retry
+//! finds that the card exists, and so does another order for the same card. The retry must get the first approval,
+//! whereas the other order must not load a card that is already sold.
+//!
+//! So the opening's id and reference are derived from those of the payment, and its answer tells the client whether
+//! this is the first try, a retry or a resale. The payment carries that [`SaleKind`], by which its site judges it.
 
 use std::ops::ControlFlow::{self, Break, Continue};
 

@@ -1,7 +1,11 @@
 //! Repeats a *void*, which is a refund without an amount, if another refund has outdated its amount (Q3).
 //!
-//! Refunds only grow, so an outdated amount is too large, and the site refuses it for good (R15). A second id is sent only
-//! after such a refusal or a conflict, and has the same reference. So no void is made twice.
+//! For example, the void of a sale of 100 is planned with that amount, and an earlier attempt with the same reference
+//! then refunds 70. The site answers the void with a conflict, which would tell the cashier that nothing was refunded.
+//! So the client plans again, finds the earlier attempt, and reports its 70.
+//!
+//! Refunds only grow, so an outdated amount is too large, and the site refuses it for good (R15). A second id is sent
+//! only after such a refusal or a conflict, and has the same reference. So no void is made twice.
 
 use futures_util::future::BoxFuture;
 use tokio::time::sleep;

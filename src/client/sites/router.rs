@@ -1,7 +1,8 @@
 //! The rule for the site that decides a request (S10).
 //!
-//! An id counts at one site (S2). But the client chooses the site of some requests, and might choose another one for a
-//! retry. So:
+//! For example, an account's home A is down, so B pays an order of 10 in its place. A returns before it has heard of
+//! that payment. An id counts at only one site (S2), so a retry that went to A would be paid again, or be refused
+//! although it is paid. The client therefore follows three rules:
 //!
 //! 1. A request whose id may have been sent goes to the site that has the id. If that site is silent, a block may have
 //!    its approval. See [`Router::route`].

@@ -1,5 +1,9 @@
 //! Interprets the entries of one order: its payments, their duplicates, and their refunds (S11).
 //!
+//! For example, B pays 30 for an order during a network partition, and A pays 15 for the same order. The shop later
+//! refunds the 15. A retry that looked only at A's payment would call the order refunded, although the shop has
+//! kept 30. So the retry reports B's payment.
+//!
 //! The chain stores only entries. A payment with several payers has one entry for each, and two sites that are
 //! partitioned can each pay the same order. Every reader of such a history uses the rules in this file:
 //!

@@ -1,5 +1,9 @@
 //! The balance of an account at all sites (S12).
 //!
+//! For example, a card has 50, 30 and 20 at A, B and C, and a block moves 40 from A to B. If A answers before that
+//! block and B after it, their figures add up to 140. So all settled amounts come from one chain, and the total stays
+//! 100.
+//!
 //! A *site* is a node at which an account can pay, and a *part* is the money of the account at one site. The
 //! *watermark* of a site is the number of its last entry in a chain. Each site *answers* with the balance in its own
 //! chain, and with the effect of its own log on its parts.

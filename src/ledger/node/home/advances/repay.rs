@@ -1,6 +1,10 @@
 //! Repayments (A6). The home of a part pays the part's free money to the floats that it owes, before it decides
 //! anything else. It asks the other sites for the rest until the debt is gone.
 //!
+//! For example, Ann owes 12 to the float of A, tops up 5 there, and buys for 1 in the same batch. If the sale came
+//! first, she could keep spending while the loan stays open. So the 5 go to the float, and the sale waits while A asks
+//! B for 8: the remaining debt and the price.
+//!
 //! A *part* is the money of an account at one site. A *float* is an account that has made advances. A *successor* is
 //! the account that has replaced a lost card.
 

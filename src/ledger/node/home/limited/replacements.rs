@@ -1,9 +1,12 @@
 //! Keeps the replacements of limited sites within their limits (T6).
 //!
-//! When a lost card is replaced, money that reaches it later is *forwarded* to the new card, its *successor*. The
-//! *namer* of a successor is the site that has made the replacement. A thief with a shop's key could name his own card
-//! as the successor of empty cards, and wait for their top-ups. So if the namer is a limited site, forwarded money is
-//! charged to its daily limit. The money moves in portions, which leave half of that limit for sales.
+//! When a lost card is replaced, money that reaches it later is *forwarded* to the new card, its *successor*. A thief
+//! with a shop's key could name his own card as the successor of empty cards, and wait for their top-ups. So forwarded
+//! money counts for the daily limit of the *namer*, the site that has made the replacement, if that site is limited.
+//!
+//! For example, a shop with a limit of 200 replaces a card with 70, which then gets a top-up of 140. The 70 are
+//! forwarded, but only 30 of the top-up, because half of the limit is left for sales. The rest follows in portions as
+//! the allowance refills.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,5 +1,9 @@
 //! Finds the entries of a limited site that a block may take (T3): those that are valid, and fit into its daily limits.
 //!
+//! For example, a shop with a limit of 50 has approved two payments of 40. A thief's log would look the same, so the
+//! block takes only the first. The second is not refused, because the shop may be honest: it *waits* until the limit
+//! allows it.
+//!
 //! Blocks leave holds, debts and details to the homes (L1). A limited site may be stolen and lie, so the proposer
 //! checks these, too: the node that takes over its accounts has to go on with them.
 

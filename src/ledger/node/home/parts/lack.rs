@@ -1,5 +1,17 @@
-//! The requests that one site sends to another in a PULL message: for money of an account's part there, or for the
-//! opening of a part.
+//! The requests that one site sends to another in a PULL message.
+//!
+//! For example, Alice has 40 at A, and a payment at B lacks 30, so A sends 30. If no payment waits and B is only
+//! running low, A sends half of her 40. The giver must therefore know why it is asked. All kinds of requests share the
+//! fields of [`Lack`], so that nodes of earlier releases can read them:
+//!
+//! | Request | Encoding |
+//! |---|---|
+//! | Money for a waiting payment | `lacks` is the missing amount. |
+//! | The same, without a reserve (S5, C6) | `has` is also `NEEDS_NO_RESERVE`. |
+//! | A reserve ahead of need (S8) | `lacks` is 0. |
+//! | All money, even if it is frozen (L18) | `lacks` is `WHOLE_PART`. |
+//! | The opening of a payee's part (A4) | `to` and `from` belong to different accounts. |
+//! | The opening of a voter's part, for a drain (V8) | `lacks` is 0, and `from` does not exist yet. |
 
 use std::collections::BTreeMap;
 

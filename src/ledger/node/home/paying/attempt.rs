@@ -1,14 +1,16 @@
-//! Finds out whether an admitted order is approved, is refused, or has to wait for money (R9, L14, A2). Changes
-//! nothing.
+//! Finds out whether an order is approved, is refused, or has to wait for money (R9, L14, A2). Changes nothing.
 //!
-//! The home divides the prices twice: by what the payers have at this site, and by what they have at all sites. If the
-//! two agree, it pays. Otherwise it asks the other sites for the difference, until a collection shows that no more will
-//! come, or the patience of the order ends.
+//! For example, Alice has 40 here and 50 at B, and pays 60 with a card as her second payer. By the money here alone,
+//! the card would pay 20 although she has enough. So the home divides the price twice: by what the payers have at this
+//! site, and by what they have at all sites. It pays if the two agree. Here they differ, so it fetches her money from
+//! B, and she pays all 60.
 //!
-//! A *leg* is one payment of an order, and its *bill* lists the accounts that may pay it. A *site* is a node at which
-//! an account or one of its remote parts can be spent. A *collection* gets the unsettled logs of all nodes for the next
-//! block, and a site that it misses is *silent*. The *patience* of an order is the short time for which it waits for
-//! money that it can do without. An order is *admitted* once only money and the states of accounts can still refuse it.
+//! The order waits until a *collection* of the unsettled logs of all nodes shows that no more money will come, or until
+//! its *patience* ends, which is the short time for which it waits for money that it can do without. A site that a
+//! collection misses is *silent*.
+//!
+//! The order is already *admitted*, so only money and the states of accounts can still refuse it. A *leg* is one of its
+//! payments, and the *bill* of a leg lists the accounts that may pay it.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,8 +1,14 @@
-//! Turns the legs of an order into *bills*, and divides their prices among the payers (L6, L14 to L18).
+//! Decides how much each payer of an order pays (L6, L14 to L18).
 //!
-//! A *leg* is one payment, hold or refund. Its bill lists the payers that the rules allow. A *division* says how much
-//! each of them pays, given the money that each has. The home divides the same bills several times: by the payers'
-//! money at this site, and by their money at all sites.
+//! For example, a card has 30 and Alice has 90. A group first takes 10 from the card, and then 100 from the card and
+//! Alice in turn. The second payment must see the first, or the card would spend 40 of its 30. So the card pays 10 and
+//! 20, and Alice pays 80.
+//!
+//! 1. Each *leg*, which is one payment, hold or refund, gets a *bill*: its price, and the payers that the rules allow.
+//! 2. A *division* goes through the bills in their order, and takes from each payer what it still has. `attempt.rs`
+//!    divides the same bills by the money at this site and by that at all sites, and compares the results.
+//! 3. The amounts become entries. A payer that pays nothing gets an entry of 0, or a second request with that reference
+//!    could name only this payer, and be paid too.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,9 @@
 //! Refuses the sale of a gift card that already has an owner, or may have one (Q5). Changes nothing.
 //!
+//! An empty balance does not show that a card is unsold. A card is sold for 500, voided, and sold again for 50, which
+//! its owner spends. The card is then as empty as after the void, but a further sale would give her account to a
+//! stranger. Only the card's history tells the two cases apart.
+//!
 //! The card's history is judged once, when the order is admitted. Its balance is judged at each attempt, in the same
 //! step as the payment, so that only one of two concurrent sales is approved.
 

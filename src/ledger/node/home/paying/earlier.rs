@@ -1,6 +1,10 @@
 //! Recognizes an order that was sent before, by its ids (R10) or by its references (R15), and repeats its answer.
 //! `same_payment.rs` compares a leg with the payment that was found.
 //!
+//! For example, a till pays 5 with an order number, loses the answer, and retries under a new id. By its id the retry
+//! is new, and would be paid again, so the home also looks for the reference, and returns the first approval. A request
+//! for 6 with that reference is a conflict, because an approval would say that 6 were paid.
+//!
 //! A *leg* is one payment of an order, and the *fate* of a request is what became of it. *Facts* are what a client
 //! learns besides the outcome, such as the amounts that were paid.
 

@@ -1,5 +1,9 @@
-//! Remembers the orders that were refused only because they came late, so that every copy of such a request learns that
-//! a new id may be paid (R22). The first refusal may have been lost, or have gone to a call that had timed out.
+//! Remembers the orders that were refused only because they came late, so that their callers try again (R22).
+//!
+//! For example, site B stalls while a sale of 3 arrives, and then refuses it as `too_late`. The customer has the money,
+//! so the answer tells the till to use a new id. If that answer is lost, the till's copy of the request would get only
+//! the stored refusal, and the customer would be declined. So the home *marks* the id, and gives every copy the same
+//! advice.
 //!
 //! Only orders with a reference are marked, because two holders of an id could otherwise each renew it and pay. Marks
 //! are not stored. Without its mark, a refusal is final, which is always safe.

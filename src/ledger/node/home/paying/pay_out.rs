@@ -1,7 +1,10 @@
 //! The rules for a *pay-out*: a payment of all that an account has (L18).
 //!
-//! The account's debts come first, so it pays only what they leave. Held money stays, and so does money at the sites
-//! that were not heard. A *leg* is one payment of an order, and its *bill* lists the accounts that may pay it.
+//! For example, Bob has 50 at A, and owes 12 to the float of C, which is offline. If he were paid all 50, the float
+//! would never get its money back. So debts come first, and he gets 38. Held money stays too, and so does money at the
+//! sites that were not heard.
+//!
+//! A *leg* is one payment of an order, and its *bill* lists the accounts that may pay it.
 
 use std::collections::BTreeSet;
 

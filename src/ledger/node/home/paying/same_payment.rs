@@ -1,9 +1,12 @@
-//! Compares a *leg*, which is one payment as a client asks for it, with an earlier payment that has used its reference
-//! (R15). A retry has the payers, the payee, the amount, the refunded payment and the hold of the first try. Any other
-//! request is a conflict.
+//! Compares a request with an earlier payment that has used its reference (R15). A retry has the payers, the payee, the
+//! amount, the refunded payment and the hold of the first try. Any other request is a conflict.
 //!
-//! Entries are ordinary transfers, so logs and blocks have neither the price of a leg nor its list. A leg with several
-//! payers, or with a price that the home chooses, is compared with the entries that were made (L14, L15).
+//! Equal amounts are not always required. A card with 30 is asked for up to 50, and its entry records only the 30 that
+//! it paid. The retry again says "up to 50", and must get that payment. A request for up to 29 is a conflict, because
+//! it could not have paid 30.
+//!
+//! Logs and blocks have neither the price nor the list of payers of a *leg*, which is one payment as a client asks for
+//! it. So the test is whether the leg could have made the entries that were found (L14, L15).
 
 use super::earlier::{Earlier, Recognized};
 use super::known_ids::KnownIds;

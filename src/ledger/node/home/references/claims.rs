@@ -1,10 +1,15 @@
-//! Keeps two sites from refunding the same sale (C7). The shop that made the sale (the *seller*) refunds without asking
-//! anybody, even while it is offline. So any other site must first *claim* the payment, which works like a lock:
+//! Keeps two sites from refunding the same sale (C7).
+//!
+//! For example, 7 are left of a sale at C, and A, B and C each try to refund 5 at the same time. Each site sees enough
+//! in its own chain, so without a lock the customer would get 15. The shop that made the sale (the *seller*) refunds
+//! without asking anybody, even while it is offline. Any other site must first *claim* the payment:
 //!
 //! 1. It appends a hold of 0 for the seller's account. No site whose chain has that hold refunds the payment.
-//! 2. After the block with the hold, a collection hears the seller. The chain then has all refunds of the seller, and
-//!    the seller's disk has the hold (R3).
+//! 2. After the block with the hold, it waits for a collection of the logs that hears the seller. The chain then has
+//!    all refunds of the seller, and the seller's disk has the hold (R3).
 //! 3. It decides the refund, and releases the hold with a later entry.
+//!
+//! So one of the three refunds is approved, and the others are refused as too large.
 
 use std::collections::{BTreeMap, BTreeSet};
 

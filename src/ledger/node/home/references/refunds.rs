@@ -1,7 +1,8 @@
 //! Finds out how much of a payment is left to refund (R15), and divides a refund among several payers (L16).
 //!
-//! The index knows the older payments and refunds. Those that it does not have yet come from the memory of
-//! this home (A4).
+//! For example, B sells for 10, refunds 6, and must then refuse a refund of 5. The sale may be in the log, in a block
+//! that the index has not reached, or in the index. Missing it would refuse a valid refund, and counting it twice would
+//! allow 20. So the index answers up to its height, and the home's memory only above that height (A4).
 
 use super::{References, Reserved};
 use crate::ledger::node::home::LocalBank;

@@ -1,9 +1,12 @@
-//! References that other sites have used (S10). A *reference* is an idempotency key that the client chooses. It counts
-//! for a *whole* account: the account at its home node, and its *remote parts*, the balances at other nodes (*sites*).
+//! Keeps a site from paying a reference that another site has just paid (S10).
 //!
-//! The index has the settled payments of all sites, but is about a second behind the chain. This file closes that gap.
-//! Payments with a reference are rare away from the account's home, so every node remembers those. They are frequent at
-//! the home, so a node remembers only the last block that had one, and waits until its index has that block.
+//! For example, a card's home A pays 5 for an order, and the till's retry reaches B. B has the block with that payment,
+//! but its index is about a second behind, so a search would find nothing and B would pay again. B therefore answers
+//! `not ready` until its index has that block, and then repeats A's approval.
+//!
+//! A *reference* is an idempotency key that the client chooses. It counts for a *whole* account: the account at its
+//! home, and its *remote parts* at other sites. Payments with a reference are frequent at the home, so a node remembers
+//! only the last block that had one. They are rare at other sites, so every node remembers those payments themselves.
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -1,10 +1,12 @@
-//! The sales between the beginning of a period and its refill (F2).
+//! Counts the sales between the beginning of a period and its refill (F2).
 //!
-//! A periodic refill is never made at the very start of its period: it waits for the logs of the other nodes, for other
-//! refills, or for a frozen account to be reopened. A sale in that gap belongs to the new period. So the refill treats
-//! the amount of the sale as money that the account still has, and does not replace it.
+//! For example, a plan is refilled to 60 each day, and its customer spends 8 at midnight, just before the refill runs.
+//! Filling up to 60 would give her 68 for that day. So the refill treats the 8 as money that she still has, and leaves
+//! her with 52.
 //!
-//! The home adds up these sales in memory, from its log and from the blocks that it applies.
+//! There is always such a gap, because a refill waits for the logs of the other nodes, for other refills, or for a
+//! frozen account to be reopened. The home adds up these sales in memory, from its log and from the blocks that it
+//! applies.
 
 use std::collections::BTreeMap;
 

@@ -1,5 +1,9 @@
 //! Moves the money of replaced accounts: first to their debts, then to their successors (C2, C3).
 //!
+//! For example, a lost card has 50 at A, and owes 12 to the float of C. If A forwarded all 50, the debt would stay on
+//! an empty, frozen card. So A first sends 12 to the card's part at C, which repays the float, and the new card gets
+//! 38.
+//!
 //! The *successor* of an account has taken its place, like a new card for a lost one. A *part* is the money of an
 //! account at one site. Each site moves its own parts, by its chain and its log. None waits for a site that is off.
 
