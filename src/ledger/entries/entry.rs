@@ -23,7 +23,11 @@ pub enum Action {
         from: AccountId,
         /// The credit account.
         to: AccountId,
-        /// The amount in the smallest unit. It is 0 only if the home chose it, and nothing was to be paid (L17).
+        /// The amount in the smallest unit.
+        ///
+        /// A transfer of 0 moves nothing, and records something else, such as a refill or a pay-out that had nothing to
+        /// pay, a payer of a list that was not needed, the replacement of a card, or a change of an expiry date or a
+        /// refill. Programs that look for payments should skip it.
         amount: Amount,
     },
     /// Opens an account with a balance of 0.
