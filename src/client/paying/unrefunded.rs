@@ -20,6 +20,15 @@ use crate::wire::client::{CallBody, DESCRIBED_MAX, ReplyBody};
 /// The sites that may have an unsettled refund of a payment.
 type RefundingSites = [Option<NodeId>; 2];
 
+/// One of the two rounds of questions.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Round {
+    /// Asks the homes of the payees, and finds out which of them hang.
+    Payees,
+    /// Asks the deciding sites in place of the homes that hang. They may lack unsettled refunds.
+    Fallback,
+}
+
 impl Client {
     /// Completes the receipts of earlier payments of which the refunding sites know no refund.
     pub(super) async fn mark_unrefunded(
@@ -28,9 +37,8 @@ impl Client {
         results: &mut [Result<Receipt, ClientError>],
         within: Duration,
     ) {
-        // The first round finds out which payees' homes hang, and the second asks the deciding sites in their place.
-        for is_fallback in [false, true] {
-            self.mark_in_one_round(legs, results, within, is_fallback).await;
+        for round in [Round::Payees, Round::Fallback] {
+            self.mark_in_one_round(legs, results, within, round).await;
         }
     }
 
@@ -39,31 +47,29 @@ impl Client {
         legs: &[CheckedLeg],
         results: &mut [Result<Receipt, ClientError>],
         within: Duration,
-        is_fallback: bool,
+        round: Round,
     ) {
         let mut by_site: BTreeMap<RefundingSites, Vec<(Transfer, &mut Receipt)>> = BTreeMap::new();
         for (leg, result) in legs.iter().zip(results) {
             let payment = &leg.payment;
             if let Ok(receipt) = result
                 && let Some(id) = receipt.id
-                && is_worth_asking(receipt, legs.len(), is_fallback)
+                && is_worth_asking(receipt, legs.len(), round)
                 && leg.can_be_refunded()
                 && leg.others.is_empty()
-                && self.attempt.is_unresponsive(payment.to.home()) == is_fallback
+                && self.attempt.is_unresponsive(payment.to.home()) == (round == Round::Fallback)
             {
                 let earlier = Transfer(id, payment.from, payment.to, payment.amount);
-                let sites = if is_fallback {
-                    [Some(payment.from.home()), None]
-                } else if receipt.lacks_refunds {
-                    [Some(payment.to.home()), leg.other_refunding_site()]
-                } else {
-                    [Some(payment.to.home()), None]
+                let sites = match round {
+                    Round::Payees if receipt.lacks_refunds => [Some(payment.to.home()), leg.other_refunding_site()],
+                    Round::Payees => [Some(payment.to.home()), None],
+                    Round::Fallback => [Some(payment.from.home()), None],
                 };
                 by_site.entry(sites).or_default().push((earlier, receipt));
             }
         }
 
-        let calls = by_site.iter_mut().map(|(sites, earlier)| self.mark_at(*sites, earlier, within, is_fallback));
+        let calls = by_site.iter_mut().map(|(sites, earlier)| self.mark_at(*sites, earlier, within, round));
         join_all(calls.collect::<Vec<_>>()).await;
     }
 
@@ -72,7 +78,7 @@ impl Client {
         sites: RefundingSites,
         earlier: &mut [(Transfer, &mut Receipt)],
         within: Duration,
-        is_fallback: bool,
+        round: Round,
     ) {
         for chunk in earlier.chunks_mut(DESCRIBED_MAX) {
             let mut unrefunded: Vec<_> = chunk.iter_mut().collect();
@@ -87,17 +93,22 @@ impl Client {
 
             for (_, receipt) in unrefunded {
                 receipt.set_refunded(Some(Amount::ZERO));
-                receipt.kept_may_be_outdated &= is_fallback;
+                receipt.kept_may_be_outdated &= round == Round::Fallback;
             }
         }
     }
 }
 
 /// Returns true if the answer "no refunds" would complete a receipt in an order with this many legs.
-fn is_worth_asking(receipt: &Receipt, legs: usize, is_fallback: bool) -> bool {
+fn is_worth_asking(receipt: &Receipt, legs: usize, round: Round) -> bool {
     // A few searches by reference take no longer than this question. For a known id, the deciding site has answered it.
     match receipt.was_paid_before() {
         true => legs > SEARCHES_MAX,
-        false => receipt.kept_may_be_outdated && receipt.refunded.is_none() && !receipt.lacks_refunds && !is_fallback,
+        false => {
+            receipt.kept_may_be_outdated
+                && receipt.refunded.is_none()
+                && !receipt.lacks_refunds
+                && round == Round::Payees
+        }
     }
 }

@@ -37,6 +37,14 @@ const PAYER_DIGITS: usize = 16;
 /// The way in which a leg pays its payee after the opening, or the result of a leg that must not be sent.
 type AfterOpening = ControlFlow<LegResult, Option<TopUp>>;
 
+/// The ability of a card's home to judge a resale.
+#[derive(PartialEq, Eq)]
+enum ResaleSupport {
+    Supported,
+    TooOld,
+    Unreachable,
+}
+
 impl Client {
     /// Opens the payees, and sends the legs. A leg whose payee is not opened has the result of the opening.
     pub(in crate::client) fn open_and_send<'a>(
@@ -110,7 +118,8 @@ impl Client {
         // unmarked id of its opening.
         let is_at_home = to == account && account.home() == from.home();
         if is_at_home
-            && (reference.is_some() || !leg.is_id_given && self.can_resell(account, delivery).await == Some(true))
+            && (reference.is_some()
+                || !leg.is_id_given && self.resale_support(account, delivery).await == ResaleSupport::Supported)
         {
             id = mark_for_sale(id);
         }
@@ -129,7 +138,7 @@ impl Client {
                 // A lost connection is no reason to refuse, because an earlier attempt may have resold the card.
                 // Older programs could not recognize the retry of a resale that has only an id.
                 let has_only_id = leg.is_id_given && reference.is_none();
-                if !is_at_home || has_only_id || self.can_resell(account, delivery).await == Some(false) {
+                if !is_at_home || has_only_id || self.resale_support(account, delivery).await == ResaleSupport::TooOld {
                     return self.refuse_unless_paid(leg, receipt, delivery).await;
                 }
                 SaleKind::Resale
@@ -152,10 +161,12 @@ impl Client {
         }
     }
 
-    /// Returns true if the home of a card is new enough to judge a resale, and `None` if it is unreachable.
-    async fn can_resell(&self, card: AccountId, delivery: Delivery) -> Option<bool> {
-        let connection = self.directory.connection(Some(card.home()), Instant::now() + delivery.left() / 4).await;
-        connection.ok().map(|connection| connection.protocol_version() >= CARD_SALES)
+    async fn resale_support(&self, card: AccountId, delivery: Delivery) -> ResaleSupport {
+        match self.directory.connection(Some(card.home()), Instant::now() + delivery.left() / 4).await {
+            Ok(connection) if connection.protocol_version() >= CARD_SALES => ResaleSupport::Supported,
+            Ok(_) => ResaleSupport::TooOld,
+            Err(_) => ResaleSupport::Unreachable,
+        }
     }
 
     /// Gives a leg the refusal of its opening, unless its payer has used the reference. That happens after a resale, and

@@ -8,10 +8,10 @@
 //! |---|---|
 //! | Money for a waiting payment | `lacks` is the missing amount. |
 //! | The same, without a reserve (S5, C6) | `has` is also `NEEDS_NO_RESERVE`. |
-//! | A reserve ahead of need (S8) | `lacks` is 0. |
+//! | A reserve ahead of need (S8) | `lacks` is `NOTHING_MISSING`. |
 //! | All money, even if it is frozen (L18) | `lacks` is `WHOLE_PART`. |
 //! | The opening of a payee's part (A4) | `to` and `from` belong to different accounts. |
-//! | The opening of a voter's part, for a drain (V8) | `lacks` is 0, and `from` does not exist yet. |
+//! | The opening of a voter's part, for a drain (V8) | `lacks` is `NOTHING_MISSING`, and `from` does not exist yet. |
 
 use std::collections::BTreeMap;
 
@@ -26,6 +26,9 @@ pub const LACKS_MAX: usize = 1_000;
 
 /// The value of [`Lack::lacks`] with which a site empties a frozen account (L18). No other request gets frozen money.
 const WHOLE_PART: Amount = Amount::new(u64::MAX);
+
+/// The value of [`Lack::lacks`] in a request that is not for the money of a waiting payment.
+const NOTHING_MISSING: Amount = Amount::ZERO;
 
 /// The value of [`Lack::has`] in a request for the missing amount, and for no more (S5, C6).
 pub(super) const NEEDS_NO_RESERVE: Amount = Amount::new(u64::MAX);
@@ -50,12 +53,12 @@ pub struct Lack {
 impl Lack {
     /// Returns a request of `to`, which has little left, for money that no payment needs yet (S8).
     pub(super) fn reserve_request(to: AccountId, from: AccountId, has: Amount, id: TransferId) -> Self {
-        Self { to, from, has, lacks: Amount::ZERO, id }
+        Self { to, from, has, lacks: NOTHING_MISSING, id }
     }
 
     /// Returns a request to open the `part` of a payee, for the payment `id` (A4).
     pub(in crate::ledger::node::home) fn open_request(payer: AccountId, part: AccountId, id: TransferId) -> Self {
-        Self { to: payer, from: part, has: Amount::ZERO, lacks: Amount::ZERO, id }
+        Self { to: payer, from: part, has: Amount::ZERO, lacks: NOTHING_MISSING, id }
     }
 
     /// Returns the part of a payee, if this is an [`open_request`](Self::open_request).
@@ -65,7 +68,7 @@ impl Lack {
 
     /// Returns a request to a voter to open its `part` of an account, which is to get the money of `own` (V8).
     pub(super) fn drain_request(own: AccountId, part: AccountId, has: Amount, id: TransferId) -> Self {
-        Self { to: own, from: part, has, lacks: Amount::ZERO, id }
+        Self { to: own, from: part, has, lacks: NOTHING_MISSING, id }
     }
 
     /// Returns the same request for all money of the part, even if that is frozen (L18).
@@ -75,7 +78,7 @@ impl Lack {
 
     /// Returns true if money is missing now. False for a reserve, and for requests to open a part.
     pub(crate) fn is_urgent(&self) -> bool {
-        self.lacks > Amount::ZERO
+        self.lacks != NOTHING_MISSING
     }
 
     pub(super) fn is_for_whole_part(&self) -> bool {

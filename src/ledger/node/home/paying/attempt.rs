@@ -14,7 +14,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::bill::{Bill, BillPart, Division, Need, divide};
+use super::bill::{Bill, BillPart, Division, Need, ZeroTransfers, divide};
 use super::patience::Stage;
 use super::rules::{Judge, Judgement, Objection};
 use super::{AdmittedOrder, pay_out};
@@ -22,9 +22,7 @@ use crate::ledger::node::home::advances::Advance;
 use crate::ledger::node::home::references::ClaimVerdict;
 use crate::ledger::node::home::{ArrivalNumber, TransferAccounts};
 use crate::ledger::refusal::Refusal;
-use crate::ledger::{
-    Action, Answer, Described, Details, Grounds, LEVEL_WITH_PAYMENTS_OF_NOTHING, Leg, Price, Request, Split,
-};
+use crate::ledger::{Action, Answer, Described, Details, Grounds, Leg, Price, Request, Split};
 use crate::types::{AccountId, Amount, NodeId, sum};
 
 /// Money at sites that could not be reached, by site.
@@ -307,7 +305,7 @@ impl Judge<'_> {
         silent: Option<&BTreeSet<NodeId>>,
     ) -> Attempt {
         let planned = |(position, bill): (usize, &Bill<'_>)| PlannedLeg {
-            entries: bill.entries(&division.amounts[position], self.local.level() >= LEVEL_WITH_PAYMENTS_OF_NOTHING),
+            entries: bill.entries(&division.amounts[position], ZeroTransfers::at_level(self.local.level())),
             facts: Split {
                 out_of_reach: self.left_out_of_reach(divided, division, position, silent),
                 not_heard: pay_out::missed_sites(self.local, bill.leg, divided.last_not_heard),

@@ -18,7 +18,9 @@ use super::rules::{GroupTrial, Judge, Objection};
 use crate::ledger::node::home::LocalBank;
 use crate::ledger::refusal::Refusal;
 use crate::ledger::requests::payment_parts::position_note;
-use crate::ledger::{AccountState, Action, Described, Details, Grounds, Leg, Metadata, Price, Request};
+use crate::ledger::{
+    AccountState, Action, Described, Details, Grounds, LEVEL_WITH_PAYMENTS_OF_NOTHING, Leg, Metadata, Price, Request,
+};
 use crate::types::{AccountId, Amount, TransferId, sum};
 
 /// A payer of a bill.
@@ -34,12 +36,32 @@ pub(in crate::ledger::node::home) struct BillPart {
 pub(in crate::ledger::node::home) struct Bill<'a> {
     pub(in crate::ledger::node::home) leg: &'a Leg,
     pub(in crate::ledger::node::home) parts: Vec<BillPart>,
-    /// The price, or the total to fill up to.
-    amount: Amount,
-    /// The money of an account to fill, before the order.
-    payee_has: Amount,
+    price: BillPrice,
     /// The payers of a charge that have no money in its hold, but that the hold has named.
     named_by_hold: Vec<AccountId>,
+}
+
+#[derive(Clone, Copy)]
+enum BillPrice {
+    Known(Amount),
+    /// What the payee lacks of `total` (L17). `payee_has` is its money before the order.
+    FillTo {
+        total: Amount,
+        payee_has: Amount,
+    },
+}
+
+/// The support of the chain's format level for transfers of 0.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum ZeroTransfers {
+    Allowed,
+    Unsupported,
+}
+
+impl ZeroTransfers {
+    pub(super) fn at_level(level: u8) -> Self {
+        if level >= LEVEL_WITH_PAYMENTS_OF_NOTHING { Self::Allowed } else { Self::Unsupported }
+    }
 }
 
 /// The amounts that the payers of some bills pay.
@@ -119,17 +141,19 @@ impl Division {
 impl Bill<'_> {
     /// Returns the amount to pay. If the leg fills an account up to a total, that depends on the payee's turnover.
     fn price(&self, Turnover { credited, debited }: Turnover) -> Amount {
-        match self.leg.price {
-            Price::Fixed | Price::All => self.amount,
-            Price::FillTo => self.amount.saturating_sub(sum([self.payee_has, credited]).saturating_sub(debited)),
+        match self.price {
+            BillPrice::Known(amount) => amount,
+            BillPrice::FillTo { total, payee_has } => {
+                total.saturating_sub(sum([payee_has, credited]).saturating_sub(debited))
+            }
         }
     }
 
     /// Returns the entries for these amounts. Those that move or hold money come first.
     ///
-    /// With `names_all`, each payer that pays nothing gets an entry of 0, so that every site sees the id and the
-    /// reference as used for the whole list (L15). Without it, there is such an entry only if the whole payment is 0.
-    pub(in crate::ledger::node::home) fn entries(&self, amounts: &[Amount], names_all: bool) -> Vec<PlannedEntry> {
+    /// If the chain allows it, each payer that pays nothing gets an entry of 0, so that every site sees the id and the
+    /// reference as used for the whole list (L15). Otherwise there is such an entry only if the whole payment is 0.
+    pub(super) fn entries(&self, amounts: &[Amount], zeros: ZeroTransfers) -> Vec<PlannedEntry> {
         let is_nothing = amounts.iter().all(|amount| *amount == Amount::ZERO);
         let mut entries = Vec::with_capacity(self.leg.others.len() + 1);
         for (index, (part, &amount)) in self.parts.iter().zip(amounts).enumerate() {
@@ -137,11 +161,11 @@ impl Bill<'_> {
             if amount > Amount::ZERO || is_nothing && (index == 0 || part.details.from_hold.is_some()) {
                 entries.push(PlannedEntry::new(request, part.details.clone()));
             } else if part.details.from_hold.is_some() {
-                entries.push(end_of_unneeded_hold(request, &part.details, names_all));
+                entries.push(end_of_unneeded_hold(request, &part.details, zeros));
             }
         }
         entries.sort_by_key(|entry| entry.request.amount == Amount::ZERO);
-        if !names_all {
+        if zeros == ZeroTransfers::Unsupported {
             return entries;
         }
 
@@ -194,8 +218,8 @@ pub(super) fn least_accepted(leg: &Leg, price: Amount) -> Amount {
 ///
 /// Only a transfer can use the reference of a payment (K2). So the entry is a transfer of 0 out of the hold if the charge
 /// has a reference and the chain allows that, and otherwise a release.
-fn end_of_unneeded_hold(request: Request, details: &Details, allows_transfers_of_zero: bool) -> PlannedEntry {
-    let reference = if allows_transfers_of_zero { details.reference.clone() } else { None };
+fn end_of_unneeded_hold(request: Request, details: &Details, zeros: ZeroTransfers) -> PlannedEntry {
+    let reference = if zeros == ZeroTransfers::Allowed { details.reference.clone() } else { None };
     let is_transfer = reference.is_some();
     let entry = PlannedEntry::new(request, Details { reference, metadata: Metadata::default(), ..details.clone() });
 
@@ -253,11 +277,14 @@ impl Judge<'_> {
             return Err(Objection::Refused(self.local.grounds(request.from, Refusal::MoreThanHeld)));
         }
 
-        let payee_has =
-            if leg.price == Price::FillTo { self.local.total_with_credits(request.to) } else { Amount::ZERO };
-        let named_by_hold = self.named_by_hold(leg, &parts);
         // A refund is smaller if it has passed over a closed account.
-        Ok(Bill { leg, parts, amount: request.amount.min(most), payee_has, named_by_hold })
+        let amount = request.amount.min(most);
+        let price = match leg.price {
+            Price::Fixed | Price::All => BillPrice::Known(amount),
+            Price::FillTo => BillPrice::FillTo { total: amount, payee_has: self.local.total_with_credits(request.to) },
+        };
+        let named_by_hold = self.named_by_hold(leg, &parts);
+        Ok(Bill { leg, parts, price, named_by_hold })
     }
 
     /// Returns the payers of a charge with a reference that its hold has named, apart from the `holders`.
