@@ -33,6 +33,9 @@ const CLIENT_NAME_BYTES_MAX: usize = 32;
 pub struct NodeId(Name<NODE_NAME_BYTES_MAX>);
 
 impl NodeId {
+    /// The empty name, which no node can have.
+    pub(super) const EMPTY: Self = Self(Name([0; NODE_NAME_BYTES_MAX]));
+
     /// The name as text.
     pub fn as_str(&self) -> &str {
         self.0.as_str()
@@ -116,8 +119,7 @@ pub struct AccountId {
 
 impl AccountId {
     /// Sorts before all accounts, as the beginning of a range.
-    pub(crate) const FIRST: Self =
-        Self { home: NodeId(Name([0; NODE_NAME_BYTES_MAX])), name: Name([0; PART_NAME_BYTES_MAX]) };
+    pub(crate) const FIRST: Self = Self { home: NodeId::EMPTY, name: Name([0; PART_NAME_BYTES_MAX]) };
 
     /// Creates the account `name@home`.
     pub fn new(name: &str, home: NodeId) -> Result<Self, NameError> {

@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use serde::de::{self, Deserialize, Deserializer};
 
-use super::{AccountId, AccountList, ListError, NameError};
+use super::{AccountId, AccountList, ListError, NameError, NodeId};
 
 /// An account that may lack its home.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -17,9 +17,14 @@ pub(crate) struct ShortName(pub(crate) AccountId);
 pub(crate) struct ShortList(pub(crate) AccountList);
 
 impl AccountId {
+    /// Creates an account whose home is not known yet. Fails if no account can have this name.
+    pub(crate) fn without_home(name: &str) -> Result<Self, NameError> {
+        Self::new(name, NodeId::EMPTY)
+    }
+
     /// Returns true for a name that only a till may use.
     pub(crate) fn lacks_home(&self) -> bool {
-        self.home() == Self::FIRST.home()
+        self.home() == NodeId::EMPTY
     }
 
     /// Returns true if the account is written without `@`.
@@ -39,7 +44,7 @@ impl FromStr for ShortName {
     type Err = NameError;
 
     fn from_str(text: &str) -> Result<Self, NameError> {
-        text.parse().or_else(|error| AccountId::new(text, AccountId::FIRST.home()).map_err(|_| error)).map(Self)
+        text.parse().or_else(|error| AccountId::without_home(text).map_err(|_| error)).map(Self)
     }
 }
 

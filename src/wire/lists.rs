@@ -69,8 +69,7 @@ impl AccountsQuery {
     /// [`NameError`] if no name can begin with it.
     pub fn with_prefix(prefix: &str) -> Result<Self, NameError> {
         if !prefix.is_empty() {
-            // Only the name is checked, so any home will do.
-            AccountId::new(prefix, AccountId::FIRST.home())?;
+            AccountId::without_home(prefix)?;
         }
         Ok(Self { prefix: prefix.into(), ..Self::default() })
     }

@@ -32,6 +32,10 @@ use crate::types::{AccountId, AccountList, Amount, ListError, NameError, NodeId,
 /// Number of legs of a batch that are prepared at once.
 const LEGS_AT_ONCE: usize = 16;
 
+/// Placeholders for the account and the amount that a short leg leaves out. Its [`Lookup`] says how to find them.
+const UNKNOWN_ACCOUNT: AccountId = AccountId::FIRST;
+const UNKNOWN_AMOUNT: Amount = Amount::new(u64::MAX);
+
 /// The payment or the hold from which a leg takes its accounts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Lookup {
@@ -58,8 +62,8 @@ impl OneLeg {
     /// Returns a leg without accounts: the refund of this payment, or else one that is to end a hold.
     pub(crate) fn short(payment: Option<String>, amount: Option<Amount>) -> Self {
         let lookup = Lookup { payment, payers: None, lacks_amount: amount.is_none() };
-        let unknown = || AccountList::from(AccountId::FIRST);
-        Self { lookup: Some(lookup.into()), ..Self::new(unknown(), unknown(), amount.unwrap_or(Amount::new(u64::MAX))) }
+        let unknown = || AccountList::from(UNKNOWN_ACCOUNT);
+        Self { lookup: Some(lookup.into()), ..Self::new(unknown(), unknown(), amount.unwrap_or(UNKNOWN_AMOUNT)) }
     }
 
     /// Limits the search of a refund to the payments of these payers.

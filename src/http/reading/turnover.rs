@@ -168,7 +168,7 @@ impl TurnoverParams {
         let of = match (account, self.name.as_deref()) {
             (None, None) => Sellers::All,
             (Some(account), None) => Sellers::Account(account),
-            (None, Some(name)) => match AccountId::new(name, AccountId::FIRST.home()) {
+            (None, Some(name)) => match AccountId::without_home(name) {
                 Ok(_) => Sellers::Named(name.into()),
                 Err(error) => return Err(Problem::usage(format!("name: {error}"))),
             },
