@@ -1,6 +1,7 @@
 //! Tests of `paxbank open FILE`, which opens and loads the accounts of a table.
 
 mod amounts;
+mod importing_clerk;
 mod spreadsheets;
 mod workbooks;
 
