@@ -1,6 +1,7 @@
 //! Reads new accounts from a table of customers and balances, as a spreadsheet saves it.
 
 mod arithmetic;
+mod card_names;
 mod card_numbers;
 mod columns;
 mod name_forms;
@@ -13,7 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::io::Read;
 
-pub(crate) use self::card_numbers::is_bare_number;
+pub(crate) use self::card_names::BetterName;
+pub(crate) use self::card_numbers::{CODE_LENGTH_MIN, is_bare_number, is_lower_case_code, number_after_word};
 use self::reader::TableReader;
 pub(crate) use self::rows::former_account;
 pub(crate) use self::suspects::SuspectedSum;
@@ -99,6 +101,8 @@ pub struct GenesisTable {
     pub(crate) has_dotted_numbers: bool,
     /// The prefix that bare card numbers have got, or an empty text.
     pub(crate) prefix: String,
+    /// The accounts whose cells lack that prefix.
+    prefixed: BTreeSet<AccountId>,
     /// The rows that are probably sums. Only accounts that are already loaded may have such a row.
     pub(crate) suspected_sums: Vec<SuspectedSum>,
     /// The rows whose amounts match a sum, perhaps by coincidence.
@@ -158,7 +162,8 @@ impl GenesisTable {
         let no_balances = "there is no column balance, so nothing is loaded; to name one, add --column balance=TITLE";
         let reading = reading.chain(self.lacks_balances.then(|| no_balances.to_owned()));
         let skipped = self.skipped.sentences().into_iter();
-        skipped.chain(self.columns.left_out()).chain(reading).chain(self.sum_warnings()).chain(address)
+        let names = [address, self.prefixed_words_warning(), self.scanner_warning()].into_iter().flatten();
+        skipped.chain(self.columns.left_out()).chain(reading).chain(self.sum_warnings()).chain(names)
     }
 
     /// Returns the error for an account of a table that [`Self::has_dotted_numbers`].

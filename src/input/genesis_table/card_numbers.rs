@@ -13,6 +13,9 @@ use crate::types::text::brief;
 /// Number of X's or `#` that make a mask. Fewer occur in ordinary codes, such as `XX-1234` and `#1234`.
 const MASK_LETTERS_MIN: usize = 4;
 
+/// The least number of letters and digits in a card code.
+pub(crate) const CODE_LENGTH_MIN: usize = 8;
+
 /// The columns without a title before the first one that has a title. They are left out if they count the rows.
 #[derive(Default)]
 pub(super) struct UntitledColumns {
@@ -74,6 +77,28 @@ pub(crate) fn is_bare_number(name: &str) -> bool {
     // The first group of a UUID may happen to have only letters.
     let is_hexadecimal = first.len() >= 8 && first.bytes().all(|byte| byte.is_ascii_hexdigit());
     !name.is_empty() && (!is_word || is_hexadecimal)
+}
+
+/// Returns true for a code such as `yith-4h7c-9e2b`, even if it starts with a word.
+pub(crate) fn is_lower_case_code(name: &str) -> bool {
+    has_lower_case_after_digit(name) && code_length(name) >= CODE_LENGTH_MIN
+}
+
+/// Returns true if a name has a pair such as `4h`, which is common in random codes and rare in other names.
+pub(super) fn has_lower_case_after_digit(name: &str) -> bool {
+    name.as_bytes().windows(2).any(|pair| pair[0].is_ascii_digit() && pair[1].is_ascii_lowercase())
+}
+
+/// Returns the number of letters and digits in a name.
+pub(super) fn code_length(name: &str) -> usize {
+    name.bytes().filter(u8::is_ascii_alphanumeric).count()
+}
+
+/// Returns the digits of a name such as `gift-1001`, which consists of a word and a number.
+pub(crate) fn number_after_word(name: &str) -> Option<&str> {
+    let (_, digits) = name.split_once(['-', '_', ':', '.'])?;
+    let is_number = !digits.is_empty() && digits.bytes().all(|byte| byte.is_ascii_digit());
+    (is_number && !is_bare_number(name)).then_some(digits)
 }
 
 /// Returns true for a number with two or more points between its thousands, unless an apostrophe confirms it.

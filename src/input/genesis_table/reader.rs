@@ -238,6 +238,10 @@ impl<'a> TableReader<'a> {
         let are_others_dotted = self.table.has_dotted_numbers || self.table.accounts.is_empty();
         self.table.has_dotted_numbers = are_others_dotted && is_dotted_number(&row.account);
         self.table.accounts.push((account, balance));
+        let prefix = &self.options.prefix;
+        if account.name().starts_with(prefix) && !without_apostrophe(&row.account.text).starts_with(prefix) {
+            self.table.prefixed.insert(account);
+        }
         if let Some(name) = changed_name {
             self.table.renamed.insert(account, Renamed { line, written: row.account.text.to_string(), account, name });
         }

@@ -3,6 +3,7 @@
 mod changes;
 mod customers;
 mod earlier_money;
+mod funds;
 mod outlook;
 mod plan;
 mod prefixes;
@@ -12,6 +13,7 @@ mod spelling;
 mod summary;
 mod sums;
 mod table;
+mod twins;
 
 use std::cell::{Cell, RefCell};
 use std::path::{Path, PathBuf};
@@ -61,6 +63,9 @@ You can repeat the command after any failure, because each account is loaded onc
 An existing account without such a payment is loaded too, unless it may belong to another customer whose name is the
 same in ASCII. With --update, an account that has already had money gets its dates but no balance.
 
+A file is rejected if its cards were already loaded under other names: at another home site, or with another prefix,
+letter case or separators. If they could also be new cards, the command only warns, so start with --dry-run.
+
 The column note becomes the note of the payment, and expires becomes the expiry date of a new account. The columns
 refill to, refill every, refill from, refill start and refill next work like the flags of paxbank refill. Existing
 accounts with another expiry date or refill are listed on stderr. The exit status is the highest of all rows.
@@ -103,7 +108,8 @@ pub(in crate::cli) struct OpenAccount {
     /// spelled.
     #[arg(long)]
     same_customers: bool,
-    /// With a FILE: confirm that other spellings of a number, such as 571, 000571 and card-571, are other accounts.
+    /// With a FILE: confirm that similar names, such as 571, 000571, card-571 and 571 at another site, are other
+    /// accounts.
     #[arg(long)]
     distinct_spellings: bool,
     /// With a FILE: update the expiry dates and refills of existing accounts from their rows.
@@ -238,7 +244,9 @@ impl OpenAccount {
                 };
                 let table = opener.read(&file, &options, dry_run).await?;
                 if dry_run {
-                    Ok(plan::preview(&table, &opener.schedules, &opener.foresee(&table).await, from).into())
+                    let effects = opener.foresee(&table).await;
+                    opener.warn_of_funds(&table, &effects).await;
+                    Ok(plan::preview(&table, &opener.schedules, &effects, from).into())
                 } else {
                     Ok(opener.run(&table).await)
                 }

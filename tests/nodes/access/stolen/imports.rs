@@ -1,5 +1,7 @@
 //! Imported cards at a shop whose till accepts only names with a prefix.
 
+use paxos_banking::access::identity::Fingerprint;
+
 use super::Office;
 
 #[tokio::test]
@@ -15,4 +17,26 @@ async fn bare_card_numbers_get_a_warning_and_pay_with_the_prefix_that_it_names()
     let said = office.ok(&import("1002@A,20", "--prefix card-")).await;
     assert!(!said.contains("prefix"), "{said}");
     office.until("till transfer card-1002@A sales 5 --reference N-1").await;
+}
+
+#[tokio::test]
+async fn a_client_that_may_read_only_the_payer_is_warned_and_still_finds_earlier_loads() {
+    let fingerprint = Fingerprint::of(b"pxb_of_the_importer");
+    let mut office = Office::with_keys().await;
+    let rights = format!("'[client.importer]' 'tokens = [\"{fingerprint}\"]' 'debit = [\"A\"]' 'open = [\"*@*\"]'");
+    office.ok(&format!("printf '%s\\n' {rights} >> keys/access.toml")).await;
+    let flags = "--id A --opening 10000 --peer-listen 127.0.0.1:0 --client-listen 127.0.0.1:0 --identity keys/A.pem \
+                 --access keys/access.toml";
+    office.run("A", flags).await;
+    office.until("echo wiatsxpy,7 | paxbank open - --from A").await;
+
+    let import = |rows: &str, flags: &str| {
+        format!("printf '%s\\n' {rows} | PAXBANK_TOKEN=pxb_of_the_importer paxbank open - --from A {flags}")
+    };
+    let said = office.ok(&import("wiatsxpy,7 4h7c9e2b,20 zszojugq,11", "--prefix card-")).await;
+    assert!(said.contains("you may not read all accounts"), "{said}");
+    assert!(said.contains("2 loaded with 31 in all, 1 loaded before"), "{said}");
+
+    office.ok(&import("1001,5", "")).await;
+    office.fails(&import("1001,5", "--prefix card-"), "already loaded as 1001@A").await;
 }

@@ -17,6 +17,7 @@ mod random;
 mod resuming;
 mod spellings;
 mod totals;
+mod twins;
 mod writer;
 
 use std::path::Path;

@@ -1,25 +1,20 @@
-//! Checks the prefixes of the cards in `paxbank open FILE`.
+//! Gives the cards in `paxbank open FILE` the names that tills can charge, and warns of those that keep another.
 //!
 //! Tills may charge only accounts with certain prefixes, so a card with a *bare* number such as `1001` could pay
-//! nowhere. To the ledger, `card-1001` is another account, so a second import with the prefix would load the card
-//! again.
+//! nowhere. Release 0.13.0 left lower-case codes without the prefix, and put dashes between groups of digits. A row
+//! keeps such a name if the ledger has it, because the better name would be loaded again.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use futures_util::stream::iter;
 use futures_util::{StreamExt as _, TryStreamExt as _};
 
-use super::table::{SEARCHES_IN_FLIGHT, TableOpener};
-use crate::cli::commands::shared::respelling::SpellingGuard;
+use super::table::{ACCOUNTS_IN_FLIGHT, TableOpener};
 use crate::cli::{CommandFailure, remark};
-use crate::client::{AccountsQuery, ClientError, STATUS_WITHIN};
-use crate::input::genesis_table::{GenesisTable, is_bare_number};
-use crate::input::table::number_spelled_by;
+use crate::client::{AccountsQuery, STATUS_WITHIN};
+use crate::input::genesis_table::{BetterName, GenesisTable, is_bare_number, is_lower_case_code};
 use crate::types::shell::{option, paxbank};
-use crate::types::{AccountId, AccountPattern, Amount, NodeId, Unit};
-
-/// Number of cards whose other names are searched among the payer's payments, even if the client cannot list them.
-const CARDS_PROBED: usize = 8;
+use crate::types::{AccountId, AccountPattern, Unit};
 
 /// Parses the value of `--prefix`.
 pub(super) fn parse_prefix(text: &str) -> Result<String, String> {
@@ -30,156 +25,107 @@ pub(super) fn parse_prefix(text: &str) -> Result<String, String> {
     Ok(text.to_owned())
 }
 
-/// A row with a card number and a balance.
-struct NumberedCard<'a> {
-    account: AccountId,
-    balance: Amount,
-    /// The name without its prefix.
-    number: &'a str,
-    /// True if the file does not fix the prefix, so that an earlier import may have added any.
-    is_bare: bool,
+/// The facts of the access file that an import needs.
+#[derive(Default)]
+pub(super) struct TillAccess {
+    /// The patterns of the accounts that can pay at tills.
+    pub(super) patterns: Vec<AccountPattern>,
+    /// True if this client may read only some accounts.
+    pub(super) is_reading_restricted: bool,
 }
 
-/// The cards of a table that the ledger may have under another name.
-struct NumberedCards<'a> {
-    table: &'a GenesisTable,
-    /// The prefixes that are known to name the same cards: that of `--prefix`, those of the tills, and the empty one.
-    prefixes: Vec<&'a str>,
-    by_number: BTreeMap<(String, NodeId), NumberedCard<'a>>,
+/// The name that a row gets.
+enum Choice {
+    Better(BetterName),
+    /// The row is a card, but the ledger has its former name.
+    Kept(BetterName),
+    NoCard,
 }
 
 impl TableOpener {
-    /// Fails if a card was loaded under its other name, and warns of cards that no till could charge.
-    pub(super) async fn check_prefixes(&self, table: &GenesisTable, file: &str) -> Result<(), CommandFailure> {
-        let patterns = self.patterns_of_tills(table).await;
-        if !self.are_spellings_distinct {
-            let guard = SpellingGuard { client: &self.client, within: self.within, file };
-            let cards = NumberedCards::new(table, &patterns);
-            let checks = iter(cards.other_names(&guard).await?);
-            let checks = checks.map(|(other, money)| self.check_other_name(&guard, &cards, other, money));
-            checks.buffered(SEARCHES_IN_FLIGHT).try_collect::<()>().await?;
-        }
+    /// Asks a node about its access file. Returns the default if the node does not report it.
+    pub(super) async fn till_access(&self, table: &GenesisTable) -> TillAccess {
+        let Some(account) = self.from.or(table.accounts().first().map(|(first, _)| *first)) else {
+            return TillAccess::default();
+        };
+        let Ok(status) = self.client.status_of(account.home(), self.within.min(2 * STATUS_WITHIN)).await else {
+            return TillAccess::default();
+        };
+        let Some(access) = status.access else { return TillAccess::default() };
 
-        for warning in [unusable_cards_warning(table, &patterns), kept_names_warning(table)].into_iter().flatten() {
-            remark(warning);
+        TillAccess {
+            patterns: access.cards.iter().filter_map(|pattern| pattern.parse().ok()).collect(),
+            // A node hides the total of all money from such a client.
+            is_reading_restricted: status.levels.is_some_and(|levels| levels.total.is_none()),
         }
-        Ok(())
     }
 
-    /// Returns the patterns of the accounts that can pay at tills, or none if the node does not report them.
-    async fn patterns_of_tills(&self, table: &GenesisTable) -> Vec<AccountPattern> {
-        let Some(account) = self.from.or(table.accounts().first().map(|(first, _)| *first)) else { return Vec::new() };
-        let status = self.client.status_of(account.home(), self.within.min(2 * STATUS_WITHIN)).await;
-        let access = status.ok().and_then(|status| status.access).unwrap_or_default();
-        access.cards.iter().filter_map(|pattern| pattern.parse().ok()).collect()
-    }
-
-    /// Fails if a card is not loaded yet, but the account `other`, which has this much `money` now, got its balance.
-    async fn check_other_name(
+    /// Gives the cards of a table their better names. Returns those that keep their former names.
+    pub(super) async fn name_cards(
         &self,
-        guard: &SpellingGuard<'_>,
-        cards: &NumberedCards<'_>,
-        other: AccountId,
-        money: Amount,
-    ) -> Result<(), CommandFailure> {
-        let Some((card, prefix)) = cards.card_of(other) else { return Ok(()) };
-        let has_got_balance = match guard.find_payment(&self.load_reading(other)).await? {
-            // Another series may have the same numbers, so an unknown prefix also needs the same amount.
-            Some(load) => cards.prefixes.contains(&prefix.as_str()) || load.amount == card.balance,
-            // An account of the genesis has no load.
-            None => prefix.is_empty() && !cards.table.prefix.is_empty() && money > Amount::ZERO,
+        table: &mut GenesisTable,
+        access: &TillAccess,
+        file: &str,
+    ) -> Result<Vec<BetterName>, CommandFailure> {
+        // A code such as `gift-4h7c9e2b` needs no second prefix if the tills accept it as it is.
+        let has_prefix_of_tills = |account: AccountId| {
+            let mut prefixes = access.patterns.iter().filter_map(AccountPattern::prefix);
+            !account.name().starts_with(&table.prefix) && prefixes.any(|prefix| account.name().starts_with(prefix))
         };
-        if !has_got_balance || guard.find_payment(&self.load_reading(card.account)).await?.is_some() {
-            return Ok(());
+        let mut names = table.better_names();
+        names.retain(|name| !has_prefix_of_tills(name.former));
+
+        let choices = iter(names).map(|name| self.choose_name(name, file)).buffered(ACCOUNTS_IN_FLIGHT);
+        let mut better = Vec::new();
+        let mut kept = Vec::new();
+        for choice in choices.try_collect::<Vec<_>>().await? {
+            match choice {
+                Choice::Better(name) => better.push(name),
+                Choice::Kept(name) => kept.push(name),
+                Choice::NoCard => {}
+            }
         }
 
-        let account = card.account;
-        let keep = match prefix.is_empty() || prefix == cards.table.prefix {
-            true => String::new(),
-            false => format!("To keep that name, pass {}. ", option("prefix", prefix)),
+        table.rename(&better).map_err(|error| CommandFailure::usage(format!("{file}, {error}")))?;
+        Ok(kept)
+    }
+
+    async fn choose_name(&self, name: BetterName, file: &str) -> Result<Choice, CommandFailure> {
+        let exists = async |account: AccountId| {
+            self.is_in_ledger(account).await.map_err(|failure| {
+                let cause = failure.message.trim_end_matches('.');
+                let message = format!(
+                    "{file}: cannot check whether an earlier import has used the name {account}: {cause}. Nothing was \
+                     sent. Try again later."
+                );
+                // Status 4 would say that a payment may have been made.
+                CommandFailure { message, status: failure.status.min(3), ..failure }
+            })
         };
-        let transfer = paxbank("transfer").arg(other).arg(account);
-        Err(CommandFailure::usage(format!(
-            "{}, line {}: {account} was already loaded as {other}. Nothing was sent. {keep}To move the money instead, \
-             run {} and {transfer} --all, and likewise for the other cards. If the two are unrelated, add \
-             --distinct-spellings.",
-            guard.file,
-            cards.table.line_by_account[&account],
-            paxbank("open").arg(account)
-        )))
+
+        if exists(name.former).await? {
+            return Ok(if name.is_card { Choice::Kept(name) } else { Choice::NoCard });
+        }
+
+        // A file may have only a few cards of an earlier import, too few to show that their names are codes.
+        Ok(if name.is_card || exists(name.account).await? { Choice::Better(name) } else { Choice::NoCard })
     }
 }
 
-impl<'a> NumberedCards<'a> {
-    fn new(table: &'a GenesisTable, patterns: &'a [AccountPattern]) -> Self {
-        let of_tills: BTreeSet<_> = patterns.iter().filter_map(AccountPattern::prefix).collect();
-        let given = Some(table.prefix.as_str()).filter(|prefix| !prefix.is_empty());
-        let prefixes: Vec<_> = given.into_iter().chain(of_tills).chain([""]).collect();
-
-        let mut by_number = BTreeMap::new();
-        for (account, balance) in table.accounts().iter().filter(|(_, balance)| *balance > Amount::ZERO) {
-            let name = account.name();
-            let number = prefixes.iter().find_map(|prefix| name.strip_prefix(prefix)).unwrap_or(name);
-            if is_bare_number(number) && !account.is_short() {
-                let is_bare = name.strip_prefix(&table.prefix) == Some(number);
-                let card = NumberedCard { account: *account, balance: *balance, number, is_bare };
-                by_number.insert(number_key(number, account.home()), card);
-            }
-        }
-        Self { table, prefixes, by_number }
+/// Prints the warnings about accounts that tills or scanners may not find.
+pub(super) fn warn_of_names(table: &GenesisTable, access: &TillAccess, kept: &[BetterName]) {
+    let warnings =
+        [unusable_cards_warning(table, &access.patterns), no_prefix_warning(table, kept), kept_names_warning(kept)];
+    for warning in warnings.into_iter().flatten() {
+        remark(warning);
     }
-
-    /// Returns the card for which an account outside the table may be another name, and the prefix of that name.
-    fn card_of(&self, other: AccountId) -> Option<(&NumberedCard<'a>, String)> {
-        if self.table.line_by_account.contains_key(&other) {
-            return None;
-        }
-
-        // An unknown prefix ends before the first digit, or with the first separator.
-        let name = other.name();
-        let ends = [name.find(|c: char| c.is_ascii_digit()), name.find(['-', ':', '_']).map(|at| at + 1)];
-        let unknown = ends.into_iter().flatten().map(|end| &name[..end]);
-        let unknown = unknown.filter(|prefix| prefix.starts_with(char::is_alphabetic));
-
-        self.prefixes.iter().map(|prefix| &**prefix).chain(unknown).find_map(|prefix| {
-            let card = self.by_number.get(&number_key(name.strip_prefix(prefix)?, other.home()))?;
-            let may_be_same = (card.is_bare || prefix.is_empty()) && Unit::of(card.account) == Unit::of(other);
-            may_be_same.then(|| (card, prefix.to_owned()))
-        })
-    }
-
-    /// Returns the accounts that may be other names of the cards, with their money as far as the client can read it.
-    async fn other_names(&self, guard: &SpellingGuard<'_>) -> Result<BTreeMap<AccountId, Amount>, CommandFailure> {
-        let mut others = BTreeMap::new();
-        let bare_cards = || self.by_number.values().filter(|card| card.is_bare);
-        for card in bare_cards().take(CARDS_PROBED) {
-            let named = |prefix| AccountId::new(&format!("{prefix}{}", card.number), card.account.home()).ok();
-            others.extend(self.prefixes.iter().filter_map(named).map(|other| (other, Amount::ZERO)));
-        }
-
-        // Only a list of all accounts shows which prefix an earlier import has given to bare numbers.
-        let length = usize::from(bare_cards().next().is_none());
-        let starts: BTreeSet<_> = self.by_number.values().map(|card| &card.number[..length]).collect();
-        for start in starts {
-            match guard.accounts_with_prefix(start.to_owned(), &|other| self.card_of(other).is_some()).await {
-                Ok(listed) => others.extend(listed.iter().map(|listed| (listed.account, listed.total))),
-                Err(error) if matches!(error, ClientError::Failed(_)) || error.code() == "version" => break,
-                Err(error) => return Err(guard.unchecked(error.into())),
-            }
-        }
-        Ok(others)
-    }
-}
-
-/// Returns a key that is the same for all spellings of a number.
-fn number_key(number: &str, home: NodeId) -> (String, NodeId) {
-    (number_spelled_by(number).map_or_else(|| number.to_owned(), |number| number.to_string()), home)
 }
 
 /// Returns a warning if tills require a prefix that the table's card numbers do not get.
 fn unusable_cards_warning(table: &GenesisTable, patterns: &[AccountPattern]) -> Option<String> {
     let is_unusable = |account: &AccountId| {
-        let is_card = !account.is_short() && account.name().strip_prefix(&table.prefix).is_some_and(is_bare_number);
+        let is_number = |name| is_bare_number(name) || is_lower_case_code(name);
+        let is_card = !account.is_short() && account.name().strip_prefix(&table.prefix).is_some_and(is_number);
         is_card && !patterns.iter().any(|pattern| pattern.matches(*account))
     };
     let unusable: Vec<_> = table.accounts().iter().map(|(account, _)| *account).filter(is_unusable).collect();
@@ -201,10 +147,24 @@ fn unusable_cards_warning(table: &GenesisTable, patterns: &[AccountPattern]) -> 
     })
 }
 
-/// Returns a warning if `--prefix` leaves some names as they are.
-fn kept_names_warning(table: &GenesisTable) -> Option<String> {
-    let mut kept = table.accounts().iter().filter(|(account, _)| !account.name().starts_with(&table.prefix));
-    let (first, _) = kept.next()?;
-    let count = kept.count() + 1;
+/// Returns a warning if `--prefix` takes some names for no card numbers.
+fn no_prefix_warning(table: &GenesisTable, kept: &[BetterName]) -> Option<String> {
+    let kept: BTreeSet<_> = kept.iter().map(|name| name.former).collect();
+    let accounts = table.accounts().iter().map(|(account, _)| account);
+    let mut others = accounts.filter(|account| !account.name().starts_with(&table.prefix) && !kept.contains(account));
+    let first = others.next()?;
+    let count = others.count() + 1;
     Some(format!("--prefix applies only to card numbers, so not to {count} of these accounts, such as {first}"))
+}
+
+/// Returns advice on moving the cards that keep their former names.
+fn kept_names_warning(kept: &[BetterName]) -> Option<String> {
+    let BetterName { former, account, .. } = kept.first()?;
+    Some(format!(
+        "the ledger already has {} of these accounts under names that tills may not find, such as {former} instead of \
+         {account}. Their rows keep those names. To move a card, run {} and {} --all",
+        kept.len(),
+        paxbank("open").arg(account),
+        paxbank("transfer").arg(former).arg(account)
+    ))
 }

@@ -51,14 +51,13 @@ impl TableOpener {
         iter(table.accounts()).map(|(account, _)| check(*account)).buffered(ACCOUNTS_IN_FLIGHT).try_collect().await
     }
 
-    async fn is_in_ledger(&self, account: AccountId) -> Result<bool, CommandFailure> {
+    /// Returns true if an account or its load exists.
+    pub(super) async fn is_in_ledger(&self, account: AccountId) -> Result<bool, CommandFailure> {
         match self.client.whole_balance(account, ReadLevel::Local, self.within).await {
             Ok(_) => Ok(true),
             Err(error) if error.code() == "unknown_account" => Ok(false),
             // A client that may not read the account still finds its load among the payments of the payer.
-            Err(ClientError::Failed(_)) => {
-                Ok(self.find_load(self.from.map(|from| from.home()), account).await?.is_some())
-            }
+            Err(ClientError::Failed(_)) => self.has_load(account).await,
             Err(error) => Err(error.into()),
         }
     }

@@ -19,6 +19,7 @@ use tokio::sync::Semaphore;
 use super::earlier_money::not_loaded;
 use super::outlook::{EarlierMoney, RowEffects};
 use super::plan::{Card, cards, note_warnings};
+use super::prefixes::warn_of_names;
 use super::schedules::{ScheduleReader, Schedules};
 use super::spelling::{Customer, Spelling};
 use super::summary::{Done, RowResult, summary};
@@ -114,6 +115,10 @@ impl TableOpener {
         let table = GenesisTable::read_with_options(input, &nodes, self.home, &options);
         let invalid = |error| CommandFailure::usage(format!("{shown}, {error}"));
         let mut table = table.map_err(invalid)?;
+
+        // All later checks need the final names.
+        let access = self.till_access(&table).await;
+        let kept_names = self.name_cards(&mut table, &access, &shown).await?;
         self.check_sums(&table, &shown).await?;
 
         let rules = match self.client.expiry_rules(self.within).await {
@@ -133,7 +138,8 @@ impl TableOpener {
         self.check_round_numbers(&table, &shown).await?;
         self.check_respelled(&table, &shown).await?;
         self.check_dotted_numbers(&table, &shown).await?;
-        self.check_prefixes(&table, &shown).await?;
+        self.check_twins(&table, &access, &shown).await?;
+        warn_of_names(&table, &access, &kept_names);
 
         // The user sees how the file was read before being asked to confirm it.
         report_reading(&table, "--output json lists all");
@@ -300,6 +306,25 @@ impl TableOpener {
         check_approved(id, from, &receipt, self.wait).map_err(with_payer)?;
         effects.earlier_money = has_had_money.then_some(EarlierMoney::LoadedOnTop);
         Ok(Some(if receipt.was_paid_before() { Done::Before } else { Done::Now }))
+    }
+
+    /// Returns true if a row is loaded, as far as the payer's home knows.
+    pub(super) async fn is_loaded(&self, card: &Card<'_>) -> Result<bool, CommandFailure> {
+        Ok(self.has_load(card.account).await? || self.find_former_load(card).await?.is_some())
+    }
+
+    /// Like [`Self::find_load`], but needs no other site if the payer's home answers.
+    pub(super) async fn has_load(&self, to: AccountId) -> Result<bool, CommandFailure> {
+        let home = self.from.map(|from| from.home());
+        let permit = self.searches.acquire().await;
+        let found = self.client.referred_at(home, &load_reference(to), self.within).await?;
+        drop(permit);
+
+        if found.told.iter().any(|paid| paid.to == to) {
+            return Ok(true);
+        }
+        let has_home_answered = home.is_none_or(|home| home == found.node || self.client.heirs().contains_key(&home));
+        Ok(!has_home_answered && self.find_load(home, to).await?.is_some())
     }
 
     /// Returns the payment that has loaded a row before names could have a colon.

@@ -1,6 +1,9 @@
 //! Tests `open FILE --prefix`, and that no card is loaded under two names.
 
-use super::bank;
+use serde_json::json;
+
+use super::writer::{Sheet, formatted, texts};
+use super::{Answer, bank};
 
 const LOAD: &str = "open file --home A --from A";
 
@@ -13,7 +16,7 @@ async fn a_prefix_goes_before_card_numbers_only_and_after_the_check_for_totals()
     let file = "card,balance\n1001,1.00\n1002@B,1.00\n6004 7110,1.00\nGC-7,1.00\ngift-8,1.00\nsales,1.00\nB,0.00";
     let answer = desk.read(&command, file).await;
     let accounts: Vec<_> = answer.rows().iter().map(|row| row["account"].as_str().unwrap()).collect();
-    assert_eq!(accounts, ["gift-1001@A", "gift-1002@B", "gift-6004-7110@A", "gift-GC-7@A", "gift-8@A", "sales@A", "B"]);
+    assert_eq!(accounts, ["gift-1001@A", "gift-1002@B", "gift-60047110@A", "gift-GC-7@A", "gift-8@A", "sales@A", "B"]);
     assert!(answer.said.contains("not to 2 of these accounts, such as sales@A"), "{answer:?}");
 
     desk.assert_accepts_text(&command, file).await;
@@ -48,4 +51,53 @@ async fn a_card_is_not_loaded_again_under_its_other_name() {
     assert_eq!(desk.balance("A").await, 10_000_000 - 5_500);
 
     desk.assert_accepts_text(&format!("{LOAD} --distinct-spellings"), &file("2001,30.00")).await;
+}
+
+fn accounts(answer: &Answer) -> Vec<&str> {
+    answer.rows().iter().map(|row| row["account"].as_str().unwrap()).collect()
+}
+
+#[tokio::test]
+async fn all_codes_of_a_file_get_the_prefix_and_a_number_loses_its_blanks() {
+    let (_bank, desk) = bank().await;
+    let command = format!("{LOAD} --prefix gift-");
+    assert_eq!(desk.run("open breakage@A").await.status, 0);
+
+    let file = "card,balance,expires\n4h7c9e2b,1.00,\nwiatsxpy,2.00,2088-03-30\nyith-zszo-jugq,4.10,\nxmas-1001,8.00,\n\
+                sales,0.00,\nbreakage,0.00,\n6006 4912\u{a0}3456 7890,1.60,\nGC 7K2M,3.20,";
+    let answer = desk.read(&command, file).await;
+    let expected = "gift-4h7c9e2b@A gift-wiatsxpy@A gift-yith-zszo-jugq@A xmas-1001@A sales@A breakage@A \
+                    gift-6006491234567890@A gift-GC-7K2M@A";
+    assert_eq!((answer.status, accounts(&answer).join(" ")), (0, expected.to_owned()), "{answer:?}");
+    assert!(answer.rows()[1]["expires_ms"].is_u64(), "{answer:?}");
+    for said in ["as card codes: gift-wiatsxpy@A, gift-yith-zszo-jugq@A.", "line 9: a scanner will find"] {
+        assert!(answer.said.contains(said), "{said:?} is not in {answer:?}");
+    }
+
+    // These rows do not show that the file has codes, but the ledger has their cards.
+    let answer = desk.read(&command, "card,balance\nwiatsxpy,2.00\n6006491234567890,1.60\nmarketing,0.00").await;
+    assert_eq!(accounts(&answer), ["gift-wiatsxpy@A", "gift-6006491234567890@A", "marketing@A"]);
+    assert_eq!((answer.status, &answer.json["paid"]), (0, &json!(0)), "{answer:?}");
+
+    let twice = "card,balance\n6006 4913,1.00\n60064913,2.00";
+    desk.assert_refuses_text(&command, twice, "line 3: this row is the account gift-60064913@A, as line 2 is").await;
+
+    let sheet = Sheet::new([texts(&["Card"]), vec![formatted(600_012_345_678.0, "0000 0000 0000", "6000 1234 5678")]]);
+    desk.assert_reads(&format!("{command} --update"), &sheet, "account", json!(["gift-600012345678@A"]), "").await;
+}
+
+#[tokio::test]
+async fn a_card_keeps_the_name_under_which_release_0_13_0_has_loaded_it() {
+    let (_bank, desk) = bank().await;
+    // That release made these accounts of the first two rows below.
+    desk.assert_accepts_text(LOAD, "card,balance\nwiatsxpy,1.00\ncard-6006 4912,2.00").await;
+
+    let file = "card,balance\nwiatsxpy,1.00\n6006 4912,2.00\n4h7c9e2b,4.00\nzszojugq,8.00\n6006 4913,16.00";
+    for flags in ["", " --distinct-spellings", " --update"] {
+        let answer = desk.read(&format!("{LOAD} --prefix card-{flags}"), file).await;
+        let expected = ["wiatsxpy@A", "card-6006-4912@A", "card-4h7c9e2b@A", "card-zszojugq@A", "card-60064913@A"];
+        assert_eq!((answer.status, accounts(&answer)), (0, expected.to_vec()), "{answer:?}");
+        assert!(answer.said.contains("paxbank transfer wiatsxpy@A card-wiatsxpy@A --all"), "{answer:?}");
+    }
+    assert_eq!(desk.balance("A").await, 10_000_000 - 3_100);
 }

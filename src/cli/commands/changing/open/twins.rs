@@ -1,0 +1,218 @@
+//! Stops `paxbank open FILE` from loading a card again under another name.
+//!
+//! A *twin* of a row is an account outside the table, in the same unit, whose name is equal apart from its home, its
+//! letter case, its separators and a prefix. To the ledger it is another account, so the reference of its load does not
+//! protect the row.
+//!
+//! This file searches the ledger for the twins of unloaded rows. `names` compares the names, and `verdict` decides
+//! whether the twins show a repeated import.
+
+mod names;
+mod verdict;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::stream::iter;
+use futures_util::{StreamExt as _, TryStreamExt as _};
+
+use self::names::{CardIndex, Twin};
+use self::verdict::{Finding, TableTraits, Verdict, judge};
+use super::plan::{Card, cards};
+use super::prefixes::TillAccess;
+use super::table::{SEARCHES_IN_FLIGHT, TableOpener};
+use crate::cli::commands::shared::respelling::SpellingGuard;
+use crate::cli::{CommandFailure, remark};
+use crate::client::{ClientError, ListedAccount};
+use crate::input::genesis_table::GenesisTable;
+use crate::types::shell::{option, paxbank};
+use crate::types::{AccountId, Amount, NodeId, Unit};
+
+/// The search for the twins of one table.
+struct TwinSearch<'a> {
+    opener: &'a TableOpener,
+    guard: SpellingGuard<'a>,
+    table: &'a GenesisTable,
+    index: CardIndex<'a>,
+}
+
+impl TableOpener {
+    /// Fails if the table repeats an import under other names, and warns if it may do so.
+    pub(super) async fn check_twins(
+        &self,
+        table: &GenesisTable,
+        access: &TillAccess,
+        file: &str,
+    ) -> Result<(), CommandFailure> {
+        if self.are_spellings_distinct {
+            return Ok(());
+        }
+        let index = CardIndex::new(table, &access.patterns);
+        if index.is_empty() {
+            return Ok(());
+        }
+
+        let guard = SpellingGuard { client: &self.client, within: self.within, file };
+        let search = TwinSearch { opener: self, guard, table, index };
+        let found = search.find_accounts(access).await?;
+        let twins = search.twins_of_unloaded_rows(&found).await?;
+
+        let is_new =
+            |(account, balance): &&(AccountId, Amount)| *balance > Amount::ZERO && !found.contains_key(account);
+        let traits = TableTraits {
+            new_rows: table.accounts().iter().filter(is_new).count(),
+            is_case_sensitive: search.index.is_case_sensitive(),
+        };
+        match judge(&twins, traits) {
+            Some(finding) if finding.verdict == Verdict::Repeat => return Err(search.rejection(&finding)),
+            Some(finding) => remark(search.warning(&finding)),
+            None => {}
+        }
+
+        if let Some([one, other]) = search.index.rows_with_same_code() {
+            remark(format_args!("{file} has both {one} and {other}. If they are the same card, delete one of them"));
+        }
+        Ok(())
+    }
+}
+
+impl TwinSearch<'_> {
+    /// Returns the existing accounts of the rows and their twins, with their money as far as the client can read it.
+    async fn find_accounts(&self, access: &TillAccess) -> Result<BTreeMap<AccountId, Amount>, CommandFailure> {
+        let is_wanted = |account: AccountId| {
+            self.table.line_by_account.contains_key(&account) || !self.index.twins(account, Amount::ZERO).is_empty()
+        };
+        let listed = match self.guard.accounts_with_prefix(String::new(), &is_wanted).await {
+            Ok(listed) => listed,
+            Err(error) if matches!(error, ClientError::Failed(_)) || error.code() == "version" => {
+                self.warn_of_gap(&format!("the accounts cannot be listed ({error})"));
+                // Nodes that have no lists may have no searches either.
+                return Ok(self.probe(self.all_homes().await?).await.unwrap_or_default());
+            }
+            Err(error) => return Err(self.guard.unchecked(error.into())),
+        };
+
+        // A list silently leaves out the accounts that the client may not read.
+        let mut homes = Vec::new();
+        if access.is_reading_restricted {
+            self.warn_of_gap("you may not read all accounts");
+            homes = self.all_homes().await?;
+        }
+        let mut found = self.probe(homes).await?;
+        found.extend(listed.iter().map(|ListedAccount { account, total, .. }| (*account, *total)));
+        Ok(found)
+    }
+
+    async fn all_homes(&self) -> Result<Vec<NodeId>, ClientError> {
+        Ok(self.opener.client.nodes(self.opener.within).await?.into_keys().collect())
+    }
+
+    /// Searches the payments for loads of the likeliest twins, which works even if the client may read only the payer.
+    async fn probe(&self, other_homes: Vec<NodeId>) -> Result<BTreeMap<AccountId, Amount>, CommandFailure> {
+        let probe = async |account: AccountId| {
+            let load = self.guard.find_payment(&self.opener.load_reading(account)).await?;
+            Ok::<_, CommandFailure>(load.map(|_| (account, Amount::ZERO)))
+        };
+
+        let probes = iter(self.index.likely_twins(&other_homes)).map(probe);
+        let found: Vec<_> = probes.buffered(SEARCHES_IN_FLIGHT).try_collect().await?;
+        Ok(found.into_iter().flatten().collect())
+    }
+
+    fn warn_of_gap(&self, cause: &str) {
+        let file = self.guard.file;
+        remark(format_args!("{cause}, so make sure that no card in {file} was already imported under another name"));
+    }
+
+    /// Returns the twins of the rows that are not loaded yet, with their loads, in the order of the table.
+    async fn twins_of_unloaded_rows(&self, found: &BTreeMap<AccountId, Amount>) -> Result<Vec<Twin>, CommandFailure> {
+        let mut by_card: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for twin in found.iter().flat_map(|(account, money)| self.index.twins(*account, *money)) {
+            by_card.entry(twin.card).or_default().push(twin);
+        }
+
+        let rows = cards(self.table).filter_map(|card| by_card.remove(&card.account).map(|twins| (card, twins)));
+        let searches = iter(rows).map(|(card, twins)| self.add_loads(card, twins));
+        let twins = searches.buffered(SEARCHES_IN_FLIGHT).try_concat().await?;
+
+        // The rows of these sites get their own attempt.
+        let unreachable: BTreeSet<_> = self.opener.silent_homes.take();
+        if let Some(site) = unreachable.first() {
+            self.warn_of_gap(&format!("{site} is unreachable"));
+        }
+        Ok(twins)
+    }
+
+    /// Returns the twins of a row with their loads, or none if the row itself is loaded.
+    async fn add_loads(&self, card: Card<'_>, mut twins: Vec<Twin>) -> Result<Vec<Twin>, CommandFailure> {
+        if self.opener.is_loaded(&card).await.map_err(|failure| self.guard.unchecked(failure))? {
+            return Ok(Vec::new());
+        }
+
+        for twin in &mut twins {
+            let reading = self.opener.load_reading(twin.account);
+            let mut load = self.guard.find_payment(&reading).await?;
+
+            // An empty account may have an unsettled load, which only the home of an earlier payer knows.
+            if load.is_none() && twin.money == Amount::ZERO {
+                load = match self.opener.find_load(reading.home, twin.account).await {
+                    Err(failure) if twin.is_close() => return Err(self.guard.unchecked(failure)),
+                    found => found.unwrap_or_default(),
+                };
+            }
+            twin.load = load.map(|load| load.amount);
+        }
+        Ok(twins)
+    }
+
+    fn rejection(&self, finding: &Finding<'_>) -> CommandFailure {
+        let Twin { card, account, prefix, .. } = finding.first;
+
+        let mut flags = Vec::new();
+        if account.home() != card.home() {
+            flags.push(option("home", account.home()));
+        }
+        if !prefix.is_empty() && !card.name().to_ascii_lowercase().starts_with(&prefix.to_ascii_lowercase()) {
+            flags.push(option("prefix", prefix));
+        }
+        let keep =
+            if flags.is_empty() { "write it in the file".to_owned() } else { format!("pass {}", flags.join(" ")) };
+
+        CommandFailure::usage(format!(
+            "{}: {card} was already loaded as {account}{}. Nothing was sent. To keep that name, {keep}. To move the \
+             money instead, run {} and {} --all, and likewise for the other cards. If the two are unrelated, add \
+             --distinct-spellings.",
+            self.place_of(*card),
+            further_rows(finding),
+            paxbank("open").arg(card),
+            paxbank("transfer").arg(account).arg(card),
+        ))
+    }
+
+    fn warning(&self, finding: &Finding<'_>) -> String {
+        let Twin { card, account, money, load, .. } = finding.first;
+        let unit = Unit::of(*account);
+        let state = match load {
+            Some(load) => format!("was loaded with {}", unit.show(*load)),
+            None => format!("has {}", unit.show(*money)),
+        };
+
+        format!(
+            "{}: {card} may be the same card as {account}, which {state}{}. They are treated as different cards. If \
+             they are the same, this import pays their balances a second time",
+            self.place_of(*card),
+            further_rows(finding),
+        )
+    }
+
+    fn place_of(&self, card: AccountId) -> String {
+        format!("{}, line {}", self.guard.file, self.table.line_by_account[&card])
+    }
+}
+
+fn further_rows(finding: &Finding<'_>) -> String {
+    match finding.rows - 1 {
+        0 => String::new(),
+        1 => ", and the same applies to 1 more row".to_owned(),
+        more => format!(", and the same applies to {more} more rows"),
+    }
+}

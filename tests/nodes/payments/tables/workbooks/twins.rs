@@ -1,0 +1,119 @@
+//! Tests which second files `open FILE` rejects, which get a warning, and which it takes for new cards.
+
+use super::{Answer, bank};
+use crate::common::proxy::Way;
+
+const WARNING: &str = "may be the same card as";
+
+/// Returns a file with these names, whose amounts in euros repeat `amounts`.
+fn file(names: &str, amounts: &[u64]) -> String {
+    let rows = names.split(' ').zip(amounts.iter().cycle()).map(|(name, euros)| format!("{name},{euros}.00\n"));
+    format!("card,balance\n{}", rows.collect::<String>())
+}
+
+fn verdict(answer: &Answer) -> &'static str {
+    match answer.status {
+        2 if answer.said.contains("was already loaded as") => "rejected",
+        0 if answer.said.contains(WARNING) => "warned",
+        0 if answer.said.is_empty() => "silent",
+        _ => panic!("{answer:?}"),
+    }
+}
+
+#[tokio::test]
+async fn twins_reject_a_repeat_and_only_warn_of_what_may_be_new_cards() {
+    let (_bank, desk) = bank().await;
+    let varied = [11, 23, 37, 41, 53, 67, 71, 83, 97, 19];
+    let customers = "Anna Bert Carl Dora Emil Fred Gus Hana Ida Jon";
+    let ids = "aB1 cD2 eF3 gH4 iJ5 kL6 mN7 oP8";
+    for first in [
+        file("card-70010021 card-70010022", &[25]),
+        file("k2qf-3hjq gc-17 cash float", &[25]),
+        file("1 2 3 4", &[25]),
+        file("11 12 13", &varied),
+        file("21 22 23 24 25 26 27 28", &[25, 25, 25, 50]),
+        file("meal-10001234 meal-10001235", &varied),
+        file("Ab1", &[25]),
+        file(customers, &varied),
+    ] {
+        desk.assert_accepts_text("open file --from A --home A", &first).await;
+    }
+
+    for (home, second, expected) in [
+        ("B", file("card-70010021 card-70010022", &[25]), "rejected"),
+        ("B", file("card-70010021 card-70010022", &[20]), "warned"),
+        ("A", file("K2QF3HJQ", &[25]), "rejected"),
+        ("B", file("card-k2qf-3hjq", &[25]), "rejected"),
+        ("A", file("GC:17", &[25]), "rejected"),
+        ("A", file("GC-17", &[20]), "warned"),
+        ("B", file("11 12 13", &varied), "rejected"),
+        ("A", file("card-11 card-12 card-13", &varied), "rejected"),
+        ("B", file("11 12 13", &[23, 37, 11]), "silent"),
+        ("B", file("1 2 3 4", &[25]), "warned"),
+        // Most amounts of two shops match by chance if one face value is common.
+        ("B", file("21 22 23 24 25 26 27 28", &[25, 25, 25, 25, 25, 25, 50, 50]), "warned"),
+        ("B", file("21 22 23 24 25 26 27 28", &[25, 25, 25, 50]), "rejected"),
+        ("A", file("bonus-10001234 bonus-10001235", &varied), "warned"),
+        ("A", file(ids, &[25]), "warned"),
+        ("B", file(customers, &varied), "rejected"),
+        ("A", file(&customers.to_uppercase(), &varied), "rejected"),
+        ("B", file("Anna Bert", &varied), "warned"),
+        ("B", file(customers, &[5, 7]), "silent"),
+        ("B", file("cash float", &[25]), "silent"),
+        ("B", file("11@B 12@B 11@C 12@C", &[11, 23]), "silent"),
+    ] {
+        let answer = desk.read(&format!("open file --from A --home {home} --dry-run"), &second).await;
+        assert_eq!(verdict(&answer), expected, "--home {home}\n{second}{answer:?}");
+    }
+
+    let repeat = file("11 12 13", &varied);
+    let said = "line 2: 11@B was already loaded as 11@A, and the same applies to 2 more rows. Nothing was sent. To \
+                keep that name, pass --home A.";
+    desk.assert_refuses_text("open file --from A --home B", &repeat, said).await;
+    desk.assert_accepts_text("open file --from A --home B --distinct-spellings", &repeat).await;
+    assert_eq!(verdict(&desk.read("open file --from A --home B", &repeat).await), "silent");
+
+    // Two shops have these numbers now, so only a file in which all amounts match is a repeat.
+    let third = "open file --from A --home C --dry-run";
+    assert_eq!(verdict(&desk.read(third, file("11 12 13", &[11, 23, 5])).await), "warned");
+    assert_eq!(verdict(&desk.read(third, &repeat).await), "rejected");
+
+    let answer = desk.read(third, file("m3qd8rkt M3QD-8RKT", &varied)).await;
+    assert!(answer.said.contains("has both m3qd8rkt@C and M3QD-8RKT@C"), "{answer:?}");
+}
+
+#[tokio::test]
+async fn a_twin_that_an_unreachable_payer_may_have_loaded_stops_the_file() {
+    let (mut bank, desk) = bank().await;
+    assert_eq!(desk.run("open card-70010021@A").await.status, 0);
+    bank.set_around("C", Way::Cut);
+    let cards = file("card-70010021", &[25]);
+    let load = ["transfer", "C", "card-70010021@A", "25.00", "--reference", "load card-70010021@A", "--wait", "local"];
+    assert_eq!(bank.json(&load).await.0, 0);
+
+    let repeat = "open file --from B --home B --deadline 5s";
+    desk.assert_refuses_text(repeat, &cards, "was already loaded as card-70010021@A").await;
+
+    bank.kill("C").await;
+    let answer = desk.read(repeat, &cards).await;
+    assert!(answer.status == 3 && answer.said.contains("Nothing was sent"), "{answer:?}");
+}
+
+#[tokio::test]
+async fn a_dry_run_warns_if_the_payer_lacks_what_remains_to_be_loaded() {
+    let (_bank, desk) = bank().await;
+    for command in ["open office@A", "transfer A office@A 50.00 --wait settled"] {
+        assert_eq!(desk.run(command).await.status, 0, "{command}");
+    }
+    desk.assert_accepts_text("open file --home A --from office@A", &file("1001", &[30])).await;
+
+    let preview = "open file --home A --from office@A --dry-run";
+    assert_eq!(verdict(&desk.read(preview, file("1001 1002", &[30, 20])).await), "silent");
+
+    let answer = desk.read(preview, file("1001 1002", &[30, 21])).await;
+    let said = "office@A has 20.00 EUR available, but 21.00 EUR remains to be loaded";
+    assert!(answer.status == 0 && answer.said.contains(said), "{answer:?}");
+
+    let answer = desk.read("open file --home A --from ofice@A --dry-run", file("1002", &[20])).await;
+    assert!(answer.said.contains("the payer ofice@A does not exist"), "{answer:?}");
+}
