@@ -5,7 +5,7 @@
 
 mod keys;
 mod plan;
-mod service;
+pub(super) mod service;
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -123,7 +123,7 @@ async fn prepare_ledger(address: SocketAddr, admin: Identity, voter: NodeId, uni
 }
 
 /// Creates the folder, and keeps other runs out of it until the returned file is closed.
-fn lock_folder(folder: &Path) -> Result<File, CommandFailure> {
+pub(super) fn lock_folder(folder: &Path) -> Result<File, CommandFailure> {
     let (lock, _) = create_directory(folder).and_then(|()| open_directory_lock(folder)).map_err(cannot_use(folder))?;
     match try_lock_advisory(&lock) {
         Ok(()) => Ok(lock),
@@ -163,7 +163,7 @@ fn check_unused(office: &HeadOffice) -> Result<(), CommandFailure> {
 }
 
 /// Lists a directory, which may be missing.
-fn files_in(directory: &Path) -> Result<BTreeSet<PathBuf>, CommandFailure> {
+pub(super) fn files_in(directory: &Path) -> Result<BTreeSet<PathBuf>, CommandFailure> {
     match fs::read_dir(directory).and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect()) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(BTreeSet::new()),
         listed => listed.map_err(cannot_use(directory)),
@@ -177,13 +177,13 @@ fn create_directory(path: &Path) -> io::Result<()> {
     missing.into_iter().try_for_each(|directory| set_directory_mode(directory, 0o755))
 }
 
-fn create_store_directory(path: &Path, user: Option<SystemUser>) -> io::Result<()> {
+pub(super) fn create_store_directory(path: &Path, user: Option<SystemUser>) -> io::Result<()> {
     create_directory(path)?;
     set_directory_mode(path, 0o700)?;
     user.map_or(Ok(()), |user| user.take_over(path))
 }
 
-fn cannot_use(path: &Path) -> impl Fn(io::Error) -> CommandFailure {
+pub(super) fn cannot_use(path: &Path) -> impl Fn(io::Error) -> CommandFailure {
     move |error| {
         let advice =
             if error.kind() == io::ErrorKind::PermissionDenied { "Run this as root" } else { "Check the path" };

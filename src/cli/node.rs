@@ -30,6 +30,7 @@ use tracing::{Level, info, warn};
 use self::flags::LogFormat;
 pub(super) use self::flags::NodeFlags;
 use self::http::Served;
+pub(super) use self::origin::create_restored_store;
 use self::sockets::ClientSockets;
 pub(super) use self::sockets::open_listeners;
 use self::start::start;

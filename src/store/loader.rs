@@ -70,6 +70,12 @@ impl<'a> ChainLoader<'a> {
         Ok(())
     }
 
+    /// Admits the store. Only for the single voter of a restored bank, which has no other node to ask (B9).
+    pub(crate) async fn admit(mut self) -> Result<(), StoreError> {
+        self.records.push(Record::Admitted);
+        self.write().await
+    }
+
     fn queue_records(&mut self, effects: Vec<Effect<HomeAction>>) {
         for effect in effects {
             if let Effect::Persist(record) = effect {

@@ -257,7 +257,7 @@ impl NodeFlags {
     }
 
     /// Returns the genesis of the bank.
-    pub(super) fn genesis(&self) -> Result<Genesis, CommandFailure> {
+    pub(in crate::cli) fn genesis(&self) -> Result<Genesis, CommandFailure> {
         let peers = self.peers()?;
         let named: BTreeSet<NodeId> = peers.keys().copied().chain([self.id]).collect();
         let nodes = if self.founders.is_empty() { named } else { self.founders.iter().copied().collect() };

@@ -5,11 +5,13 @@
 //! it is in, and with an empty store the voters do (B8).
 
 use std::collections::BTreeSet;
+use std::path::Path;
 use std::time::Duration;
 
 use tokio::time::sleep;
 use tracing::{info, warn};
 
+use super::cannot_start;
 use super::flags::NodeFlags;
 use super::supervisor::Supervisor;
 use crate::actors::network::{AdmittedStore, fetch_genesis};
@@ -19,7 +21,7 @@ use crate::ledger::home::HORIZON_AHEAD;
 use crate::ledger::lineage::may_descend_from;
 use crate::ledger::{Genesis, HomeLimits};
 use crate::store::loader::{ChainLoader, content_of};
-use crate::store::{RecoverOptions, STORE_WAIT, Store, StoreError, check_owner, patiently};
+use crate::store::{Disk, RecoverOptions, STORE_WAIT, Store, StoreAddress, StoreError, check_owner, patiently};
 use crate::types::entropy::Entropy;
 use crate::types::{Hash, Incarnation, NodeId, nodes_text};
 use crate::wire::access::Access;
@@ -204,6 +206,23 @@ pub(super) async fn create_admitted(
     admitted: AdmittedStore,
 ) -> Result<(), StoreError> {
     ChainLoader::open(store, new_store(me, admitted.genesis, admitted.incarnation)).await.map(drop)
+}
+
+/// Creates the store of a restored bank's only voter in an empty directory. The store is admitted, so the node can keep
+/// `--no-new-bank` (B9).
+pub(in crate::cli) async fn create_restored_store(
+    file: &RestoredFile,
+    directory: &Path,
+    me: NodeId,
+) -> Result<(), CommandFailure> {
+    let address = StoreAddress::Redb(directory.to_owned());
+    let mut store = address.open(me, &Disk::new()).map_err(|error| cannot_start(&error))?;
+    load(file, &mut *store, me, cannot_start).await?;
+
+    // The store keeps the incarnation that it got when it was loaded.
+    let options = new_store(me, file.genesis.clone(), Incarnation(Entropy::from_os().number()));
+    let loader = ChainLoader::open(&mut *store, options).await.map_err(|error| cannot_start(&error))?;
+    loader.admit().await.map_err(|error| cannot_start(&error))
 }
 
 /// Writes the chain of the file into a store that is empty, or has a part of it.

@@ -2,7 +2,7 @@
 
 use std::fs::{self, Permissions};
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, lchown};
+use std::os::unix::fs::{MetadataExt as _, PermissionsExt as _, chown, lchown};
 use std::path::Path;
 use std::process::Command;
 
@@ -39,6 +39,15 @@ impl SystemUser {
     /// Makes this user the owner of a file, or of a directory and its content. Follows no links within the directory.
     pub(crate) fn take_over(self, path: &Path) -> io::Result<()> {
         self.take_over_tree(&path.canonicalize()?)
+    }
+
+    /// Lets this user enter a directory, if necessary through the user's group.
+    pub(crate) fn let_into(self, directory: &Path) -> io::Result<()> {
+        if self.can_enter(directory) {
+            return Ok(());
+        }
+        chown(directory, None, Some(self.gid))?;
+        set_directory_mode(directory, directory.metadata()?.mode() | 0o050)
     }
 
     fn take_over_tree(self, path: &Path) -> io::Result<()> {

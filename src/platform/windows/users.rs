@@ -18,6 +18,10 @@ impl SystemUser {
     pub(crate) fn take_over(self, _path: &Path) -> io::Result<()> {
         match self {}
     }
+
+    pub(crate) fn let_into(self, _directory: &Path) -> io::Result<()> {
+        match self {}
+    }
 }
 
 pub(crate) fn set_directory_mode(_path: &Path, _mode: u32) -> io::Result<()> {

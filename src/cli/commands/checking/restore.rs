@@ -1,10 +1,12 @@
 //! `paxbank restore`: continues a lost bank from its exports and stores, or creates the genesis of a new one.
 //!
 //! This file has the second way, which keeps only the balances: those of the longest chain, and of the unsettled logs
-//! in the stores. `continuing` has the first way, `--continue`, which keeps the whole chain.
+//! in the stores. `continuing` has the first way, `--continue`, which keeps the whole chain, and `into` builds
+//! the store of head office from that chain.
 
 mod continuing;
 mod file;
+mod into;
 mod report;
 mod sites;
 mod sources;
@@ -14,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
 
-use clap::Args;
+use clap::{ArgGroup, Args};
 use serde_json::json;
 
 pub(in crate::cli) use self::file::RestoredFile;
@@ -39,6 +41,7 @@ use crate::wire::connect::is_dial_out;
 use crate::wire::wall_clock_ms;
 
 const EXAMPLES: &str = "Examples:
+  paxbank restore bank.jsonl north.jsonl south.jsonl --into /etc/paxbank --user paxbank
   paxbank restore bank.jsonl redb:store-of-c --continue --voters A,B,C --out restored.jsonl
   paxbank node --restored restored.jsonl --id A ...             at each voter, with an empty store
   paxbank restore bank.jsonl --out genesis.toml                 only the balances, for a new bank
@@ -53,7 +56,12 @@ With --continue, the bank keeps its history: heights, ids, references, refunds, 
 and statements. It gets a new cluster id, so its nodes and those of the lost bank reject each other. No source is
 changed.
 
-Without --continue, the new bank knows none of the old ids and references, so a retried payment is made again. It has
+--into does the same for a head office from paxbank init, whose only voter is hq. Stop the old head office, copy its
+folder back, and pass the backup together with exports from two shops. The command creates the store, updates hq.toml,
+and sets the owners and modes of the files. It is safe to repeat, and replaces an earlier restore only if that has
+admitted and paid nothing.
+
+Without either flag, the new bank knows none of the old ids and references, so a retried payment is made again. It has
 no holds or debts, and all accounts are open. The file lists the commands that recreate holds, collect debts, and
 freeze and close accounts. A bank of more than 15 nodes restarts with only its voters, and CSV files next to --out
 bring back the accounts of each other site once it is added.
@@ -64,13 +72,20 @@ Exit status: 0 written, 2 usage error or the sources are from different banks, 5
 /// Recovers a lost bank from its exports and remaining stores.
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+#[command(group = ArgGroup::new("history").args(["continue", "into"]))]
 pub(in crate::cli) struct Restore {
     /// An exported chain, or stores that no node uses: redb:DIR, redis://HOST:PORT/DATABASE or unix:SOCKET.
     #[arg(required = true, value_name = "SOURCE")]
     sources: Vec<String>,
     /// The file to write: an export for paxbank node --restored with --continue, and otherwise a genesis file.
-    #[arg(long, value_name = "FILE")]
-    out: PathBuf,
+    #[arg(long, value_name = "FILE", required_unless_present = "into")]
+    out: Option<PathBuf>,
+    /// Restore the head office whose keys and settings paxbank init has written to this folder, with its history.
+    #[arg(long, value_name = "FOLDER", conflicts_with_all = ["out", "voters", "with"])]
+    into: Option<PathBuf>,
+    /// With --into, the system user who will run the node, as in paxbank init.
+    #[arg(long, value_name = "NAME", requires = "into", conflicts_with = "out")]
+    user: Option<String>,
     /// Keep the whole history of the bank, and not only its balances.
     #[arg(long = "continue", id = "continue", requires = "voters")]
     continues: bool,
@@ -78,7 +93,7 @@ pub(in crate::cli) struct Restore {
     #[arg(long, value_name = "NODES", value_delimiter = ',', requires = "continue")]
     voters: Vec<NodeId>,
     /// A directory with the archives of nodes whose blocks were moved out of a Redis. May be repeated.
-    #[arg(long = "archive", value_name = "DIR", requires = "continue")]
+    #[arg(long = "archive", value_name = "DIR", requires = "history")]
     archives: Vec<PathBuf>,
     /// An additional node for the new bank. Required without --continue if the old bank has an even number of nodes.
     #[arg(long, value_name = "NODE", conflicts_with = "continue")]
@@ -119,9 +134,14 @@ impl RestoreSource {
 
 impl Restore {
     pub(in crate::cli::commands) async fn run(self) -> Result<Finished, CommandFailure> {
+        if let Some(folder) = &self.into {
+            return Ok(unless_interrupted(self.restore_into(folder), "Run the command again.").await?.into());
+        }
+
+        let out = self.out.as_deref().ok_or_else(|| CommandFailure::usage("Pass --out or --into."))?;
         match self.continues {
-            true => Ok(unless_interrupted(self.continue_chain(), "Nothing was written.").await?.into()),
-            false => self.keep_balances(),
+            true => Ok(unless_interrupted(self.continue_chain(out), "Nothing was written.").await?.into()),
+            false => self.keep_balances(out),
         }
     }
 
@@ -169,7 +189,7 @@ impl Restore {
     }
 
     /// Writes the genesis of a new bank that begins with the balances of the old one.
-    fn keep_balances(self) -> Result<Finished, CommandFailure> {
+    fn keep_balances(&self, out: &Path) -> Result<Finished, CommandFailure> {
         let sources = self.read_sources()?;
         let longest = sources.iter().max_by_key(|source| source.bank.height());
         let longest = longest.ok_or_else(|| CommandFailure::usage("all sources are empty"))?;
@@ -188,15 +208,15 @@ impl Restore {
         let genesis = Genesis::with_units(founders, restored.balances.clone(), bank.units());
         let genesis = genesis.map_err(|error| CommandFailure::damage(error.to_string()))?;
 
-        let SiteReturn { files: tables, steps } = SiteReturn::new(&sites, &restored, &genesis, &self.out);
+        let SiteReturn { files: tables, steps } = SiteReturn::new(&sites, &restored, &genesis, out);
         let truncations: Vec<_> = sources.iter().filter_map(|source| source.truncation.clone()).collect();
         let lost_blocks = truncations.iter().map(|truncation| truncation.text(bank.height())).collect();
         let remarks = [steps, remarks(longest, &restored), lost_blocks].concat();
-        let mut files = vec![(self.out.clone(), toml(&remarks, &restored, &genesis))];
+        let mut files = vec![(out.to_owned(), toml(&remarks, &restored, &genesis))];
         files.extend(tables);
         create_all(&files)?;
 
-        let mut report = report(longest, &restored, &genesis, &self.out.display().to_string(), &remarks);
+        let mut report = report(longest, &restored, &genesis, &out.display().to_string(), &remarks);
         Truncation::add_to(&mut report.json, &truncations);
         if !sites.is_empty() {
             let parked = restored.parked.iter().map(|(account, parked)| (account.to_string(), json!(parked)));

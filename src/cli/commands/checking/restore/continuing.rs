@@ -6,31 +6,54 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use super::report::report;
+use super::report::{next_steps, report};
 use super::sources::{ChainSource, ChainSources};
 use super::{ChainProgress, Restore};
 use crate::cli::commands::checking::export::PartialFile;
 use crate::cli::commands::history::archive::ArchiveReader;
 use crate::cli::commands::history::survivors::OpenStore;
 use crate::cli::{CommandFailure, Report, remark};
-use crate::ledger::restore::continuation::Continuation;
-use crate::ledger::{Bank, Election, LEVEL_NEWEST};
+use crate::ledger::restore::continuation::{Continuation, Ending};
+use crate::ledger::{Bank, Election, Genesis, LEVEL_NEWEST};
 use crate::output::json::export::{block_line, genesis_line};
 use crate::types::entropy::Entropy;
-use crate::types::{Height, NodeId, nodes_text};
+use crate::types::{Hash, Height, NodeId, nodes_text};
 use crate::wire::wall_clock_ms;
 
 /// The exit status of [`CommandFailure::damage`].
 const DAMAGE_STATUS: u8 = 5;
 
+/// The facts about a chain that has been written with its restore block.
+pub(super) struct ContinuedChain {
+    pub(super) sources: ChainSources,
+    pub(super) ending: Ending,
+    /// The cluster id of the lost bank.
+    pub(super) earlier: Hash,
+    pub(super) voters: BTreeSet<NodeId>,
+    /// The time of the restore.
+    pub(super) now_ms: u64,
+}
+
 impl Restore {
-    pub(super) async fn continue_chain(&self) -> Result<Report, CommandFailure> {
+    pub(super) async fn continue_chain(&self, out: &Path) -> Result<Report, CommandFailure> {
         let voters = self.voters()?;
-        if self.out.symlink_metadata().is_ok() {
-            return Err(CommandFailure::usage(format!("{} already exists. Use another name", self.out.display())));
+        if out.symlink_metadata().is_ok() {
+            return Err(CommandFailure::usage(format!("{} already exists. Use another name", out.display())));
         }
+
+        let chain = self.write_chain(out, voters, |_, _| Ok(())).await?;
+        Ok(report(out, &chain, next_steps(out, &chain.ending, &chain.voters)))
+    }
+
+    /// Writes the chain and its restore block to `out`, unless `check_lost_bank` rejects the bank at the fork.
+    pub(super) async fn write_chain(
+        &self,
+        out: &Path,
+        voters: BTreeSet<NodeId>,
+        check_lost_bank: impl FnOnce(&Genesis, &Bank) -> Result<(), CommandFailure>,
+    ) -> Result<ContinuedChain, CommandFailure> {
         let may_overwrite = false;
-        let mut file = PartialFile::new(&self.out, may_overwrite)?;
+        let mut file = PartialFile::new(out, may_overwrite)?;
         let mut sources = self.open_sources()?;
         let genesis = sources.genesis().clone();
         // The first line has the number of blocks, which is only known at the end.
@@ -45,6 +68,7 @@ impl Restore {
                 remark(format_args!("verifying {progress}"));
             }
         }
+        check_lost_bank(&genesis, chain.bank())?;
         check_voters(&voters, chain.bank())?;
         // A thief may have written the log of a shop that dials out, so `--trust` has to name it (T1).
         self.check_trust(sources.stores().map(|store| &store.log), chain.bank())?;
@@ -59,7 +83,7 @@ impl Restore {
         ending.blocks.iter().try_for_each(|block| file.line(&block_line(block)))?;
         file.overwrite_start(&genesis_line(&genesis, ending.bank.height(), ending.bank.level()))?;
         file.finish()?;
-        Ok(report(&self.out, &sources, &ending, earlier, &voters, now_ms))
+        Ok(ContinuedChain { sources, ending, earlier, voters, now_ms })
     }
 
     fn voters(&self) -> Result<BTreeSet<NodeId>, CommandFailure> {

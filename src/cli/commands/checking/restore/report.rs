@@ -5,6 +5,7 @@ use std::path::Path;
 
 use serde_json::{Value, json};
 
+use super::continuing::ContinuedChain;
 use super::sources::{ChainSource, ChainSources};
 use super::truncation::Truncation;
 use crate::cli::Report;
@@ -13,20 +14,14 @@ use crate::ledger::restore::continuation::{Ending, LastEntry, LeftOutReason, Los
 use crate::output::json::{self, EntryJson};
 use crate::output::render::{entry_text, set_totals};
 use crate::types::shell::paxbank;
-use crate::types::{Hash, NodeId, nodes_text};
+use crate::types::{NodeId, nodes_text};
 
 /// Maximum number of left-out entries of one log in the output for people. JSON has all of them.
 const ENTRIES_SHOWN: usize = 10;
 
-/// Returns the report of a restore of the bank `earlier`, at the time `now_ms`.
-pub(super) fn report(
-    file: &Path,
-    sources: &ChainSources,
-    ending: &Ending,
-    earlier: Hash,
-    voters: &BTreeSet<NodeId>,
-    now_ms: u64,
-) -> Report {
+/// Returns the report about a chain that is now in `file`. Its text ends with `steps`.
+pub(super) fn report(file: &Path, chain: &ContinuedChain, steps: Vec<String>) -> Report {
+    let ContinuedChain { sources, ending, earlier, voters, now_ms } = chain;
     let Ending { bank, fork, fork_time_ms, voted, logged, .. } = ending;
     bank.units().speak();
     let shown = file.display();
@@ -40,6 +35,7 @@ pub(super) fn report(
         format!("Entries above the fork: {voted} from the last vote, {logged} from logs."),
     ];
     lines.extend(sources.iter().map(source_line));
+    lines.extend(unconfirmed_line(sources));
     let truncations: Vec<_> = sources.iter().filter_map(ChainSource::truncation).collect();
     lines.extend(truncations.iter().map(|truncation| truncation.text(*fork)));
     lines.extend(bank.nodes().map(|node| node_line(node, ending)));
@@ -48,10 +44,10 @@ pub(super) fn report(
         lines.push(format!(
             "The clock of this machine shows {}, which is before the last block. If it is wrong, set it and restore \
              again: an id that the lost bank has refused or cancelled could be paid.",
-            json::time(now_ms)
+            json::time(*now_ms)
         ));
     }
-    lines.extend(next_steps(file, ending, voters));
+    lines.extend(steps);
 
     let source_json = |source: &ChainSource| json!({ "name": source.name(), "height": source.height() });
     let nodes = bank.nodes().map(|node| (node.to_string(), node_json(node, ending)));
@@ -70,6 +66,20 @@ fn source_line(source: &ChainSource) -> String {
     let is_torn = matches!(source, ChainSource::Export(reader) if reader.has_torn_end());
     let torn = if is_torn { ", and an incomplete line, which is left out" } else { "" };
     format!("{} has blocks up to {}{torn}.", source.name(), source.height())
+}
+
+/// Names the blocks that only one of several sources has. Blocks are unsigned, so its owner could have invented them.
+fn unconfirmed_line(sources: &ChainSources) -> Option<String> {
+    let mut by_height: Vec<_> = sources.iter().collect();
+    by_height.sort_by_key(|source| source.height());
+    let [.., second, longest] = by_height[..] else { return None };
+
+    let blocks = match second.height().next() {
+        first if first > longest.height() => return None,
+        first if first == longest.height() => format!("block {first}"),
+        first => format!("blocks {first} to {}", longest.height()),
+    };
+    Some(format!("Only {} has {blocks}, so make sure that nobody has tampered with that source.", longest.name()))
 }
 
 fn node_line(node: NodeId, ending: &Ending) -> String {
@@ -112,7 +122,7 @@ fn node_json(node: NodeId, ending: &Ending) -> Value {
     })
 }
 
-fn next_steps(file: &Path, ending: &Ending, voters: &BTreeSet<NodeId>) -> Vec<String> {
+pub(super) fn next_steps(file: &Path, ending: &Ending, voters: &BTreeSet<NodeId>) -> Vec<String> {
     let start = paxbank("node").option("restored", file.display());
     let mut steps = vec![
         "Unless this is a rehearsal, stop all nodes of the lost bank but its shops: one that runs still approves."

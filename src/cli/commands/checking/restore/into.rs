@@ -1,0 +1,154 @@
+//! `paxbank restore --into`: brings back the head office that `paxbank init` has set up (B9).
+//!
+//! The new store is built in a *staging* directory inside the store's directory, and its files get their final names
+//! last. An interrupted run therefore leaves nothing that a node would serve, and the next run starts over.
+
+mod settings;
+mod store;
+
+use std::collections::BTreeSet;
+use std::path::Path;
+
+use serde_json::json;
+
+use self::settings::OfficeSettings;
+use self::store::{StoreContent, StoreDirectory};
+use super::continuing::ContinuedChain;
+use super::report::report;
+use super::{Restore, RestoredFile};
+use crate::cli::init::lock_folder;
+use crate::cli::init::service::Service;
+use crate::cli::node::create_restored_store;
+use crate::cli::{CommandFailure, Report};
+use crate::ledger::{Bank, Genesis};
+use crate::platform::users::SystemUser;
+use crate::types::{Hash, Height, nodes_text};
+
+impl Restore {
+    pub(super) async fn restore_into(&self, folder: &Path) -> Result<Report, CommandFailure> {
+        let user = self.user.as_deref().map(SystemUser::named).transpose().map_err(CommandFailure::usage)?;
+        let settings = OfficeSettings::read(folder)?;
+        let _lock = lock_folder(folder)?;
+
+        // A used store is refused before the sources are read, which can take long.
+        let store = StoreDirectory::new(&settings.store, settings.flags.id);
+        store.content()?;
+        let staging = store.stage(user)?;
+        let file = staging.path().join("restored.jsonl");
+        let voters = [settings.flags.id].into();
+        let chain = self.write_chain(&file, voters, |genesis, bank| check_lost_bank(&settings, genesis, bank)).await?;
+
+        // The node may have been started meanwhile.
+        let content = store.content()?;
+        if let StoreContent::UnusedRestore { cluster, height } = content
+            && settings.flags.bank == Some(cluster)
+            && chain.ending.bank.height() <= height
+        {
+            check_not_shorter(&settings, &chain, height)?;
+            settings.set_owners(user)?;
+            return Ok(report_unchanged(&settings, cluster, height, &self.next_steps(&settings, user)));
+        }
+
+        create_restored_store(&RestoredFile::open(&file)?, staging.path(), settings.flags.id).await?;
+        // The settings come first, so that a store in its final place always has settings that start it.
+        settings.set_bank(chain.ending.bank.tip())?;
+        let aside = store.install(staging, content, chain.ending.bank.tip())?;
+        settings.set_owners(user)?;
+
+        let mut steps = Vec::from_iter(stale_sources_warning(&settings, &chain, content));
+        steps.extend(aside.map(|aside| format!("The previous store is now in {}.", aside.display())));
+        if matches!(content, StoreContent::UnusedRestore { .. }) {
+            steps.push("If the backup has followed the previous restore, move its file away.".to_owned());
+        }
+        steps.push(self.next_steps(&settings, user));
+
+        let mut report = report(&settings.store, &chain, steps);
+        if let Some(fields) = report.json.as_object_mut() {
+            fields.remove("file");
+        }
+        Ok(with_places(report, &settings))
+    }
+
+    fn next_steps(&self, settings: &OfficeSettings, user: Option<SystemUser>) -> String {
+        let OfficeSettings { folder, store, flags, .. } = settings;
+        let service = Service { node: flags.id, folder, store, user: self.user.as_deref().zip(user) };
+        let start = service.start_commands().join("\n     ");
+
+        format!(
+            "
+Next steps:
+1. Make sure that the old head office is off, and repeat any revocation that this copy of the keys lacks.
+2. Start head office. Each shop then stops selling until step 4.
+     {start}
+3. Run paxbank doctor. If it asks for paxbank upgrade, run that with --without for each shop.
+4. Readmit the shops, and check that nothing is missing:
+     paxbank members replace --waiting --deadline 5m
+     paxbank doctor
+5. Copy {} to your safe place again, because its settings have changed.",
+            settings.folder.display()
+        )
+    }
+}
+
+fn report_unchanged(settings: &OfficeSettings, cluster: Hash, height: Height, steps: &str) -> Report {
+    let store = settings.store.display();
+    let human = format!("{store} is already restored as the bank {cluster}, and these sources add nothing.\n{steps}");
+    with_places(Report { human, json: json!({ "cluster": cluster, "height": height }) }, settings)
+}
+
+fn with_places(mut report: Report, settings: &OfficeSettings) -> Report {
+    report.json["config"] = json!(settings.file);
+    report.json["store"] = json!(format!("redb:{}", settings.store.display()));
+    report
+}
+
+/// Fails unless the sources are from the ledger of these settings, and head office was its only voter.
+fn check_lost_bank(settings: &OfficeSettings, genesis: &Genesis, bank: &Bank) -> Result<(), CommandFailure> {
+    let node = settings.flags.id;
+    if settings.genesis_id().is_some_and(|id| id != genesis.id()) {
+        return Err(CommandFailure::usage(format!(
+            "The sources are from another ledger than {}. Use the folder and the backup of the same head office.",
+            settings.file.display()
+        )));
+    }
+
+    let voters = bank.members().voters().cloned().unwrap_or_else(|| bank.nodes().collect());
+    if voters != BTreeSet::from([node]) {
+        return Err(CommandFailure::usage(format!(
+            "--into needs {node} to be the only voter, but the voters are {}. If most of them still have their stores, \
+             use paxbank members replace. Otherwise restore with --continue.",
+            nodes_text(&voters)
+        )));
+    }
+    Ok(())
+}
+
+/// Fails if the chain is shorter than that of an earlier restore, which ends at `restored`.
+fn check_not_shorter(
+    settings: &OfficeSettings,
+    chain: &ContinuedChain,
+    restored: Height,
+) -> Result<(), CommandFailure> {
+    if chain.ending.bank.height() >= restored {
+        return Ok(());
+    }
+    Err(CommandFailure::usage(format!(
+        "{} is already restored, with more blocks than these sources have. Nothing was changed. Start head office, or \
+         move that directory away to give up those blocks.",
+        settings.store.display()
+    )))
+}
+
+/// Returns a warning if the settings named a restored bank that the sources do not reach.
+fn stale_sources_warning(settings: &OfficeSettings, chain: &ContinuedChain, content: StoreContent) -> Option<String> {
+    let named = settings.flags.bank?;
+    let is_replaced = matches!(content, StoreContent::UnusedRestore { cluster, .. } if cluster == named);
+    let is_reached = chain.ending.bank.members().lineage().is_some_and(|lineage| lineage.fork_of(named).is_some());
+    (!is_replaced && !is_reached).then(|| {
+        format!(
+            "The settings named the bank {} of an earlier restore, and the sources end before it. If any shop was \
+             readmitted to that bank, repeat this command with only the exports of such shops.",
+            named.short()
+        )
+    })
+}
