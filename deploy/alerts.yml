@@ -267,7 +267,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.site }} has a warning about its disk, its certificate or its access file"
+          summary: "{{ $labels.site }} has a warning about its disk, its certificate, its access file or its old store"
           advice: Run paxbank doctor to see the warning that the shop reported.
       - alert: PaxbankShopDueWorkWaits
         expr: >-

@@ -14,11 +14,13 @@ use tokio::time::Instant;
 
 pub(crate) use absences::{Absences, BacklogsKnown, FloatsHeard, ReadPeerFloats, ReadSiteNews, SiteClosed, SiteEvent};
 use backups::BackupDeadlines;
+pub(crate) use claims::ChainClaim;
+use claims::Claims;
 use replays::Replays;
 pub(crate) use replays::{REPORT_PROTOCOL, ReplaysKnown, WhenReplaysKnown};
 pub(crate) use room::Room;
 pub(crate) use shops::{BankGrown, Relayed, WhenGrown};
-pub(crate) use status::Remark;
+pub(crate) use status::{LossWarning, Remark};
 pub(crate) use stores::ReturnShown;
 pub use stores::StoreShown;
 use stores::Stores;
@@ -38,6 +40,7 @@ use crate::wire::client::{PeerStatuses, State, Status};
 
 mod absences;
 mod backups;
+mod claims;
 mod events;
 mod replays;
 mod room;
@@ -168,6 +171,9 @@ pub struct Board {
     waiting_sites: BTreeSet<NodeId>,
     halted: Option<HaltReason>,
     remark: Remark,
+    /// See [`LossWarning`].
+    loss_warning: Option<String>,
+    claims: Claims,
     replays: Replays,
     /// Senders of `WhenHalted` that wait for the halt.
     waiting: Vec<oneshot::Sender<HaltReason>>,
@@ -253,6 +259,8 @@ impl Board {
             waiting_sites: BTreeSet::new(),
             halted: None,
             remark: Remark::Done,
+            loss_warning: None,
+            claims: Claims::default(),
             replays: Replays::default(),
             waiting: Vec::new(),
             listener: None,

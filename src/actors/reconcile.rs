@@ -261,8 +261,8 @@ impl ReconcileActor {
         }
         if self.core.waits_for_block() {
             warn!(
-                "the store is new and --no-new-bank is set, so the node waits for paxbank members replace. For the \
-                 first start of a new or restored bank, leave the flag out"
+                "the store is new and --no-new-bank is set, so the node waits. If it was the only voter, stop it, \
+                 and run paxbank restore. paxbank doctor has the advice for other cases"
             );
             return;
         }

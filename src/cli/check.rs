@@ -109,7 +109,7 @@ pub(super) fn verify(file: &Path) -> Result<Audit, Box<(StoreError, String)>> {
             let text = format!(
                 "{key} is damaged ({what}). Start its node: it repairs the block, or fetches it from another node. If \
                  it does not start, restore the newest copy of its files, or start the node with a new, empty store, \
-                 and admit it (paxbank members replace)"
+                 and admit it (paxbank members replace, or paxbank restore for the only voter)"
             );
             Box::new((error, text))
         }

@@ -17,7 +17,7 @@ use super::monitor::Monitor;
 use super::reporter::Reporter;
 use super::{Node, NodeConfig, NotRunning, Others, Seams};
 use crate::actors::board::{
-    Absences, BankSummary, HadLink, ReadStatus, Remark, Room, Serve, TimeKeeper, WhenGrown, WhenHalted,
+    Absences, BankSummary, HadLink, LossWarning, ReadStatus, Remark, Room, Serve, TimeKeeper, WhenGrown, WhenHalted,
     WhenReplaysKnown,
 };
 use crate::actors::index::{Feed, IndexActor, IndexHealth, IndexPort};
@@ -329,6 +329,10 @@ impl Server {
     }
 
     pub(crate) fn remarks(&self) -> Recipient<Remark> {
+        self.board.clone().recipient()
+    }
+
+    pub(crate) fn loss_warnings(&self) -> Recipient<LossWarning> {
         self.board.clone().recipient()
     }
 

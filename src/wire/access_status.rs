@@ -51,6 +51,9 @@ pub struct AccessStatus {
     /// The shops that still have to replay sales that a restore has lost, this node included.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) replaying: BTreeSet<NodeId>,
+    /// At an only voter: the heights of the shops that claim to have blocks of this bank which the voter lacks.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) longer_chains: BTreeMap<NodeId, Height>,
     /// At a shop: the periods for which it had to guess the time. Version 9.
     #[serde(default, skip_serializing_if = "Guesses::is_empty")]
     pub guesses: Guesses,
@@ -95,4 +98,6 @@ pub(crate) enum NodeWarning {
     Disk,
     RedisMemory,
     NoIndex,
+    /// An old store of this shop has approvals or changes that a restore has lost.
+    LostBlocks,
 }

@@ -26,6 +26,9 @@ pub struct PeerStatus {
     /// The newcomer is a shop of the lost bank, which repeats its lost approvals once it is let in. Version 8.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub returns: bool,
+    /// Number of blocks that such a shop claims to have above the fork, if it has told its height.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) lost_blocks: Option<u64>,
     /// The link is encrypted, and the peer has shown its certificate.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub secured: bool,

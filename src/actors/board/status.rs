@@ -13,8 +13,8 @@ use crate::actors::index::IndexHealth;
 use crate::actors::shared::advice::join_reasons;
 use crate::ledger::{LEVEL_FIRST, LEVEL_NEWEST, Voters};
 use crate::paxos::message::level_read_by;
-use crate::types::NodeId;
 use crate::types::shell::{option, paxbank};
+use crate::types::{Height, NodeId};
 use crate::wire::access_status::NodeWarning;
 use crate::wire::client::{AccessStatus, Levels, PeerStatus, PeerStatuses, State, Status};
 use crate::wire::connect::is_dial_out;
@@ -31,6 +31,20 @@ pub(crate) enum Remark {
     /// Some approvals are missing, for this reason.
     NotRepeated(String),
     Done,
+}
+
+/// A shop's warning that its old stores have approvals or changes of other nodes that the bank lacks (B10). `None` ends
+/// the warning.
+#[derive(ActixMessage)]
+#[rtype(result = "()")]
+pub(crate) struct LossWarning(pub(crate) Option<String>);
+
+impl Handler<LossWarning> for Board {
+    type Result = ();
+
+    fn handle(&mut self, LossWarning(warning): LossWarning, _: &mut Context<Self>) {
+        self.loss_warning = warning;
+    }
 }
 
 impl Handler<Remark> for Board {
@@ -108,10 +122,12 @@ impl Board {
         status.backups = self.backups();
         status.waiting.clone_from(&self.waiting_sites);
         status.replaying = self.replaying_shops();
+        status.longer_chains = self.longer_chains();
         status.guesses.clone_from(&self.time.saved.guesses);
         status.may_begin_anew = self.founds_alone && !self.no_new_bank;
 
         for (kind, warning) in [
+            (NodeWarning::LostBlocks, self.loss_warning.clone()),
             (NodeWarning::Disk, self.room.low_space_warning()),
             (NodeWarning::RedisMemory, self.room.low_memory_warning()),
             (NodeWarning::NoIndex, self.missing_index.clone()),
@@ -137,6 +153,7 @@ impl Board {
             peer_status.last_heard =
                 downtime.and_then(|_| self.absences.as_ref()?.last_heard(*peer, self.status.height));
             self.stores.describe(peer, self.status.peers_up.contains(peer), &mut peer_status);
+            peer_status.lost_blocks = self.claims.lost_blocks(*peer).filter(|_| peer_status.returns);
             (*peer, peer_status)
         };
         let is_listed = |(peer, peer_status): &(NodeId, PeerStatus)| {
@@ -163,9 +180,8 @@ impl Board {
         let has_vote = self.voters.is_empty() || self.voters.contains(&self.status.node);
         match state {
             State::Baby if self.no_new_bank && self.is_founder => Some(format!(
-                "its store is new, and --no-new-bank keeps it from starting a bank. If the bank exists, run {}. If \
-                 this is the bank's first start, leave out --no-new-bank",
-                paxbank("members replace").arg(self.status.node)
+                "its store is new, and --no-new-bank keeps it from starting a bank. {}",
+                self.advice_for_new_store()
             )),
             State::Baby => {
                 let rule = "its store is new, so it starts only after it has connected to all other nodes";
@@ -197,6 +213,35 @@ impl Board {
 
             // The warning comes before the disk is full.
             _ => self.room.critical_space_warning(),
+        }
+    }
+
+    /// Returns the advice for a founder whose new store only a block can admit.
+    fn advice_for_new_store(&self) -> String {
+        let Status { node, homes, height, .. } = &self.status;
+        if self.is_only_voter() && *height > Height(0) {
+            // The chain is from the file of `--restored`.
+            return "For the first start after a restore, leave out --no-new-bank. If it has lost its store since, \
+                    that file is outdated, so run paxbank restore with the newest backup"
+                .to_owned();
+        }
+        if homes.len() == 1 {
+            return "No other voter has connected. If it was the only voter, stop it, and continue from the backup \
+                    with paxbank restore (after paxbank init, with --into)"
+                .to_owned();
+        }
+        format!(
+            "If most voters still have their stores, run {}, and otherwise paxbank restore. If this is the bank's \
+             first start, leave out --no-new-bank",
+            paxbank("members replace").arg(node)
+        )
+    }
+
+    /// Returns true if no other node votes in this node's chain.
+    pub(super) fn is_only_voter(&self) -> bool {
+        match self.voters.is_empty() {
+            true => self.status.homes.len() == 1,
+            false => self.voters.iter().eq([&self.status.node]),
         }
     }
 

@@ -97,7 +97,8 @@ impl Dialler {
                 Ended::Stopping => return,
                 // The peer belongs to a bank that was restored from a backup of this one.
                 Ended::RefusedByPeer(refusal) if is_about_restore(refusal) => {
-                    self.network.do_send(MetRestored(self.peer, refusal.clone()));
+                    let height = self.port.introduce.send(Introduce).await.ok().map(|own| own.hello.height);
+                    self.network.do_send(MetRestored { peer: self.peer, refusal: refusal.clone(), height });
                 }
                 _ => {}
             }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::paxos::Message;
 use crate::paxos::liaison::ShopMessage;
 use crate::types::codec::{self, DecodeError};
-use crate::types::{Epoch, Hash, Incarnation, NodeId};
+use crate::types::{Epoch, Hash, Height, Incarnation, NodeId};
 use crate::wire::client::SiteReport;
 
 /// A frame on the connection of a link.
@@ -106,4 +106,7 @@ pub(super) struct ReturnRequest {
     pub(super) cluster: Hash,
     pub(super) store: Incarnation,
     pub(super) peer_address: String,
+    /// The height of the shop's chain in the lost bank. Releases up to 0.13.0 send none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(super) height: Option<Height>,
 }

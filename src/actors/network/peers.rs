@@ -182,6 +182,7 @@ impl Handler<FindLink> for TcpNetwork {
 
     fn handle(&mut self, FindLink { hello, address, is_limited }: FindLink, _: &mut Context<Self>) -> Self::Result {
         let Hello { node: peer, incarnation, .. } = *hello;
+        self.report_chain(&hello);
         if let Some(refusal) = self.refusal_of_lost(peer, hello.cluster) {
             return Err(NoLink::LostBank(refusal));
         }

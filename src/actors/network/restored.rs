@@ -16,14 +16,15 @@ use tokio::time::sleep;
 use super::connection::{Connection, Ended};
 use super::frames::{Errand, ReturnRequest};
 use super::{NetworkTiming, TcpNetwork};
-use crate::actors::board::ReturnShown;
+use crate::actors::board::{ChainClaim, ReturnShown, SiteEvent};
 use crate::actors::message::{Halt, Introduce};
 use crate::actors::shared::task::Task;
 use crate::ledger::effect::HaltReason;
 use crate::ledger::{Fork, Genesis, Voters};
+use crate::paxos::Hello;
 use crate::types::shell::paxbank;
 use crate::types::text::is_address;
-use crate::types::{Hash, Incarnation, NodeId};
+use crate::types::{Hash, Height, Incarnation, NodeId};
 use crate::wire::access::Access;
 use crate::wire::connect::dial_out_address;
 use crate::wire::remarks::RESTORED;
@@ -69,10 +70,15 @@ pub(crate) struct ResumeReturn {
     pub(crate) store: Incarnation,
 }
 
-/// The node at the address of this peer has refused this one as a node of a lost bank, in these words.
+/// The node at the address of a peer has refused this one as a node of a lost bank.
 #[derive(ActixMessage)]
 #[rtype(result = "()")]
-pub(super) struct MetRestored(pub(super) NodeId, pub(super) String);
+pub(super) struct MetRestored {
+    pub(super) peer: NodeId,
+    pub(super) refusal: String,
+    /// The height of this node's chain.
+    pub(super) height: Option<Height>,
+}
 
 impl TcpNetwork {
     /// Returns the refusal for a node of the bank `cluster`, if this bank was restored from that one.
@@ -82,6 +88,26 @@ impl TcpNetwork {
         let lost = cluster.short();
         let restored = bank.genesis.cluster();
         Some(format!("{RESTORED} as {restored} after block {fork}, and {node} belongs to bank {lost}, the lost one"))
+    }
+
+    /// Tells the Board the height of a node that has connected, so that the status shows blocks that the bank lacks (B10).
+    pub(super) fn report_chain(&self, hello: &Hello) {
+        let Some(bank) = &self.bank else { return };
+        if hello.cluster != bank.genesis.cluster() {
+            return self.report_lost_chain(hello.node, hello.cluster, hello.height);
+        }
+
+        let knows_another_store = hello.known.incarnation.is_some_and(|known| known != bank.incarnation);
+        let has_diverged = knows_another_store && hello.members > bank.changed;
+        self.tell_board(SiteEvent::Claimed(hello.node, ChainClaim::Current { height: hello.height, has_diverged }));
+    }
+
+    fn report_lost_chain(&self, node: NodeId, cluster: Hash, height: Height) {
+        let mut forks = self.bank.iter().flat_map(|bank| bank.restore.earlier.iter());
+        if let Some(fork) = forks.find(|fork| fork.cluster == cluster) {
+            let blocks = height.0.saturating_sub(fork.height.0);
+            self.tell_board(SiteEvent::Claimed(node, ChainClaim::Lost { blocks }));
+        }
     }
 
     /// Sends RETURN to these voters until one has let the store in. Then calls `admitted` with the restored bank's id.
@@ -105,7 +131,8 @@ impl Handler<ResumeReturn> for TcpNetwork {
 
     fn handle(&mut self, ResumeReturn { lost_bank, store }: ResumeReturn, _: &mut Context<Self>) {
         let Some(bank) = &self.bank else { return };
-        let request = ReturnRequest { node: self.me, cluster: lost_bank, store, peer_address: bank.peers_at.clone() };
+        let peer_address = bank.peers_at.clone();
+        let request = ReturnRequest { node: self.me, cluster: lost_bank, store, peer_address, height: None };
         // A new store does not know the voters yet.
         let peers = self.configured.keys().chain(self.told_addresses.keys()).filter(|peer| **peer != self.me);
         self.ask_to_return(&request, &peers.copied().collect(), drop);
@@ -123,7 +150,7 @@ impl Handler<WhenReturned> for TcpNetwork {
 impl Handler<MetRestored> for TcpNetwork {
     type Result = ();
 
-    fn handle(&mut self, MetRestored(peer, refusal): MetRestored, _: &mut Context<Self>) {
+    fn handle(&mut self, MetRestored { peer, refusal, height }: MetRestored, _: &mut Context<Self>) {
         // The restore may have named other voters. The settings of a shop that dials out name only voters.
         let is_voter = self.is_voter(peer) || self.keeper.is_some() && self.configured.contains_key(&peer);
         let Some(bank) = &self.bank else { return };
@@ -153,7 +180,8 @@ impl Handler<MetRestored> for TcpNetwork {
         let genesis = bank.genesis.clone();
         let incarnation = Incarnation(self.entropy.number());
         let peer_address = bank.peers_at.clone();
-        let request = ReturnRequest { node: self.me, cluster: genesis.cluster(), store: incarnation, peer_address };
+        let request =
+            ReturnRequest { node: self.me, cluster: genesis.cluster(), store: incarnation, peer_address, height };
         let voters = &bank.voters | &[peer].into();
         self.ask_to_return(&request, &voters, move |cluster| {
             let lost_bank = genesis.cluster();
@@ -166,7 +194,12 @@ impl Handler<ReturnRequest> for TcpNetwork {
     type Result = ResponseFuture<Option<Hash>>;
 
     fn handle(&mut self, request: ReturnRequest, _: &mut Context<Self>) -> Self::Result {
-        let ReturnRequest { node, cluster, store, peer_address } = request;
+        let ReturnRequest { node, cluster, store, peer_address, height } = request;
+        // A shop that has stopped sends no more HELLOs, and this node may have restarted since the last one.
+        if let Some(height) = height {
+            self.report_lost_chain(node, cluster, height);
+        }
+
         let bank = self.refusal_of_lost(node, cluster).and(self.bank.as_ref());
         let bank = bank.map(|bank| (bank.genesis.cluster(), bank.restore.board.clone()));
         let port = self.ports.get(&node).cloned();

@@ -9,7 +9,7 @@ use crate::types::shell::paxbank;
 use crate::wire::remarks::is_about_restore;
 
 /// The command that lets the bank accept a node with a new store.
-const REPLACE_HINT: &str = " (paxbank members replace)";
+const REPLACE_HINT: &str = " (paxbank members replace, or paxbank restore for the only voter)";
 
 /// Returns a store error as text, with the command that helps.
 pub(crate) fn store_error_text(error: &StoreError) -> String {
@@ -72,7 +72,8 @@ pub(crate) fn halt_finding_and_advice(node: NodeId, reason: &HaltReason) -> (Str
                      also stop all nodes, wipe their stores and start afresh"
                 ),
                 false => format!(
-                    "Only if that store is permanently lost, run {replace}, which gives up its unsettled payments"
+                    "Only if that store is permanently lost, run {replace}, which gives up its unsettled payments. If \
+                     {node} was the only voter, run paxbank restore instead"
                 ),
             };
             let advice = format!(
@@ -100,7 +101,7 @@ pub(crate) fn link_refusal_text(refusal: &LinkRefusal) -> String {
         LinkRefusal::Incarnation { peer, .. } => {
             format!(
                 "{refusal}. Check its --store first, because admitting a new store gives up the unsettled payments of \
-                 the old one. To admit the new store, run {}",
+                 the old one. To admit the new store, run {} (or paxbank restore, if it was the only voter)",
                 paxbank("members replace").arg(peer)
             )
         }

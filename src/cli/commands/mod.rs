@@ -22,7 +22,7 @@ use futures_util::future::LocalBoxFuture;
 
 pub(super) use shell::converse;
 
-pub(super) use self::administration::members::own_lost_approvals;
+pub(super) use self::administration::members::{MissingLosses, ShopLosses};
 use self::administration::{invite, members, upgrade};
 use self::changing::{expiry, open, schedule, state};
 pub(super) use self::checking::restore::RestoredFile;

@@ -5,6 +5,7 @@
 //! the next start continues after a crash.
 
 mod repeating;
+mod watching;
 
 use std::fs;
 use std::io::{self, ErrorKind};
@@ -38,6 +39,12 @@ struct ComebackRecord {
     /// The height at which the bank had all approvals of the old store again.
     #[serde(default)]
     repeated_all_at: Option<Height>,
+    /// The lost banks whose old stores may have losses that only an operator can repeat (B10).
+    #[serde(default)]
+    watched: Vec<Hash>,
+    /// The last warning about those losses, for the time after a start.
+    #[serde(default)]
+    warning: Option<String>,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -84,6 +91,7 @@ impl Comeback {
             );
         }
         self.record.lost.push(lost);
+        self.record.watched.push(lost);
         self.record.bank = bank;
         self.record.repeated_all_at = None;
         self.enter(ComebackStage::Moving)
@@ -118,12 +126,27 @@ impl Comeback {
                 }
             }
         }
+        self.copy_access_file(aside)?;
         sync_name(&aside.join(&database)).and_then(|()| sync_name(aside))
+    }
+
+    /// Keeps the access file of the lost bank, which the voters are about to replace. They may have been restored with
+    /// an old copy, and then only this file still has the latest revocations.
+    fn copy_access_file(&self, aside: &Path) -> io::Result<()> {
+        let name = format!("{}.access.toml", self.node);
+        match fs::read(self.directory.join(&name)) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+            text => write_file(&aside.join(name), text?, 0o600).map_err(io::Error::other),
+        }
     }
 
     /// Records the next stage in the file.
     fn enter(&mut self, stage: ComebackStage) -> Result<(), CommandFailure> {
         self.record.stage = stage;
+        self.save()
+    }
+
+    fn save(&self) -> Result<(), CommandFailure> {
         let text =
             serde_json::to_string_pretty(&self.record).map_err(|error| CommandFailure::usage(error.to_string()))?;
         write_file(&self.file(), &text, 0o600).map_err(CommandFailure::usage)
@@ -138,6 +161,10 @@ impl Comeback {
     }
 
     fn old_store(&self) -> PathBuf {
-        self.directory.join(format!("{}.lost-{}", self.node, self.lost_bank().short()))
+        self.store_of(self.lost_bank())
+    }
+
+    fn store_of(&self, lost_bank: Hash) -> PathBuf {
+        self.directory.join(format!("{}.lost-{}", self.node, lost_bank.short()))
     }
 }

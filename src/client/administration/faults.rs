@@ -23,6 +23,7 @@ pub(crate) enum Fault {
     AccessFilesDiffer,
     ShopUnreachable,
     LostSales,
+    LostBlocks,
     ServerWaits,
     SecondServer,
     CertificateExpired,

@@ -10,6 +10,7 @@ mod head_office;
 mod imports;
 mod later;
 mod missing;
+mod restored;
 mod settings;
 mod setup;
 mod thief;

@@ -6,6 +6,7 @@ use actix::{Context, Handler, Message as ActixMessage, MessageResult};
 use tracing::warn;
 
 use super::{Absences, Board, Contact};
+use crate::actors::board::ChainClaim;
 use crate::types::NodeId;
 use crate::wire::client::{SiteNews, SiteReport, State};
 use crate::wire::wall_clock_ms;
@@ -22,6 +23,8 @@ pub(crate) enum SiteEvent {
     SecondServer(NodeId),
     /// A shop runs, but this node has refused it a link.
     Rejected(NodeId),
+    /// A node has told the height of its chain when it connected.
+    Claimed(NodeId, ChainClaim),
     /// The voters have told this shop which shops have sales to replay.
     Replaying(BTreeSet<NodeId>),
 }
@@ -120,6 +123,7 @@ impl Handler<SiteEvent> for Board {
             }
             SiteEvent::SecondServer(site) => self.record_news(site, |contact| contact.record_second_server(site)),
             SiteEvent::Rejected(site) => self.change_absences(|absences| absences.reopen(site)),
+            SiteEvent::Claimed(site, claim) => self.claims.record(site, claim),
             SiteEvent::Replaying(shops) => self.replays.relayed = shops,
         }
     }

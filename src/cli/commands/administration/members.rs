@@ -14,20 +14,22 @@ use clap::{Args, Subcommand};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
+use crate::cli::commands::history::lost_blocks::LostBlocks;
 use crate::cli::commands::shared::confirm::confirm;
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::signals::unless_interrupted;
-use crate::cli::{CommandFailure, Finished, Report};
+use crate::cli::{CommandFailure, Finished, Report, remark};
 use crate::client::members::Departure;
 use crate::client::{Client, FromNode, StatusReport};
 use crate::ledger::voters::{FIFTH_LEVEL_SITES_MAX, NODES_MAX};
 use crate::types::shell::option;
+use crate::types::text::followed_by;
 use crate::types::{Height, NodeId};
 use crate::wire::client::MemberStatus;
 use crate::wire::remarks::NO_LIMITS;
 use funding::FundingFlags;
 use lost::Lost;
-pub(in crate::cli) use lost::own_lost_approvals;
+pub(in crate::cli) use lost::{MissingLosses, ShopLosses};
 use voters::NameVoters;
 
 const EXAMPLES: &str = "Examples:
@@ -61,7 +63,7 @@ The node's unsettled approvals are lost. If the old store turns up later, a node
 
 After paxbank restore --continue, a site without a vote stops serving by itself. Leave it running: this command gives
 it a new store, and the site repeats the approvals from its old one. With --waiting, the deadline applies to each
-shop.
+shop. The command warns if a shop has blocks that the restore lacks.
 
 Exit status: 0 the node is back, 1 it is back but some of those approvals are missing, 2 usage error or the node has
 not lost its store, 3 timed out (safe to repeat), 130 interrupted.";
@@ -359,6 +361,10 @@ impl Replace {
             _ => return self.bring_back_waiting(&client).await,
         };
         if returning::is_returning(&client, lost, self.deadline.deadline).await {
+            let status = client.direct_status().await.unwrap_or_default();
+            for warning in LostBlocks::of(&status, |shop| shop == lost).warnings_at_readmission() {
+                remark(warning);
+            }
             return returning::bring_back(&client, lost, self.deadline.deadline).await;
         }
 
@@ -366,7 +372,13 @@ impl Replace {
             confirm(&loss_warning(lost), "Is its old store permanently lost?")?;
         }
         let FromNode { node, told } =
-            unless_interrupted(client.replace(lost, self.deadline.deadline), INTERRUPTED).await?;
+            match unless_interrupted(client.replace(lost, self.deadline.deadline), INTERRUPTED).await {
+                Err(failure) if failure.status == 3 && is_alone(&client, lost).await => {
+                    let advice = "No other voter has responded. If this node was the only one, use paxbank restore.";
+                    return Err(CommandFailure { message: followed_by(&failure.message, advice), ..failure });
+                }
+                replaced => replaced?,
+            };
         let mut human =
             format!("{lost} is back with a new store, and serves its customers (from node {node} at height {told}).");
         let members = client.members(self.deadline.deadline).await?.told;
@@ -378,4 +390,11 @@ impl Replace {
         let json = json!({ "replaced": lost, "height": told, "lost_after": lost_after, "node": node });
         Ok(Report { human, json }.into())
     }
+}
+
+/// Returns true if `node` responds, and no other node that could admit it.
+async fn is_alone(client: &Client, node: NodeId) -> bool {
+    let report = client.direct_status().await.unwrap_or_default();
+    let responding = report.nodes.values().flatten().map(|status| status.node);
+    responding.filter(|other| *other == node || !report.is_shop(*other)).eq([node])
 }

@@ -5,6 +5,7 @@ pub(super) mod anchor;
 pub(super) mod archive;
 pub(super) mod feed;
 pub(super) mod forks;
+pub(super) mod lost_blocks;
 pub(super) mod progress;
 pub(super) mod ready;
 pub(super) mod stored;

@@ -12,11 +12,12 @@ use tokio::sync::oneshot;
 use tokio::time::sleep;
 use tracing::{info, warn};
 
+use super::watching::LossWatch;
 use super::{Comeback, ComebackStage};
 use crate::actors::board::Remark;
 use crate::cli::CommandFailure;
 use crate::cli::certs::token::new_token;
-use crate::cli::commands::{own_lost_approvals, repeat_approvals};
+use crate::cli::commands::{ShopLosses, repeat_approvals};
 use crate::client::{Client, ClientOptions, State};
 use crate::input::approvals::LostApproval;
 use crate::node::server::Server;
@@ -32,7 +33,10 @@ const WITHIN: Duration = Duration::from_secs(10);
 const PAUSE_MIN: Duration = Duration::from_secs(1);
 const PAUSE_MAX: Duration = Duration::from_secs(600);
 
-/// The task that repeats the approvals.
+/// The pause between two looks at the losses of other nodes, each of which reads only the new blocks.
+const WATCH_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The task that repeats the approvals, and then watches the losses of other nodes.
 pub(in crate::cli::node) struct Repeater {
     comeback: Comeback,
     token: String,
@@ -59,7 +63,8 @@ impl Repeater {
 
     /// Works on a thread of its own, because it reads a whole chain. Ends with the runtime of the node.
     pub(in crate::cli::node) fn start(self, server: &Server, access: Option<&Access>) -> Result<(), CommandFailure> {
-        if self.comeback.record.stage == ComebackStage::Done {
+        let is_done = self.comeback.record.stage == ComebackStage::Done;
+        if is_done && self.comeback.record.watched.is_empty() {
             return Ok(());
         }
         if self.comeback.record.stage == ComebackStage::Repeating {
@@ -70,7 +75,10 @@ impl Repeater {
             Client::with_optional_identity([server.client_address().to_string()], ClientOptions::default(), identity)?;
         let client = client.confined(&self.token).adopting_bank_unit();
         let status = server.remarks();
-        status.do_send(Remark::Repeating);
+        if !is_done {
+            status.do_send(Remark::Repeating);
+        }
+        let watch = LossWatch::new(&self.comeback, server.loss_warnings());
         // The receiver wakes when the node's runtime ends, and drops this task with the sender.
         let (mut node_runs, node_ended) = oneshot::channel::<()>();
         actix_rt::spawn(async move { node_runs.closed().await });
@@ -79,7 +87,7 @@ impl Repeater {
                 tokio::select! {
                     biased;
                     _ = node_ended => {}
-                    () = self.run(&client, &status) => {}
+                    () = self.run(&client, &status, watch) => {}
                 }
             });
         };
@@ -87,7 +95,21 @@ impl Repeater {
         thread.map(drop).map_err(|error| CommandFailure::usage(format!("cannot start a thread: {error}")))
     }
 
-    async fn run(mut self, client: &Client, status: &Recipient<Remark>) {
+    async fn run(mut self, client: &Client, status: &Recipient<Remark>, mut watch: LossWatch) {
+        if self.comeback.record.stage != ComebackStage::Done {
+            self.repeat(client, status, &mut watch).await;
+        }
+
+        let mut pause = WATCH_INTERVAL;
+        while !self.comeback.record.watched.is_empty() {
+            sleep(pause).await;
+            // A failed check may have read a whole chain in vain.
+            let is_complete = watch.check(&mut self.comeback, client).await;
+            pause = if is_complete { WATCH_INTERVAL } else { PAUSE_MAX.min(pause + pause / 4) };
+        }
+    }
+
+    async fn repeat(&mut self, client: &Client, status: &Recipient<Remark>, watch: &mut LossWatch) {
         let old_store = self.comeback.old_store();
         let mut pause = PAUSE_MIN;
         loop {
@@ -103,7 +125,7 @@ impl Repeater {
         }
 
         while old_store.exists() {
-            let why = match self.try_all(client).await {
+            let why = match self.try_all(client, watch).await {
                 Ok(0) => {
                     self.comeback.record.repeated_all_at = Some(client.seen());
                     self.own_client.set_repeated_all_at(client.seen());
@@ -113,13 +135,16 @@ impl Repeater {
                 Err(failure) => failure.message.replace("; ", ", "),
             };
             self.sell_in(ComebackStage::Retrying);
+            watch.check(&mut self.comeback, client).await;
             let advice = format!("It retries until {} is moved away", old_store.display());
             status.do_send(Remark::NotRepeated(format!("{why}. {advice}")));
             sleep(pause).await;
             pause = PAUSE_MAX.min(pause + pause / 4);
         }
 
+        // The tills do not wait for the check. `members replace` does, so that `doctor` then has the warning.
         self.sell_in(ComebackStage::Done);
+        watch.check(&mut self.comeback, client).await;
         status.do_send(Remark::Done);
     }
 
@@ -138,11 +163,15 @@ impl Repeater {
     }
 
     /// Returns the number of approvals that the bank still lacks.
-    async fn try_all(&mut self, client: &Client) -> Result<usize, CommandFailure> {
-        let store = (self.comeback.node, StoreAddress::Redb(self.comeback.old_store()));
+    async fn try_all(&mut self, client: &Client, watch: &mut LossWatch) -> Result<usize, CommandFailure> {
+        let store = StoreAddress::Redb(self.comeback.old_store());
         let approvals = match &mut self.approvals {
             Some(approvals) => approvals,
-            unread => unread.insert(own_lost_approvals(client, store, WITHIN).await?),
+            unread => {
+                let losses = ShopLosses::read(client, store, Some(self.comeback.node), WITHIN).await?;
+                watch.insert(self.comeback.lost_bank(), losses.others);
+                unread.insert(losses.own)
+            }
         };
         let missing = repeat_approvals(client, approvals, WITHIN).await?;
         info!(

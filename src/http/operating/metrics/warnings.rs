@@ -31,5 +31,6 @@ fn label(warning: NodeWarning) -> &'static str {
         NodeWarning::Disk => "disk",
         NodeWarning::RedisMemory => "redis_memory",
         NodeWarning::NoIndex => "no_index",
+        NodeWarning::LostBlocks => "lost_blocks",
     }
 }

@@ -2,8 +2,10 @@
 //!
 //! The bank *ends* a store with the block that replaces or removes its node, or that restores the bank. An entry of
 //! that store is lost if no block up to that one has it. `old_store` finds the entries, and `rows` makes a table of
-//! them.
+//! them. `changes` has what no row can repeat, and `missing` finds out which losses the bank still lacks.
 
+mod changes;
+mod missing;
 mod old_store;
 mod rows;
 
@@ -14,16 +16,17 @@ use std::time::Duration;
 use clap::Args;
 use serde_json::json;
 
+pub(in crate::cli) use self::missing::MissingLosses;
 use self::old_store::OldStore;
 use self::rows::{Loss, LostEntry};
 use crate::cli::commands::history::forks::lineage_for;
 use crate::cli::commands::history::survivors::OpenStore;
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
-use crate::cli::{CommandFailure, Finished, RedisLogin, Report};
+use crate::cli::{CommandFailure, Finished, RedisLogin, Report, remark};
 use crate::client::Client;
 use crate::input::approvals::{self, LostApproval};
-use crate::ledger::Action;
 use crate::ledger::home::is_of_home;
+use crate::ledger::{Action, Change};
 use crate::output::json::EntryJson;
 use crate::store::StoreAddress;
 use crate::types::shell::paxbank;
@@ -35,7 +38,8 @@ const LOST_EXAMPLES: &str = "Examples:
 
 const LOST_NOTES: &str = "\
 This command pays nothing. It prints the lost payments, refunds, holds, openings and state changes in their original
-order. After a restore, it also lists what the store knows about other sites after the fork.
+order. After a restore, it also lists what the store knows about other sites after the fork. The file cannot
+repeat expiry rules or changes of the members, so the command prints those on stderr, each with its command.
 
 Review the file before you run it, because a customer may have paid again in the meantime. Each row keeps its id and
 its time, so it is never executed twice. Running the file requires the members and settle permissions, and read access
@@ -67,37 +71,73 @@ impl Lost {
         let client = self.nodes.client()?;
         let within = self.deadline.deadline;
         let store = self.redis.log_in(self.store).map_err(CommandFailure::usage)?;
-        let (losses, lost_at) = find_losses(&client, store, self.archive.as_slice(), within).await?;
+        let FoundLosses { losses, changes, lost_at } =
+            find_losses(&client, store, self.archive.as_slice(), within).await?;
+
+        let mut missing = MissingLosses::new(Vec::new(), &changes, lost_at);
+        missing.update(&client, within).await?;
+        for change in missing.changes() {
+            remark(format_args!("The file cannot repeat {}. To repeat it, run: {}", change.text(), change.command()));
+        }
+
         let lost: Vec<_> = losses.iter().filter_map(entry_json).collect();
         let table = rows::approvals(&losses, lost_at);
-        Ok(Report { human: approvals::write(&table), json: json!({ "lost": lost }) }.into())
+        let mut json = json!({ "lost": lost });
+        if !missing.changes().is_empty() {
+            let changes = missing.changes().iter();
+            json["changes"] = changes.map(|one| json!({ "message": one.text(), "command": one.command() })).collect();
+        }
+        Ok(Report { human: approvals::write(&table), json }.into())
     }
 }
 
-/// Returns the lost approvals that a node has made itself, from its old store.
-pub(in crate::cli) async fn own_lost_approvals(
-    client: &Client,
-    (node, store): (NodeId, StoreAddress),
-    within: Duration,
-) -> Result<Vec<LostApproval>, CommandFailure> {
-    let (mut losses, lost_at) = find_losses(client, store, &[], within).await?;
-    losses.retain(|loss| matches!(loss, Loss::Entry(LostEntry { entry, .. }) if entry.origin == node));
-    Ok(rows::approvals(&losses, lost_at))
+/// The losses in the old store of a shop.
+pub(in crate::cli) struct ShopLosses {
+    /// The approvals that the shop repeats.
+    pub(in crate::cli) own: Vec<LostApproval>,
+    /// All other losses. Only an operator may repeat them, because a stolen shop could have invented them.
+    pub(in crate::cli) others: MissingLosses,
 }
 
-/// Returns what the stores at an address have and the bank lacks, and the first block that has ended one of them.
+impl ShopLosses {
+    /// Reads an old store. The entries of `repeating` count as the shop's own.
+    pub(in crate::cli) async fn read(
+        client: &Client,
+        store: StoreAddress,
+        repeating: Option<NodeId>,
+        within: Duration,
+    ) -> Result<Self, CommandFailure> {
+        let FoundLosses { losses, changes, lost_at } = find_losses(client, store, &[], within).await?;
+        let is_own = |loss: &Loss| matches!(loss, Loss::Entry(lost) if Some(lost.entry.origin) == repeating);
+        let (own, others): (Vec<_>, Vec<_>) = losses.into_iter().partition(is_own);
+
+        let others = MissingLosses::new(rows::approvals(&others, lost_at), &changes, lost_at);
+        Ok(Self { own: rows::approvals(&own, lost_at), others })
+    }
+}
+
+struct FoundLosses {
+    losses: Vec<Loss>,
+    /// The changes of the bank itself above the fork, except for new money.
+    changes: Vec<Change>,
+    /// The first block that has ended one of the stores.
+    lost_at: Height,
+}
+
+/// Returns what the stores at an address have and the bank lacks.
 async fn find_losses(
     client: &Client,
     store: StoreAddress,
     archives: &[PathBuf],
     within: Duration,
-) -> Result<(Vec<Loss>, Height), CommandFailure> {
+) -> Result<FoundLosses, CommandFailure> {
     // `lineage_for` needs a client to which a node has responded.
     client.members(within).await?;
     let units = client.units_for_parsing(within).await?;
 
     let mut losses = Vec::new();
     let mut logs = Vec::new();
+    let mut changes = Vec::new();
     let mut lost_at = Height(u64::MAX);
     for mut store in OpenStore::all_at(store, archives)? {
         let node = store.content.log.node;
@@ -119,6 +159,10 @@ async fn find_losses(
         let is_lost = |loss: &Loss| !matches!(loss, Loss::Entry(lost) if end.includes(&lost.entry));
         losses.extend(old.settled.into_iter().filter(is_lost));
         logs.extend(old.log.into_iter().filter(is_lost));
+        // The stores agree on their blocks, so the longest one has all changes.
+        if old.changes.len() > changes.len() {
+            changes = old.changes;
+        }
         lost_at = lost_at.min(end.height);
     }
 
@@ -132,7 +176,7 @@ async fn find_losses(
         Loss::Entry(LostEntry { entry, .. }) => seen_entries.insert((entry.origin, entry.seq)),
         Loss::Supply(supply) => seen_supplies.insert(supply.id),
     });
-    Ok((losses, lost_at))
+    Ok(FoundLosses { losses, changes, lost_at })
 }
 
 /// Fails if the lost bank got a unit above the fork that the restored one lacks. Accounts that are opened without their

@@ -7,9 +7,10 @@ use serde_json::{Value, json};
 
 use super::Replace;
 use super::returning::bring_back;
+use crate::cli::commands::history::lost_blocks::LostBlocks;
 use crate::cli::commands::shared::confirm::confirm;
-use crate::cli::{CommandFailure, Finished, Report};
-use crate::client::{Client, MemberStatus, State};
+use crate::cli::{CommandFailure, Finished, Report, remark};
+use crate::client::{Client, MemberStatus, State, StatusReport};
 use crate::ledger::members::ENDED_STORE;
 use crate::types::{NodeId, nodes_text};
 
@@ -27,8 +28,19 @@ impl Replace {
             return Err(CommandFailure::usage(format!("--except names {unknown}, which the bank does not know")));
         }
 
-        let mut waiting = waiting_shops(client).await?;
+        let status = client.direct_status().await?;
+        let mut waiting = waiting_shops(&status)?;
         waiting.retain(|shop| !self.except.contains(shop));
+
+        let lost_blocks = LostBlocks::of(&status, |shop| waiting.contains(&shop));
+        let warnings = match self.yes {
+            true => lost_blocks.warnings_at_readmission(),
+            false => lost_blocks.warnings(client, &status).await,
+        };
+        for warning in warnings {
+            remark(warning);
+        }
+
         if !self.yes && !waiting.is_empty() {
             let what = format!(
                 "These shops ask to return: {}. The restore has undone all removals since the backup, so a stolen \
@@ -61,7 +73,10 @@ impl Replace {
             lines.push(format!("Not back: {}. A shop that asks later needs this command again.", nodes_text(&missing)));
         }
 
-        let json = json!({ "shops": Value::Object(results), "missing": missing });
+        let mut json = json!({ "shops": Value::Object(results), "missing": missing });
+        if !lost_blocks.by_shop().is_empty() {
+            json["lost_blocks"] = json!(lost_blocks.by_shop());
+        }
         Ok(Finished { report: Some(Report { human: lines.join("\n"), json }), status: worst })
     }
 }
@@ -73,8 +88,7 @@ fn is_absent(member: &MemberStatus) -> bool {
 }
 
 /// Returns the shops that have asked any voter to return.
-async fn waiting_shops(client: &Client) -> Result<BTreeSet<NodeId>, CommandFailure> {
-    let report = client.direct_status().await?;
+fn waiting_shops(report: &StatusReport) -> Result<BTreeSet<NodeId>, CommandFailure> {
     let voters = || report.believed().filter(|status| !report.is_shop(status.node));
     if !voters().any(|status| status.state == State::Ready) {
         let message =

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{CheckResults, Subject, access, due};
+use super::{CheckResults, Subject, access, due, lost_blocks};
 use crate::cli::commands::shared::clocks::{SKEW_MAX_MS, local_clock_error, seconds};
 use crate::client::{Client, Concern, Fault, LastHeard, NodeError, STATUS_WITHIN, State, Status, StatusReport};
 use crate::ledger::members::ENDED_STORE;
@@ -27,6 +27,7 @@ pub(super) async fn check_all(client: &Client, findings: &mut CheckResults) {
             check_bank(&report, findings);
             let of_lost_bank = check_sites_of_lost_bank(client, &report, findings).await;
             check_shops(&report, &of_lost_bank, findings);
+            lost_blocks::check_all(client, &report, findings).await;
             due::check_bank(client, &report, findings).await;
         }
         Err(error) => match error.node_error().as_deref() {
@@ -77,12 +78,10 @@ fn check_bank(report: &StatusReport, findings: &mut CheckResults) {
     } else {
         let verb = if majority == 1 { "is" } else { "are" };
         let message = format!("{}, {majority} {verb} needed", ready_text(ready_nodes().count(), report));
-        findings.problem(
-            Fault::NoQuorum,
-            "bank",
-            message,
-            "Start more nodes, because nothing is settled without a quorum.",
-        );
+        // If the only voter has responded, its own finding has the advice.
+        let is_alone = majority == 1 && statuses.iter().any(|status| !report.is_shop(status.node));
+        let advice = (!is_alone).then_some("Start more nodes, because nothing is settled without a quorum.");
+        findings.problem(Fault::NoQuorum, "bank", message, advice);
     }
 
     check_tips(&statuses, findings);
@@ -176,7 +175,13 @@ async fn check_sites_of_lost_bank(
                           give it a new file from paxbank invite --peer. For a former voter, a node on Redis or a \
                           node of an earlier release, save its approvals with paxbank members lost, and then start it \
                           with --bank and a new, empty store.";
-            findings.problem(Fault::ShopUnreachable, site.node, message, advice);
+            // Such a shop has come back, and the voter has forgotten that.
+            match lost_blocks::is_ahead_of_voter(site.node, report) {
+                true => {
+                    findings.problem(Fault::ShopUnreachable, site.node, "cannot connect to the voter's store", None)
+                }
+                false => findings.problem(Fault::ShopUnreachable, site.node, message, advice),
+            }
         } else {
             continue;
         }
@@ -231,12 +236,9 @@ fn check_node(status: &Status, off: &BTreeSet<NodeId>, findings: &mut CheckResul
         }
         State::Baby => {
             let message = reason.unwrap_or("it is new, and is waiting for its peers");
-            findings.warning(
-                Fault::NodeNotReady,
-                subject,
-                message,
-                "Start all nodes of the bank, and check the connections between them.",
-            );
+            let advice = (status.homes.len() > 1)
+                .then_some("Start all nodes of the bank, and check the connections between them.");
+            findings.warning(Fault::NodeNotReady, subject, message, advice);
         }
         State::Zombie => {
             let why = reason.map(|reason| format!(": {reason}")).unwrap_or_default();

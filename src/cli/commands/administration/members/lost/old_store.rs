@@ -23,6 +23,8 @@ pub(super) struct OldStore {
     /// The entries of all nodes in the blocks above the fork, and new money.
     pub(super) settled: Vec<Loss>,
     pub(super) log: Vec<Loss>,
+    /// The other changes in the blocks above the fork.
+    pub(super) changes: Vec<Change>,
 }
 
 /// A height, and the watermarks there: the seq of each node's last entry in the blocks up to that height.
@@ -47,6 +49,7 @@ impl OldStore {
         let mut common = position(&bank);
         let mut has_left = false;
         let mut settled = Vec::new();
+        let mut changes = Vec::new();
         while let Some(block) = store.next_block()? {
             let damage = |what| CommandFailure::damage(format!("{}: block {}: {what}", store.name(), block.height()));
             bank.advance(bank.check(&block).map_err(damage)?);
@@ -56,6 +59,7 @@ impl OldStore {
             } else if let Some(Change::Supply(supply)) = block.change() {
                 settled.push(Loss::Supply(*supply));
             } else {
+                changes.extend(block.change().cloned());
                 settled.extend(block.entries().map(|(entry, time_ms, details)| Loss::of(entry, time_ms, details)));
             }
         }
@@ -65,7 +69,7 @@ impl OldStore {
         let units = bank.units().clone();
         let incarnation = store.content.incarnation;
         let cluster = store.content.genesis.cluster();
-        Ok(Self { node, incarnation, cluster, common, has_left, units, settled, log })
+        Ok(Self { node, incarnation, cluster, common, has_left, units, settled, log, changes })
     }
 
     /// Returns the block that has ended this store: it replaces or removes the node, or restores the bank. The entries
