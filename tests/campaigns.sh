@@ -5,12 +5,13 @@
 #   tests/campaigns.sh examples     the credits service and the gift cards in examples/, over two simulated years
 #   tests/campaigns.sh install      the wheel and the npm package with the binary, installed without Rust
 #   tests/campaigns.sh released     a chain of shops with a box of 0.6.0, which it builds from the history; needs root
+#   tests/campaigns.sh second-year  twenty seeded years of a retail chain's operator, with the manual's commands; needs root
 #   tests/campaigns.sh upgrades     rolling upgrades from the releases in RELEASES, or else from two of them
 #   tests/campaigns.sh tables       random spreadsheets, also read by 0.8.0 and 0.9.0, which it builds from the history
 #   tests/campaigns.sh training     a short deploy/train with the program of the tests
 #   tests/campaigns.sh trained      the suite nodes with the program of deploy/build
 #
-# SIM_SEEDS, PLANTED_SEEDS, ASLEEP_SEEDS, ORDERS, CASES: sizes. SIM_FIRST_SEED, ORDERS_SEED: other seeds.
+# SIM_SEEDS, PLANTED_SEEDS, ASLEEP_SEEDS, SECOND_YEAR_SEEDS, ORDERS, CASES: sizes. SIM_FIRST_SEED, ORDERS_SEED: other seeds.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 source tests/scripts/build-settings.sh
@@ -71,6 +72,7 @@ for part; do
             release=$(tests/scripts/released-program 0.6.0)
             PAXBANK_RELEASED=$release tests/all.sh nodes nat::remote
             ;;
+        second-year) SECOND_YEAR_SEEDS=${SECOND_YEAR_SEEDS:-20} tests/all.sh nodes nat::second_year ;;
         upgrades)
             tests/scripts/need python3 python3
             tests/scripts/need redis-server redis-server

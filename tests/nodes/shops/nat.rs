@@ -2,9 +2,11 @@
 
 mod chain;
 mod guide;
+mod machines;
 mod network;
 mod recipe;
 mod remote;
+mod second_year;
 
 use futures_util::future::join;
 use paxos_banking::access::identity::Fingerprint;
