@@ -9,6 +9,8 @@ import { createInterface } from 'node:readline';
 
 import { chromium } from 'playwright-core';
 
+import { serveCheckout } from './checkout.mjs';
+
 const { PAXBANK, SHOTS } = process.env;
 
 /** Runs a command of the program to its end, and returns what it printed. */
@@ -89,6 +91,7 @@ export async function open(test, url, options = {}, otherOrigins = []) {
         args: ['--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync'],
     });
     const context = await browser.newContext({ viewport: { width: 1280, height: 900 }, ignoreHTTPSErrors: true, ...options });
+    await serveCheckout(context, PAXBANK);
     const page = await context.newPage();
     const wrong = [];
     page.on('pageerror', (error) => wrong.push(error.stack));
