@@ -14,7 +14,8 @@ use crate::types::NodeId;
 /// Name, media type and content of each file. The first one is served at `/`.
 const FILES: &[(&str, &str, &str)] = &[
     (INDEX, "text/html; charset=utf-8", include_str!("page/index.html")),
-    ("page.css", "text/css; charset=utf-8", include_str!("page/page.css")),
+    ("page.css", STYLE, include_str!("page/page.css")),
+    ("counter.css", STYLE, include_str!("page/counter.css")),
     ("page.js", SCRIPT, include_str!("page/page.js")),
     ("ask.js", SCRIPT, include_str!("page/ask.js")),
     ("answers.js", SCRIPT, include_str!("page/answers.js")),
@@ -42,13 +43,17 @@ const FILES: &[(&str, &str, &str)] = &[
     ("today.js", SCRIPT, include_str!("page/today.js")),
     ("sites.js", SCRIPT, include_str!("page/sites.js")),
     ("counter.js", SCRIPT, include_str!("page/counter.js")),
+    ("counter/beep.js", SCRIPT, include_str!("page/counter/beep.js")),
+    ("counter/cards.js", SCRIPT, include_str!("page/counter/cards.js")),
     ("counter/checks.js", SCRIPT, include_str!("page/counter/checks.js")),
     ("counter/closing.js", SCRIPT, include_str!("page/counter/closing.js")),
     ("counter/delivery.js", SCRIPT, include_str!("page/counter/delivery.js")),
     ("counter/driver.js", SCRIPT, include_str!("page/counter/driver.js")),
     ("counter/form.js", SCRIPT, include_str!("page/counter/form.js")),
     ("counter/issuing.js", SCRIPT, include_str!("page/counter/issuing.js")),
+    ("counter/keypad.js", SCRIPT, include_str!("page/counter/keypad.js")),
     ("counter/machine.js", SCRIPT, include_str!("page/counter/machine.js")),
+    ("counter/message.js", SCRIPT, include_str!("page/counter/message.js")),
     ("counter/orders.js", SCRIPT, include_str!("page/counter/orders.js")),
     ("counter/printer.js", SCRIPT, include_str!("page/counter/printer.js")),
     ("counter/receipt.js", SCRIPT, include_str!("page/counter/receipt.js")),
@@ -83,6 +88,8 @@ const FILES: &[(&str, &str, &str)] = &[
 ];
 
 const INDEX: &str = "index.html";
+
+const STYLE: &str = "text/css; charset=utf-8";
 
 const SCRIPT: &str = "text/javascript; charset=utf-8";
 

@@ -42,7 +42,7 @@ export function account(root, visit) {
         'Refill': maySchedule(rights, name) && rights.debit.length > 0 && (() => refillForm(name, visit)),
     }, { account: name, presets: { to: till.account('sales'), until: dayOf(nowMs() + HOLD_MS) } });
     const history = downloadButton({ ...paymentsCsv(async () => ({ account: name, unsettled: 'true' })), name }, () => ({}), 'Download history');
-    const rest = el('div', { hidden: true }, warning, state, said, actions, holds.element, el('div', { class: 'wide' }, table), el('p', { class: 'pager' }, older, history));
+    const rest = el('div', { hidden: true }, warning, actions, state, said, holds.element, el('div', { class: 'wide' }, table), el('p', { class: 'pager' }, older, history));
     root.append(el('h1', {}, unbroken(`Account ${name}`)), balance, rest);
     const uuid = uuidIn(name);
     if (uuid) balance.before(el('p', {}, el('a', { href: `#/accounts/${uuid}` }, 'All accounts of this customer')));

@@ -97,6 +97,7 @@ interface OrderBody {
     at?: string;
     open?: boolean;
     reference?: string;
+    note?: string;
     of?: string;
     refund_of?: string;
     until_ms?: number;
@@ -144,7 +145,7 @@ interface Outcome {
 }
 
 /** The fields that a listed payment shares with an outcome. */
-type Payment = Pick<Outcome, 'id' | 'from' | 'to' | 'parts' | 'amount_text' | 'reference'>;
+type Payment = Pick<Outcome, 'id' | 'from' | 'to' | 'parts' | 'amount_text' | 'reference' | 'note'>;
 
 interface ExpiryRule {
     accounts: string;
@@ -162,7 +163,7 @@ interface AccountSchedule {
     refill?: { total_text: string; from: string; every: string; next_ms: number; zone: string; up_to?: boolean };
 }
 
-interface Balance extends Answer, AccountSchedule { available_text: string; total_text: string }
+interface Balance extends Answer, AccountSchedule, AccountCondition { available_text: string; total_text: string }
 
 interface ListedAccount extends AccountSchedule { account: string; state: string; total_text: string; held_text: string; owed_text: string }
 

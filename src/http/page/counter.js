@@ -5,6 +5,7 @@ import { closingPanel } from './counter/closing.js';
 import { shopNameSetting } from './counter/printer.js';
 import { CounterView } from './counter/view.js';
 import { el, put, sleep } from './dom.js';
+import { coverCards, mayRead } from './rights.js';
 import { offlineWarnings, readOwnSite } from './sites.js';
 import { till } from './till.js';
 import { notice, warn } from './warnings.js';
@@ -13,26 +14,30 @@ import { notice, warn } from './warnings.js';
 const LOOK_MS = 2000;
 
 /**
- * Returns the counter with all tabs that the user may use.
- * @param {Visit} visit
+ * Returns the tabs, with false for each that the user has no permission for.
+ * @type {(visit: Visit) => import('./counter/view.js').Tabs}
  */
-export function shopCounter(visit, staysOpen = false) {
-    const mayCharge = visit.rights.debit.length > 0;
-    return new CounterView(visit, {
+function tabsFor(visit) {
+    const { rights, site } = visit;
+    const mayCharge = coverCards(rights.debit);
+    const accounts = [till.account('sales') || `sales@${site}`, till.account('cash')];
+    const mayReport = accounts.some((account) => account && mayRead(rights, account));
+
+    return {
         'Take a payment': mayCharge,
         'Refund an order': till.mayPayFrom('sales'),
-        'New card': visit.rights.open.length > 0,
+        'New card': rights.open.length > 0,
         'Top up': till.mayPayFrom('cash'),
         'Pay out': mayCharge,
-        'Check a balance': mayCharge,
-        'Close the day': mayCharge && (() => closingPanel(visit)),
-    }, { staysOpen, presets: { inCash: 'on' } });
+        'Check a balance': coverCards([...rights.read, ...rights.debit]),
+        'Close the day': mayReport && (({ opening }) => closingPanel(visit, opening)),
+    };
 }
 
 /** @type {(root: HTMLElement, visit: Visit) => void} */
 export function counter(root, visit) {
     const warning = notice();
-    const view = shopCounter(visit, true);
+    const view = new CounterView(visit, tabsFor(visit), { staysOpen: true, presets: { inCash: 'on' } });
     const [first = ''] = view.driver.state.setup.tabs;
 
     root.classList.add('counter');

@@ -37,6 +37,20 @@ export const period = (first, last) => ({
 });
 
 /**
+ * Returns the first millisecond of a business day that begins at a time such as 05:00, and that of the next one.
+ * @type {(day: string, begins: string) => [number, number]}
+ */
+export function businessDay(day, begins) {
+    const [year, month, date] = day.split('-').map(Number);
+    const [hours, minutes] = begins.split(':').map(Number);
+    const start = (/** @type {number} */ later) => new Date(year, month - 1, date + later, hours, minutes).getTime();
+    return [start(0), start(1)];
+}
+
+/** @type {(ms: number, begins: string) => string} */
+export const businessDayOf = (ms, begins) => dayOf(startOf(dayOf(ms), ms < businessDay(dayOf(ms), begins)[0] ? -1 : 0));
+
+/**
  * Returns the first and the last day of a day's month.
  * @type {(day: string) => [string, string]}
  */

@@ -84,7 +84,7 @@ export function typed(account) {
     if (!decimals) return { inputmode: 'numeric', pattern: ` *(${whole}) *`, title: 'a whole number' };
 
     const zeros = decimals > 2 ? '0*' : '';
-    const number = ` *(${whole}|[0-9]{1,3}([.,'’][0-9]{3})+(?=[.,]))([.,][0-9]{1,${decimals}}${zeros})? *`;
+    const number = ` *(${whole}|[0-9]{1,3}([.,'’][0-9]{3})+(?=[.,])|(?=[.,]))([.,][0-9]{1,${decimals}}${zeros})? *`;
     if (decimals <= 2) return { inputmode: 'decimal', pattern: number, title: 'such as 12.50' };
 
     // The last point of `1.000.000` stands before no decimals.
@@ -129,6 +129,12 @@ export function list(names) {
     const shown = names.length > 8 ? [...names.slice(0, 5), `${names.length - 5} more`] : names;
     return [shown.slice(0, -1).join(', '), ...shown.slice(-1)].filter(Boolean).join(' and ');
 }
+
+/**
+ * Joins the digits of a number that is typed in groups, as it is printed on a card.
+ * @param {string} text
+ */
+export const ungrouped = (text) => text.replace(/(?<!\d)\d{1,6}(\s+\d{1,6})+(?!\d)/g, (all) => all.replace(/\s/g, ''));
 
 /** @param {string} text */
 export const namesIn = (text) => text.split(/[\s,]+/).filter(Boolean);

@@ -2,7 +2,7 @@
 // Finds the accounts that a typed name or card number can mean. It never chooses between two customers.
 
 import { ask } from './ask.js';
-import { list, unitName } from './dom.js';
+import { list, ungrouped, unitName } from './dom.js';
 import { Failed, Question } from './failure.js';
 import { readPage } from './list.js';
 import { nameAndHome } from './rights.js';
@@ -45,6 +45,22 @@ export function readBalance(account, { rights, site }) {
 }
 
 /**
+ * Returns true if this site knows that an account is frozen. If its balance cannot be read, the site's list decides.
+ * @type {(account: string, visit: Pick<Visit, 'rights' | 'site'>) => Promise<boolean>}
+ */
+export async function isFrozen(account, visit) {
+    const balance = await readBalance(account, visit).catch((/** @type {Failed} */ error) => error);
+    if (!(balance instanceof Failed)) return balance.state === 'frozen';
+    if (!balance.isTemporary) return false;
+
+    const [name] = nameAndHome(account);
+    const conditions = { prefix: name, contains: `${name}@`, state: 'frozen' };
+    /** @type {Page<ListedAccount>} */
+    const { rows } = await readPage('accounts', conditions, {}, SITES_MAX).catch(() => ({ rows: [], next: null }));
+    return rows.some((row) => row.account === account);
+}
+
+/**
  * Reads the outcome of a payment. With its payer and site, no other site is asked.
  * @type {(payment: Pick<OrderBody, 'id' | 'from' | 'at'>) => Promise<Outcome>}
  */
@@ -55,9 +71,10 @@ export function lookUpPayment({ id, from, at }) {
 
 /**
  * Returns all accounts that a text can mean, those of this site first. With the prefix `card-`, 1004 can mean `card-1004`.
- * @type {(text: string, site: string, prefixes?: string[]) => Promise<{ accounts: string[], warnings: string[] }>}
+ * @type {(typed: string, site: string, prefixes?: string[]) => Promise<{ accounts: string[], warnings: string[] }>}
  */
-export async function findAccounts(text, site, prefixes = []) {
+export async function findAccounts(typed, site, prefixes = []) {
+    const text = ungrouped(typed);
     const hasHome = text.includes('@');
     const isWhole = prefixes.some((prefix) => text.startsWith(prefix)) || (hasHome && !/^\d/.test(text));
     const names = [text, ...isWhole ? [] : prefixes.map((prefix) => prefix + text)];

@@ -14,7 +14,7 @@ import { checkbox } from './forms.js';
 import { payment } from './payment.js';
 import { payments } from './payments.js';
 import { report } from './report.js';
-import { isCashier } from './rights.js';
+import { isCashier, mayRead, readsAny } from './rights.js';
 import { search } from './search.js';
 import { shops } from './shops.js';
 import { readOwnSite } from './sites.js';
@@ -68,7 +68,15 @@ async function show() {
 /** Returns the view for an address that names none. A demo without a shop has nothing to show on Today. */
 function firstPage(rights) {
     if (demo && !till.account('sales')) return 'watch';
-    return isCashier(rights) ? 'counter' : 'today';
+    return [isCashier(rights) && 'counter', 'today', 'shops'].find((view) => view && mayUse(rights, view));
+}
+
+/** Returns false for a view that would have nothing to show or to do with these permissions. */
+function mayUse(rights, view) {
+    if (view === 'counter') return rights.debit.length > 0;
+    if (view === 'advances' && isCashier(rights)) return mayRead(rights, `float@${site}`);
+    if (view === 'accounts' && (rights.open.length > 0 || rights.members)) return true;
+    return ['shops', 'watch', 'tour'].includes(view) || readsAny(rights);
 }
 
 /** What somebody typed behind # need not be the address of anything. */
@@ -112,7 +120,8 @@ async function signedIn(root, named) {
     if (wantsRemembering && rights.till) token.remember();
     wantsRemembering = false;
 
-    document.querySelector('nav [href="#/counter"]').hidden = !rights.debit.length;
+    for (const link of document.querySelectorAll('nav a')) link.hidden = !mayUse(rights, link.hash.slice(2));
+    searchForm.hidden = !readsAny(rights);
     countIn(rights);
 
     const learn = async () => {

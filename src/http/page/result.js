@@ -4,9 +4,11 @@
 import { el, onSingleClick, put, unbroken } from './dom.js';
 
 /**
- * Each kind has its own colour and symbol. `yes` is paid or done, `no` is refused or failed, `inquiry` has changed
- * nothing, and `question` needs an answer.
- * @typedef {'yes' | 'partial' | 'no' | 'voided' | 'inquiry' | 'unknown' | 'question'} Kind
+ * Each kind has its own colour and symbol. At the counter, `yes` is a paid sale and nothing else. `loaded` has put
+ * money onto a card, `cash-out` takes cash out of the drawer, `earlier` was made by another order, `done` has moved no
+ * money, `no` is refused or failed, `inquiry` has changed nothing, and `question` needs an answer.
+ * @typedef {'yes' | 'partial' | 'loaded' | 'cash-out' | 'voided' | 'earlier' | 'done' | 'no' | 'inquiry' | 'unknown'
+ *     | 'question'} Kind
  */
 
 export class Result {
@@ -32,7 +34,7 @@ export const resultArea = () => el('div', { class: 'said', role: 'status' });
  * @param {Element} area
  */
 export function markAsPast(area) {
-    if (area.matches('.yes, .partial, .no, .voided, .inquiry')) area.classList.add('past');
+    if (area.matches('.yes, .no')) area.classList.add('past');
     if (area.matches('.question')) area.replaceChildren();
 }
 
@@ -43,11 +45,13 @@ export function showProgress(area) {
     area.scrollIntoView({ block: 'nearest' });
 }
 
-/** @type {(area: HTMLElement, result: Result, warnings?: HTMLElement, isPast?: boolean) => void} */
-export function showResult(area, { kind, title, text, actions }, warnings, isPast) {
+/** @type {(area: HTMLElement, result: Result, warnings?: HTMLElement) => void} */
+export function showResult(area, { kind, title, text, actions }, warnings) {
     const buttons = Object.entries(actions).map(([label, click]) => el('button', { click: onSingleClick(click) }, label));
-    area.className = `said ${kind}${isPast ? ' past' : ''}`;
+    area.className = `said ${kind}`;
     put(area, title && el('h2', {}, title), el('p', {}, [text].flat().flatMap(unbroken)), warnings, buttons.length > 0 && el('p', { class: 'actions' }, buttons));
-
-    if (!isPast) area.scrollIntoView({ block: area.offsetHeight > innerHeight ? 'start' : 'nearest' });
+    reveal(area);
 }
+
+/** @param {HTMLElement} area */
+export const reveal = (area) => area.scrollIntoView({ block: area.offsetHeight > innerHeight ? 'start' : 'nearest' });

@@ -33,6 +33,15 @@ export const mayFreeze = (rights, account) => rights.freeze || (covers(rights.fr
 /** @type {(rights: Rights, account: string) => boolean} */
 export const maySchedule = (rights, account) => covers(rights.schedule, account) && !covers(rights.except, account);
 
+/**
+ * Returns true if some patterns cover more than the accounts of a shop, and so may cover a customer's card.
+ * @param {string[]} patterns
+ */
+export const coverCards = (patterns) => patterns.some((pattern) => !['sales', 'cash', 'float'].includes(nameAndHome(pattern)[0]));
+
+/** @param {Rights} rights */
+export const readsAny = (rights) => rights.read.length + rights.debit.length > 0;
+
 /** @param {Rights} rights */
 export const readsAll = (rights) => rights.read.includes('*@*') && !rights.except.length;
 

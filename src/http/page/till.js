@@ -47,8 +47,11 @@ export const till = {
      * Returns true if the user may pay out of an account of the shop, and not only out of cards.
      * @param {Role} role
      */
-    mayPayFrom: (role) => Boolean(known.rights && (mayDebit(known.rights, till.account(role))
-        || known.rights.debit.some((pattern) => !prefixesIn([pattern]).length))),
+    mayPayFrom(role) {
+        const other = role === 'sales' ? 'cash' : 'sales';
+        const mayFit = (/** @type {string} */ pattern) => !prefixesIn([pattern]).length && nameAndHome(pattern)[0] !== other;
+        return Boolean(known.rights && (mayDebit(known.rights, till.account(role)) || known.rights.debit.some(mayFit)));
+    },
 
     /** Returns the beginnings of card names, by the access file. Without any, that is the default of `paxbank invite`. */
     prefixes() {

@@ -1,11 +1,10 @@
 // @ts-check
-// The first page of a real bank: today's sales, the work at the counter, and the state of the sites. It polls only its
-// own node, because it may be open all day.
+// The first page of a real bank: today's sales, and the state of the sites. It polls only its own node,
+// because it may be open all day.
 
 import { OpenAdvances } from './advances.js';
 import { Failed } from './ask.js';
 import { LastWeek } from './comparison.js';
-import { shopCounter } from './counter.js';
 import { dayOf, monthsUpTo, nowMs, period, startOf } from './days.js';
 import { el, put, released, sleep } from './dom.js';
 import { downloadButton, tile } from './list.js';
@@ -145,7 +144,7 @@ export function today(root, visit) {
         warn(warning, `These figures are not up to date. ${error.message}`);
     }));
 
-    root.append(el('div', { class: 'heading' }, el('h1', {}, 'Today ', date), whose), warning, tiles, shopCounter(visit).element,
+    root.append(el('div', { class: 'heading' }, el('h1', {}, 'Today ', date), whose), warning, tiles,
         pictures, months, el('div', { class: 'columns' }, latest, states));
     (async () => {
         while (root.isConnected) {

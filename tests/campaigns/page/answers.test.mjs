@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 
 import { close, demo, get, open, says } from './bank.mjs';
-import { fill, press } from './clerk.mjs';
+import { fill, press, storedOrders, until } from './clerk.mjs';
 
 after(close);
 
@@ -78,6 +78,7 @@ test('answers to orders', async (test) => {
 
         assert.deepEqual([new Set(renewed).size, new Set(kept).size, await funds()], [3, 1, before - 2]);
         assert.deepEqual(await page.evaluate(() => Object.keys(localStorage)), ['paxbank-sales']);
+        await until(async () => (await storedOrders(page)).length === 0);
     });
 
     await test.test('ids keep the time of the site when the clock of the tablet jumps', async () => {

@@ -82,14 +82,25 @@ export async function line(test) {
     return { address: `127.0.0.1:${server.address().port}`, set, traffic };
 }
 
+const CHROMIUM = {
+    executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium',
+    args: ['--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync'],
+};
+
+/** Starts a browser that keeps its data in a directory, and returns its page. The caller ends that browser. */
+export async function openProfile(profile, url) {
+    const context = await chromium.launchPersistentContext(profile, CHROMIUM);
+    await serveCheckout(context, PAXBANK);
+    const [page] = context.pages();
+    await page.goto(url);
+    return page;
+}
+
 let browser;
 
 /** A page in a browser of its own, which fails the test where a script does, or asks another server. */
 export async function open(test, url, options = {}, otherOrigins = []) {
-    browser ??= await chromium.launch({
-        executablePath: process.env.CHROMIUM ?? '/usr/bin/chromium',
-        args: ['--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync'],
-    });
+    browser ??= await chromium.launch(CHROMIUM);
     const context = await browser.newContext({ viewport: { width: 1280, height: 900 }, ignoreHTTPSErrors: true, ...options });
     await serveCheckout(context, PAXBANK);
     const page = await context.newPage();

@@ -137,9 +137,11 @@ test('a till sees its own sales and report, and is told what it could not freeze
     await page.getByRole('heading', { name: 'Counter' }).waitFor();
     await visit(page, 'Today');
     await says(tile(page, 'Sales'), '0 payments');
-    await press(page, 'Take a payment');
+    await visit(page, 'Counter');
     await fill(page.locator('.panel'), { Card: CARD, Amount: '3' });
     await press(page, 'Charge the card');
+    await says(page.locator('.said.yes'), 'Paid 3.00');
+    await visit(page, 'Today');
     await says(page.locator('.chart'), /by hour, at hq3\.00\sEUR net, 1 payment/);
     await visit(page, 'Shops');
     await says(rows(page), /^hqonlinenow3\.00/);

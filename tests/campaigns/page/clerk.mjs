@@ -35,6 +35,14 @@ export async function fill(page, values) {
     for (const [label, value] of Object.entries(values)) await page.getByLabel(label).fill(value);
 }
 
+/** Returns the ids of the orders that the browser has in IndexedDB. */
+export const storedOrders = (page) => page.evaluate(() => new Promise((resolve) => {
+    indexedDB.open('paxbank-orders').onsuccess = ({ target: { result: database } }) => {
+        const orders = database.transaction('orders').objectStore('orders').getAll();
+        orders.onsuccess = () => resolve(orders.result.map(({ body }) => body.id));
+    };
+}));
+
 export async function csv(page) {
     const saved = page.waitForEvent('download');
     await press(page, 'Download CSV');

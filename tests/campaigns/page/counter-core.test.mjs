@@ -39,10 +39,14 @@ const RULES = {
         ['an abandoned amount is reported', 'if (state.draft.amount) {', 'if (false) {'],
         ['a card in Amount clears the draft', "mistake.field === 'amount' &&", 'false &&'],
         ['a result clears the draft', 'next.draft ?? newDraft(state)', 'state.draft'],
-        ['a result puts the focus on Card', '    }\n    awaitScan(state);', '}'],
+        ['a result puts the focus on Card', '    }\n    awaitScan(state);\n}\n\n/**\n * Leaves', '}}/**'],
         ['input greys out a result', 'isPast: true', 'isPast: false'],
         ['input withdraws the offers', '!action.isOffer', 'true'],
         ['a late answer is ignored', 'event.ticket === state.ticket', 'true'],
+        ['a load closes its tab', 'closeTask(state, next);', ''],
+        ['a refusal keeps its tab', "result.kind !== 'no'", 'true'],
+        ['a task can be chosen after the scan', '!entered?.card ||', 'true ||'],
+        ['a second scan keeps the form', 'if (!draft) return false;', 'return false;'],
         ['Escape keeps an unknown order', " || state.phase === 'unknown') return;", ') return;'],
     ],
     'scanner.js': [
@@ -55,12 +59,20 @@ const RULES = {
     ],
     'tasks.js': [
         ['an empty refund asks', 'if (!money)', 'if (false)'],
+        ['a frozen card is not loaded', "yield* call('isFrozen', to)", 'false'],
+        ['a frozen card is not paid out', "yield* call('isFrozen', from)", 'false'],
         ['a pay-out states no amount', 'all: true', "amount: (yield* call('balance', from)).available_text"],
     ],
     'issuing.js': [
+        ['a frozen card is not sold', "yield* call('isFrozen', known)", 'false'],
         ['an empty new card asks', "yield* confirm('Open without", "confirm('Open without"],
     ],
     'results.js': [
+        ['a repeated order is not green', 'isEarlier(order, approval) ? earlierResult(', 'false ? earlierResult('],
+        ['a load is not green', "kind: 'loaded',\n", "kind: 'yes',"],
+        ['a load says whether to take cash', 'isPaidInCash(body)', 'true'],
+        ['its void says whether to hand cash back', '    if (isCash) {', 'if (true) {'],
+        ['the balance of a frozen card is not shown', "balance.state === 'frozen'", 'false'],
         ['a pay-out of zero is no success', "amount === '0'", 'false'],
     ],
     'delivery.js': [
@@ -76,6 +88,7 @@ const RULES = {
     ],
     'orders.js': [
         ['cancelling voids a paid order', 'delivery.order.isGivenUp && canVoid(delivery)', 'false'],
+        ['another card joins the order', '{ ...draft, card }', 'draft'],
         ['a void asks', 'script: () => confirmVoid', 'script: () => voidPayment'],
     ],
 };

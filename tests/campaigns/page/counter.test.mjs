@@ -5,7 +5,7 @@ import { after, test } from 'node:test';
 
 import { close, demo, get, open, paxbank, post, says, shoot } from './bank.mjs';
 import { invitedShops, signIn } from './chain.mjs';
-import { audit, fill, press, TABLET, timezoneId, until, visit } from './clerk.mjs';
+import { audit, fill, press, storedOrders, TABLET, timezoneId, until, visit } from './clerk.mjs';
 import { runShift } from './counter/browser.mjs';
 import { cardsFrom, Cashier, euros } from './counter/cashier.mjs';
 
@@ -30,6 +30,16 @@ async function printed(page, button) {
     await page.locator('.receipt').waitFor({ state: 'attached' });
     const lines = await page.locator('.receipt > *').allTextContents();
     return lines.map((line) => line.replace(/\u202f|\u00a0EUR/g, '').trim());
+}
+
+/** Types a number with the times of a fast scanner, however slow the machine is. */
+async function scan(page, number) {
+    const keyboard = await page.context().newCDPSession(page);
+    const start = Date.now() / 1000;
+    await Promise.all([...number].map((text, index) => {
+        return keyboard.send('Input.dispatchKeyEvent', { type: 'keyDown', key: text, text, timestamp: start + index / 500 });
+    }));
+    await page.keyboard.press('Enter');
 }
 
 function assertHas(lines, ...wanted) {
@@ -122,10 +132,22 @@ test('the day of an invited shop', async (test) => {
     });
 
     await admin('transfer hq cash@north 8000.00 --wait settled');
+    const frozen = { stolen: '7001', lost: '7002', successor: '700388' };
+    for (const number of [frozen.stolen, frozen.lost]) {
+        await asTill('/v1/transfers', { from: 'cash', to: `card-${number}`, amount: 5000, open: true });
+        await asTill(`/v1/accounts/card-${number}/state`, { state: 'frozen' });
+    }
+    await asTill('/v1/accounts', { account: `card-${frozen.successor}` });
+    assert.equal((await asTill(`/v1/accounts/card-${frozen.lost}/replace`, { to: `card-${frozen.successor}` })).outcome, 'approved');
+
     let drawer = 0;
     let report;
 
-    for (const [seed, device, options] of [[1, 'a desktop'], [2, 'a tablet', TABLET], [3, 'an offline till']]) {
+    for (const [seed, device, habits, options] of [
+        [1, 'a desktop', ['forgetTheTab', 'scanTwice']],
+        [2, 'a tablet', ['loadSeveralCards'], TABLET],
+        [3, 'an offline till', ['takeAFrozenCard', 'takeAFrozenCard']],
+    ]) {
         await test.test(`a seeded cashier works at ${device}`, async (test) => {
             const cards = cardsFrom(3001 + 10 * seed, 50_000);
             for (const [number, amount] of Object.entries(cards)) {
@@ -139,8 +161,8 @@ test('the day of an invited shop', async (test) => {
                 await first.getByText('This site is offline.').waitFor();
             }
             const before = (await movements()).length;
-            const cashier = new Cashier({ seed, site: 'north', cards });
-            const page = await runShift(first, cashier, GESTURES, async () => (await movements()).slice(before));
+            const cashier = new Cashier({ seed, site: 'north', cards, frozen });
+            const page = await runShift(first, cashier, cashier.shift(GESTURES, habits), async () => (await movements()).slice(before));
 
             for (const [card, funds] of Object.entries(cashier.funds)) {
                 assert.equal((await asTill(`/v1/accounts/card-${card}`)).total, funds, card);
@@ -152,6 +174,20 @@ test('the day of an invited shop', async (test) => {
             assertHas(report, `In the drawer ${euros(50_000 + drawer)}`);
         });
     }
+
+    await test.test('the report of a till with few permissions has no figure that it cannot know', async (test) => {
+        const page = await signIn(test, north);
+        const rights = { ...await asTill('/v1/rights'), read: [], debit: ['card-*@*', 'cash@north'], open: [] };
+        await page.route('**/v1/rights', (route) => route.fulfill({ json: rights }));
+        await page.reload();
+
+        await press(page, 'Close the day');
+        await says(page.locator('.slip'), /no sales account that it may read.*Cash added/);
+        assert.doesNotMatch(await page.locator('.slip').textContent(), /Net sales/);
+        assert.equal(await page.getByRole('button', { name: /Refund an order|New card/ }).count(), 0);
+        await press(page, 'Menu');
+        assert.equal(await page.getByRole('link', { name: /Advances|Payments/ }).count(), 1);
+    });
 
     await test.test('an offline pay-out borrows nothing from the float', async (test) => {
         const page = await signIn(test, north);
@@ -171,10 +207,12 @@ test('the day of an invited shop', async (test) => {
         const books = (name) => lines.find(({ account }) => account === `${name}@north`);
         const figure = (label) => Math.round(100 * report.find((line) => line.startsWith(label)).split(' ').pop());
 
+        const nonCash = report.filter((line) => line.startsWith('Non-cash')).reduce((all, line) => all + figure(line), 0);
+
         assert.equal(figure('Sales'), books('sales').credits);
         assert.equal(figure('Refunds') + books('sales').debits, 0);
         assert.equal(figure('Left to load'), books('cash').after);
-        assert.equal(figure('Funding') - figure('Unmarked loads') - drawer, books('cash').after);
+        assert.equal(figure('Funding') - figure('Unmarked loads') - nonCash - drawer, books('cash').after);
     });
 });
 
@@ -235,6 +273,51 @@ test('cards, receipts and settings', async (test) => {
         assert.doesNotMatch(copy.join(), /Balance/);
     });
 
+    await test.test('the keypad types the amount, and leaves the system’s keyboard closed', async () => {
+        await visit(page, 'Counter');
+        await page.keyboard.type('1003\n');
+        for (const name of ['4', '7', 'Delete', 'Decimal point', '5']) await page.getByRole('button', { name, exact: true }).tap();
+        assert.equal(await page.getByLabel('Amount').getAttribute('inputmode'), 'none');
+        await page.getByRole('button', { name: 'Charge the card' }).tap();
+        await shows(page, /^Paid 4\.50/);
+
+        const fit = await page.evaluate(() => [document.documentElement.scrollHeight, document.body.offsetHeight]);
+        assert.deepEqual(fit, Array(2).fill(TABLET.viewport.height), 'the counter fills the screen');
+    });
+
+    await test.test('a tone resumes the audio that the system has suspended', async () => {
+        await page.evaluate(() => {
+            Object.defineProperty(BaseAudioContext.prototype, 'state', { value: 'interrupted' });
+            AudioContext.prototype.resume = async () => { window.isResumed = true; };
+        });
+        await press(page, 'Charge the card');
+        await page.waitForFunction(() => window.isResumed);
+    });
+
+    await test.test('an order of 0.13.0 is taken over once its tab has closed, and leaves the old storage after that', async () => {
+        const { id } = await pay({ from: 'card-1002@A', to: 'sales@A', amount: 70 });
+        const owner = { ledger: (await get(at, '/page/site.json')).ledger, site: 'A', client: '' };
+        const order = { kind: 'sale', path: '/v1/transfers?within_ms=6000', body: { id, from: 'card-1002@A', to: 'sales@A', amount: '70' }, owner };
+        const key = `paxbank-order-${id}`;
+
+        const older = await page.context().newPage();
+        await older.goto(`${at}/page/tour.json`);
+        await older.evaluate(([name, text]) => new Promise((locked) => {
+            navigator.locks.request(name, () => new Promise(() => locked(localStorage.setItem(name, text))));
+        }), [key, JSON.stringify(order)]);
+        await page.reload();
+        await submit(page, 'Take a payment', { Card: '1002', Amount: '0.70' });
+        await shows(page, 'This card has an unresolved order');
+        assert.deepEqual(await storedOrders(page), []);
+
+        await older.close();
+        await shows(page, /^An earlier order was paid.*0\.70/);
+        assert.deepEqual([await storedOrders(page), await page.evaluate((name) => name in localStorage, key)], [[id], false]);
+        await press(page, 'Keep it');
+        await until(async () => (await storedOrders(page)).length === 0);
+        await page.reload();
+    });
+
     await test.test('a full storage sends nothing, and an order of the console of 0.12.0 is recovered', async () => {
         const body = { from: 'card-1002@A', to: 'sales@A', amount: '100' };
         const order = { path: '/v1/transfers?within_ms=6000', body: { ...body, id: (await pay(body)).id } };
@@ -243,7 +326,7 @@ test('cards, receipts and settings', async (test) => {
         await visit(page, 'Counter');
         await page.evaluate((stored) => {
             sessionStorage.setItem(`paxbank-order-${stored.body.id}`, JSON.stringify(stored));
-            Storage.prototype.setItem = () => { throw new DOMException('', 'QuotaExceededError'); };
+            IDBObjectStore.prototype.put = () => { throw new DOMException('', 'QuotaExceededError'); };
         }, order);
         await submit(page, 'Take a payment', { Card: '1002', Amount: '3' });
         await shows(page, 'Nothing was sent');
@@ -267,7 +350,7 @@ test('cards, receipts and settings', async (test) => {
         assertHas(await printed(page, 'Print receipt'), 'Pay-out', 'Paid out 40.00', 'Balance 0.00');
         await press(page, 'Void this pay-out');
         await press(page, 'Void it');
-        await shows(page, /^Voided/);
+        await shows(page, /^Voided 40\.00\sEURTake back the cash/);
 
         await press(page, 'Close the day');
         assertHas(await printed(page, 'Print the report'), 'Sales (1002) 10.02', 'Cash loads reversed (1) -7.00',
@@ -275,6 +358,19 @@ test('cards, receipts and settings', async (test) => {
             'Non-cash loads reversed (1) -9.00', 'Unmarked loads (1) 0.02');
         await shoot(page, 'closing');
         await audit(page);
+
+        // It is about noon, so a day that begins in the evening has begun yesterday.
+        await fill(page, { 'Begins at': '20:00' });
+        await page.reload();
+        await press(page, 'Close the day');
+        await says(page.locator('.slip'), /From .*8:00:00\sPMUntil .*8:00:00\sPM.*Sales \(1002\)/);
+
+        await fill(page, { 'Opening cash': '100' });
+        await page.keyboard.press('End');
+        await scan(page, '600471509301');
+        assert.equal(await page.getByLabel('Card', { exact: true }).inputValue(), '600471509301');
+        await press(page, 'Close the day');
+        assert.equal(await page.getByLabel('Opening cash').inputValue(), '100');
     });
 
     await test.test('a typed date is the date on the receipt, whatever the zone of the rule', async () => {

@@ -161,15 +161,17 @@ test('a clerk with a phone serves customers', async (test) => {
     };
 
     await test.test('a card is opened and loaded once, although an answer is lost', async () => {
+        await visit(page, 'Counter');
         await press(page, 'New card');
         await fill(page, { 'Number or name': 'gift-1', Amount: '30' });
         await page.route('**/v1/transfers?*', (route) => route.fetch().then(() => route.abort()), { times: 1 });
         await page.getByRole('button', { name: 'Open the card' }).dblclick();
         await says(said, /gift-1@C is open, and has 30\.00/);
         await look(page, 'new-card');
+        await press(page, 'Sell another');
         await fill(page, { 'Number or name': 'gift-1', Amount: '30' });
         await press(page, 'Open the card');
-        await says(said, 'RefusedNot paid. The account gift-1@C already exists.');
+        await says(said, /^Refused.*Not paid\. The account gift-1@C already exists\./);
         assert.equal(await total('gift-1@C'), 3000);
     });
 
@@ -186,6 +188,9 @@ test('a clerk with a phone serves customers', async (test) => {
         await says(said, /gift-2@C replaces this card, and has 25\.00\sEUR\.Print receipt$/);
         await page.getByText('gift-1@C is frozen, so it cannot pay.').waitFor();
         await look(page, 'replaced');
+        const widthOf = async (selector) => (await page.locator(selector).first().boundingBox()).width;
+        assert.ok(await widthOf('#state') < await widthOf('.drawer button'), 'the state is not the largest button');
+        assert.ok((await page.locator('header').boundingBox()).height < 60, 'the header takes one line');
         await page.goto(`${at}/#/payments/${sale.id}`);
         await page.getByText('Refund this payment').click();
         await fill(page, { Amount: '1', 'replacement card': 'gift-2@C' });
@@ -197,7 +202,7 @@ test('a clerk with a phone serves customers', async (test) => {
         await press(page, 'Pay out everything');
         await says(said, /^Hand out 26\.00\sEUR/);
         await press(page, 'Pay out everything');
-        await says(said, /^Hand out nothing26\.00\sEUR was paid out earlier\. Nothing was paid out now\./);
+        await says(said, /^Hand out nothing26\.00\sEUR was paid out earlier\..*Nothing was paid out now\./);
         assert.deepEqual(await Promise.all(['gift-1@C', 'gift-2@C', card(2), 'cash@C'].map(total)), [0, 0, 5000, 99_600]);
     });
 
@@ -206,15 +211,17 @@ test('a clerk with a phone serves customers', async (test) => {
         await cut(true);
         await visit(page, 'Today');
         await page.getByText('This site is offline.').waitFor();
-        await press(page, 'Take a payment');
+        await visit(page, 'Counter');
         await sell(card(0), '12', 'order 1');
         await says(said, /card-0000@A has paid 12\.00/);
+        await visit(page, 'Today');
         await page.getByLabel('Site', { exact: true }).selectOption('C');
         await says(tile(page, 'Sales'), /12\.00\sEUR1 payment, 1 unsettled/);
         await says(tile(page, 'Sites ready'), '0 of 3');
         await says(tile(page, 'Open advances'), /12\.00\sEUR1 customer/);
+        await visit(page, 'Counter');
         await sell(card(0), '12', 'order 1');
-        await says(said, 'This order was paid earlier');
+        await says(page.locator('.said.earlier'), /This order was paid earlier: 12\.00\sEUR on .*\d:\d\d/);
         await sell(card(1), '21', 'order 2');
         await says(said, /Only 20\.00\sEUR is available here, because site C cannot reach A and B.*has about 50\.00/);
         await look(page, 'cut-off');
@@ -238,7 +245,7 @@ test('a clerk with a phone serves customers', async (test) => {
         await fill(page, { Amount: '25' });
         await press(page, 'Load the card');
         await says(said, /25\.00\sEUR was loaded/);
-        await visit(page, 'Today');
+        await visit(page, 'Counter');
         await press(page, 'New card');
         await fill(page, { 'Number or name': 'gift-3', Amount: '10' });
         await press(page, 'Open the card');
@@ -247,6 +254,8 @@ test('a clerk with a phone serves customers', async (test) => {
         await sell('gift-3', '4', 'order 3');
         await says(said, /gift-3@C has paid 4\.00\sEUR, and has 6\.00\sEUR available/);
         await sell(card(1), '21', 'order 2');
+        await says(said, /^Paid 21\.00/);
+        await visit(page, 'Today');
         await rows(page).getByRole('link', { name: '21.00' }).click();
         await page.getByText('Refund this payment').click();
         await fill(page, { Amount: '6' });
@@ -256,9 +265,12 @@ test('a clerk with a phone serves customers', async (test) => {
         await show(card(1));
         await press(page, 'Pay out');
         await press(page, 'Pay out everything');
-        await says(said, /^Hand out 10\.00\sEUR.*keeps the card for the rest\.50\.00\sEUR could not be used, because B is unreachable/);
+        await says(said, /^Hand out 10\.00\sEUR.*keeps the card for the rest\..*50\.00\sEUR could not be used, because B is unreachable/);
         await press(page, 'Print receipt');
+        assert.ok(page.url().endsWith('#/accounts'), 'a browser that prints the address prints no card');
         assert.match(await page.locator('.receipt').textContent(), /Left at other sites 50\.00\sEUR Keep your card/);
+        await page.keyboard.press('Shift');
+        await page.waitForURL(`**/${card(1)}`);
     });
 
     await test.test('the debt is collected when the site reconnects', async () => {
@@ -271,7 +283,7 @@ test('a clerk with a phone serves customers', async (test) => {
     });
 
     await test.test('several cards pay what they have, and the order is refunded by its number', async () => {
-        await press(page, 'Take a payment');
+        await visit(page, 'Counter');
         await page.getByLabel('Take what is available').check();
         await sell('gift-3, card-0001', '500', 'order 4');
         await says(said, /444\.00\sEUR left to pay.*gift-3@C has paid 6\.00.*card-0001@B has paid/);

@@ -318,6 +318,7 @@ test('on a phone the payment form is at the top, and stays there', async (test) 
 test('the tour is taken by keyboard, and a reload or the way back leads to the same step', async (test) => {
     const { at } = await demo(test);
     const page = await open(test, at, { colorScheme: 'dark', viewport: { width: 390, height: 800 } });
+    await page.getByRole('button', { name: 'Menu' }).press('Enter');
     await page.getByRole('link', { name: 'Tour', exact: true }).press('Enter');
     const titles = [];
     for (let step = 1; ; step += 1) {

@@ -40,6 +40,8 @@ test('the retail demo', async (test) => {
         await page.emulateMedia({ media: 'print' });
         await page.setViewportSize({ width: 302, height: 400 });
         const [text, width] = await page.evaluate(() => [document.body.innerText, document.documentElement.scrollWidth]);
+        const tops = await page.locator('.receipt .section > *').evaluateAll((parts) => parts.map((part) => part.offsetTop));
+        assert.deepEqual(tops, [tops[0], tops[0]], 'the number is beside its label');
         await shoot(page, `receipt-${name}`);
         await page.emulateMedia({ media: null });
         await page.setViewportSize(WIDE);
@@ -86,7 +88,7 @@ test('the retail demo', async (test) => {
         await says(said, 'Paid 4.50');
         assert.equal((await get(at, '/v1/transfers?reference=N-77')).payments.length, 1);
 
-        for (const expected of ['card', 'amount', 'order', 'available', 'Charge the card', 'Paid to sales@A', 'card-1004@A', 'Print receipt']) {
+        for (const expected of ['card', 'amount', 'order', 'available', 'Charge the card', 'Paid to sales@A', 'Print receipt', 'Void this sale', 'Details']) {
             assert.equal(await page.evaluate(() => document.activeElement.name || document.activeElement.textContent), expected);
             await page.keyboard.press('Tab');
         }
@@ -125,7 +127,7 @@ test('the retail demo', async (test) => {
         ]) {
             await charge(card, amount, order);
             if (amount.length > 3) await page.keyboard.press('Control+Enter');
-            assert.equal((await page.locator('.said.no:not(.past) p').first().textContent()).replace('Not paid. ', ''), words);
+            assert.equal((await page.locator('.said.no:not(.past) p:not([class])').textContent()).replace('Not paid. ', ''), words);
         }
     });
 
@@ -226,7 +228,7 @@ test('the retail demo', async (test) => {
             await submit('Top up', { Amount: '5' });
             await says(said, 'was loaded');
 
-            const [, day, year] = /valid through ((\d+)-\d+-\d+)/.exec(await page.locator('.said.yes').textContent());
+            const [, day, year] = /valid through ((\d+)-\d+-\d+)/.exec(await page.locator('.said.loaded').textContent());
             assert.ok(Math.abs(Date.parse(day) - now - 5 * 365.25 * DAY_MS) < 3 * DAY_MS, `${day} at ${site}`);
             assert.ok((await printed('renewal')).includes(`Valid through ${day}`));
 

@@ -99,27 +99,29 @@ test('the console of invited shops', async (test) => {
     });
 
     await test.test('a cashier types only numbers, and sees only controls that the till may use', async () => {
-        await visit(page, 'Today');
         await newCard('1004');
         assert.equal(await page.getByLabel(/Valid through|Sales account|Paid from/).filter({ visible: true }).count(), 0);
         await press(page, 'Take a payment');
         await charge('1004', '4', 'N-1');
-        await says(said, /^Paid 4\.00\sEURcard-1004@north has paid 4\.00\sEUR, and has 26\.00\sEUR available\. Print receiptVoid this sale$/);
-        await says(tile(page, 'Sales'), /4\.00\sEUR1 payment/);
+        await says(said, /^Paid 4\.00\sEURCard •••• 04 Balance 26\.00\sEURPrint receiptVoid this saleDetailscard-1004@north has paid 4\.00\sEUR, and has 26\.00\sEUR available\. $/);
         await look(page, 'till-sale');
         await charge('1004', '27', 'N-2');
-        await says(said, /^RefusedInsufficient funds: card-1004@north has 26\.00\sEUR available\.Take the available 26\.00\sEURTry another card$/);
+        await says(said, /^RefusedCard •••• 04 Balance 26\.00\sEURInsufficient funds\.Add another cardTake the available 26\.00\sEURDetails/);
         await charge('9999', '1', 'N-2');
         await says(said, 'Unknown account: 9999.');
     });
 
     await test.test('a till starts at its own site, and is offered no other', async () => {
+        await visit(page, 'Today');
+        await says(tile(page, 'Sales'), /4\.00\sEUR1 payment/);
+        assert.equal(await page.getByRole('button', { name: 'Take a payment' }).count(), 0);
         const selector = page.getByLabel('Site', { exact: true });
         assert.deepEqual([await selector.inputValue(), await selector.locator('option').allTextContents()], ['north', ['All permitted sites', 'north']]);
         await says(tile(page, 'Net sales'), 'at north');
     });
 
     await test.test('the console asks if two sites have a card with the number', async () => {
+        await visit(page, 'Counter');
         await charge('1004, 1001', '36', 'N-2');
         await says(said, '1001 matches card-1001@north and card-1001@south. Which one do you mean?');
         await look(page, 'till-question');
@@ -134,6 +136,7 @@ test('the console of invited shops', async (test) => {
         await fill(page, { 'Order number or id': 'N-1', 'Card (optional)': '1004', Amount: '1' });
         await press(page, 'Refund');
         await says(said, /1\.00\sEUR was refunded to card-1004@north/);
+        await visit(page, 'Today');
         await says(rows(page).first(), /card-1004@northrefund of N-1.*-1\.00\sEUR$/);
         await says(tile(page, 'Net sales'), /39\.00\sEUR/);
         await says(tile(page, 'Refunds'), /-1\.00\sEUR/);
@@ -241,7 +244,7 @@ test('the console of invited shops', async (test) => {
         await press(page, 'Top up');
         await fill(page, { Amount: '5' });
         await press(page, 'Load the card');
-        await says(said, /5\.00\sEUR was loaded.*card-1001@south is frozen, so it cannot pay\. The balance .* may be outdated/);
+        await says(said, /^This card is frozenAsk a manager\./);
         for (const view of ['Today', 'Accounts', 'Payments', 'Shops', 'Report']) {
             await visit(page, view);
             await page.getByRole('heading', { name: view, level: 1 }).waitFor();
@@ -259,12 +262,12 @@ test('the console of invited shops', async (test) => {
     await test.test('the answer to a question about an account is final', async () => {
         for (const account of ['3001@hq', 'card-3001@hq', 'hq@north']) await admin(`transfer hq ${account} 5.00 --open --wait settled`);
         const office = await signIn(test, hq);
-        await press(office, 'Take a payment');
+        await visit(office, 'Counter');
         await fill(office.locator('.panel'), { 'Card': '3001', 'Amount': '2', 'Paid to': 'hq' });
         await press(office, 'Charge the card');
         await press(office, 'hq@hq');
         await press(office, '3001@hq');
-        await says(office.locator('.said'), /EUR3001@hq has paid 2\.00/);
+        await says(office.locator('.said'), /Details3001@hq has paid 2\.00/);
     });
 
     await test.test('an offline shop never takes the card of another site for its own', async () => {
@@ -273,17 +276,18 @@ test('the console of invited shops', async (test) => {
         await page.reload();
         await says(page.locator('.notice'), 'This site is offline.');
         await says(rows(page), 'refund of N-1');
-        await press(page, 'Take a payment');
+        await visit(page, 'Counter');
         await charge('2001', '3', 'N-3');
         await says(said, 'Do you mean card-2001@south?');
         await press(page, 'card-2001@south');
         await says(said, /card-2001@south has paid 3\.00\sEUR, and has about 47\.00.*may be outdated, because another site is unreachable/);
+        assert.match(await said.innerText(), /^Paid 3\.00\sEUR\s+Card •••• 01\s+Balance about 47\.00\sEUR\s+Print receipt\s+Void this sale\s+Details$/);
         await look(page, 'till-offline');
         await showCard('card-2001@south', 'card-2001@south');
         await says(page.locator('.statement'), 'N-3');
         assert.doesNotMatch(await page.locator('.statement').innerText(), /float|Balance/);
         await look(page, 'till-offline-statement');
-        await visit(page, 'Today');
+        await visit(page, 'Counter');
         // Only the connection between the nodes is cut, so head office answers reads with its longer chain.
         await admin('transfer hq card-3001@hq 1.00 --wait settled');
         await press(page, 'New card');
@@ -297,7 +301,7 @@ test('the console of invited shops', async (test) => {
         await says(said, '2001 matches card-2001@north and card-2001@south.');
     });
 
-    await test.test('a refusal names the card that has replaced a lost one', async () => {
+    await test.test('only the page of a lost card names its replacement', async () => {
         await showCard('card-1001@north', 'card-1001@north');
         await press(page, 'Replace a lost card');
         await fill(page, { 'new card': '1005' });
@@ -305,10 +309,10 @@ test('the console of invited shops', async (test) => {
         await says(said, /card-1005@north replaces this card.*hq and south are unreachable or slow, and may still accept card-1001@north/);
         await says(page.locator('.balance'), 'Its replacement is card-1005@north.');
         await look(page, 'till-replaced');
-        await visit(page, 'Today');
-        await press(page, 'Take a payment');
+        await visit(page, 'Counter');
         await charge('card-1001@north', '1', 'N-5');
-        await says(page.locator('.said.no'), 'card-1001@north was replaced by card-1005@north.');
+        await says(page.locator('.said.no'), 'This card is frozen. Ask a manager.');
+        assert.doesNotMatch(await said.textContent(), /1005|replace/);
     });
 });
 
@@ -323,7 +327,8 @@ test('the counter on a phone', async (test) => {
         await at.locator('.panel button.main').click();
     };
     const charge = (card, amount, order) => submit('Take a payment', { 'Card': card, 'Amount': amount, 'Order number': order });
-    const sell = (card, amount, order, at) => submit('New card', { 'Number or name': card, 'Amount': amount, 'Order number': order }, at);
+    const sell = (card, amount) => submit('New card', { 'Number or name': card, 'Amount': amount });
+    let cardSale;
     const colours = new Map();
 
     /** Waits for a result, and checks that all of it is on the screen. */
@@ -363,25 +368,27 @@ test('the counter on a phone', async (test) => {
     });
 
     await test.test('a card is sold again after a refusal and after a void', async () => {
-        await sell('7', '5001', 'N-1');
+        await sell('7', '5001');
         await press(page, 'Load 5 001.00 EUR');
         await shows('no', 'Insufficient funds');
-        await sell('7', '500', 'N-2');
-        await shows('yes', /Card sold for 500\.00/);
-        await press(page, 'Void this sale');
+        await sell('7', '500');
+        await shows('loaded', /^Card sold for 500\.00\sEURTake 500\.00\sEUR in cash/);
+        await press(page, 'Void this load');
         await press(page, 'Void it');
-        await shows('voided', /500\.00\sEUR was refunded to cash@north/);
-        await sell('7', '50', 'N-3');
-        await shows('yes', /card-7@north is open, and has 50\.00/);
+        await shows('cash-out', /^Hand back 500\.00.*was refunded to cash@north/);
+        const sent = page.waitForRequest(TRANSFERS);
+        await sell('7', '50');
+        cardSale = (await sent).postDataJSON().id;
+        await shows('loaded', /card-7@north is open, and has 50\.00/);
     });
 
     await test.test('a partial payment says what is left to pay, and its option is reset', async () => {
-        await sell('8', '5', '');
-        await shows('yes', 'card-8@north');
+        await sell('8', '5');
+        await shows('loaded', 'card-8@north');
         await press(page, 'Take a payment');
         await page.getByLabel('Take what is available').check();
         await charge('8', '12', '17');
-        await shows('partial', /Partly paid: 7\.00\sEUR left to pay/);
+        await shows('partial', /^7\.00\sEUR left to pay/);
         assert.equal(await page.getByLabel('Take what is available').isChecked(), false);
     });
 
@@ -397,7 +404,7 @@ test('the counter on a phone', async (test) => {
         await press(page, 'Refund all 10.00 EUR');
         await shows('voided', /10\.00\sEUR was refunded to card-7@north/);
         await charge('7', '10', '17');
-        await shows('voided', 'Voided earlier');
+        await shows('earlier', 'Voided earlier');
         assert.deepEqual([await available('card-7@north'), await available('card-8@north')], [5000, 500]);
     });
 
@@ -411,7 +418,8 @@ test('the counter on a phone', async (test) => {
         await press(page, 'Keep it');
         await shows('yes', /^Paid 3\.00/);
         assert.equal(await available('card-7@north'), 4700);
-        assert.equal(new Set(colours.values()).size, 6, 'the five results and a question differ');
+        colours.delete('earlier');
+        assert.equal(new Set(colours.values()).size, 8, 'the seven results and a question differ');
     });
 
     await test.test('cancelling an unknown order voids its payment, or bars its late arrival', async () => {
@@ -439,8 +447,9 @@ test('the counter on a phone', async (test) => {
 
     await test.test('a card that a manager sells by its number pays at a till', async () => {
         const office = await signIn(test, hq);
+        await visit(office, 'Counter');
         await submit('New card', { 'Number or name': '3001', 'Amount': '25', 'Paid from': 'hq' }, office);
-        await says(office.locator('.said.yes'), 'card-3001@hq is open');
+        await says(office.locator('.said.loaded'), 'card-3001@hq is open');
         await admin('settle');
         await knowsCard(north, 'card-3001@hq');
         await charge('3001', '2', 'N-5');
@@ -450,7 +459,7 @@ test('the counter on a phone', async (test) => {
     await test.test('another shop does not take a card back, and a refusal advises no command', async () => {
         await knowsCard(south, 'card-7@north');
         const other = await signIn(test, south);
-        await submit('Refund an order', { 'Order number': 'N-3', 'Card': '7' }, other);
+        await submit('Refund an order', { 'Order number': cardSale, 'Card': '7' }, other);
         await other.getByRole('button', { name: 'Refund all' }).click();
         await says(other.locator('.said.no'), 'only north can give that money back');
         const headers = { Authorization: `Bearer ${north.token}` };
@@ -460,8 +469,8 @@ test('the counter on a phone', async (test) => {
     });
 
     await test.test('a refusal offers what is available, and takes no more than it has shown', async () => {
-        await sell('9', '5', '');
-        await shows('yes', 'card-9@north');
+        await sell('9', '5');
+        await shows('loaded', 'card-9@north');
         const sent = [];
         page.on('request', (request) => request.url().includes('/v1/transfers?') && sent.push(request.postDataJSON()));
         await charge('9', '12', 'N-7');
@@ -470,7 +479,7 @@ test('the counter on a phone', async (test) => {
 
         await admin('transfer cash@north card-9@north 20.00');
         await page.getByRole('button', { name: 'Take the available' }).click();
-        await shows('partial', /Partly paid: 7\.00\sEUR left to pay/);
+        await shows('partial', /^7\.00\sEUR left to pay/);
         assert.equal(await available('card-9@north'), 2000);
         assert.deepEqual([sent.map(({ reference }) => reference), new Set(sent.map(({ id }) => id)).size], [['N-7', 'N-7'], 2]);
         assert.equal(await page.getByLabel('Amount').inputValue(), '', 'the form is ready for the next customer');
@@ -480,7 +489,7 @@ test('the counter on a phone', async (test) => {
         const message = 'card-9@north is closed. Reopen it, or refund only the other accounts with up_to (--up-to).';
         await page.route(TRANSFERS, (route) => route.fulfill({ status: 409, json: { outcome: 'refused', reason: { code: 'closed', message } } }), { times: 1 });
         await charge('9', '1', 'N-8');
-        await shows('no', /card-9@north is closed\. Reopen it\.Try another card$/);
+        await shows('no', /Try another cardDetailsNot paid\. card-9@north is closed\. Reopen it\.$/);
     });
 
     await test.test('a missing permission is left to the manager, and does not lock the form', async () => {
@@ -497,7 +506,15 @@ test('the counter on a phone', async (test) => {
         await shows('no', /Take the available 20\.00/);
         await look(page, 'counter-offline');
         await page.getByRole('button', { name: 'Take the available' }).click();
-        await shows('partial', /Partly paid: 10\.00\sEUR left to pay/);
+        await shows('partial', /^10\.00\sEUR left to pay/);
+
+        // The load repays the advance first.
+        await submit('Top up', { Card: 'card-2001@south', Amount: '200' });
+        await press(page, 'Void this load');
+        await press(page, 'Void it');
+        await shows('no', /^Not voided.*The other 20\.00\sEUR would stay booked/);
+        await press(page, 'Void 180.00 EUR');
+        await shows('cash-out', /^Hand back 180\.00.*20\.00\sEUR stays booked/);
 
         north.link.set({ isCut: false });
         await offline.waitFor({ state: 'hidden' });

@@ -5,13 +5,16 @@
 import { classify } from '../answers.js';
 import { Failed } from '../failure.js';
 import { timeOf } from '../ids.js';
-import { describe } from './results.js';
+import { cardLines } from './cards.js';
+import { cardsOf, describe, describeBriefly } from './results.js';
 import { call, caught, choose } from './script.js';
 
 /**
  * An order as it was sent last, and its answer. `isLookedUp` is true if that answer was only read.
  * @typedef {Counter.Attempt & { order: Counter.Order, isLookedUp?: boolean }} Delivery
  */
+
+/** @typedef {'look' | 'send' | 'cancel' | 'stop'} Choice */
 
 /** The pauses before the automatic retries. None begins after RETRY_WITHIN_MS, because a customer is waiting. */
 const PAUSES_MS = [300, 1000];
@@ -25,8 +28,8 @@ export function belongsTo({ owner: own }, { ledger, site, client }) {
     return own?.ledger === ledger && own.site === site && own.client === client;
 }
 
-/** @type {(unsent: Counter.Order) => Counter.Script<Delivery>} */
-export function* deliver(unsent) {
+/** @type {(unsent: Counter.Order, prefixes: string[]) => Counter.Script<Delivery>} */
+export function* deliver(unsent, prefixes) {
     const order = { ...unsent, owner: yield* call('owner', false) };
     const until = (yield* call('now')) + RETRY_WITHIN_MS;
 
@@ -43,22 +46,22 @@ export function* deliver(unsent) {
 
         last = yield* (renews ? sendWithNewId(last) : sendAgain(last.order));
     }
-    return yield* untilCertain(last, false);
+    return yield* untilCertain(last, false, prefixes);
 }
 
 /**
  * Resolves an order whose tab or view was closed. Without the cashier, it is only looked up.
- * @type {(order: Counter.Order) => Counter.Script<Delivery>}
+ * @type {(order: Counter.Order, prefixes: string[]) => Counter.Script<Delivery>}
  */
-export function* resolveRecovered(order) {
-    return yield* untilCertain(yield* lookUp(order), true);
+export function* resolveRecovered(order, prefixes) {
+    return yield* untilCertain(yield* lookUp(order), true, prefixes);
 }
 
-/** @type {(last: Delivery, isRecovered: boolean) => Counter.Script<Delivery>} */
-function* untilCertain(last, isRecovered) {
+/** @type {(last: Delivery, isRecovered: boolean, prefixes: string[]) => Counter.Script<Delivery>} */
+function* untilCertain(last, isRecovered, prefixes) {
     while (last.verdict === 'open') {
         const { order } = last;
-        const choice = yield* askCashier(last, isRecovered);
+        const choice = yield* askCashier(last, isRecovered, prefixes);
 
         if (choice === 'stop') yield* confirmStop(order);
         else if (choice === 'cancel') last = yield* giveUp(order);
@@ -68,12 +71,12 @@ function* untilCertain(last, isRecovered) {
     return last;
 }
 
-/** @type {(last: Delivery, isRecovered: boolean) => Counter.Script<'look' | 'send' | 'cancel' | 'stop'>} */
-function* askCashier({ order, nextStep, outcome }, isRecovered) {
+/** @type {(last: Delivery, isRecovered: boolean, prefixes: string[]) => Counter.Script<Choice>} */
+function* askCashier({ order, nextStep, outcome }, isRecovered, prefixes) {
     const needsPerson = nextStep === 'person';
     const canSend = yield* isRecent(order);
 
-    /** @type {Record<string, 'look' | 'send' | 'cancel' | 'stop'>} */
+    /** @type {Record<string, Choice>} */
     const choices = order.isGivenUp ? { 'Try to cancel again': 'cancel' } : {
         'Check again': isRecovered ? 'look' : 'send',
         ...(isRecovered && canSend && !needsPerson && { 'Send again': 'send' }),
@@ -83,12 +86,17 @@ function* askCashier({ order, nextStep, outcome }, isRecovered) {
 
     const text = [
         `${describe(order)} may have been made.`,
-        order.isGivenUp ? 'It is not cancelled yet.' : 'Hand nothing over, and do not enter it again.',
         outcome.reason?.message,
-        needsPerson ? 'Ask your manager.' : !canSend && 'It is too old to be sent again.',
+        !canSend && 'It is too old to be sent again.',
     ].filter(Boolean).join(' ');
-    const title = isRecovered ? 'Result unknown for an earlier order' : 'Result unknown';
-    return yield* choose({ kind: 'unknown', title, text }, choices);
+    return yield* choose({
+        kind: 'unknown',
+        title: isRecovered ? 'Result unknown for an earlier order' : 'Result unknown',
+        advice: order.isGivenUp ? 'It is not cancelled yet.' : 'Hand nothing over, and do not enter it again.',
+        cards: cardLines(cardsOf(order), prefixes),
+        warning: `${describeBriefly(order)} may have been made.${needsPerson ? ' Ask your manager.' : ''}`,
+        text,
+    }, choices);
 }
 
 /** @type {(order: Counter.Order) => Counter.Script<void>} */

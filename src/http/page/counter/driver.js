@@ -3,16 +3,17 @@
 
 import { ask, attempt, Failed, newId } from '../ask.js';
 import { nowMs } from '../days.js';
-import { accountLink, put, sleep } from '../dom.js';
-import { accountOf, accountsNamed, lookUpPayment, readBalance } from '../lookup.js';
+import { put, sleep } from '../dom.js';
+import { accountOf, accountsNamed, isFrozen, lookUpPayment, readBalance } from '../lookup.js';
 import { readPayments } from '../payments.js';
-import { Result, showProgress, showResult } from '../result.js';
+import { showProgress } from '../result.js';
 import { readLedgerId } from '../sites.js';
 import { Changes } from '../task.js';
 import { till } from '../till.js';
-import { notice } from '../warnings.js';
 import { plainWords } from '../wording.js';
+import { beep } from './beep.js';
 import { initialState, isLocked, step } from './machine.js';
+import { showMessage } from './message.js';
 import { place } from './orders.js';
 import { printSlip } from './printer.js';
 import { Slot, storedOrders } from './storage.js';
@@ -46,7 +47,8 @@ export class Driver {
     constructor(user, area, setup) {
         this.area = area;
         this.slot = new Slot(area);
-        this.state = initialState({ site: user.site, prefixes: till.prefixes(), tabs: [], ...setup });
+        const { site, rights } = user;
+        this.state = initialState({ site, rights, prefixes: till.prefixes(), tabs: [], ...setup });
         this.#ports = portsOf(user, this.slot, this.#changes);
     }
 
@@ -63,16 +65,10 @@ export class Driver {
 
     #showMessage() {
         const { area, state: { message } } = this;
-        if (!message) {
-            area.className = 'said';
-            return isLocked(this.state) ? showProgress(area) : put(area);
-        }
+        if (message) return showMessage(area, message, (label) => this.dispatch({ type: 'press', label }));
 
-        const { kind, title, text, actions = {}, answers = [], isPast } = message;
-        const parts = [text].flat().map((part) => (typeof part === 'string' ? part : accountLink(part.account)));
-        const buttons = Object.keys(actions).map((label) => [label, () => this.dispatch({ type: 'press', label })]);
-        const result = new Result(kind, title, parts, Object.fromEntries(buttons));
-        return showResult(area, result, notice(...answers), isPast);
+        area.className = 'said';
+        return isLocked(this.state) ? showProgress(area) : put(area);
     }
 
     /** @param {Counter.Effect} effect */
@@ -132,6 +128,7 @@ const portsOf = (user, slot, changes) => ({
     balance: (account) => readBalance(account, user).catch((error) => {
         throw error.status === 400 ? new Failed(400, plainWords(error)) : error;
     }),
+    isFrozen: (account) => isFrozen(account, user),
     payments: async (reference) => (await readPayments({ reference, unsettled: 'true' }, {})).rows,
     lookUp: lookUpPayment,
     rules: async () => (await ask('/v1/expiry')).rules,
@@ -150,18 +147,3 @@ const portsOf = (user, slot, changes) => ({
     },
     change: (path, body) => changes.send(path, body),
 });
-
-/** @type {AudioContext | undefined} */
-let audio;
-
-/** Plays a low tone, unlike that of a scanner, for a cashier who is not looking at the screen. */
-function beep() {
-    // Browsers stay silent until the user has touched the page.
-    if (navigator.userActivation?.hasBeenActive === false) return;
-    audio ??= new AudioContext();
-
-    const tone = new OscillatorNode(audio, { type: 'square', frequency: 220 });
-    tone.connect(new GainNode(audio, { gain: 0.1 })).connect(audio.destination);
-    tone.start();
-    tone.stop(audio.currentTime + 0.2);
-}

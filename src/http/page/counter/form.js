@@ -5,8 +5,9 @@ import { ask } from '../ask.js';
 import { dayOf, nowMs } from '../days.js';
 import { el, onSingleClick } from '../dom.js';
 import { ruleFor } from '../expiry.js';
-import { typed, unitName } from '../format.js';
+import { unitName } from '../format.js';
 import { accountField, checkbox, field } from '../forms.js';
+import { amountInputMode, keypad } from './keypad.js';
 import { isLocked } from './machine.js';
 import { fieldsOf, labelOf, TABS, unitAccount } from './tabs.js';
 
@@ -26,16 +27,19 @@ export class TabForm {
     /** @param {import('./driver.js').Driver} driver */
     constructor(driver) {
         const { state } = driver;
-        const { button, hint } = TABS[state.tab];
+        const { button, hint, tone } = TABS[state.tab];
         const click = onSingleClick(() => {
             if (this.element.reportValidity()) driver.dispatch({ type: 'submit', values: this.values() });
         });
 
+        const submit = (/** @type {Event} */ event) => event.preventDefault();
+
         // The button is no submit button, so that the browser never presses it for an Enter.
         /** @type {HTMLFormElement} */
-        this.element = el('form', { class: 'task', submit: (/** @type {Event} */ event) => event.preventDefault() },
+        this.element = el('form', { class: 'task', 'data-tone': tone, submit },
             hint && el('p', { class: 'hint' }, hint),
             fieldsOf(state).flatMap((name) => this.#createField(state, name)),
+            this.#inputs.has('amount') && keypad(() => this.#keypadTarget()),
             el('button', { type: 'button', class: 'main', click }, button));
         // Folded fields are rarely needed, so they follow the button.
         this.element.append(...this.element.querySelectorAll('details'));
@@ -60,6 +64,14 @@ export class TabForm {
 
         const isFolded = input.name === 'shop' && draft[name];
         return isFolded ? [el('details', { class: 'own' }, el('summary'), parts)] : parts;
+    }
+
+    /** Returns Amount, unless the cashier is entering another number. Card only awaits a scan until it is tapped. */
+    #keypadTarget() {
+        const field = this.fieldOf(document.activeElement);
+        const isTapped = field === 'card' && this.#inputs.get(field)?.inputMode !== 'none';
+        const target = isTapped || field === 'order' || field === 'of' ? field : 'amount';
+        return /** @type {HTMLInputElement} */ (this.#inputs.get(target));
     }
 
     /** @param {EventTarget | null} target */
@@ -94,7 +106,7 @@ export class TabForm {
         const amount = this.#inputs.get('amount');
         if (!amount) return;
 
-        amount.inputMode = typed(account).inputmode;
+        amount.inputMode = amountInputMode(account);
         setText(labelAround(amount).childNodes[0], unitName(account) ? `Amount (${unitName(account)})` : 'Amount');
     }
 
@@ -137,8 +149,7 @@ function controlFor(name, label) {
         case 'sales':
         case 'cash': return accountField(label, 'shop', { required: false });
         case 'to': return accountField(label, name, { required: false });
-        // Only an existing card gets suggestions.
-        case 'card': return /^Card/.test(label) ? accountField(label, name, { required: false }) : [field(label, name)];
+        // Card gets no suggestions, which would show the numbers of other customers.
         default: return [field(label, name)];
     }
 }

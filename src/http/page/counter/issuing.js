@@ -8,6 +8,7 @@ import { nameAndHome } from '../rights.js';
 import { checkUnresolved, oneAccount } from './checks.js';
 import { PAY, place } from './orders.js';
 import { replacementReceipt } from './receipt.js';
+import { frozenResult } from './results.js';
 import { call, caught, choose, confirm } from './script.js';
 import { checkLoad } from './tasks.js';
 
@@ -20,13 +21,14 @@ export function* issueCard(form) {
     const load = draft.amount ? yield* checkLoad(form) : undefined;
     const card = yield* oneAccount(call('newAccount', draft.card));
     const taken = yield* checkNumber(card, form);
+    for (const known of [card, ...taken]) if (yield* call('isFrozen', known)) return frozenResult(known, form);
     if (taken.length) return { ...numberInUse(taken), actions: topUpOffers(taken, form) };
 
     const expiry = draft.day ? { expires_ms: yield* checkLastDay(card, draft.day) } : undefined;
     if (!load) {
         yield* confirm('Open without money?', `No amount was entered for ${card}.`, 'Open without money');
         const opened = yield* change(OPEN, { account: card, ...expiry });
-        return { kind: 'yes', title: '', text: [{ account: card }, ' is open.'], answers: [opened] };
+        return { kind: 'done', title: '', text: [{ account: card }, ' is open.'], answers: [opened] };
     }
 
     yield* checkUnresolved([card]);
@@ -34,7 +36,7 @@ export function* issueCard(form) {
     if (expiry) yield* change(OPEN, { account: card, ...expiry });
 
     const id = yield* call('newId');
-    const body = { id, to: card, ...load, open: !expiry, reference: draft.order || `card ${id}` };
+    const body = { id, to: card, ...load, open: !expiry, reference: `card ${id}` };
     const result = yield* place({ kind: 'load', path: PAY, body }, form);
     const exists = result.answers?.some((answer) => 'reason' in answer && answer.reason?.code === 'account_exists');
     return exists ? { ...result, actions: topUpOffers([card], form) } : result;
@@ -57,7 +59,7 @@ export function* replaceCard(form) {
 
     const balance = moved.balance_text && `${moved.balance_incomplete ? 'about ' : ''}${sum(moved.balance_text, card)}`;
     return {
-        kind: 'yes',
+        kind: 'done',
         title: '',
         text: [{ account: card }, ` replaces this card${balance ? `, and has ${balance}` : ''}.`],
         actions: { 'Print receipt': { slip: replacementReceipt({ moved, lost, card, balance }, prefixes) } },

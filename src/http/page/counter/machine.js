@@ -8,10 +8,12 @@
 // 4. An empty field never means everything (tasks.js).
 // 5. An order is stored before it is sent, and until its result is shown (delivery.js).
 // 6. An edit form starts from the stored values (../schedule.js).
+// 7. A tab that was left open after its result never decides which way money moves.
 
-import { isCardLike, scanIn, SILENCE_MS } from './scanner.js';
+import { ungrouped } from '../format.js';
+import { draftBeforeRescan, isCardLike, isPlusOrDigit, scanIn, SILENCE_MS, typedPlusIn } from './scanner.js';
 import { replay } from './script.js';
-import { BLANK, fieldsOf, mistakeIn, SALE, TABS } from './tabs.js';
+import { BLANK, fieldsOf, mistakeIn, SALE, TABS, UNDECIDED } from './tabs.js';
 
 /** @typedef {Counter.State} State */
 
@@ -20,6 +22,7 @@ export const initialState = (setup) => ({
     setup,
     phase: 'editing',
     tab: '',
+    lastTab: undefined,
     draft: { ...BLANK, ...setup.presets },
     focus: undefined,
     edited: undefined,
@@ -54,13 +57,14 @@ function handle(state, event) {
         case 'stray': return onStray(state, event.stroke);
         case 'enter': return onEnter(state, event.field);
         case 'tab': return onTab(state, event.field);
-        case 'silence': return moveScanToCard(state);
+        case 'silence': return onSilence(state);
         case 'touch': return endEdit(state);
         case 'escape': return onEscape(state);
         case 'submit': return submit(state);
         case 'confirm': return onConfirm(state);
         case 'open': return openTab(state, event.tab);
         case 'press': return onPress(state, event.label);
+        case 'shortcut': return onShortcut(state, event.key);
         case 'run': return start(state, event.script);
         case 'reply': return event.ticket === state.ticket && resume(state, event.reply);
     }
@@ -72,7 +76,7 @@ function handle(state, event) {
 function onInput(state, field, value, stroke) {
     // The rest of an ignored scan could be the number of another card.
     if (isLocked(state) || (state.isRejecting && stroke)) return rejectScan(state);
-    if (stroke?.text === '+' && state.tab === SALE && field !== 'order') return addCard(state);
+    if (stroke?.text === '+' && !isPlusOrDigit(stroke) && takesPlus(state, field)) return addCard(state);
 
     const startsEdit = state.edited !== field;
     const key = stroke && { stroke, startsEdit, draftBefore: state.draft };
@@ -91,7 +95,7 @@ function onInput(state, field, value, stroke) {
  * @type {(state: State, stroke: Counter.Keystroke) => void}
  */
 function onStray(state, stroke) {
-    if (!TABS[state.tab] && state.setup.tabs.includes(SALE)) openTab(state, SALE);
+    leaveOtherPanel(state);
     if (isLocked(state) || state.isRejecting || !hasField(state, 'card')) return rejectScan(state);
 
     endEdit(state);
@@ -101,14 +105,15 @@ function onStray(state, stroke) {
 
 /** @type {(state: State, field?: Counter.Field) => void} */
 function onEnter(state, field) {
+    if (undoRescan(state)) return;
     const isScan = moveScanToCard(state);
     if (state.isRejecting) return endRejection(state);
 
     const followsEdit = state.edited === field;
     endEdit(state);
-    if (!field || state.phase !== 'editing') return;
+    if (!field || !TABS[state.tab] || state.phase !== 'editing') return;
 
-    const canSend = field === 'amount' || (field === 'order' && state.tab === SALE);
+    const canSend = field === 'amount' || field === 'order';
     if (isScan || field === 'card') leaveCard(state);
     else if (field === 'of') state.focus = { on: 'card' };
     else if (canSend && followsEdit) submit(state, field);
@@ -120,11 +125,42 @@ function onEnter(state, field) {
  * @type {(state: State, field?: Counter.Field) => void}
  */
 function onTab(state, field) {
+    if (undoRescan(state)) return;
     const endsCard = moveScanToCard(state) || (field === 'card' && state.edited === field);
     if (state.isRejecting) return endRejection(state);
 
     endEdit(state);
     if (endsCard) leaveCard(state);
+}
+
+/**
+ * Ends a scan without a suffix. Only the pause after it shows that a `+` on a digit's key was typed.
+ * @param {State} state
+ */
+function onSilence(state) {
+    if (moveScanToCard(state)) return;
+
+    const plus = typedPlusIn(state.keys);
+    if (!plus?.draftBefore.card || !takesPlus(state, state.edited)) return;
+    state.draft = plus.draftBefore;
+    state.alert = '';
+    addCard(state);
+}
+
+/**
+ * If a card of the form was scanned again, restores all fields, and returns true.
+ * @param {State} state
+ */
+function undoRescan(state) {
+    const draft = draftBeforeRescan(state.keys, state.edited, state.setup.prefixes);
+    if (!draft) return false;
+
+    state.draft = draft;
+    state.alert = '';
+    endEdit(state);
+    leaveCard(state);
+    if (earlierCards(state)) state.focus = { on: 'card', appends: true };
+    return true;
 }
 
 /**
@@ -135,11 +171,13 @@ function moveScanToCard(state) {
     const scan = state.edited && scanIn(state.keys, state.edited, state.setup.prefixes);
     if (!scan) return false;
 
-    state.draft = scan.draftBefore;
+    state.draft = scan.keys[0].draftBefore;
     endEdit(state);
+    leaveOtherPanel(state);
     if (hasField(state, 'card')) {
         onInput(state, 'card', earlierCards(state) + scan.text);
         // A scanner that has stalled may still send more.
+        state.keys = scan.keys;
         state.focus = { on: 'card', appends: true };
     } else {
         rejectScan(state);
@@ -159,6 +197,14 @@ function startCard(state, value) {
     if (!isSameCustomer || state.phase === 'question') abandon(state);
 }
 
+/**
+ * Opens the sale for a scan that has reached a panel without a form, such as the closing report.
+ * @param {State} state
+ */
+function leaveOtherPanel(state) {
+    if (!TABS[state.tab] && state.setup.tabs.includes(SALE)) openTab(state, SALE);
+}
+
 /** @param {State} state */
 function addCard(state) {
     if (!state.draft.card) return;
@@ -173,6 +219,8 @@ function addCard(state) {
 function leaveCard(state) {
     const { preview, required } = TABS[state.tab];
     if (!state.draft.card.trim() && required.includes('card')) return;
+    // Only the whole number shows that an amount was cleared for another card.
+    if (state.alert.startsWith('Not paid')) state.effects.push({ type: 'beep' });
 
     if (preview) {
         startTask(state, preview);
@@ -249,11 +297,25 @@ function onEscape(state) {
 function openTab(state, tab) {
     if (isLocked(state)) return;
 
+    const entered = state.tab === UNDECIDED ? state.draft : undefined;
     if (tab !== state.tab) onEscape(state);
     state.tab = tab;
     endEdit(state);
     resumeEditing(state);
     state.focus = TABS[tab] && { on: fieldsOf(state).find((field) => field !== 'cash') ?? 'message' };
+
+    // The cashier may choose the task after the scan.
+    if (!entered?.card || !hasField(state, 'card')) return;
+    for (const field of TABS[UNDECIDED].fields) {
+        if (hasField(state, field)) state.draft = { ...state.draft, [field]: entered[field] };
+    }
+    leaveCard(state);
+}
+
+/** @type {(state: State, key: string) => void} */
+function onShortcut(state, key) {
+    const [label] = Object.entries(state.message?.actions ?? {}).find(([, action]) => action.key === key) ?? [];
+    if (label) onPress(state, label);
 }
 
 /** @type {(state: State, label: string) => void} */
@@ -271,7 +333,9 @@ function onPress(state, label) {
     } else {
         openTab(state, action.tab ?? state.tab);
         state.draft = { ...state.draft, ...action.draft };
-        if (action.draft.card) leaveCard(state);
+        if (action.submits) submit(state);
+        else if (earlierCards(state)) state.focus = { on: 'card', appends: true };
+        else if (action.draft?.card) leaveCard(state);
     }
 }
 
@@ -281,8 +345,9 @@ function onPress(state, label) {
 function startTask(state, task, sentFrom) {
     const draft = { ...state.draft };
     for (const field of fieldsOf(state)) draft[field] = draft[field].trim();
+    draft.card = ungrouped(draft.card);
 
-    const form = { ...state.setup, draft, sentFrom, previous: state.message };
+    const form = { ...state.setup, draft, sentFrom, previous: state.message, lastTab: state.lastTab };
     start(state, () => task(form));
 }
 
@@ -322,14 +387,38 @@ function advance(state, job) {
         state.job = undefined;
         state.draft = next.draft ?? newDraft(state);
         state.effects.push({ type: 'finish', result: next });
+        closeTask(state, next);
     }
     awaitScan(state);
+}
+
+/**
+ * Leaves the tab of a load, a pay-out or a refund, so that the next amount asks for its task. A refusal keeps the tab.
+ * @type {(state: State, result: Counter.Message) => void}
+ */
+function closeTask(state, result) {
+    const { tab } = state;
+    const isServed = !result.draft && (result.kind !== 'no' || result.order?.isGivenUp);
+    if (!isServed || !TABS[tab]?.choice || !state.setup.tabs.includes(SALE)) return;
+
+    state.lastTab = tab;
+    state.tab = UNDECIDED;
+
+    const { again } = TABS[tab];
+    if (!again || result.kind !== 'loaded') return;
+    state.message = { ...result, actions: { [again]: { isOffer: true, tab }, ...result.actions } };
 }
 
 // Helpers
 
 /** @type {(state: State, field: Counter.Field) => boolean} */
 const hasField = (state, field) => fieldsOf(state).includes(field);
+
+/**
+ * Returns true if `+` adds a card.
+ * @type {(state: State, field?: Counter.Field) => boolean}
+ */
+const takesPlus = ({ tab }, field) => (tab === SALE || tab === UNDECIDED) && field !== 'order';
 
 /**
  * Returns the text of Card if it ends with a comma, and so waits for another card.
@@ -341,8 +430,8 @@ const earlierCards = ({ draft }) => (/, *$/.test(draft.card) ? draft.card : '');
  * Returns the draft for the next customer, which keeps only the shop's own settings.
  * @param {State} state
  */
-function newDraft({ setup, draft: { sales, cash, to, until } }) {
-    return { ...BLANK, ...setup.presets, sales, cash, to, until };
+function newDraft({ setup, draft: { sales, cash, to, until, opening } }) {
+    return { ...BLANK, ...setup.presets, sales, cash, to, until, opening };
 }
 
 /** @param {State} state */
@@ -356,7 +445,6 @@ function clearDraft(state) {
 function abandon(state) {
     if (state.draft.amount) {
         state.alert = `Not paid: the amount ${state.draft.amount} was cleared, because the card has changed.`;
-        state.effects.push({ type: 'beep' });
     }
     state.draft = { ...newDraft(state), amount: '' };
 }

@@ -2,12 +2,14 @@
 // Follows an order to its result, and offers what can come next: a receipt, a void, a part, or another card.
 
 import { Failed } from '../failure.js';
-import { amountToEdit, moment, sum } from '../format.js';
+import { amountToEdit, moment, namesIn, sum } from '../format.js';
 import { timeOf } from '../ids.js';
 import { payablePart } from '../refusal.js';
+import { mayDebit, nameAndHome } from '../rights.js';
+import { cardLines } from './cards.js';
 import { deliver, resolveRecovered } from './delivery.js';
-import { accountsOn, receiptOf } from './receipt.js';
-import { approvedResult, describe, isEarlier, refusedResult, unpaidOf } from './results.js';
+import { originalOf, receiptOf } from './receipt.js';
+import { approvedResult, cardsOf, describe, describeBriefly, isEarlier, refusedResult } from './results.js';
 import { call, caught, choose } from './script.js';
 
 /** @typedef {import('./delivery.js').Delivery} Delivery */
@@ -17,9 +19,12 @@ import { call, caught, choose } from './script.js';
 export const PAY = '/v1/transfers?within_ms=10000';
 export const REFUND = '/v1/refunds?within_ms=8000';
 
+/** @type {Partial<Record<Counter.Order['kind'], string>>} The orders that the counter can void, with their buttons. */
+const VOIDS = { sale: 'Void this sale', load: 'Void this load', payOut: 'Void this pay-out' };
+
 /** @type {(order: Counter.Order, setup: Counter.Setup) => Script} */
 export function* place(order, setup) {
-    const delivery = yield* deliver(order);
+    const delivery = yield* deliver(order, setup.prefixes);
     if (delivery.verdict === 'paid') yield* rememberShopAccount(order);
     return yield* conclude(delivery, setup);
 }
@@ -28,7 +33,14 @@ export function* place(order, setup) {
 function* conclude(delivery, setup) {
     // The cashier has cancelled an order that was paid meanwhile.
     if (delivery.order.isGivenUp && canVoid(delivery)) return yield* voidPayment(delivery, setup);
-    return resultOf(delivery, setup);
+    if (!isEarlier(delivery.order, delivery.outcome)) return resultOf(delivery, setup);
+
+    // The time in an id is only that of its sender's clock.
+    const { order: { body }, outcome } = delivery;
+    const from = body.of ? undefined : body.from;
+    const earlier = yield* caught(call('lookUp', { id: outcome.id, from, at: outcome.origin }));
+    const time_ms = earlier instanceof Failed ? undefined : earlier.time_ms;
+    return resultOf({ ...delivery, outcome: { ...outcome, time_ms } }, setup);
 }
 
 /**
@@ -36,16 +48,21 @@ function* conclude(delivery, setup) {
  * @type {(order: Counter.Order, setup: Counter.Setup) => Script}
  */
 export function* recover(order, setup) {
-    const delivery = yield* resolveRecovered(order);
+    const delivery = yield* resolveRecovered(order, setup.prefixes);
     if (!delivery.isLookedUp) return yield* conclude(delivery, setup);
 
     const result = resultOf(delivery, setup);
     if (!result.approval) return result;
 
-    const made = describe(order, delivery.outcome.amount_text);
-    const text = `${made} was made on ${moment(timeOf(order.body.id))}, but its result was never shown.`;
-    const choices = { 'Keep it': false, ...(canVoid(delivery) && { 'Void it': true }) };
-    const voids = yield* choose({ kind: 'question', title: 'An earlier order was paid', text }, choices);
+    const { amount_text: amount } = delivery.outcome;
+    const made = `was made on ${moment(timeOf(order.body.id))}, but its result was never shown.`;
+    const voids = yield* choose({
+        kind: 'question',
+        title: 'An earlier order was paid',
+        cards: cardLines(cardsOf(order), setup.prefixes),
+        warning: `${describeBriefly(order, amount)} ${made}`,
+        text: `${describe(order, amount)} has the id ${order.body.id}.`,
+    }, { 'Keep it': false, ...(mayVoid(delivery, setup) && { 'Void it': true }) });
     return voids ? yield* voidPayment(delivery, setup) : result;
 }
 
@@ -59,50 +76,75 @@ function* rememberShopAccount({ kind, body }) {
 /** @type {(delivery: Delivery, setup: Counter.Setup) => Counter.Message} */
 function resultOf(delivery, setup) {
     const { order, outcome, verdict } = delivery;
-    const result = verdict === 'paid' ? approvedResult(order, outcome) : refusedResult(order, outcome);
+    const result = (verdict === 'paid' ? approvedResult : refusedResult)(order, outcome, setup);
 
     /** @type {Record<string, Counter.Action>} */
     const actions = {};
     if (result.approval && order.kind !== 'hold') {
         actions['Print receipt'] = { slip: receiptOf(order, outcome, setup.prefixes) };
     }
-    if (result.approval && canVoid(delivery)) {
-        const label = order.kind === 'payOut' ? 'Void this pay-out' : 'Void this sale';
-        actions[label] = { script: () => confirmVoid(delivery, setup) };
+    if (result.approval && mayVoid(delivery, setup)) {
+        actions[String(VOIDS[order.kind])] = { script: () => confirmVoid(delivery, setup) };
     }
 
-    // A recovered order has no tabs, and its customer has left.
-    const isCustomerWaiting = order.kind === 'sale' && !order.isGivenUp && setup.tabs.length > 0;
-    const hasOffers = isCustomerWaiting && (result.kind === 'no' || result.kind === 'partial');
-    if (hasOffers) Object.assign(actions, offersAfter(delivery, setup));
+    const offers = verdict === 'paid' || order.isGivenUp ? {} : offersAfter(delivery, setup);
+    return { ...result, order, actions, answers: [outcome], ...offers };
+}
 
-    return { ...result, order, actions, answers: [outcome] };
+/** @type {(delivery: Delivery, setup: Counter.Setup) => Partial<Counter.Message>} */
+function offersAfter(delivery, setup) {
+    const { kind, original } = delivery.order;
+    if (original?.isLoad) return offerToRefundPart(delivery, setup);
+
+    // A recovered order has no tabs, and its customer has left.
+    return kind === 'sale' && setup.tabs.length > 0 ? offersToPay(delivery, setup) : {};
 }
 
 /**
- * Returns the ways to collect what a sale has left unpaid.
- * @type {(delivery: Delivery, setup: Counter.Setup) => Record<string, Counter.Action>}
+ * Returns the ways to collect a refused sale. Another card joins the same order, so that a void returns all of it.
+ * @type {(delivery: Delivery, setup: Counter.Setup & Partial<Counter.Form>) => Partial<Counter.Message>}
  */
-function offersAfter({ order, outcome }, setup) {
+function offersToPay({ order, outcome }, setup) {
     const { amount = '0', reference = '' } = order.body;
     const shop = String(order.body.to);
-    const part = payablePart(amount, outcome.reason ?? {});
-    const draft = { amount: amountToEdit(unpaidOf(order, outcome), shop), order: reference };
+    const draft = { amount: amountToEdit(order.price ?? amount, shop), order: reference };
 
-    const script = () => takePart(order, part, setup);
+    const part = payablePart(amount, outcome.reason ?? {});
+    if (!part) return { actions: { 'Try another card': { isOffer: true, draft } } };
+
+    const card = `${namesIn(setup.draft?.card ?? '').join(', ')}, `;
+    const script = () => placePart(order, part, amount, setup);
+    return { actions: {
+        'Add another card': { isOffer: true, draft: { ...draft, card } },
+        [`Take the available ${sum(part, shop)}`]: { isOffer: true, script },
+    } };
+}
+
+/**
+ * Offers the part of a load that is still on its card here. The rest has repaid an advance, or was spent.
+ * @type {(delivery: Delivery, setup: Counter.Setup) => Partial<Counter.Message>}
+ */
+function offerToRefundPart({ order, outcome }, setup) {
+    const whole = order.body.amount ?? outcome.amount_text ?? '0';
+    const part = payablePart(whole, outcome.reason ?? {});
+    if (!part) return {};
+
+    const money = (/** @type {string | bigint} */ amount) => sum(amount, cardsOf(order)[0]);
+    const label = `${order.original?.isVoid ? 'Void' : 'Refund'} ${money(part)}`;
+    const rest = money(BigInt(order.price ?? whole) - BigInt(part));
     return {
-        ...(part && { [`Take the available ${sum(part, shop)}`]: { isOffer: true, script } }),
-        'Try another card': { isOffer: true, draft },
+        warning: `Only ${money(part)} can be taken back here. The other ${rest} would stay booked as a load.`,
+        actions: { [label]: { isOffer: true, script: () => placePart(order, part, whole, setup) } },
     };
 }
 
 /**
- * Pays a part of a refused sale. The amount on the button is the limit, even if the card has been topped up since.
- * @type {(order: Counter.Order, amount: string, setup: Counter.Setup) => Script}
+ * Places a part of a refused order. The amount on the button is the limit, even if the card has been topped up since.
+ * @type {(order: Counter.Order, amount: string, whole: string, setup: Counter.Setup) => Script}
  */
-function* takePart(order, amount, setup) {
-    const body = { ...order.body, id: yield* call('newId'), amount, up_to: true };
-    return yield* place({ ...order, body, price: order.price ?? order.body.amount }, setup);
+function* placePart(order, amount, whole, setup) {
+    const body = { ...order.body, id: yield* call('newId'), amount, ...(order.kind === 'sale' && { up_to: true }) };
+    return yield* place({ ...order, body, price: order.price ?? whole }, setup);
 }
 
 /**
@@ -111,14 +153,29 @@ function* takePart(order, amount, setup) {
  */
 function canVoid({ order, verdict, outcome }) {
     const hasPaid = verdict === 'paid' && !isEarlier(order, outcome) && outcome.kept_text !== '0';
-    return hasPaid && ['sale', 'load', 'payOut'].includes(order.kind);
+    return hasPaid && order.kind in VOIDS;
+}
+
+/**
+ * Returns true if the user also has the permission for that. This site's account can stand in for one of its name.
+ * @type {(delivery: Delivery, setup: Counter.Setup) => boolean}
+ */
+function mayVoid(delivery, { rights, site }) {
+    const payee = String(delivery.order.body.to);
+    const payers = delivery.order.kind === 'load' ? [payee] : [payee, `${nameAndHome(payee)[0]}@${site}`];
+    return canVoid(delivery) && payers.some((payer) => mayDebit(rights, payer));
 }
 
 /** @type {(delivery: Delivery, setup: Counter.Setup) => Script} */
 function* confirmVoid(delivery, setup) {
-    const text = `${describe(delivery.order, delivery.outcome.kept_text)} will be reversed.`;
-    const choices = { 'Void it': true, 'Keep it': false };
-    const voids = yield* choose({ kind: 'question', title: 'Void this payment?', text }, choices);
+    const { order, outcome: { kept_text: kept } } = delivery;
+    const voids = yield* choose({
+        kind: 'question',
+        title: `${VOIDS[order.kind]}?`,
+        cards: cardLines(cardsOf(order), setup.prefixes),
+        warning: `${describeBriefly(order, kept)} will be reversed.`,
+        text: `${describe(order, kept)} has the id ${order.body.id}.`,
+    }, { 'Void it': true, 'Keep it': false });
     if (voids) return yield* voidPayment(delivery, setup);
 
     return { ...resultOf(delivery, { ...setup, tabs: [] }), isPast: true };
@@ -129,17 +186,14 @@ function* confirmVoid(delivery, setup) {
  * @type {(delivery: Delivery, setup: Counter.Setup) => Script}
  */
 function* voidPayment({ order, outcome: paid }, setup) {
-    const { at = setup.site, from, reference } = order.body;
-    const isLoad = order.kind === 'load';
-    const original = { reference, isLoad, cards: accountsOn(paid, isLoad ? 'to' : 'from') };
+    const { at = setup.site, from, reference, note } = order.body;
+    const original = { ...originalOf({ ...paid, reference, note }, order.kind === 'load'), isVoid: true };
     const body = { id: yield* call('newId'), of: paid.id, from, reference: `refund ${paid.id}`, at, to_at: at };
 
-    const result = yield* caught(place({ kind: 'refund', path: REFUND, body, original }, setup));
-    if (result instanceof Failed) return result.code === 'unknown' ? result.asResult() : notVoided(result.message);
-    return result.approval ? result : notVoided(String(result.text));
-}
+    const placed = yield* caught(place({ kind: 'refund', path: REFUND, body, original }, setup));
+    const result = placed instanceof Failed ? placed.asResult() : placed;
+    if (result.approval || (placed instanceof Failed && placed.code === 'unknown')) return result;
 
-/** @type {(reason: string) => Counter.Message} */
-function notVoided(reason) {
-    return { kind: 'no', title: 'Not voided', text: `The payment was made, and could not be voided. ${reason}` };
+    const advice = `${describeBriefly(order, paid.kept_text)} was made, and stays booked.`;
+    return { ...result, kind: 'no', title: 'Not voided', advice, order };
 }

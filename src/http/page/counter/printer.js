@@ -7,7 +7,14 @@ import { field } from '../forms.js';
 
 const SHOP_NAME = storageKey('shop-name');
 
-const discard = () => document.querySelector('.receipt')?.remove();
+/** The address of the page before a slip was printed, and its replacement. */
+let address = { whole: '', shortened: '' };
+
+function discard() {
+    const slip = document.querySelector('.receipt');
+    slip?.remove();
+    if (slip && location.href === address.shortened) history.replaceState(null, '', address.whole);
+}
 
 // On a tablet, `print` returns before the page is rendered, so the slip stays until the user goes on.
 for (const event of ['pointerdown', 'keydown', 'hashchange']) addEventListener(event, discard);
@@ -19,6 +26,11 @@ export function printSlip(slip) {
 
     discard();
     document.body.append(el('article', { class: 'slip receipt' }, headings, slipLines(slip)));
+
+    // Some browsers print the address even without a margin, and that of a card or a payment has the card's number.
+    const whole = location.href;
+    history.replaceState(null, '', /^#\/\w*/.exec(location.hash)?.[0] ?? location.pathname);
+    address = { whole, shortened: location.href };
     print();
 }
 

@@ -1,9 +1,10 @@
 // @ts-check
-// The lines of a receipt. None shows more than half of a card's number, because the whole number is enough to pay.
+// The lines of a receipt, and what they need to know about a payment.
 
 import { moment, sum, wholeOf } from '../format.js';
 import { isGeneratedReference, timeOf } from '../ids.js';
 import { nameAndHome } from '../rights.js';
+import { balanceOn, maskedCard, rowOf, withoutNumbers } from './cards.js';
 import { hasPrefix } from './scanner.js';
 
 /** @typedef {'from' | 'to'} Side */
@@ -35,11 +36,32 @@ export function isLoad({ from = '', to = '' }, prefixes, cash) {
 }
 
 /**
+ * Returns whether a load was paid in cash, or nothing if another program has made it without saying so.
+ * @param {{ note?: string }} load
+ */
+export function isPaidInCash({ note = '' }) {
+    const [mark] = note.split(':');
+    return ['cash', 'non-cash'].includes(mark) ? mark === 'cash' : undefined;
+}
+
+/**
+ * Returns what a refund must know about its payment.
+ * @type {(payment: Payment, loads: boolean) => Counter.Original}
+ */
+export const originalOf = (payment, loads) => ({
+    reference: payment.reference,
+    isLoad: loads,
+    cards: accountsOn(payment, loads ? 'to' : 'from'),
+    isCash: loads ? isPaidInCash(payment) : payment.note === 'pay-out',
+});
+
+/**
  * Returns true if a pay-out may have left funds on its card. An outcome that was looked up cannot exclude that.
  * @type {(approval: Outcome, card: string) => boolean}
  */
-export function isPartlyPaidOut({ accounts, out_of_reach_text: away, held_text: held, not_heard: absent }, card) {
-    const row = accounts?.find(({ account }) => account === card);
+export function isPartlyPaidOut(approval, card) {
+    const { out_of_reach_text: away, held_text: held, not_heard: absent } = approval;
+    const row = rowOf(approval, card);
     return Boolean(away || held || absent?.length || row?.incomplete || row?.available_text !== '0');
 }
 
@@ -56,13 +78,17 @@ export function receiptOf({ kind, body, original }, approval, prefixes) {
     const secret = [...cards, ...named, ...original?.cards ?? []];
     const keepsCard = kind === 'payOut' && approval.accounts && isPartlyPaidOut(approval, cards[0]);
 
+    // The balances of a repeated order are those of now, but its date is that of the first.
+    const shown = id === body.id ? approval : { ...approval, accounts: undefined };
+
     return slip(id === body.id ? title : `${title} (Copy)`, [
         ['Site', approval.origin],
         ['Date', moment(approval.time_ms ?? timeOf(id))],
         ['Order', !isGeneratedReference(reference) && withoutNumbers(reference, secret, prefixes)],
-        ...cards.flatMap((card) => cardLines(approval, side, card, prefixes)),
+        ...cards.flatMap((card) => cardLines(shown, side, card, prefixes)),
         ['Refunded since', approval.refunded_text !== '0' && money(approval.refunded_text)],
         [total, money(approval.kept_text ?? approval.amount_text), 'total'],
+        ['Held on the card', money(approval.held_text)],
         ['Left at other sites', money(approval.out_of_reach_text)],
         ['', keepsCard && 'Keep your card for the rest.'],
         ['Id', id],
@@ -93,8 +119,8 @@ export function copyOf(payment, original, prefixes, cash) {
 export const replacementReceipt = ({ moved, lost, card, balance }, prefixes) => slip('Card replaced', [
     ['Site', moved.origin],
     ['Date', moment(timeOf(moved.id))],
-    ['Old card', masked(numberOf(lost, prefixes)), 'first'],
-    ['New card', masked(numberOf(card, prefixes))],
+    ['Old card', maskedCard(lost, prefixes), 'section'],
+    ['New card', maskedCard(card, prefixes)],
     ['Balance', balance, 'total'],
     ['Id', moved.id],
 ]);
@@ -111,42 +137,10 @@ export function slip(title, lines) {
 
 /** @type {(approval: Outcome, side: Side, card: string, prefixes: string[]) => Line[]} */
 function cardLines(approval, side, card, prefixes) {
-    const row = approval.accounts?.find(({ account }) => account === card);
     return [
-        ['Card', masked(numberOf(card, prefixes)), 'first'],
+        ['Card', maskedCard(card, prefixes), 'section'],
         ['Amount', accountsOn(approval, side).length > 1 && sum(shareOf(approval, side, card), card)],
-        ['Balance', row && `${row.incomplete ? 'about ' : ''}${sum(row.available_text, card)}`],
-        ['Valid through', row?.valid_through],
+        ['Balance', balanceOn(approval, card)],
+        ['Valid through', rowOf(approval, card)?.valid_through],
     ];
-}
-
-/**
- * Returns the part of a card's name that differs between cards. Without a known prefix, it starts at the first digit.
- * @type {(card: string, prefixes: string[]) => string}
- */
-function numberOf(card, prefixes) {
-    const [name] = nameAndHome(card);
-    const prefix = prefixes.find((one) => name.startsWith(one) && name !== one);
-    return name.slice(prefix?.length).replace(prefix ? /^\D+(?=\d+$)/ : /^\D+(?=\d)/, '');
-}
-
-/** @param {string} number */
-function masked(number) {
-    const shown = Math.min(4, Math.floor(number.length / 2));
-    return `•••• ${number.slice(number.length - shown)}`.trim();
-}
-
-/**
- * Masks the numbers of some cards in a reference, even if they are written in groups. The rest stays for a refund.
- * @type {(reference: string, cards: string[], prefixes: string[]) => string}
- */
-function withoutNumbers(reference, cards, prefixes) {
-    const numbers = cards.map((card) => numberOf(card, prefixes).replace(/[\W_]/g, '')).filter(Boolean);
-
-    // One number may contain another.
-    return numbers.sort((one, other) => other.length - one.length).reduce((text, number) => {
-        // A very short number is a part of many order numbers by chance.
-        const pattern = number.length < 4 ? `(?<!\\d)${number}(?!\\d)` : [...number].join('[\\W_]?');
-        return text && text.replace(new RegExp(pattern, 'gi'), masked(number));
-    }, reference);
 }

@@ -20,10 +20,11 @@ export async function showRecoveredOrders(parent, user) {
     const list = parent.appendChild(el('div'));
     const shown = new Set();
 
-    /** @param {Counter.Order} order */
-    const show = async (order) => {
+    /** @param {Counter.Order} listed */
+    const show = async (listed) => {
         const driver = new Driver(user, resultArea());
-        if (!await driver.slot.claim(order)) return;
+        const order = await driver.slot.claim(listed);
+        if (!order) return;
 
         shown.add(order.body.id);
         list.append(driver.area);
@@ -41,7 +42,7 @@ export async function showRecoveredOrders(parent, user) {
         try {
             await Slot.releaseAbandoned();
             await adoptOlderOrders(() => readOwner(user));
-            await Promise.all(storedOrders().filter(({ body }) => !shown.has(body.id)).map(show));
+            await Promise.all((await storedOrders()).filter(({ body }) => !shown.has(body.id)).map(show));
         } catch (error) {
             if (!(error instanceof Failed)) throw error;
         }

@@ -1,29 +1,49 @@
 // @ts-check
 // Puts the node's answers into a cashier's words. A result has an `approval` only if the order has really taken effect.
+//
+// A cashier may act on the colour, the title and the advice alone. Only a sale that is paid now and in full is green.
 
 import { isApproximate } from '../answers.js';
 import { validityText } from '../expiry.js';
-import { list, sentence, sum, wholeOf } from '../format.js';
+import { list, moment, sentence, sum } from '../format.js';
+import { timeOf } from '../ids.js';
 import { refusal } from '../refusal.js';
-import { accountsOn, isPartlyPaidOut, shareOf } from './receipt.js';
+import { cardLines, isBlocked, maskedCard, rowOf } from './cards.js';
+import { accountsOn, isLoad, isPaidInCash, isPartlyPaidOut, shareOf } from './receipt.js';
 
-/** @typedef {(order: Counter.Order, outcome: Outcome) => Counter.Message} Wording */
+/** @typedef {(order: Counter.Order, outcome: Outcome, setup: Counter.Setup) => Counter.Message} Wording */
 
 /** @type {Partial<Record<Counter.Order['kind'], string>>} */
-const NOUNS = { payOut: 'pay-out', refund: 'refund', hold: 'hold', charge: 'charge of a hold' };
+const NOUNS = { load: 'load', payOut: 'pay-out', refund: 'refund', hold: 'hold', charge: 'charge of a hold' };
+
+const FROM_DRAWER = 'In cash, from the drawer.';
+
+/**
+ * Returns an order without its accounts, such as "The payment of 4.00 EUR".
+ * @param {Counter.Order} order
+ */
+export function describeBriefly({ kind, body, original }, amount = body.amount) {
+    const [payer] = [body.from ?? original?.cards ?? []].flat();
+    return `The ${NOUNS[kind] ?? 'payment'}${amount && payer ? ` of ${sum(amount, payer)}` : ''}`;
+}
 
 /**
  * Returns an order as the subject of a sentence, such as "The payment of 4.00 EUR from card-7@A to sales@A".
  * @param {Counter.Order} order
  */
-export function describe({ kind, body, original }, amount = body.amount) {
+export function describe(order, amount = order.body.amount) {
+    const { body, original } = order;
     const payers = [body.from ?? original?.cards ?? []].flat();
     return [
-        `The ${NOUNS[kind] ?? 'payment'}`,
-        amount && payers.length && `of ${sum(amount, payers[0])}`,
+        describeBriefly(order, amount),
         body.of && `for order ${original?.reference || body.of}`,
         body.to && `from ${list(payers)} to ${list([body.to].flat())}`,
     ].filter(Boolean).join(' ');
+}
+
+/** @param {Counter.Order} order */
+export function cardsOf({ kind, body, original }) {
+    return original?.cards ?? [(kind === 'load' ? body.to : body.from) ?? []].flat();
 }
 
 /**
@@ -32,119 +52,243 @@ export function describe({ kind, body, original }, amount = body.amount) {
  */
 export const isEarlier = ({ body }, { paid_before: id = body.id }) => id !== body.id;
 
-/** @type {(order: Counter.Order, outcome: Outcome) => bigint} */
-export const unpaidOf = ({ price, body }, { kept_text: kept }) => BigInt(price ?? body.amount ?? 0) - BigInt(kept ?? 0);
+// Refusals
 
 /** @type {Wording} */
-export function refusedResult(order, { reason = {} }) {
+export function refusedResult(order, outcome, { prefixes, refund }) {
     if (order.isGivenUp) {
-        return { kind: 'no', title: 'Cancelled', text: `${describe(order)} was not made, and never will be.` };
+        const text = `${describe(order)} was not made, and never will be.`;
+        const warning = `${describeBriefly(order)} was not made.`;
+        return { kind: 'no', title: 'Cancelled', cards: cardLines(cardsOf(order), prefixes), warning, text };
     }
 
+    const { reason = {} } = outcome;
     const { from, of } = order.body;
     const text = from && !of ? refusal({ ...order.body, from }, reason) : sentence(reason.message);
-    return { kind: 'no', title: 'Refused', text };
+    // These forms are not on the counter, and their users want the whole reason.
+    if (refund || ['hold', 'charge', 'other'].includes(order.kind)) return { kind: 'no', title: 'Refused', text };
+
+    // Nothing but a lack of funds makes the balance a part of the reason.
+    const cards = cardsOf(order);
+    const hasBalances = order.kind === 'sale' && cards.every((card) => rowOf(outcome, card));
+    const lacksFunds = hasBalances && text.startsWith('Insufficient funds');
+    const cause = lacksFunds ? 'Insufficient funds.' : briefly(text, cards, prefixes);
+
+    return {
+        kind: 'no',
+        title: 'Refused',
+        cards: cardLines(cards, prefixes, lacksFunds ? outcome : {}),
+        warning: conditionOf(outcome, cards, prefixes) ?? cause,
+        text,
+    };
 }
 
+/**
+ * Returns the reason of a refusal with masked cards. Of one about funds, only the first sentence is left.
+ * @type {(text: string, cards: string[], prefixes: string[]) => string}
+ */
+function briefly(text, cards, prefixes) {
+    const reason = /^(Only|Insufficient) /.test(text) ? text.split(/(?<=\.) /)[0] : text.replace(/^Not paid\. /, '');
+    return reason.replace(/[\w.:-]+@[\w-]+/g, (name) => (cards.includes(name) ? maskedCard(name, prefixes) : name));
+}
+
+/**
+ * Returns the result for a frozen card, which offers nothing, because its holder may be a thief.
+ * @type {(card: string, setup: Counter.Setup) => Counter.Message}
+ */
+export const frozenResult = (card, { prefixes }) => ({
+    kind: 'no',
+    title: 'This card is frozen',
+    advice: 'Ask a manager.',
+    cards: cardLines([card], prefixes),
+    text: `${card} is frozen, so it cannot pay, and the counter neither loads it nor pays it out.`,
+});
+
+// Approvals
+
 /** @type {Wording} */
-export function approvedResult(order, approval) {
+export function approvedResult(order, approval, setup) {
     const { amount, from = approval.from ?? approval.to, to } = order.body;
-    /** @type {(text: string) => Counter.Message} */
-    const done = (text) => ({ kind: 'yes', title: '', text, approval });
+    /** @type {(kind: 'yes' | 'done', text: string) => Counter.Message} */
+    const plain = (kind, text) => ({ kind, title: '', text, approval });
 
     switch (order.kind) {
-        case 'sale':
-        case 'load': return paidResult(order, approval);
-        case 'payOut': return paidOutResult(order, approval);
-        case 'refund': return refundedResult(order, approval);
-        case 'hold': return done(`${sum(amount, String(from))} is held for ${to}.`);
-        case 'charge': return done(`${sum(amount, String(from))} was charged, and the rest of the hold was released.`);
-        case 'other': return done(`${describe(order)} was made${order.isGivenUp ? ' before it was cancelled' : ''}.`);
+        case 'sale': return doubtfulResult(order, approval, setup) ?? soldResult(order, approval, setup);
+        case 'load': return doubtfulResult(order, approval, setup) ?? loadedResult(order, approval, setup);
+        case 'payOut': return paidOutResult(order, approval, setup);
+        case 'refund': return (isEarlier(order, approval) ? earlierResult : refundedResult)(order, approval, setup);
+        case 'hold': return plain('done', `${sum(amount, String(from))} is held for ${to}.`);
+        case 'charge':
+            return plain('yes', `${sum(amount, String(from))} was charged, and the rest of the hold was released.`);
+        case 'other':
+            return plain('done', `${describe(order)} was made${order.isGivenUp ? ' before it was cancelled' : ''}.`);
     }
 }
 
 /**
- * The amount that the payee has kept decides, because a voided order and a partial payment are approved, too.
- * @type {Wording}
+ * Returns the result of an approval that may have moved no money now. A voided or repeated order is approved, too.
+ * @type {(...args: Parameters<Wording>) => Counter.Message | undefined}
  */
-function paidResult(order, approval) {
-    const kept = approval.kept_text;
-    if (kept === '0') {
+function doubtfulResult(order, approval, setup) {
+    if (approval.kept_text === '0') {
         const text = 'This order was refunded, and nothing was charged now. Use a new order number.';
-        return { kind: 'voided', title: 'Voided earlier', text };
+        return { kind: 'earlier', title: 'Voided earlier', text };
     }
-    if (!kept) {
+    if (!approval.kept_text) {
         const text = 'This order was paid, but may have been refunded since. Look it up before you hand anything over.';
         return { kind: 'unknown', title: 'Result unknown', text };
     }
-
-    const payee = String(order.body.to);
-    const text = paidText(order, approval);
-    const due = unpaidOf(order, approval);
-    if (due > 0n) return { kind: 'partial', title: `Partly paid: ${sum(due, payee)} left to pay`, text, approval };
-
-    const verb = order.kind === 'sale' ? 'Paid' : 'open' in order.body ? 'Card sold for' : 'Loaded';
-    const title = `${isEarlier(order, approval) ? 'Already paid' : verb} ${sum(kept, payee)}`;
-    return { kind: 'yes', title, text, approval };
-}
-
-/** @type {(order: Counter.Order, paid: Outcome) => Counter.Message['text']} */
-function paidText(order, paid) {
-    const cards = accountsOn(paid, order.kind === 'load' ? 'to' : 'from');
-    if (isEarlier(order, paid)) return `This order was paid earlier, so nothing was charged now.${funds(paid, cards)}`;
-
-    if (order.kind === 'sale') {
-        return cards.flatMap((card) => {
-            const left = fundsOf(paid, card);
-            const share = sum(shareOf(paid, 'from', card), card);
-            return [{ account: card }, ` has paid ${share}${left && `, and has ${left}`}. `];
-        });
-    }
-
-    const [card] = cards;
-    const loaded = sum(paid.amount_text, card);
-    if ('open' in order.body) return [{ account: card }, ` is open, and has ${fundsOf(paid, card) || loaded}.`];
-    return `${loaded} was loaded.${funds(paid, cards)}`;
+    return isEarlier(order, approval) ? earlierResult(order, approval, setup) : undefined;
 }
 
 /** @type {Wording} */
-function paidOutResult({ body }, approval) {
+function earlierResult(order, approval, { prefixes }) {
+    const cards = cardsOf(order);
+    const verb = order.kind === 'refund' ? 'refunded' : 'paid';
+    const amount = sum(approval.kept_text ?? approval.amount_text, approval.to);
+    const time = moment(approval.time_ms ?? timeOf(approval.paid_before ?? approval.id));
+
+    return {
+        kind: 'earlier',
+        title: order.kind === 'sale' ? 'Nothing charged now' : `Already ${verb}`,
+        advice: order.kind === 'sale' ? 'A new purchase needs a new order number.' : 'No money was moved now.',
+        cards: cardLines(cards, prefixes, approval),
+        warning: `This order was ${verb} earlier: ${amount} on ${time}.`,
+        text: `The earlier id is ${approval.paid_before}.${funds(approval, cards)}`,
+        approval,
+    };
+}
+
+/** @type {Wording} */
+function soldResult({ price, body }, approval, { prefixes }) {
+    const cards = accountsOn(approval, 'from');
+    const text = cards.flatMap((card) => {
+        const left = fundsOf(approval, card);
+        const share = sum(shareOf(approval, 'from', card), card);
+        return [{ account: card }, ` has paid ${share}${left && `, and has ${left}`}. `];
+    });
+    const warning = approval.kept_may_be_outdated ? 'It may have been refunded at an unreachable site.' : undefined;
+    const common = { ...summaryOf(approval, cards, prefixes, warning), text };
+
+    const paid = sum(approval.kept_text, String(body.to));
+    const due = BigInt(price ?? body.amount ?? 0) - BigInt(approval.kept_text ?? 0);
+    if (due <= 0n) return { kind: 'yes', title: `Paid ${paid}`, ...common };
+
+    const title = `${sum(due, String(body.to))} left to pay`;
+    return { kind: 'partial', title, advice: `Partly paid: ${paid}. Collect the rest.`, ...common };
+}
+
+/** @type {Wording} */
+function loadedResult({ body }, approval, { prefixes }) {
+    const [card] = accountsOn(approval, 'to');
+    const amount = sum(approval.kept_text, card);
+    const isNew = 'open' in body;
+
+    return {
+        kind: 'loaded',
+        title: `${isNew ? 'Card sold for' : 'Loaded'} ${amount}`,
+        advice: isPaidInCash(body) ? `Take ${amount} in cash.` : 'Take no cash.',
+        ...summaryOf(approval, [card], prefixes),
+        text: isNew
+            ? [{ account: card }, ` is open, and has ${fundsOf(approval, card) || amount}.`]
+            : `${sum(approval.amount_text, card)} was loaded.${funds(approval, [card])}`,
+    };
+}
+
+/** @type {Wording} */
+function paidOutResult({ body }, approval, { prefixes }) {
     const card = String(body.from);
     const amount = approval.kept_text ?? approval.amount_text;
-    const isPart = isPartlyPaidOut(approval, card);
-    const rest = `${funds(approval, [card])}${isPart ? ' The customer keeps the card for the rest.' : ''}`;
+    const warning = isPartlyPaidOut(approval, card) ? 'The customer keeps the card for the rest.' : undefined;
+    const summary = summaryOf(approval, [card], prefixes, warning);
 
-    if (amount === '0') return { kind: 'no', title: 'Hand out nothing', text: `Nothing was paid out now.${rest}` };
-    const title = `Hand out ${sum(amount, card)}`;
-    return { kind: isPart ? 'partial' : 'yes', title, text: `This amount was paid out.${rest}`, approval };
+    if (amount === '0') {
+        const text = `Nothing was paid out now.${funds(approval, [card])}`;
+        return { kind: 'no', title: 'Hand out nothing', ...summary, text, approval: undefined };
+    }
+    const text = `This amount was paid out.${funds(approval, [card])}`;
+    return { kind: 'cash-out', title: `Hand out ${sum(amount, card)}`, advice: FROM_DRAWER, ...summary, text };
 }
 
 /** @type {Wording} */
-function refundedResult({ body, original }, approval) {
+function refundedResult({ original = {}, price }, approval, { prefixes, presets }) {
     const payees = accountsOn(approval, 'to');
-    const cards = original?.isLoad ? accountsOn(approval, 'from') : payees;
-    const text = `${sum(approval.amount_text, payees[0])} was refunded to ${list(payees)}.${funds(approval, cards)}`;
-    return { kind: 'voided', title: body.amount ? 'Refunded' : 'Voided', text, approval };
+    const amount = sum(approval.amount_text, payees[0]);
+    // If the node has searched for the payment, only the accounts of its refund show that it was a load.
+    const wasLoad = original.isLoad ?? isLoad({ from: payees[0], to: approval.from }, prefixes, presets?.cash ?? '');
+    const cards = wasLoad ? accountsOn(approval, 'from') : payees;
+
+    const rest = price && sum(BigInt(price) - BigInt(approval.amount_text ?? 0), payees[0]);
+    const others = approval.other_payments?.length ? 'This order number has other payments, too.' : undefined;
+    const summary = summaryOf(approval, cards, prefixes, rest ? `${rest} stays booked as a load.` : others);
+    const text = `${amount} was refunded to ${list(payees)}.${funds(approval, cards)}`;
+
+    return { ...cashAfterRefund({ ...original, isLoad: wasLoad }, amount), ...summary, text };
 }
 
-/** @type {(card: string, balance: Balance) => Counter.Message} */
-export function balanceResult(card, balance) {
+/**
+ * Returns what the cashier does with the drawer. Before a void, she may not have touched any cash yet.
+ * @type {(original: Counter.Original, amount: string) => Pick<Counter.Message, 'kind' | 'title' | 'advice'>}
+ */
+function cashAfterRefund({ isLoad: wasLoad, isCash, isVoid }, amount) {
+    const title = `${isVoid ? 'Voided' : 'Refunded'} ${amount}`;
+    if (!wasLoad && isCash) return { kind: 'loaded', title, advice: 'Take back the cash, if you have handed it out.' };
+    if (!wasLoad) return { kind: 'voided', title, advice: 'It is back on the card. Hand out no cash.' };
+
+    if (isCash) {
+        const advice = isVoid ? 'In cash, if you have taken it.' : FROM_DRAWER;
+        return { kind: 'cash-out', title: `Hand back ${amount}`, advice };
+    }
+    if (isCash === false) return { kind: 'voided', title, advice: 'Hand back no cash, because none was taken.' };
+    return { kind: 'voided', title, advice: 'It is unknown whether cash was taken. Ask a manager.' };
+}
+
+/** @type {(card: string, balance: Balance, setup: Counter.Setup) => Counter.Message} */
+export function balanceResult(card, balance, setup) {
+    if (balance.state === 'frozen') return frozenResult(card, setup);
+
     const { available_text: available, total_text: total } = balance;
     const inTotal = total === available ? '' : ` It has ${sum(total, card)} in total.`;
     return {
         kind: 'inquiry',
         title: `${isApproximate(balance) ? 'About ' : ''}${sum(available, card)} available`,
-        text: ['This is the balance of ', { account: card }, `.${inTotal}${validityText(balance)}`],
+        advice: validityText(balance).trim(),
+        cards: cardLines([card], setup.prefixes),
+        warning: isBlocked(balance) ? `This card ${blockOf(balance)}` : undefined,
+        text: ['This is the balance of ', { account: card }, `.${inTotal}`],
         answers: [balance],
     };
 }
+
+// Parts of results
+
+/**
+ * Returns the cards of an approval with their balances, and its one warning.
+ * @type {(approval: Outcome, cards: string[], prefixes: string[], warning?: string)
+ *     => Pick<Counter.Message, 'cards' | 'warning' | 'approval'>}
+ */
+function summaryOf(approval, cards, prefixes, warning = conditionOf(approval, cards, prefixes)) {
+    return { cards: cardLines(cards, prefixes, approval), warning, approval };
+}
+
+/**
+ * Returns a warning about the first of some cards that cannot pay.
+ * @type {(outcome: Outcome, cards: string[], prefixes: string[]) => string | undefined}
+ */
+function conditionOf(outcome, cards, prefixes) {
+    const row = cards.map((card) => rowOf(outcome, card)).find((one) => one && isBlocked(one));
+    return row && `${cards.length > 1 ? maskedCard(row.account, prefixes) : 'This card'} ${blockOf(row)}`;
+}
+
+/** @param {AccountCondition} account */
+const blockOf = ({ state = 'open' }) => (state === 'open' ? 'has expired.' : `is ${state}. Ask a manager.`);
 
 /**
  * Returns the funds of a card after an order, such as "about 5.00 EUR available", or '' if the answer lacks the card.
  * @type {(outcome: Outcome, card: string) => string}
  */
-function fundsOf({ accounts = [] }, card) {
-    const row = accounts.find(({ account }) => account === wholeOf(card));
+function fundsOf(outcome, card) {
+    const row = rowOf(outcome, card);
     if (!row) return '';
 
     const validity = row.valid_through && !row.expired ? `, valid through ${row.valid_through}` : '';

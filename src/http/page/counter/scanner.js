@@ -2,6 +2,8 @@
 // Recognises cards by their text, which the counter's safety relies on, and scanners by their speed, which only saves
 // the cashier a second scan.
 
+import { namesIn, ungrouped } from '../format.js';
+
 /** A scanner needs less than this for a character, on average. */
 const KEY_MS = 50;
 
@@ -10,6 +12,9 @@ export const SILENCE_MS = 150;
 
 /** The longest pause that is expected within one scan. */
 const STALL_MS = 1000;
+
+/** A number of this length is the end of no other card's number. */
+const LONG_NUMBER = 8;
 
 const NAME = /^[\w.:@-]+$/;
 
@@ -26,7 +31,7 @@ export const isCardLike = (text, prefixes) => /[@ß"]|\d{4}/.test(text) || prefi
 export const hasPrefix = (text, prefixes) => prefixes.some((prefix) => text.startsWith(prefix));
 
 /**
- * Returns the card that a scanner has typed at the end of an edit, if there is no doubt about it.
+ * Returns the card that a scanner has typed at the end of an edit, and its keys, if there is no doubt about it.
  * @param {Counter.Key[]} keys
  * @param {Counter.Field} field
  * @param {string[]} prefixes
@@ -47,7 +52,43 @@ export function scanIn(keys, field, prefixes) {
     // The second half of a stalled scan must not pass for a whole card. Only a prefix shows where a card begins.
     const mayContinue = field === 'card' ? !keys[start].startsEdit : start > 0 && pauseBefore(start) < STALL_MS;
     if (mayContinue && !hasPrefix(text, prefixes)) return undefined;
-    return { text, draftBefore: keys[start].draftBefore };
+    return { text, keys: [{ ...keys[start], startsEdit: true }, ...keys.slice(start + 1)] };
+}
+
+/**
+ * If an edit ends with a card that its form already had, at any speed, returns the draft before that second scan.
+ * @type {(keys: Counter.Key[], field: Counter.Field | undefined, prefixes: string[]) => Counter.Draft | undefined}
+ */
+export function draftBeforeRescan(keys, field, prefixes) {
+    const cards = namesIn(ungrouped(keys[0]?.draftBefore.card ?? '')).filter((card) => isCardLike(card, prefixes));
+
+    for (const card of cards.filter(({ length }) => length <= keys.length)) {
+        const start = keys.length - card.length;
+        const strokes = keys.slice(start).map(({ stroke }) => stroke);
+        const readings = [strokes.map(({ text }) => text).join(''), strokes.map(onUsKeyboard).join('')];
+
+        // A short number may be the end of another card, whose scan has stalled. In Card, it may be typed in groups.
+        const pause = card.length < LONG_NUMBER ? STALL_MS : SILENCE_MS;
+        const isWhole = start === 0 || (field !== 'card' && strokes[0].at - keys[start - 1].stroke.at >= pause);
+        if (readings.includes(card) && isWhole) return keys[start].draftBefore;
+    }
+    return undefined;
+}
+
+/**
+ * Returns true for a `+` that a scanner may have meant as a digit. A Czech layout has `+` on the key 1.
+ * @param {Counter.Keystroke} stroke
+ */
+export const isPlusOrDigit = (stroke) => stroke.text === '+' && /\d/.test(onUsKeyboard(stroke));
+
+/**
+ * Returns the last key if it is such a `+`, and has not come at the speed of a scanner.
+ * @param {Counter.Key[]} keys
+ */
+export function typedPlusIn(keys) {
+    const strokes = keys.slice(-2).map(({ stroke }) => stroke);
+    const last = keys.at(-1);
+    return last && isPlusOrDigit(last.stroke) && (strokes.length === 1 || !isFast(strokes)) ? last : undefined;
 }
 
 /** @param {Counter.Keystroke[]} strokes */

@@ -1,11 +1,15 @@
 // @ts-check
 // The tabs of the counter: their fields, and the scripts that their buttons run.
 
-import { isAmount, typed } from '../format.js';
+import { Failed } from '../failure.js';
+import { isAmount, smallest, sum, typed } from '../format.js';
 import { issueCard, replaceCard } from './issuing.js';
 import { checkBalance, hold, payOut, previewPayOut, refundOrder, refundPayment, sell, topUp } from './tasks.js';
 
 export const SALE = 'Take a payment';
+
+/** The form that is open while no task is chosen. It has no button among the tabs. */
+export const UNDECIDED = 'Next customer';
 
 /** @type {Record<string, Counter.Tab>} */
 export const TABS = {
@@ -15,24 +19,39 @@ export const TABS = {
         required: ['card', 'amount', 'sales'],
         run: sell,
     },
+    [UNDECIDED]: {
+        button: 'Continue',
+        fields: ['card', 'amount', 'order'],
+        required: ['card', 'amount'],
+        tone: 'question',
+        run: askForTask,
+    },
     'Refund an order': {
         button: 'Refund',
         fields: ['of', 'card', 'amount', 'reason'],
         required: ['of'],
         labels: { card: 'Card (optional)' },
+        tone: 'voided',
+        choice: (amount) => `Refund ${amount}`,
         run: refundOrder,
     },
     'New card': {
         button: 'Open the card',
-        fields: ['card', 'amount', 'order', 'day', 'inCash', 'cash'],
+        fields: ['card', 'amount', 'day', 'inCash', 'cash'],
         required: ['card'],
         labels: { card: 'Number or name' },
+        tone: 'loaded',
+        choice: (amount) => `Load ${amount} onto a new card`,
+        again: 'Sell another',
         run: issueCard,
     },
     'Top up': {
         button: 'Load the card',
         fields: ['card', 'amount', 'reason', 'inCash', 'cash'],
         required: ['card', 'amount', 'cash'],
+        tone: 'loaded',
+        choice: (amount) => `Load ${amount}`,
+        again: 'Top up another',
         usesAccount: true,
         run: topUp,
     },
@@ -41,8 +60,9 @@ export const TABS = {
         fields: ['card', 'cash'],
         required: ['card', 'cash'],
         labels: { cash: 'Paid to' },
-        hint: 'This moves all funds of the card to the shop, and you hand them out in cash. '
-            + 'Held funds stay on the card.',
+        hint: 'You hand out all available funds of the card in cash.',
+        tone: 'cash-out',
+        choice: () => 'Pay out the card',
         usesAccount: true,
         run: payOut,
         preview: previewPayOut,
@@ -74,9 +94,31 @@ export const TABS = {
         fields: ['amount', 'reason', 'card'],
         required: ['amount'],
         labels: { card: 'To a replacement card (optional)' },
+        tone: 'voided',
         run: refundPayment,
     },
 };
+
+/**
+ * Asks whether an amount is a sale, or one more of the last task. Scanners send no function keys.
+ * @type {Counter.Tab['run']}
+ */
+function* askForTask({ draft, lastTab = SALE }) {
+    const { amount } = draft;
+    const { choice, tone, fields } = TABS[lastTab];
+    /** @param {string} account */
+    const amountIn = (account) => (isAmount(amount, account) ? sum(smallest(amount, account), account) : amount);
+    const other = choice?.(amountIn(fields.includes('cash') ? draft.cash : draft.sales)) ?? lastTab;
+
+    /** @type {Record<string, Counter.Action>} */
+    const actions = {
+        [`Charge ${amountIn(draft.sales)}`]: { tab: SALE, submits: true, key: 'F2', tone: 'question' },
+        [other]: { tab: lastTab, submits: fields.includes('amount'), key: 'F4', tone },
+        Cancel: { answer: false },
+    };
+    yield { prompt: { kind: 'question', title: 'Which task?', text: 'Nothing was sent yet.', actions } };
+    throw new Failed(400, 'Nothing was paid or changed.');
+}
 
 /** @type {Record<Counter.Field, string>} */
 const LABELS = {
@@ -92,6 +134,7 @@ const LABELS = {
     cash: 'Paid from',
     to: 'For',
     until: 'Until the end of',
+    opening: 'Opening cash',
 };
 
 export const BLANK = /** @type {Counter.Draft} */ (Object.fromEntries(Object.keys(LABELS).map((field) => [field, ''])));

@@ -3,10 +3,12 @@
 
 import { wholeOf } from '../format.js';
 import { nameAndHome } from '../rights.js';
+import { isPaidInCash } from './receipt.js';
 import { hasPrefix } from './scanner.js';
 
-/** @typedef {{ sales: string, cash: string, prefixes: string[] }} Shop */
+/** @typedef {{ site: string, sales: string, cash: string, prefixes: string[] }} Shop */
 /** @typedef {'sale' | 'cashLoad' | 'nonCashLoad' | 'unmarkedLoad' | 'payOut' | 'otherIn' | 'otherOut'} Movement */
+/** @typedef {'sales' | 'cash'} Role */
 /** @typedef {{ count: number, amount: bigint }} Total */
 /** @typedef {{ from: string, to: string, note?: string, due?: string }} Entry */
 
@@ -18,8 +20,8 @@ function movementOf({ note = '', due, ...payment }, { sales, cash, prefixes }) {
     // No cashier takes part in a sweep or a refill.
     if (due) return other;
 
-    if (from === cash && /^cash(:|$)/.test(note) && isCustomer(to, [sales])) return 'cashLoad';
-    if (from === cash && /^non-cash(:|$)/.test(note)) return 'nonCashLoad';
+    if (from === cash && isPaidInCash({ note }) && isCustomer(to, [sales])) return 'cashLoad';
+    if (from === cash && isPaidInCash({ note }) === false) return 'nonCashLoad';
     if (from === cash && hasPrefix(to, prefixes)) return 'unmarkedLoad';
     if (to === cash && note === 'pay-out') return 'payOut';
     if (to === sales && isCustomer(from, [sales, cash])) return 'sale';
@@ -36,7 +38,19 @@ function isCustomer(account, own) {
 }
 
 /**
- * Returns the totals of each kind of movement, and of its reversals. A reversal counts as its original did.
+ * Returns the site at which a payment was made. The home of an account decides its loads, so these name their site.
+ * @param {WholePayment} payment
+ */
+function siteOf({ at, from, note = '' }) {
+    return /^(?:non-)?cash: at site ([\w-]+)/.exec(note)?.[1] ?? at ?? nameAndHome(from)[1];
+}
+
+/** @type {Partial<Record<Movement, Role>>} The account of each movement that involves a cashier. */
+const ROLES = { sale: 'sales', cashLoad: 'cash', nonCashLoad: 'cash', payOut: 'cash' };
+
+/**
+ * Returns the totals of each kind of movement, and of its reversals. A reversal counts as its original did. Of an
+ * account that other sites share, only this site's movements count.
  * @param {WholePayment[]} payments
  * @param {Map<string, Pick<Entry, 'note' | 'due'>>} originals The reversed payments by id, even of earlier days.
  * @param {Shop} shop
@@ -44,17 +58,24 @@ function isCustomer(account, own) {
 export function takingsOf(payments, originals, shop) {
     const rows = payments.map((payment) => {
         const { from, to, refund_of: reversed, amount_text: amount } = payment;
-        const original = reversed ? { ...originals.get(reversed), from: to, to: from } : payment;
-        return { movement: movementOf(original, shop), isReversal: Boolean(reversed), amount: BigInt(amount) };
+        const movement = movementOf(reversed ? { ...originals.get(reversed), from: to, to: from } : payment, shop);
+        const isElsewhere = siteOf(payment) !== shop.site;
+        return { movement, role: ROLES[movement], isReversal: Boolean(reversed), isElsewhere, amount: BigInt(amount) };
     });
+
+    // A refund that head office makes out of a shop's account does not make that account a shared one.
+    const served = new Set(rows.filter((row) => row.isElsewhere && !row.isReversal).map((row) => row.role));
+    /** @param {Role} role */
+    const isShared = (role) => served.has(role) || nameAndHome(shop[role])[1] !== shop.site;
+    const own = rows.filter(({ role, isElsewhere }) => !(role && isElsewhere && isShared(role)));
 
     /** @type {(movement: Movement, isReversal?: boolean) => Total} */
     const total = (movement, isReversal = false) => {
-        const some = rows.filter((row) => row.movement === movement && row.isReversal === isReversal);
+        const some = own.filter((row) => row.movement === movement && row.isReversal === isReversal);
         return { count: some.length, amount: some.reduce((all, row) => all + row.amount, 0n) };
     };
     /** @param {Movement} movement */
     const net = (movement) => total(movement).amount - total(movement, true).amount;
 
-    return { total, net, drawer: net('cashLoad') - net('payOut') };
+    return { total, net, isShared, drawer: net('cashLoad') - net('payOut') };
 }

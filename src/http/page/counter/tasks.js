@@ -8,8 +8,8 @@ import { isId } from '../ids.js';
 import { nameAndHome } from '../rights.js';
 import { checkAmount, checkCard, checkCards, checkShopAccount, checkUnresolved } from './checks.js';
 import { PAY, place, REFUND } from './orders.js';
-import { accountsOn, isLoad } from './receipt.js';
-import { balanceResult } from './results.js';
+import { accountsOn, isLoad, originalOf } from './receipt.js';
+import { balanceResult, frozenResult } from './results.js';
 import { call, caught, choose, confirm } from './script.js';
 
 /** @typedef {Counter.Tab['run']} Task */
@@ -31,6 +31,7 @@ export function* sell(form) {
 export function* topUp(form) {
     const load = yield* checkLoad(form);
     const to = yield* checkCard(form, load.from);
+    if (yield* call('isFrozen', to)) return frozenResult(to, form);
     yield* checkUnresolved([to]);
 
     const id = yield* call('newId');
@@ -46,10 +47,11 @@ export function* checkLoad(form) {
     const money = yield* checkAmount(form, 'Load', draft.cash);
     const from = yield* checkShopAccount(form, 'cash');
 
-    // The closing report reads the note, because a limited shop may reject metadata.
-    const note = [draft.inCash ? 'cash' : 'non-cash', draft.reason].filter(Boolean).join(': ');
     // Out of an account of this site, a load works offline, and the card can pay here at once.
     const locally = nameAndHome(from)[1] === site && { at: site, to_at: site, alone: true };
+    // The closing report reads the note, because a limited shop may reject metadata.
+    const marks = [draft.inCash ? 'cash' : 'non-cash', !locally && `at site ${site}`];
+    const note = [...marks, draft.reason].filter(Boolean).join(': ');
     return { from, ...money, note, ...locally };
 }
 
@@ -57,6 +59,7 @@ export function* checkLoad(form) {
 export function* payOut(form) {
     const to = yield* checkShopAccount(form, 'cash');
     const from = yield* checkCard(form, to);
+    if (yield* call('isFrozen', from)) return frozenResult(from, form);
     yield* checkUnresolved([from]);
 
     // An offline site would borrow a stated amount from its float, but never does that for `all`.
@@ -66,19 +69,20 @@ export function* payOut(form) {
     // A second click pays nothing, and must not hide what the first one has paid.
     const earlier = form.previous?.isPast ? undefined : form.previous?.approval;
     if (!earlier || result.approval) return result;
-    return { ...result, text: `${sum(earlier.amount_text, from)} was paid out earlier. ${result.text}` };
+    return { ...result, advice: `${sum(earlier.amount_text, from)} was paid out earlier.` };
 }
 
 /** @type {Task} */
 export function* previewPayOut(form) {
     const card = yield* checkCard(form, form.draft.cash);
-    return { ...balanceResult(card, yield* call('balance', card)), draft: { ...form.draft, card } };
+    const result = balanceResult(card, yield* call('balance', card), form);
+    return result.kind === 'no' ? result : { ...result, draft: { ...form.draft, card } };
 }
 
 /** @type {Task} */
 export function* checkBalance(form) {
     const card = yield* checkCard(form);
-    return balanceResult(card, yield* call('balance', card));
+    return balanceResult(card, yield* call('balance', card), form);
 }
 
 /** @type {Task} */
@@ -104,8 +108,8 @@ export function* refundOrder(form) {
     const cards = yield* checkCards(form, draft.sales);
     const payment = yield* findPayment(draft.of, cards);
 
-    const original = payment ? originalOf(payment, form) : { reference: draft.of, cards };
-    yield* checkUnresolved(original.cards);
+    const original = payment ? originalIn(form, payment) : { reference: draft.of, cards };
+    yield* checkUnresolved(original.cards ?? []);
     if (!money) yield* confirmWholeRefund(payment);
 
     const id = yield* call('newId');
@@ -171,8 +175,8 @@ export function* refundPayment(form) {
     const payers = payment.parts?.map((part) => part.from) ?? payment.from;
     const to = form.draft.card ? yield* checkCard(form, from) : payers;
 
-    const original = originalOf(payment, form);
-    yield* checkUnresolved(original.cards);
+    const original = originalIn(form, payment);
+    yield* checkUnresolved(original.cards ?? []);
 
     const id = yield* call('newId');
     const locally = !from.includes('..') && { at: nameAndHome(from)[1], alone: true };
@@ -180,11 +184,5 @@ export function* refundPayment(form) {
     return yield* place({ kind: 'refund', path: '/v1/transfers?within_ms=8000', body, original }, form);
 }
 
-/**
- * @param {Payment} payment
- * @param {Counter.Form} form
- */
-function originalOf(payment, { prefixes, draft }) {
-    const loads = isLoad(payment, prefixes, draft.cash);
-    return { reference: payment.reference, isLoad: loads, cards: accountsOn(payment, loads ? 'to' : 'from') };
-}
+/** @type {(form: Counter.Form, payment: Payment) => Counter.Original} */
+const originalIn = ({ prefixes, draft }, payment) => originalOf(payment, isLoad(payment, prefixes, draft.cash));

@@ -4,7 +4,9 @@ declare namespace Counter {
     type Phase = 'editing' | 'checking' | 'question' | 'sending' | 'unknown' | 'result';
 
     type Field = 'card' | 'amount' | 'order' | 'of' | 'reason' | 'day' | 'available' | 'inCash'
-        | 'sales' | 'cash' | 'to' | 'until';
+        | 'sales' | 'cash' | 'to' | 'until' | 'opening';
+
+    type Kind = import('../result.js').Kind;
 
     /** The text of each field. A ticked checkbox has 'on'. */
     type Draft = Readonly<Record<Field, string>>;
@@ -12,6 +14,7 @@ declare namespace Counter {
     /** The facts that stay the same while a counter is on the screen. */
     interface Setup {
         site: string;
+        rights: Rights;
         /** The beginnings of card names, such as `card-`. */
         prefixes: string[];
         /** The titles of the tabs. The view draws those that are not in `TABS` by itself. */
@@ -32,6 +35,12 @@ declare namespace Counter {
         required: Field[];
         labels?: Partial<Record<Field, string>>;
         hint?: string;
+        /** The colour and the sign of the form, which are those of its result. */
+        tone?: Kind;
+        /** Present if the tab must not stay open for the next customer. Returns the label that chooses it again. */
+        choice?: (amount: string) => string;
+        /** The label of a result's button that opens the tab again. */
+        again?: string;
         /** True if the tab has no field for the card on an account's page. */
         usesAccount?: boolean;
         run: (form: Form) => Script<Message>;
@@ -40,13 +49,15 @@ declare namespace Counter {
     }
 
     /** The input of a tab's script. `sentFrom` is the field in which Enter was pressed. */
-    interface Form extends Setup { draft: Draft; sentFrom?: Field; previous?: Message }
+    interface Form extends Setup { draft: Draft; sentFrom?: Field; previous?: Message; lastTab?: string }
 
     interface State {
         setup: Setup;
         phase: Phase;
         /** The title of the open tab, or ''. */
         tab: string;
+        /** The tab that has closed itself after its result. */
+        lastTab?: string;
         draft: Draft;
         /** Each move of the focus is a new object. It selects the field's text, unless `appends` is set. */
         focus?: { on: Field | 'message'; appends?: boolean };
@@ -83,6 +94,7 @@ declare namespace Counter {
         | { type: 'escape' | 'touch' | 'silence' }
         | { type: 'open'; tab: string }
         | { type: 'press'; label: string }
+        | { type: 'shortcut'; key: string }
         | { type: 'run'; script: () => Script<Message> }
         | { type: 'reply'; ticket: number; reply: Reply });
 
@@ -97,8 +109,13 @@ declare namespace Counter {
 
     /** A result or a question. */
     interface Message {
-        kind: import('../result.js').Kind;
+        kind: Kind;
         title: string;
+        /** The second line of the headline, which says what to do. */
+        advice?: string;
+        /** If present, `text` and the warnings of `answers` are behind "Details". */
+        cards?: CardLine[];
+        warning?: string;
         text: string | (string | { account: string })[];
         /** The buttons, by their labels. */
         actions?: Record<string, Action>;
@@ -111,12 +128,16 @@ declare namespace Counter {
         isPast?: boolean;
     }
 
+    /** A masked number, and a balance or ''. */
+    interface CardLine { number: string; balance: string }
+
     /** An offer is only for the present customer, and goes away with the next input. */
-    type Action = { isOffer?: boolean } & (
+    type Action = { isOffer?: boolean; key?: string; tone?: Kind } & (
         | { answer: unknown }
         | { script: () => Script<Message> }
         | { slip: Slip }
-        | { tab?: string; draft: Partial<Draft> });
+        /** Opens a tab. With `submits`, it also presses the main button there. */
+        | { tab?: string; draft?: Partial<Draft>; submits?: boolean });
 
     /** A receipt or a report. Each line has a label, a value, and optionally a style. */
     interface Slip { title: string; lines: string[][] }
@@ -130,10 +151,19 @@ declare namespace Counter {
         body: OrderBody;
         /** The whole price, if the order asks for only a part of it. */
         price?: string;
-        /** For a refund, the order number of its payment, and whether that payment has loaded a card. */
-        original?: { reference?: string; isLoad?: boolean; cards?: string[] };
+        original?: Original;
         owner?: Owner;
         isGivenUp?: boolean;
+    }
+
+    /** The payment that a refund gives back. Orders that earlier releases have stored lack the last two fields. */
+    interface Original {
+        reference?: string;
+        isLoad?: boolean;
+        cards?: string[];
+        /** True for a cash load and a pay-out, and absent if that is unknown. */
+        isCash?: boolean;
+        isVoid?: boolean;
     }
 
     type Attempt = import('../answers.js').Reading & { outcome: Outcome };
@@ -146,6 +176,8 @@ declare namespace Counter {
         /** The settled accounts of all sites with this name. */
         accountsNamed(name: string): string[];
         balance(account: string): Balance;
+        /** False also if the site cannot tell. */
+        isFrozen(account: string): boolean;
         payments(reference: string): WholePayment[];
         lookUp(payment: Pick<OrderBody, 'id' | 'from' | 'at'>): Outcome;
         rules(): ExpiryRule[];

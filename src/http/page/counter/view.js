@@ -11,7 +11,7 @@ import { SALE, TABS } from './tabs.js';
 
 /**
  * The tabs by their titles: true for a row of `TABS`, a function that draws any other panel, or false to omit the tab.
- * @typedef {Record<string, boolean | (() => HTMLElement)>} Tabs
+ * @typedef {Record<string, boolean | ((draft: Counter.Draft) => HTMLElement)>} Tabs
  */
 
 /** @type {CounterView | undefined} The counter that was used last, which gets the keys. */
@@ -49,15 +49,17 @@ export class CounterView {
         this.#tabs = tabs;
         this.#buttons = titles.map((title) => {
             const click = () => this.open(title === this.driver.state.tab && !staysOpen ? '' : title);
-            return el('button', { 'aria-expanded': 'false', click }, title);
+            return el('button', { 'aria-expanded': 'false', 'data-tone': TABS[title]?.tone, click }, title);
         });
 
-        this.output = el('div', {}, this.#alert, this.driver.area);
+        this.output = el('div', { class: 'output' }, this.#alert, this.driver.area);
         this.panel = el('div', {
             class: 'panel',
             hidden: true,
             input: (/** @type {InputEvent} */ event) => this.#onInput(event),
-            pointerdown: () => this.driver.dispatch({ type: 'touch' }),
+            pointerdown: (/** @type {{ target: Element }} */ { target }) => {
+                if (!target.closest('.keypad')) this.driver.dispatch({ type: 'touch' });
+            },
             focusin: () => activate(this),
         });
         const row = el('p', { class: 'actions' }, this.#buttons);
@@ -74,10 +76,19 @@ export class CounterView {
         return this.#forms.get(this.driver.state.tab);
     }
 
+    /**
+     * The closing report is no form of the machine, but a scan must not stay in its amount either.
+     * @type {(target: EventTarget | null) => Counter.Field | undefined}
+     */
+    #fieldOf(target) {
+        const isOpeningCash = target instanceof Element && target.matches('.panel [name=opening]');
+        return isOpeningCash ? 'opening' : this.#form?.fieldOf(target);
+    }
+
     /** @param {KeyboardEvent} event */
     onKey(event) {
         const { driver } = this;
-        const field = this.#form?.fieldOf(event.target);
+        const field = this.#fieldOf(event.target);
         const isListening = this.panel.isConnected && (this.#form || driver.state.setup.tabs.includes(SALE));
         if (!isListening || (takesText(event.target) && !field)) return;
         this.#lastKey = event;
@@ -86,12 +97,14 @@ export class CounterView {
         if (event.key === 'Enter') {
             const confirms = event.ctrlKey || event.metaKey;
             if (field || confirms) event.preventDefault();
-            if (event.repeat || ((field || confirms) && !this.#form?.element.reportValidity())) return;
+            if (event.repeat || ((field || confirms) && this.#form?.element.reportValidity() === false)) return;
             driver.dispatch(confirms ? { type: 'confirm' } : { type: 'enter', field });
         } else if (event.key === 'Tab') {
             driver.dispatch(event.shiftKey ? { type: 'touch' } : { type: 'tab', field });
         } else if (event.key === 'Escape' && this.#form) {
             driver.dispatch({ type: 'escape' });
+        } else if (/^F\d$/.test(event.key) && !event.altKey && !event.ctrlKey) {
+            driver.dispatch({ type: 'shortcut', key: event.key });
         } else if (isCharacter(event) && !takesText(event.target)) {
             event.preventDefault();
             driver.dispatch({ type: 'stray', stroke: this.#strokeOf(event.key, event) });
@@ -105,10 +118,11 @@ export class CounterView {
      * @param {InputEvent} event
      */
     #onInput(event) {
-        const field = this.#form?.fieldOf(event.target);
+        const field = this.#fieldOf(event.target);
         if (!field) return;
 
-        const { [field]: value = '', ...values } = this.#form?.values() ?? {};
+        const all = this.#form?.values() ?? { [field]: /** @type {HTMLInputElement} */ (event.target).value };
+        const { [field]: value = '', ...values } = /** @type {Partial<Counter.Draft>} */ (all);
         const stroke = event.data?.length === 1 ? this.#strokeOf(event.data, event) : undefined;
         this.driver.dispatch({ type: 'input', field, value, stroke, values });
     }
@@ -126,18 +140,12 @@ export class CounterView {
             button.ariaExpanded = String(button.textContent === state.tab);
             button.disabled = isLocked(state);
         }
-        if (state.tab !== before.tab) this.#showTab(state.tab);
+        if (state.tab !== before.tab) this.#showTab(state);
         this.#form?.render(state);
 
         this.#alert.hidden = !state.alert;
         setText(this.#alert, state.alert);
         if (state.alert !== before.alert) this.#alert.scrollIntoView({ block: 'nearest' });
-
-        // On a phone, the counter shows its result above the form. Tab would not follow if only the style did that.
-        if (isLocked(state) && !isLocked(before) && this.panel.closest('.counter')) {
-            const isPhone = matchMedia('(max-width: 40rem)').matches;
-            this.#form?.element.insertAdjacentElement(isPhone ? 'beforebegin' : 'afterend', this.output);
-        }
 
         // A late answer must not interrupt somebody who is typing elsewhere on the page.
         const isElsewhere = takesText(document.activeElement) && !this.panel.contains(document.activeElement);
@@ -146,13 +154,13 @@ export class CounterView {
         else this.#form?.focus(state.focus.on, state.focus.appends);
     }
 
-    /** @param {string} tab */
-    #showTab(tab) {
+    /** @param {Counter.State} state */
+    #showTab({ tab, draft }) {
         const draw = this.#tabs[tab];
         this.panel.hidden = !tab;
 
         if (typeof draw === 'function') {
-            this.panel.replaceChildren(draw());
+            this.panel.replaceChildren(draw(draft));
         } else if (TABS[tab]) {
             if (!this.#form) this.#forms.set(tab, new TabForm(this.driver));
             this.panel.replaceChildren(el('div', {}, this.#form?.element, this.output));
@@ -171,6 +179,6 @@ function activate(view) {
  */
 function forbidden({ rights }) {
     /** @type {Counter.Field[]} */
-    const fields = till.mayPayFrom('cash') ? [] : ['amount', 'order', 'inCash', 'cash'];
+    const fields = till.mayPayFrom('cash') ? [] : ['amount', 'inCash', 'cash'];
     return rights.schedule.length ? fields : [...fields, 'day'];
 }

@@ -5,10 +5,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { explained, positionOf } from './cashier.mjs';
 
 /** Lets a cashier work on a page that shows the counter. Returns the page that she has open at the end. */
-export async function runShift(page, cashier, gestures, readMovements) {
+export async function runShift(page, cashier, shift, readMovements) {
     const desk = new Desk(page);
     await desk.connect();
-    const shift = cashier.shift(gestures);
     const trace = [];
 
     try {
@@ -72,6 +71,14 @@ class Desk {
         return this.page.keyboard.press('Escape');
     }
 
+    functionKey(key) {
+        return this.page.keyboard.press(key);
+    }
+
+    untick(field) {
+        return this.page.locator(`.panel [name=${field}]`).uncheck();
+    }
+
     select(field) {
         return this.page.locator(`.panel [name=${field}]`).click({ clickCount: 3 });
     }
@@ -115,16 +122,25 @@ function readScreen() {
     const value = (selector) => all(`.panel ${selector}`).map((input) => input.value).join();
     const { classList } = document.querySelector('.panel .said');
 
+    // Each result has a new heading, so she reads it once.
+    const results = all('.said:not(.past, .question) h2:not([data-read])').map((title) => {
+        title.dataset.read = '';
+        const headline = `${title.textContent} ${title.parentElement.querySelector('.advice')?.textContent ?? ''}`;
+        return { kind: title.parentElement.classList[1], headline: headline.replaceAll('\u00a0', ' ') };
+    });
+
     return {
         tab: text('.drawer [aria-expanded=true]'),
         alert: text('.input-alert'),
         kind: classList[1],
         isPast: classList.contains('past'),
         title: text('.panel .said h2'),
+        text: text('.panel .said p'),
+        results,
         card: value('[name=card]'),
         amount: value('[name=amount]'),
         texts: value('input'),
-        buttons: all('.panel .said button').map((button) => button.textContent),
+        buttons: all('.panel .said button').map((button) => button.textContent.replaceAll('\u00a0', ' ')),
         focus: document.activeElement.name,
         receipt: text('.receipt p'),
     };

@@ -1,4 +1,5 @@
 // A seeded cashier, who serves customers with unreliable scanners, and keeps her own books of what she means to pay.
+// She hands over goods and cash only by the colour and the headline of a result, and both must match the ledger.
 //
 // She yields gestures, such as `['click', 'Top up']`, and gets the screen back. A desk performs them: model.mjs
 // without a browser, and browser.mjs in Chromium. She knows nothing about the counter's code.
@@ -22,24 +23,41 @@ export const cardsFrom = (first, rich) => ({
 export class Cashier {
     /** Each movement that she has meant to make, as `payer payee cents`. */
     intended = [];
-    drawer = 0;
     gestures = 0;
+
+    /** The goods that she has handed over, and the cash that she has put into the drawer, in cents. */
+    goods = 0;
+    drawer = 0;
+
+    /** What the movements of the ledger are worth in goods and in cash. */
+    #due = { goods: 0, drawer: 0 };
+    /** True while an order is unknown, for which she has handed nothing over. */
+    #isWaiting = false;
 
     #sales = [];
     #orders = 0;
     #checked = 0;
 
-    /** With `isModel`, she also meets the accidents that only the model can stage. */
-    constructor({ seed, site, cards, isModel }) {
-        Object.assign(this, { seed, site, isModel, funds: { ...cards }, state: seed });
+    /**
+     * `frozen` has the numbers of a `stolen` card, a `lost` one and its `successor`. With `isModel`, she also meets the
+     * accidents that only the model can stage.
+     */
+    constructor({ seed, site, cards, frozen, isModel }) {
+        Object.assign(this, { seed, site, frozen, isModel, funds: { ...cards }, state: seed });
         // With an even seed, no scan is fast enough to be detected.
         this.speeds = seed % 2 ? [FAST, FAST, FAST, SLOW] : [SLOW];
     }
 
-    * shift(gestures) {
+    /** Begins with the tasks in `first`, by their names, and then serves whoever comes. */
+    * shift(gestures, first = []) {
         const tasks = [this.sell, this.sell, this.sell, this.sellToTwoCards, this.topUp, this.payOut, this.refund,
-            this.issueCard, ...this.isModel ? [this.changeHerMind, this.sellWithFullStorage] : []];
+            this.issueCard, this.forgetTheTab, this.loadSeveralCards, this.scanTwice, this.repeatAnOrderNumber,
+            this.takeAFrozenCard, ...this.isModel ? [this.changeHerMind, this.sellWithFullStorage] : []];
 
+        for (const name of first) {
+            yield* this[name]();
+            yield* this.checkBooks();
+        }
         while (this.gestures < gestures) {
             yield* this.pick(tasks).call(this);
             yield* this.checkBooks();
@@ -62,7 +80,7 @@ export class Cashier {
         assert.equal(this.screen.title, `Paid ${euros(cents)} EUR`);
         yield* this.checkReceipt(card, cents);
 
-        if (this.below(5) === 0) yield* this.voidSale(card, cents);
+        if (this.below(5) === 0) yield* this.voidSale([card, cents]);
         else if (order) this.#sales.push({ order, card, cents });
     }
 
@@ -71,27 +89,31 @@ export class Cashier {
         assert.equal(this.screen.title, 'Refused');
 
         const part = this.funds[card];
-        const takesPart = part > 0 && this.pick([true, false]);
-        if (takesPart) {
+        if (part > 0 && this.pick([true, false])) {
             yield* this.do('click', `Take the available ${euros(part)} EUR`);
             this.intend(card, 'sales', part);
+            assert.ok(!this.screen.buttons.some((label) => label.includes('another card')), 'one purchase is one order');
+            return;
         }
 
         const other = this.anyCard();
-        const rest = takesPart ? cents - part : cents;
-        if (this.funds[other] < rest || this.pick([true, false])) return;
-        yield* this.do('click', 'Try another card');
+        if (this.funds[other] < cents) return;
+        yield* this.do('click', part > 0 ? 'Add another card' : 'Try another card');
         yield* this.scan(other, { isGerman: false });
         yield* this.checkBooks();
-        yield* this.send(['click', 'Charge the card'], [other, 'sales', rest]);
+        yield* this.do('click', 'Charge the card');
+
+        const shares = [[card, part], [other, cents - part]].filter(([, share]) => share > 0);
+        for (const [payer, share] of shares) this.intend(payer, 'sales', share);
+        if (this.pick([true, false])) yield* this.voidSale(...shares);
     }
 
-    * voidSale(card, cents) {
+    * voidSale(...shares) {
         yield* this.do('click', 'Void this sale');
         if (this.pick([true, false])) return yield* this.scanAndClear();
 
         yield* this.do('click', 'Void it');
-        this.intend('sales', card, cents);
+        for (const [card, cents] of shares) this.intend('sales', card, cents);
     }
 
     * sellToTwoCards() {
@@ -171,6 +193,110 @@ export class Cashier {
         this.intend('cash', card, 1200);
     }
 
+    // Habits
+
+    /** Sells a coffee after another task, without looking at the tabs. */
+    * forgetTheTab() {
+        const card = this.richCard();
+        const before = this.intended.length;
+        yield* this.pick([this.loadOneCard, this.loadOneCard, this.refund, this.issueCard]).call(this);
+        if (this.intended.length === before) return;
+
+        const { code } = yield* this.scan(card, { isGerman: false });
+        yield* this.type('4.50\n');
+        yield* this.checkBooks();
+
+        // Nothing that a scanner or her habit sends answers the question.
+        yield* this.type('\n');
+        if (this.pick([true, false])) {
+            yield* this.scan(card, { isGerman: false, code });
+            yield* this.checkBooks();
+            yield* this.do('click', 'Continue');
+        }
+        yield* this.do(...this.pick([['click', 'Charge 4.50 EUR'], ['functionKey', 'F2']]));
+        this.intend(card, 'sales', 450);
+
+        yield* this.type(`${card}\n1.00\n`);
+        this.intend(card, 'sales', 100);
+    }
+
+    * loadOneCard() {
+        const card = this.anyCard();
+        const isCash = this.below(3) > 0;
+        yield* this.open('Top up');
+        if (!isCash) yield* this.do('untick', 'inCash');
+        yield* this.type(`${card}\n6.00\n`);
+        this.intend('cash', card, 600, isCash);
+        if (this.below(3) > 0) return;
+
+        yield* this.do('click', 'Void this load');
+        yield* this.do('click', 'Void it');
+        this.intend(card, 'cash', 600, isCash);
+    }
+
+    * loadSeveralCards() {
+        yield* this.open('Top up');
+
+        for (const way of ['first', this.pick(['button', 'question']), this.pick(['button', 'tab'])]) {
+            const card = this.anyCard();
+            if (way === 'button') yield* this.do('click', 'Top up another');
+            yield* this.scan(card, { isGerman: false });
+            if (way === 'tab') yield* this.do('click', 'Top up');
+
+            yield* this.type('8.00\n');
+            if (way === 'question') yield* this.do(...this.pick([['click', 'Load 8.00 EUR'], ['functionKey', 'F4']]));
+            this.intend('cash', card, 800);
+            yield* this.checkBooks();
+        }
+    }
+
+    /** Is not sure that the scanner has beeped, and scans the card again, wherever the focus is. */
+    * scanTwice() {
+        const card = this.richCard();
+        const order = `T${this.seed % 100}-${this.#orders += 1}`;
+        yield* this.open(SALE);
+        const { code } = yield* this.scan(card, { isGerman: false });
+        yield* this.type(`2.50\t${order}`);
+        const { texts } = this.screen;
+
+        const field = this.pick(['card', 'amount', 'order']);
+        yield* this.do('select', field);
+        yield* this.scan(card, { isGerman: false, code });
+        yield* this.checkBooks();
+        assert.equal(this.screen.texts, texts, 'a second scan keeps all fields');
+        assert.doesNotMatch(this.screen.alert, /Not paid/);
+
+        yield* this.do('click', 'Charge the card');
+        this.intend(card, 'sales', 250);
+    }
+
+    /** Serves a regular, whose usual purchase has an order number that she has had before. */
+    * repeatAnOrderNumber() {
+        if (!this.#sales.length) return;
+        const { order, card, cents } = this.pick(this.#sales);
+        yield* this.open(SALE);
+        yield* this.type(`${card}\n${euros(cents)}\t${order}\n`);
+        yield* this.checkBooks();
+        assert.match(this.screen.text, /paid earlier: .* on .*20\d\d/);
+    }
+
+    * takeAFrozenCard() {
+        const { stolen, lost, successor } = this.frozen;
+        const card = this.pick([stolen, lost]);
+        const tab = this.pick(['Pay out', 'Top up', 'New card']);
+        yield* this.open(tab);
+
+        // She may press the button without waiting for the balance.
+        const waits = this.pick([true, false]);
+        yield* this.type(tab === 'Pay out' ? card + (waits ? '\n' : '') : `${card}\n9.00\n`);
+        if (tab === 'Pay out' && !waits) yield* this.do('click', 'Pay out everything');
+
+        assert.deepEqual([this.screen.kind, this.screen.tab, this.screen.buttons], ['no', tab, []]);
+        assert.ok(this.screen.text.includes('Ask a manager') && !this.screen.text.includes(successor));
+    }
+
+    // Accidents
+
     /** Clears a sale that is still being checked, and enters another before the first one's reads are answered. */
     * changeHerMind() {
         const card = this.anyCard();
@@ -193,8 +319,6 @@ export class Cashier {
         yield* this.do('fillStorage', false);
         assert.equal(this.screen.title, 'Not done');
     }
-
-    // Accidents
 
     /** Sometimes begins to serve a customer who walks away, and leaves the focus anywhere. */
     * leaveACustomerBehind() {
@@ -238,6 +362,7 @@ export class Cashier {
     * resolveUnknown(movement, isPaid) {
         assert.equal(this.screen.title, 'Result unknown');
         if (isPaid) this.intend(...movement);
+        this.#isWaiting = true;
         yield* this.do('network', 'up');
         yield* this.scanWhileBusy();
         yield* this.do('escape');
@@ -253,6 +378,7 @@ export class Cashier {
         }
 
         yield* this.do('deliverLostRequests');
+        this.#isWaiting = false;
         return choice === 'Check again';
     }
 
@@ -298,20 +424,22 @@ export class Cashier {
         const { screen } = this;
         yield* this.checkBooks();
 
-        if (screen.card === code && screen.focus === 'amount' && !screen.amount.includes(typed)) {
+        // The card of the unsent form keeps its fields, which she then clears.
+        const isRescan = before.card === code && screen.texts === before.texts;
+        if (!isRescan && screen.card === code && screen.focus === 'amount' && !screen.amount.includes(typed)) {
             assert.equal(screen.amount, '', 'no amount is left for the next customer');
             assert.ok(!screen.kind || screen.isPast, 'the last result is greyed out');
-            assert.ok(!screen.buttons.includes('Try another card'), 'its offers are withdrawn');
+            assert.ok(!screen.buttons.some((label) => label.includes('another')), 'its offers are withdrawn');
             if (before.amount) assert.match(screen.alert, /^Not paid/);
             return;
         }
 
         const isGarbled = typed !== code && screen.card.startsWith('card');
         assert.ok(isGarbled || ['', before.card].includes(screen.card), `${screen.card} is a part of the scan`);
-        assert.ok(isGarbled || screen.alert || screen.texts.includes(typed), 'the scan is not lost silently');
+        assert.ok(isGarbled || isRescan || screen.alert || screen.texts.includes(typed), 'the scan is not lost silently');
 
         // She may not have looked up yet.
-        if (this.pick([true, false])) yield* this.type('3.00\n');
+        if (!isRescan && this.pick([true, false])) yield* this.type('3.00\n');
         yield* this.do('escape');
         yield* this.do('paste', card);
         yield* this.type('\n');
@@ -322,8 +450,7 @@ export class Cashier {
         yield* this.do('escape');
     }
 
-    * scan(card, { isGerman = this.below(6) === 0 } = {}) {
-        const code = this.pick([card, this.account(card)]);
+    * scan(card, { isGerman = this.below(6) === 0, code = this.pick([card, this.account(card)]) } = {}) {
         const suffix = this.pick(['\n', '\n', '\n\n', '\t', '']);
         const keys = this.keys(code + suffix, this.pick(this.speeds), isGerman);
         if (this.below(4) === 0) keys[1 + this.below(code.length - 1)].pause = STALL;
@@ -345,12 +472,28 @@ export class Cashier {
         return `${/^\d/.test(name) ? 'card-' : ''}${name}@${this.site}`;
     }
 
-    intend(from, to, cents) {
+    intend(from, to, cents, isCash = true) {
         this.intended.push(`${this.account(from)} ${this.account(to)} ${cents}`);
         if (from in this.funds) this.funds[from] -= cents;
         if (to in this.funds) this.funds[to] += cents;
-        if (from === 'cash') this.drawer += cents;
-        if (to === 'cash') this.drawer -= cents;
+        if (from === 'cash' && isCash) this.#due.drawer += cents;
+        if (to === 'cash' && isCash) this.#due.drawer -= cents;
+        if (to === 'sales') this.#due.goods += cents;
+        if (from === 'sales') this.#due.goods -= cents;
+    }
+
+    /** Does what a result says at a glance. */
+    actOn({ kind, headline }) {
+        const centsIn = (pattern) => Math.round(100 * (pattern.exec(headline)?.[1].replaceAll('\u202f', '') ?? 0));
+        const cents = centsIn(/([\d\u202f]+\.\d\d) EUR/);
+        // She reverses only what she has done.
+        if (this.#isWaiting && (/^Voided|if you have/.test(headline))) return;
+
+        if (kind === 'yes') this.goods += cents;
+        if (kind === 'partial') this.goods += centsIn(/Partly paid: (\S+) EUR/);
+        if (kind === 'voided' && headline.includes('back on the card')) this.goods -= cents;
+        if (kind === 'loaded' && !headline.includes('no cash')) this.drawer += cents;
+        if (kind === 'cash-out') this.drawer -= cents;
     }
 
     reverse(from, to, cents) {
@@ -362,6 +505,7 @@ export class Cashier {
         const unchecked = (movements) => movements.slice(this.#checked).sort().join();
         assert.equal(unchecked(made), unchecked(this.intended));
         this.#checked = made.length;
+        if (!this.#isWaiting) assert.deepEqual({ goods: this.goods, drawer: this.drawer }, this.#due);
     }
 
     * checkReceipt(card, cents) {
@@ -379,6 +523,7 @@ export class Cashier {
     * do(...gesture) {
         this.gestures += 1;
         this.screen = yield gesture;
+        for (const result of this.screen.results) this.actOn(result);
     }
 
     * open(tab) {
@@ -391,6 +536,11 @@ export class Cashier {
 
     anyCard() {
         return this.pick(Object.keys(this.funds));
+    }
+
+    /** Returns one of the cards that no pay-out empties. */
+    richCard() {
+        return this.pick(Object.keys(this.funds).filter((card) => this.funds[card] >= 20_000));
     }
 
     anyAmount() {

@@ -7,11 +7,15 @@ import { cardsFrom, Cashier, explained, positionOf } from './cashier.mjs';
 const OWNER = { ledger: 'ours', site: 'A', client: 'till' };
 const SETUP = {
     site: 'A',
+    rights: { debit: ['*@*'], except: [] },
     prefixes: ['card-'],
-    tabs: ['Take a payment', 'Refund an order', 'New card', 'Top up', 'Pay out'],
+    tabs: ['Take a payment', 'Refund an order', 'New card', 'Top up', 'Pay out', 'Close the day'],
     presets: { sales: 'sales@A', cash: 'cash@A', inCash: 'on' },
 };
 const TEXT_FIELDS = ['card', 'amount', 'order', 'of', 'reason'];
+
+/** The second card was replaced. */
+const FROZEN = { stolen: '7001', lost: '7002', successor: '700388' };
 
 /** Imports the counter's core from a directory with the console's files. */
 export async function loadCore(directory) {
@@ -25,7 +29,7 @@ export function runShift(core, seed, gestures) {
     // A rich card can pay a card's number as an amount.
     const cards = cardsFrom(1001, 300_000);
     const desk = new Desk(core, cards);
-    const cashier = new Cashier({ seed, site: 'A', cards, isModel: true });
+    const cashier = new Cashier({ seed, site: 'A', cards, frozen: FROZEN, isModel: true });
     const shift = cashier.shift(gestures);
     const trace = [];
 
@@ -44,10 +48,11 @@ export function runShift(core, seed, gestures) {
 class Ledger {
     movements = [];
     outcomes = new Map();
+    frozen = new Set([FROZEN.stolen, FROZEN.lost].map(fullName));
 
     constructor(cards) {
         const funds = Object.entries(cards).map(([number, cents]) => [`card-${number}@A`, cents]);
-        this.funds = new Map([['sales@A', 0], ['cash@A', 1e12], ...funds]);
+        this.funds = new Map([['sales@A', 0], ['cash@A', 1e12], ...[...this.frozen].map((card) => [card, 5000]), ...funds]);
     }
 
     decide({ body, isGivenUp }) {
@@ -57,39 +62,59 @@ class Ledger {
     }
 
     pay(body) {
-        const original = this.outcomes.get(body.of);
-        const payers = [original?.to ?? body.from].flat();
-        const to = original?.from ?? body.to;
+        if (body.of) return this.refund(body);
+        const { to, reference, note } = body;
+        const payers = [body.from].flat();
         if (body.open && !this.funds.has(to)) this.funds.set(to, 0);
-        assert.ok(original || to !== 'cash@A' || body.all, 'a pay-out of a stated amount could borrow from the float');
+        assert.ok(to !== 'cash@A' || body.all, 'a pay-out of a stated amount could borrow from the float');
+
+        const earlier = reference && [...this.outcomes.values()].find((one) => one.reference === reference && one.from === payers[0]);
+        if (earlier) return { ...earlier, paid_before: earlier.id };
+        // Like a node, the model lets a till empty a frozen card.
+        if (!body.all && payers.some((payer) => this.frozen.has(payer))) return refused('frozen');
 
         const available = payers.reduce((all, payer) => all + this.funds.get(payer), 0);
-        const wanted = body.all ? available : Number(body.amount ?? original.amount_text);
-        if (wanted > available && !body.up_to) return refused('insufficient_funds', String(available));
+        let left = body.all ? available : Number(body.amount);
+        if (left > available && !body.up_to) return refused('insufficient_funds', String(available));
 
-        let paid = 0;
-        const parts = payers.map((from) => {
-            const cents = Math.min(wanted - paid, this.funds.get(from));
-            paid += cents;
+        const approval = this.move(payers.map((from) => {
+            const cents = Math.min(left, this.funds.get(from));
+            left -= cents;
+            return [from, to, cents];
+        }));
+        return { ...approval, kept_text: approval.amount_text, reference, note };
+    }
+
+    refund({ of, amount }) {
+        const { parts, to: payer, amount_text: whole } = this.outcomes.get(of);
+        const available = this.funds.get(payer);
+        if (Number(amount ?? whole) > available) return { ...refused('insufficient_funds', String(available)), amount_text: amount ?? whole };
+
+        return this.move(parts.map((part) => [payer, part.from, Number(amount ?? part.amount_text)]));
+    }
+
+    move(movements) {
+        for (const [from, to, cents] of movements) {
             this.funds.set(from, this.funds.get(from) - cents).set(to, this.funds.get(to) + cents);
             if (cents) this.movements.push(`${from} ${to} ${cents}`);
-            return { from, to, amount_text: String(cents) };
-        });
+        }
 
-        const accounts = [...payers, to].map((account) => ({ account, ...this.balance(account) }));
-        const amounts = { amount_text: String(paid), kept_text: String(paid) };
-        return { outcome: 'approved', from: payers[0], to, reference: body.reference, parts, accounts, ...amounts };
+        const parts = movements.map(([from, to, cents]) => ({ from, to, amount_text: String(cents) }));
+        const accounts = [...new Set(parts.flatMap(({ from, to }) => [from, to]))].map((account) => this.balance(account));
+        const total = movements.reduce((all, [, , cents]) => all + cents, 0);
+        return { outcome: 'approved', ...parts[0], parts, accounts, amount_text: String(total) };
     }
 
     balance(account) {
         const funds = String(this.funds.get(account));
-        return { available_text: funds, total_text: funds };
+        const frozen = this.frozen.has(account) && { state: 'frozen', available_text: '0' };
+        return { account, available_text: funds, total_text: funds, ...frozen };
     }
 }
 
 const refused = (code, spendable_text) => ({ outcome: 'refused', reason: { code, spendable_text } });
 
-class Desk {
+export class Desk {
     storage = new Map();
 
     #now = Date.UTC(2030, 0, 1);
@@ -98,6 +123,7 @@ class Desk {
     #isStorageFull = false;
     #lostRequests = [];
     #receipt = '';
+    #results = [];
 
     /** The counter, followed by one machine for each recovered order. */
     #machines = [];
@@ -123,14 +149,18 @@ class Desk {
         this[gesture](detail);
         this.#answerCalls();
 
-        const { tab, draft, alert, message: { kind, title = '', isPast, actions = {} } = {} } = this.#state;
+        const { tab, draft, alert, message = {} } = this.#state;
+        const { kind, title = '', advice = '', warning = '', isPast, actions = {} } = message;
         return {
             tab, alert, kind, isPast,
             title: plain(title),
+            text: plain([advice, warning, message.text].join(' ')),
+            results: this.#results.splice(0),
+            opening: draft.opening,
             card: draft.card,
             amount: draft.amount,
             texts: TEXT_FIELDS.map((field) => draft[field]).join(),
-            buttons: Object.keys(actions),
+            buttons: Object.keys(actions).map(plain),
             focus: this.#focus,
             receipt: this.#receipt,
         };
@@ -157,6 +187,14 @@ class Desk {
         this.#dispatch({ type: 'escape' });
     }
 
+    functionKey(key) {
+        this.#dispatch({ type: 'shortcut', key });
+    }
+
+    untick(field) {
+        this.#dispatch({ type: 'input', field, value: '' });
+    }
+
     select(field) {
         this.#dispatch({ type: 'touch' });
         this.#focus = field;
@@ -165,7 +203,7 @@ class Desk {
 
     click(text) {
         if (SETUP.tabs.includes(text)) return this.#dispatch({ type: 'open', tab: text });
-        if (text === this.core.TABS[this.#state.tab].button) return this.#dispatch({ type: 'submit' });
+        if (text === this.core.TABS[this.#state.tab]?.button) return this.#dispatch({ type: 'submit' });
 
         for (const machine of this.#machines) {
             const label = Object.keys(machine.state.message?.actions ?? {}).find((one) => plain(one) === text);
@@ -215,7 +253,7 @@ class Desk {
 
     #insert(text, stroke) {
         const field = this.#focus;
-        if (!TEXT_FIELDS.includes(field)) return this.#dispatch({ type: 'stray', stroke });
+        if (![...TEXT_FIELDS, 'opening'].includes(field)) return this.#dispatch({ type: 'stray', stroke });
 
         const value = (this.#isSelected ? '' : this.#state.draft[field]) + text;
         this.#isSelected = false;
@@ -238,13 +276,14 @@ class Desk {
         machine.state = state;
         this.#checkInvariants(before, event, state);
 
-        if (machine === this.#machines[0] && state.focus !== before.focus) {
+        if (machine === this.#machines[0] && state.focus && state.focus !== before.focus) {
             this.#focus = state.focus.on;
             this.#isSelected = !state.focus.appends;
         }
         for (const effect of state.effects) {
             if (effect.type === 'call') this.#calls.push({ machine, ticket: effect.ticket, ...effect.call });
             if (effect.type === 'finish') this.storage.delete(machine.id);
+            if (effect.type === 'finish' && !effect.result.isPast) this.#results.push(headlineOf(effect.result));
             if (effect.type === 'timer') this.#silenceAt = this.#now + effect.ms;
             if (effect.type === 'print') this.#receipt = textOf(effect.slip);
         }
@@ -275,7 +314,8 @@ class Desk {
         newAccount: (text) => (/[ß"]/.test(text) ? new this.core.Failed(400) : fullName(text)),
         accountsNamed: () => [],
         balance: (account) => this.ledger.balance(account),
-        payments: (reference) => [...this.ledger.outcomes.values()].filter((one) => one.reference === reference),
+        isFrozen: (account) => this.ledger.frozen.has(account),
+        payments: (reference) => [...this.ledger.outcomes.values()].filter((one) => one.reference === reference && !one.paid_before),
         lookUp: ({ id }) => this.ledger.outcomes.get(id) ?? { id, outcome: 'unknown', next_step: 'repeat' },
         owner: () => this.#owner,
         storedOrders: () => [...this.storage.values()].map((text) => JSON.parse(text)),
@@ -314,6 +354,8 @@ class Desk {
 }
 
 const fullName = (text) => (text.includes('@') ? text : `card-${text}@A`);
+
+const headlineOf = ({ kind, title, advice = '' }) => ({ kind, headline: plain(`${title} ${advice}`) });
 
 const textOf = ({ lines }) => lines.map(([label, value]) => `${label} ${value}`).join(' ');
 

@@ -1,0 +1,63 @@
+// @ts-check
+// How the screen and the roll show a card. Neither has more than half of its number, because that is enough to pay.
+
+import { sum, wholeOf } from '../format.js';
+import { nameAndHome } from '../rights.js';
+
+/**
+ * Returns the part of a card's name that differs between cards. Without a known prefix, it starts at the first digit.
+ * @type {(card: string, prefixes: string[]) => string}
+ */
+function numberOf(card, prefixes) {
+    const [name] = nameAndHome(card);
+    const prefix = prefixes.find((one) => name.startsWith(one) && name !== one);
+    return name.slice(prefix?.length).replace(prefix ? /^\D+(?=\d+$)/ : /^\D+(?=\d)/, '');
+}
+
+/** @param {string} number */
+function masked(number) {
+    const shown = Math.min(4, Math.floor(number.length / 2));
+    return `•••• ${number.slice(number.length - shown)}`.trim();
+}
+
+/** @type {(card: string, prefixes: string[]) => string} */
+export const maskedCard = (card, prefixes) => masked(numberOf(card, prefixes));
+
+/**
+ * Masks the numbers of some cards in a reference, even if they are written in groups. The rest stays for a refund.
+ * @type {(reference: string, cards: string[], prefixes: string[]) => string}
+ */
+export function withoutNumbers(reference, cards, prefixes) {
+    const numbers = cards.map((card) => numberOf(card, prefixes).replace(/[\W_]/g, '')).filter(Boolean);
+
+    // One number may contain another.
+    return numbers.sort((one, other) => other.length - one.length).reduce((text, number) => {
+        // A very short number is a part of many order numbers by chance.
+        const pattern = number.length < 4 ? `(?<!\\d)${number}(?!\\d)` : [...number].join('[\\W_]?');
+        return text && text.replace(new RegExp(pattern, 'gi'), masked(number));
+    }, reference);
+}
+
+/** @type {(outcome: Partial<Outcome>, card: string) => ReceiptAccount | undefined} */
+export const rowOf = ({ accounts }, card) => accounts?.find(({ account }) => account === wholeOf(card));
+
+/**
+ * Returns true if an account cannot pay. The node then reports nothing as available, whatever funds it has.
+ * @param {AccountCondition} account
+ */
+export const isBlocked = ({ state = 'open', expired }) => state !== 'open' || Boolean(expired);
+
+/**
+ * Returns the balance of a card after an order, such as "about 5.00 EUR", or '' if the answer does not show it.
+ * @type {(outcome: Partial<Outcome>, card: string) => string}
+ */
+export function balanceOn(outcome, card) {
+    const row = rowOf(outcome, card);
+    if (!row || isBlocked(row)) return '';
+    return `${row.incomplete ? 'about ' : ''}${sum(row.available_text, card)}`;
+}
+
+/** @type {(cards: string[], prefixes: string[], outcome?: Partial<Outcome>) => Counter.CardLine[]} */
+export function cardLines(cards, prefixes, outcome = {}) {
+    return cards.map((card) => ({ number: maskedCard(card, prefixes), balance: balanceOn(outcome, card) }));
+}

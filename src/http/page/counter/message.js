@@ -1,0 +1,41 @@
+// @ts-check
+// Draws a result or a question of the counter: first what the cashier acts on, and the rest behind "Details".
+
+import { accountLink, el, onSingleClick, put, unbroken } from '../dom.js';
+import { reveal } from '../result.js';
+import { notice } from '../warnings.js';
+
+/** @type {(area: HTMLElement, message: Counter.Message, press: (label: string) => void) => void} */
+export function showMessage(area, message, press) {
+    const { kind, title, advice, cards, warning, text, actions = {}, answers = [], isPast } = message;
+    const parts = [text].flat().flatMap((one) => (typeof one === 'string' ? unbroken(one) : accountLink(one.account)));
+    const explanation = [el('p', {}, parts), notice(...answers.map(withoutSuccessors))];
+    const buttons = Object.entries(actions).map(([label, { key, tone }]) => {
+        const click = onSingleClick(() => press(label));
+        return el('button', { click, 'aria-keyshortcuts': key, 'data-tone': tone }, label);
+    });
+
+    area.className = `said ${kind}${isPast ? ' past' : ''}`;
+    put(area,
+        title && el('h2', {}, title),
+        advice && el('p', { class: 'advice' }, advice),
+        cards ? cards.map(cardLine) : explanation,
+        warning && el('p', { class: 'warning' }, warning),
+        buttons.length > 0 && el('p', { class: 'actions' }, buttons),
+        cards && el('details', {}, el('summary', {}, 'Details'), explanation));
+    if (!isPast) reveal(area);
+}
+
+/** @param {Counter.CardLine} card */
+const cardLine = ({ number, balance }) => el('p', { class: 'card' },
+    el('span', {}, `Card ${number}`),
+    balance && [' ', el('span', {}, el('small', {}, 'Balance'), ' ', el('strong', {}, balance))]);
+
+/**
+ * The holder of a replaced card may be a thief, who could pay with the number of its successor.
+ * @param {Answer | Outcome} answer
+ */
+function withoutSuccessors(answer) {
+    const rows = 'accounts' in answer ? answer.accounts : undefined;
+    return { ...answer, replaced_by: undefined, accounts: rows?.map((row) => ({ ...row, replaced_by: undefined })) };
+}

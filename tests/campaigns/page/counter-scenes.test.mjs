@@ -1,0 +1,177 @@
+// Single situations at the counter that the seeded cashier does not meet, without a browser or a node.
+
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+
+import { receiptOf } from '../../../src/http/page/counter/receipt.js';
+import { approvedResult } from '../../../src/http/page/counter/results.js';
+import { takingsOf } from '../../../src/http/page/counter/takings.js';
+import { businessDay, businessDayOf } from '../../../src/http/page/days.js';
+import { isAmount, smallest, ungrouped } from '../../../src/http/page/format.js';
+import { SOURCE } from './checkout.mjs';
+import { Desk, loadCore } from './counter/model.mjs';
+
+const core = await loadCore(SOURCE);
+const [ANN, BEN] = ['160047150931', '600471509302'];
+
+/** Returns a desk with two cards of 50.00, and its gestures. Each returns the screen. */
+function counter() {
+    const desk = new Desk(core, { [ANN]: 5000, [BEN]: 5000 });
+    const keys = (pause, meant, typed = meant) => {
+        desk.perform('pause', 2000);
+        return desk.perform('keys', [...meant].map((one, index) => ({ meant: one, text: typed[index], pause })));
+    };
+    return {
+        desk,
+        movements: desk.ledger.movements,
+        type: (...text) => keys(200, ...text),
+        scan: (...text) => keys(3, ...text),
+        click: (label) => desk.perform('click', label),
+    };
+}
+
+test('on a Czech layout, a scanned 1 is a digit, and a typed + adds a card', () => {
+    const { type, scan, movements } = counter();
+    const czech = (number) => [`${number}\n`, `${[...number].map((digit) => 'é+ěščřžýáí'[digit]).join('')}\n`];
+
+    scan(...czech(BEN));
+    type('1', '+');
+    assert.equal(scan(...czech(ANN)).card, `${BEN}, ${ANN}`);
+    type('60\n');
+    assert.deepEqual(movements, [`card-${BEN}@A sales@A 5000`, `card-${ANN}@A sales@A 1000`]);
+
+    scan(...czech(BEN));
+    assert.equal(scan(...czech(ANN)).card, ANN, 'a number that begins with 1 is another customer');
+});
+
+test('a card may be typed in groups and an amount without its 0, but an amount has no blanks', () => {
+    const { type, movements } = counter();
+    type('6004 7150 9302\n.50\n');
+    assert.deepEqual(movements, [`card-${BEN}@A sales@A 50`]);
+
+    assert.equal(ungrouped(`12 34, card-56 78@A ${ANN} ${BEN}`), `1234, card-5678@A ${ANN} ${BEN}`);
+    assert.equal(smallest(',5', ''), '50');
+    for (const text of ['12 50', '. 50', '.', ',', '', '.505']) assert.ok(!isAmount(text, ''), text);
+});
+
+test('a number that only ends like the card of the form is another customer', () => {
+    const { desk, type } = counter();
+    type('9302\n4.50');
+    desk.perform('select', 'card');
+    type('6004 7150 ');
+
+    const { card, amount } = type('9302\n');
+    assert.deepEqual([card, amount], ['6004 7150 9302', '']);
+});
+
+test('a scan leaves the opening cash as it was, and starts a sale', () => {
+    const { desk, type, scan, click } = counter();
+    click('Close the day');
+    desk.perform('select', 'opening');
+    type('100');
+
+    const { tab, card, opening } = scan(`${BEN}\n`);
+    assert.deepEqual({ tab, card, opening }, { tab: 'Take a payment', card: BEN, opening: '100' });
+});
+
+test('after a pay-out, an amount asks for its task, and the answer can lead to another pay-out', () => {
+    const { desk, type, scan, click, movements } = counter();
+    click('Pay out');
+    scan(`${ANN}\n`);
+    click('Pay out everything');
+
+    scan(`${BEN}\n`);
+    assert.deepEqual(type('4.50\n').buttons, ['Charge 4.50 EUR', 'Pay out the card', 'Cancel']);
+    assert.equal(desk.perform('functionKey', 'F4').title, '50.00 EUR available');
+    assert.deepEqual(movements, [`card-${ANN}@A cash@A 5000`]);
+});
+
+test('"Sell another" skips the question, and a refused load keeps its tab', () => {
+    const { desk, type, click, movements } = counter();
+    click('New card');
+    type('8001\n25\n');
+    click('Sell another');
+    type('8002\n25\n');
+    assert.deepEqual(movements, ['cash@A card-8001@A 2500', 'cash@A card-8002@A 2500']);
+
+    desk.ledger.funds.set('cash@A', 0);
+    click('Top up');
+    const { kind, tab } = type(`${ANN}\n5\n`);
+    assert.deepEqual([kind, tab], ['no', 'Top up']);
+});
+
+test('a second scan of the refused card does not add it to its own order', () => {
+    const { type, scan, click } = counter();
+    type(`${ANN}\n70\n`);
+    click('Add another card');
+    scan(`${ANN}\n`);
+
+    const { card, amount } = scan(`${BEN}\n`);
+    assert.deepEqual([card, amount], [`${ANN}, ${BEN}`, '70.00']);
+});
+
+test('a load that is no longer wholly on its card is voided in part, and the rest is named', () => {
+    const { desk, type, click, movements } = counter();
+    click('Top up');
+    type(`${ANN}\n200\n`);
+    desk.ledger.funds.set(`card-${ANN}@A`, 19_500);
+
+    click('Void this load');
+    assert.equal(click('Void it').title, 'Not voided');
+    const { title, text } = click('Void 195.00 EUR');
+    assert.equal(title, 'Hand back 195.00 EUR');
+    assert.match(text, /5\.00 EUR stays booked/);
+    assert.equal(movements.at(-1), `card-${ANN}@A cash@A 19500`);
+});
+
+test('the refund of a load says whether to hand back cash, or that this is unknown', () => {
+    const refund = { id: '', from: 'card-1@A', to: 'cash@A', amount_text: '3000' };
+
+    for (const [original, kind, advice] of [
+        [{ isLoad: true, isCash: true }, 'cash-out', /^In cash/],
+        [{ isLoad: true, isCash: false }, 'voided', /^Hand back no cash/],
+        [{ isLoad: true }, 'voided', /unknown/],
+        [{}, 'voided', /unknown/],
+    ]) {
+        const result = approvedResult({ kind: 'refund', body: { id: '' }, original }, refund, { prefixes: ['card-'] });
+        assert.equal(result.kind, kind);
+        assert.match(result.advice, advice);
+    }
+});
+
+test('the balance on a receipt is right, approximate or absent', () => {
+    const body = { id: '0'.repeat(26), from: 'cash@A', to: 'card-1@A' };
+    const balance = (row, more) => {
+        const approval = { ...body, amount_text: '1', accounts: [{ account: body.to, available_text: '0', ...row }], ...more };
+        return Object.fromEntries(receiptOf({ kind: 'load', body }, approval, ['card-']).lines).Balance;
+    };
+
+    assert.deepEqual([balance(), balance({ incomplete: true })], ['0.00\u00a0EUR', 'about 0.00\u00a0EUR']);
+    for (const row of [{ state: 'frozen' }, { expired: true }, { account: 'cash@A' }]) assert.equal(balance(row), undefined);
+    assert.equal(balance({}, { paid_before: `${'0'.repeat(25)}1` }), undefined);
+});
+
+test('of accounts that sites share, the closing report counts only its own site', () => {
+    const payments = [
+        { from: 'cash@A', to: 'card-1@A', note: 'cash', amount_text: '1' },
+        { from: 'cash@A', to: 'card-1@A', note: 'cash: at site B: a gift', amount_text: '20' },
+        { from: 'card-1@A', to: 'sales@A', amount_text: '300' },
+        { from: 'card-1@A', to: 'sales@A', at: 'B', amount_text: '4000' },
+    ];
+    const figures = (site, some) => {
+        const { drawer, net, isShared } = takingsOf(some, new Map(), { site, sales: 'sales@A', cash: 'cash@A', prefixes: ['card-'] });
+        return [drawer, net('sale'), isShared('cash'), isShared('sales')];
+    };
+
+    assert.deepEqual(figures('A', payments), [1n, 300n, true, true]);
+    assert.deepEqual(figures('B', payments), [20n, 4000n, true, true]);
+    assert.deepEqual(figures('A', [payments[0], payments[2]]), [1n, 300n, false, false]);
+});
+
+test('a business day runs past midnight, also in the night in which the clocks change', () => {
+    process.env.TZ = 'Europe/Berlin';
+
+    assert.equal(businessDayOf(Date.parse('2030-03-31T02:59Z'), '05:00'), '2030-03-30');
+    assert.equal(businessDayOf(Date.parse('2030-03-31T03:00Z'), '05:00'), '2030-03-31');
+    assert.deepEqual(businessDay('2030-03-30', '05:00'), ['2030-03-30T04:00Z', '2030-03-31T03:00Z'].map(Date.parse));
+});

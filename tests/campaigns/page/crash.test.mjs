@@ -1,0 +1,34 @@
+// The counter in a browser that is killed.
+
+import assert from 'node:assert/strict';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { test } from 'node:test';
+
+import { demo, openProfile, says } from './bank.mjs';
+import { fill, press } from './clerk.mjs';
+
+test('an order that was paid just before the browser was killed is shown again', async (test) => {
+    const { at } = await demo(test);
+    const profile = mkdtempSync(`${tmpdir()}/paxbank-profile-`);
+    const page = await openProfile(profile, `${at}/#/counter`);
+    const session = await page.context().browser().newBrowserCDPSession();
+    const { processInfo } = await session.send('SystemInfo.getProcessInfo');
+
+    const paid = new Promise((resolve) => { page.route('**/v1/transfers?*', (route) => resolve(route.fetch())); });
+    await fill(page.locator('.panel'), { 'Card': 'A@A', 'Amount': '7', 'Paid to': 'B@B' });
+    await press(page, 'Charge the card');
+    assert.ok((await paid).ok());
+
+    // Playwright gives the browser a process group of its own.
+    const closed = page.context().waitForEvent('close');
+    process.kill(-processInfo.find(({ type }) => type === 'browser').id, 'SIGKILL');
+    await closed;
+
+    const next = await openProfile(profile, `${at}/#/counter`);
+    test.after(async () => {
+        await next.context().close();
+        rmSync(profile, { recursive: true });
+    });
+    await says(next.locator('#unresolved'), /An earlier order was paid.*The payment of 7 /);
+});
