@@ -5,11 +5,12 @@ import { after, test } from 'node:test';
 
 import { close, demo, open, post, says, shoot } from './bank.mjs';
 import { chain } from './chain.mjs';
-import { rows, timezoneId } from './clerk.mjs';
+import { press, rows, timezoneId } from './clerk.mjs';
 
 after(close);
 
 const FAKETIME = { LD_PRELOAD: '/usr/$LIB/faketime/libfaketimeMT.so.1', FAKETIME_DONT_FAKE_MONOTONIC: '1' };
+const TOUCH = { hasTouch: true, isMobile: true };
 const FLOATS = { harbour: 500, north: 500, station: 12, west: 500 };
 
 test('two sites settle a block while the third is offline', async (test) => {
@@ -29,17 +30,41 @@ test('the retail demo opens on the sales of the day', async (test) => {
     const evening = Date.UTC(new Date().getUTCFullYear() + 1, 2, 15, 18, 40);
     test.env = { ...FAKETIME, TZ: 'UTC', FAKETIME: `+${Math.round((evening - Date.now()) / 1000)}` };
     const { at } = await demo(test, '--retail');
-    const page = await open(test, at, { timezoneId: 'UTC', locale: 'en-GB', viewport: { width: 1200, height: 555 } });
+    const page = await open(test, at, { timezoneId: 'UTC', locale: 'en-GB', viewport: { width: 1200, height: 530 } });
     await says(page.locator('.chart'), 'Last 30 days');
     await shoot(page, 'today', false);
 });
 
 test('a cashier has scanned a card and charged it', async (test) => {
     const { at } = await demo(test, '--retail');
-    const page = await open(test, `${at}/#/counter`, { viewport: { width: 1200, height: 510 } });
+    const page = await open(test, `${at}/#/counter`, { ...TOUCH, viewport: { width: 1200, height: 760 } });
     await page.getByLabel('Card', { exact: true }).pressSequentially('1001\n4.50\n');
     await says(page.locator('.said'), 'Paid 4.50');
     await shoot(page, 'counter', false);
+});
+
+test('a cashier with a phone tops up a card, is asked for the next task, and pays out a card', async (test) => {
+    const { at } = await demo(test, '--retail');
+    const page = await open(test, `${at}/#/counter`, { ...TOUCH, viewport: { width: 375, height: 680 } });
+    const screens = [];
+    const keep = async (text) => {
+        await says(page.locator('.said'), text);
+        screens.push(`<img src="data:image/png;base64,${(await page.screenshot()).toString('base64')}">`);
+    };
+
+    await press(page, 'Top up');
+    await page.keyboard.type('1001\n20\n', { delay: 80 });
+    await keep('Loaded 20.00');
+    await page.keyboard.type('1002\n4.50\n', { delay: 80 });
+    await keep('Which task?');
+    await press(page, 'Pay out');
+    await says(page.locator('.said'), 'available');
+    await press(page, 'Pay out everything');
+    await keep('Hand out');
+
+    const sheet = await open(test, 'about:blank', { viewport: { width: 1189, height: 712 } });
+    await sheet.setContent(`<body style="display: flex; gap: 16px; margin: 16px; background: #868e98">${screens.join('')}`);
+    await shoot(sheet, 'counter-phone', false);
 });
 
 test('head office sees which shops need attention', async (test) => {
@@ -52,7 +77,7 @@ test('head office sees which shops need attention', async (test) => {
     await nodes.west.stop('SIGTERM');
     await nodes.harbour.stop('SIGKILL');
 
-    const page = await open(test, `${nodes.hq.at}/#/shops`, { timezoneId, locale: 'en-GB', viewport: { width: 1140, height: 765 } });
+    const page = await open(test, `${nodes.hq.at}/#/shops`, { timezoneId, locale: 'en-GB', viewport: { width: 1140, height: 690 } });
     await says(rows(page), /float@station.*12\.00\sEUR/);
     await says(rows(page), /^harbour.*500\.00/);
     await shoot(page, 'page', false);
