@@ -15,6 +15,7 @@ use crate::ledger::{AccountState, Details, DueMark, ExpiryRule, OverdueReason, R
 use crate::types::{AccountId, Amount, NodeId, sum};
 
 /// Longest pause between two attempts to hear the missing sites during a grace period. Each may need a collection.
+/// A short grace period gets ten attempts.
 pub(super) const HEAR_AGAIN_MS_MAX: u64 = 10 * 60_000;
 
 /// The next step for an account that may be due.
