@@ -67,8 +67,7 @@ impl MakeGenesis {
     pub(super) fn run(self) -> Result<Finished, CommandFailure> {
         let nodes: BTreeSet<NodeId> = self.nodes.into_iter().collect();
         let units = UnitTable::new(self.unit.unwrap_or_default()).with(self.further_unit);
-        // `speak` makes these the units in which this process reads and prints amounts.
-        units.map_err(|error| CommandFailure::usage(format!("--further-unit: {error}")))?.speak();
+        units.map_err(|error| CommandFailure::usage(format!("--further-unit: {error}")))?.make_current();
         if let Some(home) = self.home.filter(|home| !nodes.contains(home)) {
             return Err(CommandFailure::usage(format!("--home: {home} is not one of the nodes in --nodes")));
         }

@@ -325,7 +325,7 @@ fn run(arguments: Arguments) -> ExitCode {
 
 fn execute(Arguments { command, output, decimal_mark }: Arguments) -> ExitCode {
     if let Some(mark) = decimal_mark {
-        mark.speak();
+        mark.make_current();
     }
     output.choose_wording();
 

@@ -217,12 +217,12 @@ impl GenesisTable {
     pub fn genesis(&self, nodes: &BTreeSet<NodeId>) -> Result<Genesis, GenesisError> {
         let own = nodes.iter().map(|node| (AccountId::of_node(*node), Amount::ZERO));
         let opening = own.chain(self.accounts.iter().copied());
-        Genesis::with_units(nodes.iter().copied(), opening, &UnitTable::spoken(UnitTable::clone))
+        Genesis::with_units(nodes.iter().copied(), opening, &UnitTable::with_current(UnitTable::clone))
     }
 
     /// Returns the text of a genesis file with the same accounts.
     pub fn toml(&self, nodes: &BTreeSet<NodeId>) -> String {
-        let units = UnitTable::spoken(UnitTable::clone);
+        let units = UnitTable::with_current(UnitTable::clone);
         let mut text = beginning(nodes, &units);
         let mut line = |account: AccountId, amount: Amount, comment: String| {
             // Writing to a string cannot fail.

@@ -249,7 +249,7 @@ pub(crate) fn split_number(first: &Cell<'_>, second: &Cell<'_>, separator: Separ
     // The number may have a currency, as in €12,50 and EUR 1,250.00.
     let (currency, whole) = first.text.split_at(first.text.find(|c: char| c.is_ascii_digit()).unwrap_or(0));
     let names_unit =
-        |name: &str| name.is_empty() || is_currency(name) || Unit::spoken().name().eq_ignore_ascii_case(name);
+        |name: &str| name.is_empty() || is_currency(name) || Unit::current().name().eq_ignore_ascii_case(name);
     let is_thousand = length == 3 && matches!(whole.len(), 1..=3);
     let rest = match rest.strip_prefix('.') {
         Some(fraction) if is_thousand => fraction.trim_start_matches(|c: char| c.is_ascii_digit()),
@@ -263,7 +263,7 @@ pub(crate) fn split_number(first: &Cell<'_>, second: &Cell<'_>, separator: Separ
         _ => return None,
     };
     let written = || format!("{}{between}{}", first.text, second.text);
-    let fraction = Unit::spoken().fraction();
+    let fraction = Unit::current().fraction();
     let instead = match is_thousand && second.text.len() == length {
         true => format!("{}{digits}{fraction}", first.text),
         false if fraction.is_empty() => "it without a comma".to_owned(),

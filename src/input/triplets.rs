@@ -321,7 +321,7 @@ fn read_without_header(row: &str, read_amount: ReadAmount<'_>) -> Result<Option<
     }
     // If a unit has decimals, the comma in 12,50 does not separate cells.
     if let [from, to, amount] = content.split_whitespace().collect::<Vec<_>>()[..]
-        && UnitTable::spoken(|units| units.iter().any(|unit| unit.decimals() > 0))
+        && UnitTable::with_current(|units| units.iter().any(|unit| unit.decimals() > 0))
         && ![from, to].iter().any(|name| name.contains([',', ';']))
         && !amount.starts_with(',')
     {

@@ -26,13 +26,13 @@ pub(crate) enum DecimalMark {
 
 impl DecimalMark {
     /// Returns the mark that the user of this process has named, if any.
-    pub(crate) fn spoken() -> Option<Self> {
+    pub(crate) fn current() -> Option<Self> {
         PROCESS_MARK.get().copied()
     }
 
     /// Makes this process read amounts with this mark.
     #[cfg(feature = "cli")]
-    pub(crate) fn speak(self) {
+    pub(crate) fn make_current(self) {
         PROCESS_MARK.get_or_init(|| self);
     }
 

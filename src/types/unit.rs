@@ -1,6 +1,6 @@
 //! The unit of the bank's money, and amounts as people write them. Programs use whole numbers of the smallest part.
 //!
-//! A process that works with one bank sets that bank's units once, like a locale. They are called its *spoken* units.
+//! A process that works with one bank sets that bank's units once, like a locale. They are called its *current* units.
 
 mod reading;
 
@@ -53,12 +53,12 @@ impl Unit {
 
     /// Returns the unit of an account in the bank that this process works with.
     pub(crate) fn of(account: AccountId) -> Self {
-        UnitTable::spoken(|units| units.of(account))
+        UnitTable::with_current(|units| units.of(account))
     }
 
     /// Returns the own unit of the bank that this process works with, for texts about no account.
-    pub(crate) fn spoken() -> Self {
-        UnitTable::spoken(UnitTable::own)
+    pub(crate) fn current() -> Self {
+        UnitTable::with_current(UnitTable::own)
     }
 
     /// Returns the name, or an empty text for [`Unit::NONE`].

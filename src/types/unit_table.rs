@@ -1,6 +1,6 @@
 //! The units of a bank: its own, and further ones for points or stock. The name of an account determines its unit (U1).
 //!
-//! Each further unit has a *word*, with which the names of its accounts begin: `pts` in `pts-alice@A`. The *spoken*
+//! Each further unit has a *word*, with which the names of its accounts begin: `pts` in `pts-alice@A`. The *current*
 //! units are those in which this process reads and prints amounts.
 
 use std::fmt;
@@ -19,7 +19,7 @@ const WORD_BYTES_MAX: usize = 8;
 
 /// The units in which this process reads and prints amounts, like a locale. A program that uses several banks sets
 /// none, and uses the smallest parts.
-static SPOKEN: RwLock<UnitTable> = RwLock::new(UnitTable::new(Unit::NONE));
+static PROCESS_UNITS: RwLock<UnitTable> = RwLock::new(UnitTable::new(Unit::NONE));
 
 /// The word before the first hyphen in the names of a unit's accounts: `pts` for `pts-alice@A`.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -246,18 +246,18 @@ impl UnitTable {
     }
 
     /// Calls `read` with the units in which this process reads and prints amounts.
-    pub(crate) fn spoken<T>(read: impl FnOnce(&Self) -> T) -> T {
-        read(&SPOKEN.read().unwrap_or_else(PoisonError::into_inner))
+    pub(crate) fn with_current<T>(read: impl FnOnce(&Self) -> T) -> T {
+        read(&PROCESS_UNITS.read().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Makes this process read and print amounts in these units.
-    pub(crate) fn speak(&self) {
-        SPOKEN.write().unwrap_or_else(PoisonError::into_inner).clone_from(self);
+    pub(crate) fn make_current(&self) {
+        PROCESS_UNITS.write().unwrap_or_else(PoisonError::into_inner).clone_from(self);
     }
 
     /// Adds what this table knows to the units of this process. Its source may be a node that lacks blocks.
-    pub(crate) fn speak_too(&self) {
-        SPOKEN.write().unwrap_or_else(PoisonError::into_inner).learn(self);
+    pub(crate) fn add_to_current(&self) {
+        PROCESS_UNITS.write().unwrap_or_else(PoisonError::into_inner).learn(self);
     }
 
     /// Adds what another table of the same bank knows.

@@ -13,7 +13,7 @@ use crate::types::{AccountId, Amount, NodeId, Seq, Unit};
 /// Returns the lines for a step that `home` has just made. They may only be printed once its records are durable.
 pub(in crate::actors) fn step_lines(me: NodeId, home: &Home, effects: &[Effect<HomeAction>]) -> Vec<String> {
     // Amounts are printed in the units of the process, and any block may add a unit.
-    home.bank().units().speak_too();
+    home.bank().units().add_to_current();
 
     let mut lines = Vec::new();
     let mut approved = Vec::new();

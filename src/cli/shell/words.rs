@@ -109,7 +109,7 @@ pub fn help(word: Option<&Word>, grammar: Grammar) -> String {
 
 /// Changes the amount in examples to the unit of this bank, such as `30.00`.
 pub(super) fn in_unit(examples: &str) -> String {
-    examples.replace(" 30", &format!(" 30{}", Unit::spoken().fraction()))
+    examples.replace(" 30", &format!(" 30{}", Unit::current().fraction()))
 }
 
 fn overview(grammar: Grammar) -> String {

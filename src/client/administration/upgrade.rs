@@ -155,7 +155,7 @@ impl Client {
     #[cfg(feature = "cli")]
     #[must_use]
     pub(crate) fn adopting_bank_unit(self) -> Self {
-        self.directory.units.is_spoken.store(true, Ordering::Relaxed);
+        self.directory.units.are_current.store(true, Ordering::Relaxed);
         self
     }
 

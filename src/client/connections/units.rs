@@ -26,7 +26,7 @@ pub(in crate::client) struct KnownUnits {
     /// When a node that has caught up last reported the bank's own unit, or that it has none.
     reported: Mutex<Option<Instant>>,
     /// True if this process reads and writes amounts in the units of this bank.
-    pub(in crate::client) is_spoken: AtomicBool,
+    pub(in crate::client) are_current: AtomicBool,
 }
 
 impl KnownUnits {
@@ -63,8 +63,8 @@ impl KnownUnits {
 
     fn learn(&self, reported: &UnitTable) {
         locked(&self.table).learn(reported);
-        if self.is_spoken.load(Ordering::Relaxed) {
-            reported.speak_too();
+        if self.are_current.load(Ordering::Relaxed) {
+            reported.add_to_current();
         }
     }
 }

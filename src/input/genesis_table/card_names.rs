@@ -58,7 +58,7 @@ impl GenesisTable {
         !name.starts_with(&self.prefix)
             && code_length(name) >= CODE_LENGTH_MIN
             && number_after_word(name).is_none()
-            && Unit::of(account) == Unit::spoken()
+            && Unit::of(account) == Unit::current()
     }
 
     fn without_prefix<'a>(&self, name: &'a str) -> &'a str {

@@ -188,7 +188,7 @@ impl<'a> TableReader<'a> {
         }
         let (account, changed_name) = self.account_of(row).map_err(|what| {
             // An invalid name may be the label of a sum, which needs other advice.
-            let is_sum = Unit::spoken().read(amount).is_ok_and(|balance| self.is_sum_of_rows_above(balance));
+            let is_sum = Unit::current().read(amount).is_ok_and(|balance| self.is_sum_of_rows_above(balance));
             if is_sum || label == SumLabel::Likely { sum_message() } else { what }
         })?;
         let unit = Unit::of(account);
@@ -217,7 +217,7 @@ impl<'a> TableReader<'a> {
         if name.starts_with(prefix)
             || !is_bare_number(name)
             || account.is_short()
-            || Unit::of(account) != Unit::spoken()
+            || Unit::of(account) != Unit::current()
         {
             return Ok((account, changed_name));
         }

@@ -32,7 +32,7 @@ impl ControlTotals {
         }
 
         let total = |unit, sum| format!("a total of {}", sum_text(unit, sum));
-        let default_unit = if let [(only, _)] = sums { *only } else { Unit::spoken() };
+        let default_unit = if let [(only, _)] = sums { *only } else { Unit::current() };
         let mut checked = Vec::new();
         for text in &self.totals {
             let (unit, expected) = read_total(text, default_unit, amounts)?;
@@ -66,7 +66,7 @@ fn read_total(text: &str, default_unit: Unit, amounts: &Amounts) -> Result<(Unit
     if !has_name {
         return Err(error);
     }
-    UnitTable::spoken(|units| units.iter().find_map(|unit| Some((unit, unit.read(text).ok()?)))).ok_or(error)
+    UnitTable::with_current(|units| units.iter().find_map(|unit| Some((unit, unit.read(text).ok()?)))).ok_or(error)
 }
 
 /// Formats a sum, which may exceed the largest amount.

@@ -121,14 +121,15 @@ fn is_unit(word: &str) -> bool {
     // `is_currency` takes any three capitals, such as NET or VAT.
     let has_form_of_code = word.len() == 3 && word.bytes().all(|byte| byte.is_ascii_uppercase());
     // In `Amount (K)`, the letter may mean thousands.
-    let is_own_sign = || word.len() > 1 && is_any_sign(word) && is_sign_of(Unit::spoken(), word);
+    let is_own_sign = || word.len() > 1 && is_any_sign(word) && is_sign_of(Unit::current(), word);
     is_currency(word) && !has_form_of_code || is_unit_name(word) || is_own_sign()
 }
 
 /// Returns true for the name of a unit of the bank, and for the name or the code of a currency.
 fn is_unit_name(word: &str) -> bool {
     // The command has read the bank's units before it reads a file.
-    let is_unit_of_bank = UnitTable::spoken(|units| units.iter().any(|unit| unit.name().eq_ignore_ascii_case(word)));
+    let is_unit_of_bank =
+        UnitTable::with_current(|units| units.iter().any(|unit| unit.name().eq_ignore_ascii_case(word)));
     is_unit_of_bank || sign_of(word).is_some() || decimals_of(&word.to_ascii_uppercase()).is_some()
 }
 

@@ -2,7 +2,7 @@
 //! or below it decides.
 //!
 //! An amount such as `1.000` is *doubtful*, and one such as `12.50` *proves* a mark. The proof may stand below, so the
-//! file is read twice. [`DecimalMark::spoken`] is the mark of `--decimal-mark`.
+//! file is read twice. [`DecimalMark::current`] is the mark of `--decimal-mark`.
 
 use std::io::{self, Read, Seek as _, Write as _};
 
@@ -82,7 +82,7 @@ impl DecimalMarks {
             self.proven[table] = self.proven[table].with(mark);
             return Some(mark);
         };
-        let known_mark = match (DecimalMark::spoken(), self.proven[table]) {
+        let known_mark = match (DecimalMark::current(), self.proven[table]) {
             (None, ProvenMark::One(mark)) => Some(mark),
             (flag, _) => flag,
         };
@@ -107,7 +107,7 @@ impl DecimalMarks {
     /// Returns the error message for a doubtful amount, unless the flag or its table confirms how it was read.
     fn objection_to(&self, assumption: &Assumption) -> Option<String> {
         let text = &assumption.text;
-        let flag = DecimalMark::spoken();
+        let flag = DecimalMark::current();
         let is_contradicted =
             || self.assumed.iter().any(|other| other.table == assumption.table && other.mark != assumption.mark);
         let is_settled = match self.proven[assumption.table] {
@@ -134,7 +134,8 @@ impl TableOptions {
         find_marks: impl FnOnce(&mut dyn Read, Self) -> Vec<ProvenMark>,
     ) -> io::Result<(impl Read, Self)> {
         let mut recording = Recording { input, copy: SpooledTempFile::new(IN_MEMORY_MAX), error: None };
-        let may_doubt = !self.lacks_amounts && UnitTable::spoken(|units| units.iter().any(|unit| !unit.is_none()));
+        let may_doubt =
+            !self.lacks_amounts && UnitTable::with_current(|units| units.iter().any(|unit| !unit.is_none()));
         let first_reading = Self { only_finds_marks: true, ..self.clone() };
         let decimal_marks = if may_doubt { find_marks(&mut recording, first_reading) } else { Vec::new() };
         let Recording { input, mut copy, error } = recording;

@@ -283,7 +283,8 @@ fn is_code(cell: &Cell<'_>) -> bool {
 
 /// Returns true for a number, with or without a currency. `December 2026` is none.
 fn is_amount(text: &str) -> bool {
-    let is_unit = |word: &str| word.is_empty() || is_currency(word) || word.eq_ignore_ascii_case(Unit::spoken().name());
+    let is_unit =
+        |word: &str| word.is_empty() || is_currency(word) || word.eq_ignore_ascii_case(Unit::current().name());
     let text = text.trim_start_matches(['\'', '-']);
     Unit::may_read(text) && text.split(|c: char| !c.is_alphabetic()).all(is_unit)
 }

@@ -23,7 +23,7 @@ impl UnitJson {
 
     /// Returns the unit of an account, or `None` if that is the bank's own.
     pub(crate) fn further_of(account: AccountId) -> Option<Self> {
-        UnitTable::spoken(|units| units.further_of(account)).and_then(Self::new)
+        UnitTable::with_current(|units| units.further_of(account)).and_then(Self::new)
     }
 }
 

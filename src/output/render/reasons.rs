@@ -24,7 +24,7 @@ pub fn reason_text(reason: &Reason) -> String {
 /// Returns the reason for a refusal as text, or the more specific cause if one is known. Amounts are in the bank's own
 /// unit.
 pub fn refusal_text(reason: &Reason, cause: Option<&Cause>) -> String {
-    explain_refusal(reason, &Receipt::new(Outcome::Refused(reason.clone()), cause.cloned()), Unit::spoken())
+    explain_refusal(reason, &Receipt::new(Outcome::Refused(reason.clone()), cause.cloned()), Unit::current())
 }
 
 /// Returns the message of a refusal, with all circumstances that its receipt reports. `unit` is that of the payer.

@@ -109,12 +109,12 @@ pub(crate) fn chain_ends_json(ends: &BTreeMap<NodeId, ChainEnd>) -> Value {
 
 /// Returns the reason for a refusal as JSON.
 pub fn reason_json(reason: &Reason) -> Value {
-    json::value(&json::ReasonJson::because(reason, None, Unit::spoken()))
+    json::value(&json::ReasonJson::because(reason, None, Unit::current()))
 }
 
 /// Returns the reason for a refusal as JSON. If a cause is known, its code replaces that of the reason.
 pub fn refusal_json(reason: &Reason, cause: Option<&Cause>) -> Value {
-    json::value(&json::ReasonJson::because(reason, cause, Unit::spoken()))
+    json::value(&json::ReasonJson::because(reason, cause, Unit::current()))
 }
 
 #[cfg(test)]

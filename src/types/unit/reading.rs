@@ -88,7 +88,7 @@ impl Unit {
     /// # Errors
     /// Returns an error with advice if the text is not an amount, or could mean two.
     pub fn read(self, text: &str) -> Result<Amount, SumError> {
-        self.read_with(text, DecimalMark::spoken())
+        self.read_with(text, DecimalMark::current())
     }
 
     /// Like [`Unit::read`]. `mark` is the writer's decimal mark, if known. It decides a doubtful amount.
@@ -132,7 +132,7 @@ impl Unit {
                 // precise unit, nobody writes smallest parts with marks.
                 let counts_units = number.counts_units || self.is_extended();
                 let is_too_precise = self.decimals > 0 && self.value_of(&number).is_err();
-                if is_too_precise && !counts_units && DecimalMark::spoken().is_none() {
+                if is_too_precise && !counts_units && DecimalMark::current().is_none() {
                     // Neither reading of 5.001 is accepted, and a digit too many is the likelier mistake.
                     return Err(self.mark_doubt(text));
                 }

@@ -150,7 +150,7 @@ pub(super) async fn end_of(
 
 /// Returns the rule that covers an account.
 pub(in crate::cli::commands) fn rule_of(rules: &[ExpiryRule], account: AccountId) -> Option<&ExpiryRule> {
-    UnitTable::spoken(|units| ExpiryRule::covering(rules, units, account))
+    UnitTable::with_current(|units| ExpiryRule::covering(rules, units, account))
 }
 
 impl SetRefill {

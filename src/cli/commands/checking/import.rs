@@ -256,7 +256,7 @@ impl Relation {
 fn finished(name: &str, archive: &VerifiedArchive, checked: &[Anchor], compared: Option<&Compared>) -> Finished {
     let VerifiedArchive { genesis, replay, entries, restores, incomplete_line } = archive;
     let bank = replay.bank();
-    bank.units().speak();
+    bank.units().make_current();
     let height = bank.height();
     let tip = bank.tip();
     let id = genesis.cluster();

@@ -204,7 +204,7 @@ impl Restore {
         let sites: BTreeSet<_> = bank.nodes().filter(|node| !founders.contains(node)).collect();
 
         // From here on, amounts are shown in the units of that bank.
-        bank.units().speak();
+        bank.units().make_current();
         let genesis = Genesis::with_units(founders, restored.balances.clone(), bank.units());
         let genesis = genesis.map_err(|error| CommandFailure::damage(error.to_string()))?;
 

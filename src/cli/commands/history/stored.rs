@@ -54,7 +54,7 @@ impl StoreArgs {
         };
 
         let node = reader.node;
-        reader.units().map_err(|error| read_failure(node, &error))?.speak();
+        reader.units().map_err(|error| read_failure(node, &error))?.make_current();
         Ok(Some(reader))
     }
 }

@@ -163,7 +163,7 @@ impl RowForm for AccountRows<'_> {
         let ListedAccount { account, state, total, held, .. } = *listed;
         let [total, held] = [total, held].map(|amount| Unit::of(account).digits(amount).to_string());
         let row = self.columns([&account.to_string(), state.name(), &total, &held]);
-        let unit = UnitTable::spoken(|units| units.further_of(account)).map(|unit| format!("  {}", unit.name()));
+        let unit = UnitTable::with_current(|units| units.further_of(account)).map(|unit| format!("  {}", unit.name()));
         let schedule = schedule_text(listed.expires_ms, listed.is_expired, listed.refill.as_ref(), self.zone);
         row + &unit.unwrap_or_default() + &schedule.replacen(';', " ", 1)
     }

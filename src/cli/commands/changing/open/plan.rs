@@ -122,7 +122,7 @@ pub(super) fn preview(
         "dry_run": true, "columns": table.columns.json(), "accounts": cards(table).zip(effects).map(row).collect::<Value>(),
         "renamed": renamed_json(table), "skipped": table.skipped.json(),
     });
-    let unit = payer.map_or_else(Unit::spoken, Unit::of);
+    let unit = payer.map_or_else(Unit::current, Unit::of);
     outlook.add_to(&mut json, unit);
     let total = table.totals.get(unit.name());
     set_amount(&mut json, "total", total.map_or(Amount::ZERO, |(_, total)| *total));

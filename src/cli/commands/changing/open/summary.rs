@@ -65,7 +65,7 @@ pub(super) fn summary(
     }
     outlook.warn();
 
-    let unit = payer.map_or_else(Unit::spoken, Unit::of);
+    let unit = payer.map_or_else(Unit::current, Unit::of);
     let opened = |done| rows.iter().filter(|row| row.opened == Some(done)).count();
     let loaded = |done| rows.iter().filter(move |row| row.loaded == Some(done));
     // All loads are in one unit, and the reader of the table has checked that their sum fits.

@@ -23,7 +23,7 @@ const ENTRIES_SHOWN: usize = 10;
 pub(super) fn report(file: &Path, chain: &ContinuedChain, steps: Vec<String>) -> Report {
     let ContinuedChain { sources, ending, earlier, voters, now_ms } = chain;
     let Ending { bank, fork, fork_time_ms, voted, logged, .. } = ending;
-    bank.units().speak();
+    bank.units().make_current();
     let shown = file.display();
     let cluster = bank.tip();
     let height = bank.height();

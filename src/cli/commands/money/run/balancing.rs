@@ -63,7 +63,7 @@ impl LineFlags {
     pub(super) fn texts(&self) -> Vec<String> {
         let Self { up_to, fill_to, all, at, alone, reference } = self;
         // `100` and `100.00` are the same total.
-        let total_text = |total: &TypedAmount| match total.in_unit_quietly(Unit::spoken()) {
+        let total_text = |total: &TypedAmount| match total.in_unit_quietly(Unit::current()) {
             Ok(amount) => amount.units().to_string(),
             Err(_) => total.text().to_owned(),
         };

@@ -123,7 +123,7 @@ impl RunFile {
         reading.extend(table.sheet.as_ref().map(|sheet| format!("sheet {sheet}")));
         reading.extend(table.visible_only.then(|| "visible-only".to_owned()));
         reading.extend(table.amounts_in.as_ref().map(|unit| format!("amounts-in {unit}")));
-        reading.extend(DecimalMark::spoken().map(|mark| match mark {
+        reading.extend(DecimalMark::current().map(|mark| match mark {
             DecimalMark::Point => "decimal-mark point".to_owned(),
             DecimalMark::Comma => "decimal-mark comma".to_owned(),
         }));
