@@ -14,7 +14,7 @@ use super::RunFile;
 use super::equal_rows::AmbiguousLines;
 use super::ids::content;
 use super::kept_id::KeptId;
-use super::lines::{TransferLines, temp_file_error};
+use super::lines::{TransferLine, TransferLines, temp_file_error};
 use super::run_id::MarkedId;
 use super::slice::Homes;
 use crate::cli::{CommandFailure, remark};
@@ -50,7 +50,7 @@ impl AcceptedEdit {
 impl RunFile {
     /// Returns the id for a new run of these lines, with the time of `fresh`.
     pub(super) fn marked_id(&self, fresh: TransferId, lines: &TransferLines) -> TransferId {
-        MarkedId::new(fresh, self.flags_hash(lines.has_order_at_site), lines.ambiguous()).id()
+        MarkedId::new(fresh, self.flags_hash(self.is_movable(lines)), lines.ambiguous()).id()
     }
 
     /// Fails if the flags or the lines differ from those of the run in a way that may change the id of a sent line.
@@ -63,10 +63,12 @@ impl RunFile {
     ) -> Result<Option<AcceptedEdit>, CommandFailure> {
         let run = homes.ids.run();
         let Some(began) = self.run_id.and_then(MarkedId::recognize) else { return Ok(None) };
-        let flags = self.flags_hash(lines.has_order_at_site);
-        if !began.has_flags(flags) {
-            return Err(self.other_flags(homes, began, lines, shown).await);
-        }
+
+        // Adding or deleting a line may change whether a file is movable, so the id is asked which it was.
+        let was_movable = [false, true].into_iter().find(|movable| began.has_flags(self.flags_hash(*movable)));
+        let Some(was_movable) = was_movable else { return Err(other_flags(homes).await) };
+        self.check_references(homes, lines, was_movable, shown).await?;
+        let flags = self.flags_hash(was_movable);
 
         // Lines were sent under the numbers of an accepted edit, so that edit replaces the original file.
         let last = id_file.map(|id_file| id_file.last_edit(run)).transpose()?.flatten().unwrap_or(began);
@@ -86,7 +88,10 @@ impl RunFile {
         let edit = find_edit(last, flags, lines).map_err(|error| temp_file_error(&error))?;
         lines.rewind()?;
         let found = match &edit {
-            Edit::Appended(triplets) => homes.first_displaced(lines, triplets).await,
+            Edit::Appended(triplets) => {
+                let wanted = |line: TransferLine| triplets.contains(&content(&line.triplet)).then_some(line);
+                homes.first_displaced(lines, wanted).await
+            }
             Edit::Other => homes.first_sent(lines).await,
         };
         lines.rewind()?;
@@ -107,16 +112,50 @@ impl RunFile {
         }
     }
 
+    /// Returns true if a line names a site, but its reference lets the home pay it instead (S10).
+    fn is_movable(&self, lines: &TransferLines) -> bool {
+        lines.has_order_at_site && !self.flags.is_alone()
+    }
+
+    /// Fails if a changed reference sends a line to another site than the one that may have paid it.
+    async fn check_references(
+        &self,
+        homes: &Homes,
+        lines: &mut TransferLines,
+        was_movable: bool,
+        shown: &str,
+    ) -> Result<(), CommandFailure> {
+        let is_moved = if self.together {
+            // One movable line takes its whole group to the home.
+            was_movable != self.is_movable(lines)
+        } else if was_movable {
+            let found = homes.first_displaced(lines, at_home_without_reference).await;
+            lines.rewind()?;
+            if let Err(error) = &found {
+                let finding = format!("The references in {shown} cannot be compared with the paid ones now: {error}");
+                remark(followed_by(finding, "A paid row whose reference was removed is paid again."));
+            }
+            matches!(found, Ok(Some(_)))
+        } else {
+            false
+        };
+
+        if !is_moved {
+            return Ok(());
+        }
+        Err(CommandFailure::usage(format!(
+            "The references in {shown} differ from those of run {}, so another site could pay a row again. Nothing was \
+             sent. Undo your edits, and resume with the same --run-id.",
+            homes.ids.run()
+        )))
+    }
+
     /// Returns a hash of all flags that change the id or the site of a line. Their order and letter case do not count.
-    ///
-    /// `has_order_at_site` is true if a line with a reference names a site.
-    fn flags_hash(&self, has_order_at_site: bool) -> Hash {
+    fn flags_hash(&self, is_movable: bool) -> Hash {
         let table = &self.table;
         let mut flags = self.flags.texts();
         flags.extend(self.together.then(|| "together".to_owned()));
-        // One such line lets the home pay the whole group, in place of the named site (S10).
-        let is_movable_group = self.together && has_order_at_site && !self.flags.is_alone();
-        flags.extend(is_movable_group.then(|| "movable".to_owned()));
+        flags.extend(is_movable.then(|| "movable".to_owned()));
 
         let mut reading: Vec<_> = table.ignored.iter().map(|title| format!("ignore-column {}", title.trim())).collect();
         reading.extend(table.chosen.iter().map(|choice| format!("column {}={}", choice.name, choice.title)));
@@ -135,27 +174,30 @@ impl RunFile {
         }
         hasher.finish()
     }
+}
 
-    /// Returns the error for a run that began with other flags.
-    async fn other_flags(&self, homes: &Homes, began: MarkedId, lines: &TransferLines, shown: &str) -> CommandFailure {
-        let run = began.id();
-        if began.has_flags(self.flags_hash(!lines.has_order_at_site)) {
-            return CommandFailure::usage(format!(
-                "The references in {shown} differ from those of run {run}, so another site could pay the group again. \
-                 Nothing was sent. Undo your edits, and resume with the same --run-id."
-            ));
-        }
+/// Returns the error for a run that began with other flags.
+async fn other_flags(homes: &Homes) -> CommandFailure {
+    let run = homes.ids.run();
+    let till = match homes.client.till(homes.within).await {
+        Ok(Some(till)) => format!("This command acts as a till of {}, which sets --at and --alone.", till.site),
+        _ => "A till's identity, --till and PAXBANK_TILL also set --at and --alone.".to_owned(),
+    };
+    CommandFailure::usage(format!(
+        "The flags differ from those that run {run} began with, so a row could be paid twice. Nothing was sent. Resume \
+         with the original --at, --alone, --together, --up-to, --fill-to, --all and --reference, and the original \
+         flags for sheets, columns and amounts. {till}"
+    ))
+}
 
-        let till = match homes.client.till(homes.within).await {
-            Ok(Some(till)) => format!("This command acts as a till of {}, which sets --at and --alone.", till.site),
-            _ => "A till's identity, --till and PAXBANK_TILL also set --at and --alone.".to_owned(),
-        };
-        CommandFailure::usage(format!(
-            "The flags differ from those that run {run} began with, so a row could be paid twice. Nothing was sent. \
-             Resume with the original --at, --alone, --together, --up-to, --fill-to, --all and --reference, and the \
-             original flags for sheets, columns and amounts. {till}"
-        ))
+/// Returns a line that names a site and has no reference, as its home would have paid it with one.
+fn at_home_without_reference(mut line: TransferLine) -> Option<TransferLine> {
+    if line.details.reference.is_some() || !line.triplet.from.is_remote_part() {
+        return None;
     }
+    line.triplet.from = line.triplet.from.whole();
+    line.balancing = None;
+    Some(line)
 }
 
 /// Compares each prefix of a file with the ambiguous lines that an id remembers.

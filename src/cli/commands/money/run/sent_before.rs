@@ -9,11 +9,12 @@ use std::io;
 use futures_util::StreamExt as _;
 use futures_util::stream::iter;
 
-use super::ids::{LineKey, content};
+use super::ids::LineKey;
 use super::lines::{TransferLine, TransferLines};
 use super::past::SearchError;
 use super::slice::Homes;
 use crate::ledger::{Details, Found, Verdict};
+use crate::types::NodeId;
 use crate::wire::client::{Known, RECALLED_MAX};
 
 /// Number of deleted equal lines before a line that the search for its earlier id allows for.
@@ -47,30 +48,29 @@ impl Homes {
         Ok(None)
     }
 
-    /// Returns the first line of these triplets whose id has paid, or may still pay, another line.
+    /// Returns the first line whose id has paid, or may still pay, another line. `select` returns the lines to look up.
     pub(super) async fn first_displaced(
         &self,
         lines: &mut TransferLines,
-        triplets: &BTreeSet<u128>,
+        select: impl Fn(TransferLine) -> Option<TransferLine>,
     ) -> Result<Option<u64>, SearchError> {
-        let mut lines = lines.filter(|line| match line {
-            Ok(line) => triplets.contains(&content(&line.triplet)),
-            Err(_) => true,
-        });
-        let mut failure = None;
+        let mut lines = lines.filter_map(|line| line.map(&select).transpose());
+        let mut failures: BTreeMap<NodeId, SearchError> = BTreeMap::new();
         while let Some(batch) = next_batch(&mut lines)? {
-            // A site that does not answer must not hide what the others know.
-            let sites: BTreeSet<_> = batch.iter().map(|line| line.triplet.from.home()).collect();
+            // A site that does not answer is asked once, and must not hide what the others know.
+            let mut sites: BTreeSet<NodeId> = batch.iter().map(|line| line.triplet.from.home()).collect();
+            sites.retain(|site| !failures.contains_key(site));
+
             for site in sites {
                 let of_site = batch.iter().filter(|line| line.triplet.from.home() == site);
                 match self.first_displaced_of(&of_site.map(|line| (line, line.key)).collect::<Vec<_>>()).await {
                     Ok(None) => {}
                     Ok(displaced) => return Ok(displaced),
-                    Err(error) => failure = Some(error),
+                    Err(error) => _ = failures.insert(site, error),
                 }
             }
         }
-        failure.map_or(Ok(None), Err)
+        failures.into_values().next().map_or(Ok(None), Err)
     }
 
     async fn first_displaced_of(&self, keys: &[(&TransferLine, LineKey)]) -> Result<Option<u64>, SearchError> {

@@ -67,7 +67,7 @@ async fn a_resumed_run_remembers_an_accepted_edit_of_equal_rows_until_it_ends() 
     let impatient = format!("{resume} --deadline 3s");
 
     // Without one of the paid rows, the other one may be meant as unpaid. Without both, only C can tell.
-    desk.assert_refuses_text(&impatient, &[rent, late].concat(), "Line 1, or an equal row, was already sent").await;
+    desk.assert_refuses_text(&impatient, rent, "Line 1, or an equal row, was already sent").await;
     desk.assert_refuses_text(&impatient, late, "cannot be checked").await;
     assert_eq!(desk.files(), ["file", "file.run-id"]);
 
@@ -84,10 +84,42 @@ async fn a_resumed_run_remembers_an_accepted_edit_of_equal_rows_until_it_ends() 
 }
 
 #[tokio::test]
+async fn a_resumed_run_stops_if_a_row_is_put_before_its_equal_or_loses_the_reference_that_its_home_has_paid() {
+    let (_bank, desk) = bank().await;
+    let table = |rows: &[&str]| format!("from,to,amount,reference,note\n{}\n", rows.join("\n"));
+    let (january, february) = ("A,B,7.00,,January", "A,B,7.00,,February");
+    let resume = desk.begin_run("", table(&[january]), 0).await;
+    desk.assert_refuses_text(&resume, &table(&[february, january]), ROWS_DIFFER).await;
+    desk.assert_accepts_text(&resume, &table(&[january, february])).await;
+
+    desk.assert_accepts_text("transfer A bob@A 400.00 --open --wait settled", "").await;
+    desk.assert_accepts_text("transfer bob@A C 1.00 --at C --wait settled", "").await;
+    let fee = "bob@A,B,1.00,,";
+    let resume = desk.begin_run("--at C", table(&["bob@A,B,9.00,R-1,", fee]), 0).await + " --at C";
+    desk.assert_refuses_text(&resume, &table(&["bob@A,B,9.00,,", fee]), "The references in file differ").await;
+    desk.assert_accepts_text(&resume, &table(&[fee])).await;
+
+    assert_eq!(desk.balance("B").await, 10_000_000 + 1_400 + 1_000);
+}
+
+#[tokio::test]
+async fn a_run_id_of_release_0_14_0_still_knows_its_flags_and_rows() {
+    let (mut bank, desk) = bank().await;
+    let resume = "run file --dry-run --run-id 01MBC71W3VYT6N37E9P9NMNA3F --ignore-column Date";
+    let table = "from,to,amount,reference,note\nA,B,0.05,,January\nA,B,0.05,R-2,February\n";
+    desk.assert_refuses_text(resume, table, FLAGS_DIFFER).await;
+
+    // Without C's answer, only the fingerprint can accept the file.
+    bank.kill("C").await;
+    desk.assert_accepts_text(&format!("{resume} --up-to --deadline 3s"), &format!("{table}C,B,0.01,,\n")).await;
+}
+
+#[tokio::test]
 async fn a_resumed_run_of_many_equal_rows_accepts_more_rows_but_not_fewer() {
     let (_bank, desk) = bank().await;
     let rows = |count| "A B 0.01\n".repeat(count);
-    let resume = desk.begin_run("--window 1000", rows(5_000), 0).await + " --window 1000";
+    let flags = "--window 1000 --deadline 2m";
+    let resume = format!("{} {flags}", desk.begin_run(flags, rows(5_000), 0).await);
 
     desk.assert_refuses_text(&resume, &rows(4_999), ROWS_DIFFER).await;
     desk.assert_accepts_text(&resume, &rows(5_500)).await;
