@@ -69,6 +69,8 @@ pub(super) struct Clerk {
     cards_written: u64,
     /// The prefix that she has typed before each name.
     typed_prefix: String,
+    /// The only prefix that she types. With another one, `gift-1001` and `card-1001` would be two series of cards.
+    own_prefix: String,
     flags: BTreeMap<&'static str, String>,
     pub(super) is_site_down: bool,
     /// True while no correction can have changed the name of an account.
@@ -88,6 +90,7 @@ impl Clerk {
             cards: Vec::new(),
             cards_written: 0,
             typed_prefix: String::new(),
+            own_prefix: "card-".to_owned(),
             flags: BTreeMap::new(),
             is_site_down: false,
             has_same_names: true,
@@ -106,6 +109,9 @@ impl Clerk {
             0 | 1 => clerk.vary_flag("prefix"),
             2 => clerk.type_prefix(),
             _ => {}
+        }
+        if let Some(prefix) = clerk.flags.get("prefix") {
+            clerk.own_prefix = prefix.clone();
         }
         clerk.has_same_names = true;
         clerk
@@ -174,7 +180,7 @@ impl Clerk {
         if !std::mem::take(&mut self.typed_prefix).is_empty() {
             return;
         }
-        self.typed_prefix = self.flags.get("prefix").map_or("card-", String::as_str).to_owned();
+        self.typed_prefix.clone_from(&self.own_prefix);
         if self.one_in(2) {
             self.flags.remove("prefix");
         }

@@ -33,7 +33,7 @@ async fn twins_reject_a_repeat_and_only_warn_of_what_may_be_new_cards() {
         file("11 12 13", &varied),
         file("21 22 23 24 25 26 27 28", &[25, 25, 25, 50]),
         file("meal-10001234 meal-10001235", &varied),
-        file("Ab1", &[25]),
+        file("Ab1 GCab3dx8k2", &[25]),
         file(customers, &varied),
     ] {
         desk.assert_accepts_text("open file --from A --home A", &first).await;
@@ -44,6 +44,7 @@ async fn twins_reject_a_repeat_and_only_warn_of_what_may_be_new_cards() {
         ("B", file("card-70010021 card-70010022", &[20]), "warned"),
         ("A", file("K2QF3HJQ", &[25]), "rejected"),
         ("B", file("card-k2qf-3hjq", &[25]), "rejected"),
+        ("A", file("ab3dx8k2", &[25]), "rejected"),
         ("A", file("GC:17", &[25]), "rejected"),
         ("A", file("GC-17", &[20]), "warned"),
         ("B", file("11 12 13", &varied), "rejected"),

@@ -16,6 +16,12 @@ const SHOP_ACCOUNTS: [&str; 3] = ["cash", "float", "sales"];
 /// Number of cards whose other names are searched among the payments, even if the client cannot list them.
 const CARDS_PROBED: usize = 8;
 
+/// The least length of a number that follows a row's prefix without a separator, as in `GC1001`.
+const DIGITS_MIN: usize = 4;
+
+/// The greatest length of an unknown prefix that directly precedes the letters of a code.
+const JOINED_PREFIX_MAX: usize = 6;
+
 const SEPARATORS: [char; 4] = ['-', '_', ':', '.'];
 
 /// An account that may be the card of a row under another name.
@@ -122,7 +128,10 @@ impl<'a> CardIndex<'a> {
             let card = |split| IndexedCard { account: *account, balance: *balance, split };
             let split = index.split(account.name());
             index.after_known_prefix.entry(key(split.number)).or_default().push(card(split));
-            if let Some(split) = split.after_separator(account.name()) {
+
+            // The last digits of a random code, as in `abcdefg7`, are no number.
+            let before_digit = split.before_digit(account.name()).filter(|split| split.number.len() >= DIGITS_MIN);
+            if let Some(split) = split.after_separator(account.name()).or(before_digit) {
                 index.after_first_word.entry(key(split.number)).or_default().push(card(split));
             }
         }
@@ -141,19 +150,22 @@ impl<'a> CardIndex<'a> {
 
         let name = account.name();
         let known = self.split(name);
-        let mut by_card = BTreeMap::new();
-        for split in [Some(known), known.after_separator(name), known.before_digit(name)].into_iter().flatten() {
-            let key = key(split.number);
-            // Many series share their short numbers, as `xmas-1` and `easter-1` do.
-            let after_word = self.after_first_word.get(&key).filter(|_| split.is_known || key.len() >= CODE_LENGTH_MIN);
+        let splits = [Some(known), known.after_separator(name), known.before_digit(name)].into_iter().flatten();
+        let splits: Vec<_> = splits.chain(known.within_letters(name)).map(|split| (split, key(split.number))).collect();
 
-            for cards in self.after_known_prefix.get(&key).into_iter().chain(after_word) {
-                // A name that the table has at several homes is one that each site uses for itself.
-                let is_per_site = cards.iter().any(|card| card.account.home() != cards[0].account.home());
-                let twins = cards.iter().filter_map(|card| self.compare(card, account, split, money));
-                for twin in twins.filter(|twin| !is_per_site || twin.has_same_home() || twin.kind == NameKind::Code) {
-                    by_card.entry(twin.card).or_insert(twin);
-                }
+        // A match with the whole number of a row comes first. Many series share their short numbers, as `xmas-1` and
+        // `easter-1` do, so two unknown prefixes need a long one.
+        let whole = splits.iter().filter_map(|(split, key)| Some((*split, self.after_known_prefix.get(key)?)));
+        let distinctive = splits.iter().filter(|(split, key)| split.is_known || key.len() >= CODE_LENGTH_MIN);
+        let partial = distinctive.filter_map(|(split, key)| Some((*split, self.after_first_word.get(key)?)));
+
+        let mut by_card = BTreeMap::new();
+        for (split, cards) in whole.chain(partial) {
+            // A name that the table has at several homes is one that each site uses for itself.
+            let is_per_site = cards.iter().any(|card| card.account.home() != cards[0].account.home());
+            let twins = cards.iter().filter_map(|card| self.compare(card, account, split, money));
+            for twin in twins.filter(|twin| !is_per_site || twin.has_same_home() || twin.kind == NameKind::Code) {
+                by_card.entry(twin.card).or_insert(twin);
             }
         }
         by_card.into_values().collect()
@@ -268,6 +280,14 @@ impl<'a> Split<'a> {
     /// Returns the split of `name` in which the prefix reaches up to the first digit of this number.
     fn before_digit(self, name: &'a str) -> Option<Self> {
         self.advance(name, self.number.find(|c: char| c.is_ascii_digit())?)
+    }
+
+    /// Returns the splits of `name` within the first letters of a long code, as `--prefix GC` gives it: `GCab3dx8k2`.
+    fn within_letters(self, name: &'a str) -> Vec<Self> {
+        let letters = self.number.bytes().take(JOINED_PREFIX_MAX).take_while(u8::is_ascii_alphabetic).count();
+        let splits = (1..=letters).filter_map(|length| self.advance(name, length));
+        let is_code = |number: &str| number.starts_with(char::is_alphabetic) && has_digit(number);
+        splits.filter(|split| split.number.len() >= CODE_LENGTH_MIN && is_code(split.number)).collect()
     }
 
     fn advance(self, name: &'a str, length: usize) -> Option<Self> {
