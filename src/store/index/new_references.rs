@@ -73,7 +73,7 @@ impl ReferenceFilter {
 /// Returns the hash of the one key that a request needs looked up: its reference, or else its order's key. Returns `None`
 /// for a refund, which also needs its payment.
 fn only_key(payer: AccountId, amount: Amount, details: &Details) -> Option<KeyHash> {
-    if details.refund_of.is_some() {
+    if details.is_refund() {
         return None;
     }
     if details.reference.is_some() && details.reference_kind.is_payment() {

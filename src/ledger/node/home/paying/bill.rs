@@ -158,9 +158,9 @@ impl Bill<'_> {
         let mut entries = Vec::with_capacity(self.leg.others.len() + 1);
         for (index, (part, &amount)) in self.parts.iter().zip(amounts).enumerate() {
             let request = Request { amount, ..part.request };
-            if amount > Amount::ZERO || is_nothing && (index == 0 || part.details.from_hold.is_some()) {
+            if amount > Amount::ZERO || is_nothing && (index == 0 || part.details.ends_hold()) {
                 entries.push(PlannedEntry::new(request, part.details.clone()));
-            } else if part.details.from_hold.is_some() {
+            } else if part.details.ends_hold() {
                 entries.push(end_of_unneeded_hold(request, &part.details, zeros));
             }
         }

@@ -371,5 +371,5 @@ impl Home {
 /// An account that is emptied needs no more money. A refund does not show where its account will pay next, and would
 /// draw half of the central takings to the shop that makes it.
 fn may_ask_ahead(leg: &Leg) -> bool {
-    leg.price != Price::All && leg.payment.details.refund_of.is_none()
+    leg.price != Price::All && !leg.payment.details.is_refund()
 }
