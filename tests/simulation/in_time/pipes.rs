@@ -18,8 +18,7 @@ use crate::lines::PACKET_BYTES;
 use crate::network::{CarryBytes, Direction, SimNetwork};
 use crate::world::World;
 
-/// One round trip for TCP, and one for TLS.
-const HANDSHAKE_ROUND_TRIPS: usize = 2;
+/// The size of each half of the handshakes of TCP and TLS.
 const HANDSHAKE_PACKET_BYTES: usize = 500;
 
 /// Returns a machine at `site`. The port of a node is its position.
@@ -43,29 +42,41 @@ pub fn machine(world: &World, site: NodeId) -> SimulatedMachine {
     SimulatedMachine { wall_clock_ms: now_ms, connect: Box::new(connect) }
 }
 
+/// Carries a connection, whose first call can leave after three round trips: TCP, TLS and the greeting.
+///
+/// A real client has the round trip of TCP behind it when it starts the time limit for the greeting. A simulated one
+/// connects at once, so that round trip comes after the greeting here.
 async fn relay(network: Addr<SimNetwork>, there: Direction, near_end: DuplexStream, far_end: DuplexStream) {
     let back = (there.1, there.0);
-    for way in [there, back].repeat(HANDSHAKE_ROUND_TRIPS) {
-        sleep_until(send_packet(&network, way, HANDSHAKE_PACKET_BYTES).await).await;
-    }
+    round_trips(&network, there, 1).await;
 
     let (from_client, to_client) = split(near_end);
     let (from_node, to_node) = split(far_end);
-    join(pump(&network, there, from_client, to_node), pump(&network, back, from_node, to_client)).await;
+    // The greeting's own round trip passes during the first of these two.
+    let calls = pump(&network, there, from_client, to_node, 2);
+    join(calls, pump(&network, back, from_node, to_client, 0)).await;
 }
 
-/// Copies one direction of a connection, until either end closes it.
+async fn round_trips(network: &Addr<SimNetwork>, there: Direction, count: usize) {
+    for way in [there, (there.1, there.0)].repeat(count) {
+        sleep_until(send_packet(network, way, HANDSHAKE_PACKET_BYTES).await).await;
+    }
+}
+
+/// Copies one direction of a connection, until either end closes it. Pauses for some round trips after the first packet.
 async fn pump(
     network: &Addr<SimNetwork>,
     way: Direction,
     mut from: ReadHalf<DuplexStream>,
     mut to: WriteHalf<DuplexStream>,
+    mut paused_round_trips: usize,
 ) {
     let (sender, mut in_flight) = mpsc::unbounded_channel();
     let send = async move {
         let mut packet = [0; PACKET_BYTES];
         while let Ok(len @ 1..) = from.read(&mut packet).await {
             drop(sender.send((send_packet(network, way, len).await, packet[..len].to_vec())));
+            round_trips(network, way, std::mem::take(&mut paused_round_trips)).await;
         }
     };
 
