@@ -13,7 +13,7 @@ const REPEATED: [(Passage, Passage); 9] = [
     ((README, "| HTTP, 64 callers"), (PERFORMANCE, "| 1 × 64 ")),
     ((README, "| HTTP, 8 callers"), (PERFORMANCE, "| 100 × 8 ")),
     ((README, "| Binary protocol"), (PERFORMANCE, "| approved | 8,190")),
-    ((README, "For sales, the `dist`"), (PERFORMANCE, "The `dist` build is")),
+    ((README, "The install command above gives"), (PERFORMANCE, "The ratios depend on the machine")),
     ((README, "**All balances are in memory"), (PERFORMANCE, "Accounts | Payments |")),
     ((README, "**A cluster can have"), ("docs/reference/limits.md", "nodes in a new cluster")),
     ((PERFORMANCE, "Customers who visit another site"), (MEASUREMENTS, "who decides, of three sites")),
