@@ -20,7 +20,7 @@ use crate::common::process::PATIENCE;
 const SEEDS: u64 = 60;
 
 /// Number of commands that run at a time.
-const CLERKS_AT_WORK: usize = 10;
+const CLERKS_AT_WORK: usize = 6;
 
 /// The flags that the clerk does not vary, with the reasons.
 const EXEMPT_FLAGS: [(&str, &str); 10] = [
@@ -89,10 +89,12 @@ async fn the_importing_clerk_loads_no_card_twice() {
     }
     assert!(failures.is_empty(), "{} clerks failed:\n{}", failures.len(), failures.join("\n\n"));
 
-    let rejected = second.iter().filter(|import| import.is_rejected()).count();
+    // An import that times out loads nothing twice, and proves nothing.
+    let accepted = second.iter().filter(|import| import.status == 0).count();
+    let rejected = second.iter().filter(|import| import.status == 2).count();
     let warned = second.iter().filter(|import| import.has_warned()).count();
-    println!("of {} second imports, {rejected} were rejected, and {warned} got a warning", clerks.len());
-    assert!(clerks.len() < 20 || rejected > 0, "no correction has changed a name");
+    println!("{} second imports: {accepted} accepted, {warned} with a warning, {rejected} rejected", clerks.len());
+    assert!(clerks.len() < 20 || accepted.min(rejected) >= clerks.len() / 10, "too few imports were decided");
 }
 
 /// Runs the command of each clerk, first for those who work while C is down.

@@ -267,6 +267,7 @@ impl Clerk {
         if self.is_site_down {
             flags.insert("deadline", "1s".into());
         }
+        flags.entry("deadline").or_insert_with(|| "30s".into());
 
         let text = |(flag, value): (&str, String)| match value.is_empty() {
             true => format!("--{flag}"),
