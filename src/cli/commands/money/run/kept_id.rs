@@ -16,6 +16,9 @@ use crate::store::durable::{create_new, sync, sync_name};
 use crate::types::TransferId;
 use crate::types::text_file::SavedText;
 
+/// Precedes an edit that the next resume must check again.
+const UNCHECKED: &str = "unchecked ";
+
 pub(super) struct KeptId {
     /// Name of the transfer file in messages.
     shown: String,
@@ -71,7 +74,7 @@ impl KeptId {
 
     /// Returns true if an earlier process has left a file that must be deleted when the run ends.
     pub(super) fn exists(&self) -> bool {
-        self.path.exists() || self.edits_path().exists()
+        self.path.exists()
     }
 
     /// Returns the last edit with which a run was resumed.
@@ -83,12 +86,21 @@ impl KeptId {
         Ok(text.lines().rev().find_map(edit))
     }
 
+    /// Returns the last edit of a run if a site could not be asked about it. `last_edit` skips such edits.
+    pub(super) fn unchecked_edit(&self, run: TransferId) -> Result<Option<MarkedId>, CommandFailure> {
+        let text = read(&self.edits_path())?.unwrap_or_default();
+        let run = run.to_string();
+        let last = text.lines().rev().find_map(|line| line.strip_prefix(&run));
+        Ok(last.and_then(|rest| MarkedId::recognize(rest.trim().strip_prefix(UNCHECKED)?.parse().ok()?)))
+    }
+
     /// Writes an edit durably, before anything is sent. Returns false if no file can be written there.
-    pub(super) fn keep_edit(&self, run: TransferId, edited: MarkedId) -> bool {
+    pub(super) fn keep_edit(&self, run: TransferId, edited: MarkedId, is_checked: bool) -> bool {
         let path = self.edits_path();
+        let mark = if is_checked { "" } else { UNCHECKED };
         let append = || {
             let mut file = File::options().append(true).create(true).open(&path)?;
-            file.write_all(format!("\n{run} {}", edited.id()).as_bytes())?;
+            file.write_all(format!("\n{run} {mark}{}", edited.id()).as_bytes())?;
             file.sync_all()?;
             sync_name(&path)
         };
@@ -99,14 +111,13 @@ impl KeptId {
         self.path.with_extension("run-edits")
     }
 
-    /// Deletes the id and the edits, after all lines are decided.
+    /// Deletes the id, after all lines are decided. The edits stay, because an ended run can still be resumed.
     pub(super) fn end(self) {
-        for path in [&self.path, &self.edits_path()] {
-            if let Err(error) = std::fs::remove_file(path)
-                && error.kind() != io::ErrorKind::NotFound
-            {
-                remark(format_args!("the run has ended, and {} cannot be deleted: {error}; delete it", path.display()));
-            }
+        let path = &self.path;
+        if let Err(error) = std::fs::remove_file(path)
+            && error.kind() != io::ErrorKind::NotFound
+        {
+            remark(format_args!("the run has ended, and {} cannot be deleted: {error}; delete it", path.display()));
         }
     }
 }

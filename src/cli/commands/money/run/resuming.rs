@@ -35,13 +35,15 @@ enum Edit {
 /// An edit with which a run may go on. Later processes must compare their files with it.
 pub(super) struct AcceptedEdit {
     id: MarkedId,
+    /// False if a site could not be asked about it.
+    is_checked: bool,
     /// The advice for the next resume, if the edit cannot be saved.
     advice: &'static str,
 }
 
 impl AcceptedEdit {
     pub(super) fn keep(self, run: TransferId, id_file: Option<&KeptId>) {
-        if !id_file.is_some_and(|id_file| id_file.keep_edit(run, self.id)) {
+        if !id_file.is_some_and(|id_file| id_file.keep_edit(run, self.id, self.is_checked)) {
             remark(format_args!("The run id does not remember this edit of equal rows. {}", self.advice));
         }
     }
@@ -72,8 +74,16 @@ impl RunFile {
 
         // Lines were sent under the numbers of an accepted edit, so that edit replaces the original file.
         let last = id_file.map(|id_file| id_file.last_edit(run)).transpose()?.flatten().unwrap_or(began);
+        let unchecked = id_file.map(|id_file| id_file.unchecked_edit(run)).transpose()?.flatten();
+
+        // The reachable sites have also decided the lines of an unchecked edit, so those must keep their numbers too.
+        let has_lost_lines = match unchecked {
+            Some(unchecked) => matches!(compare(unchecked, flags, lines)?, Edit::Other),
+            None => false,
+        };
+
         // The fast path: the ambiguous lines are unchanged, so nothing is looked up.
-        if last.has_lines(flags, lines.ambiguous()) {
+        if !has_lost_lines && last.has_lines(flags, lines.ambiguous()) {
             return Ok(None);
         }
 
@@ -85,8 +95,7 @@ impl RunFile {
                  resume with the same --run-id."
             ))
         };
-        let edit = find_edit(last, flags, lines).map_err(|error| temp_file_error(&error))?;
-        lines.rewind()?;
+        let edit = if has_lost_lines { Edit::Other } else { compare(last, flags, lines)? };
         let found = match &edit {
             Edit::Appended(triplets) => {
                 let wanted = |line: TransferLine| triplets.contains(&content(&line.triplet)).then_some(line);
@@ -97,7 +106,8 @@ impl RunFile {
         lines.rewind()?;
 
         let id = MarkedId::new(run, flags, lines.ambiguous());
-        let accepted = |advice| Ok(Some(AcceptedEdit { id, advice }));
+        let is_checked = found.is_ok();
+        let accepted = |advice| Ok(Some(AcceptedEdit { id, is_checked, advice }));
         match (found, edit) {
             (Ok(Some(line)), _) => Err(stop(&format!("Line {line}, or an equal row, was already sent."))),
             (Ok(None), Edit::Other) => accepted("To resume again, first delete the rows that are decided by then."),
@@ -107,7 +117,7 @@ impl RunFile {
             (Err(error), Edit::Appended(_)) => {
                 let finding = format!("{shown} has new equal rows, whose order cannot be checked now: {error}");
                 remark(followed_by(finding, "They must come after the rows that the run began with."));
-                Ok(None)
+                accepted("If you resume again, keep the new rows in their places.")
             }
         }
     }
@@ -198,6 +208,13 @@ fn at_home_without_reference(mut line: TransferLine) -> Option<TransferLine> {
     line.triplet.from = line.triplet.from.whole();
     line.balancing = None;
     Some(line)
+}
+
+/// Returns the edit of a file since an id was made, and rewinds the file.
+fn compare(id: MarkedId, flags: Hash, lines: &mut TransferLines) -> Result<Edit, CommandFailure> {
+    let edit = find_edit(id, flags, lines).map_err(|error| temp_file_error(&error))?;
+    lines.rewind()?;
+    Ok(edit)
 }
 
 /// Compares each prefix of a file with the ambiguous lines that an id remembers.

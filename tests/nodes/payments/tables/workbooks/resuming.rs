@@ -59,7 +59,7 @@ async fn a_resumed_run_must_read_its_workbook_or_pipe_as_it_began() {
 }
 
 #[tokio::test]
-async fn a_resumed_run_remembers_an_accepted_edit_of_equal_rows_until_it_ends() {
+async fn a_resumed_run_remembers_an_accepted_edit_of_equal_rows() {
     let (mut bank, desk) = bank().await;
     let (rent, fee, late) = ("A B 50.00\n", "A B 1.00\n", "C A 2.00\n");
     bank.kill("C").await;
@@ -79,8 +79,23 @@ async fn a_resumed_run_remembers_an_accepted_edit_of_equal_rows_until_it_ends() 
     bank.run("C").await;
     bank.all_ready().await;
     desk.assert_accepts_text(&resume, late).await;
-    assert_eq!(desk.files(), ["file"]);
+    assert_eq!(desk.files(), ["file", "file.run-edits"]);
     assert_eq!(desk.balance("B").await, 10_000_000 + 10_200);
+}
+
+#[tokio::test]
+async fn appended_equal_rows_keep_their_places_after_the_run_has_ended_or_a_site_was_down() {
+    let (mut bank, desk) = bank().await;
+    let (rent, fee, late) = ("A B 50.00\n", "A B 1.00\n", "C A 2.00\n");
+    let resume = desk.begin_run("", fee, 0).await;
+    desk.assert_accepts_text(&resume, &[fee, rent, rent].concat()).await;
+    desk.assert_refuses_text(&resume, &[fee, rent].concat(), ROWS_DIFFER).await;
+
+    bank.kill("C").await;
+    let resume = desk.begin_run("--deadline 3s", late, 3).await + " --deadline 3s";
+    let appended = desk.read(&resume, [late, late, rent, rent].concat()).await;
+    assert_eq!(appended.status, 3, "{appended:?}");
+    desk.assert_refuses_text(&resume, &[late, late, rent].concat(), ROWS_DIFFER).await;
 }
 
 #[tokio::test]
