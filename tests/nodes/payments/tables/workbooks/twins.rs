@@ -34,6 +34,7 @@ async fn twins_reject_a_repeat_and_only_warn_of_what_may_be_new_cards() {
         file("21 22 23 24 25 26 27 28", &[25, 25, 25, 50]),
         file("meal-10001234 meal-10001235", &varied),
         file("Ab1 GCab3dx8k2", &[25]),
+        file("ann-allowance bob-allowance", &[25]),
         file(customers, &varied),
     ] {
         desk.assert_accepts_text("open file --from A --home A", &first).await;
@@ -55,6 +56,7 @@ async fn twins_reject_a_repeat_and_only_warn_of_what_may_be_new_cards() {
         ("B", file("21 22 23 24 25 26 27 28", &[25, 25, 25, 25, 25, 25, 50, 50]), "warned"),
         ("B", file("21 22 23 24 25 26 27 28", &[25, 25, 25, 50]), "rejected"),
         ("A", file("bonus-10001234 bonus-10001235", &varied), "warned"),
+        ("A", file("cy-allowance dee-allowance", &[25]), "silent"),
         ("A", file(ids, &[25]), "warned"),
         ("B", file(customers, &varied), "rejected"),
         ("A", file(&customers.to_uppercase(), &varied), "rejected"),

@@ -158,6 +158,9 @@ impl<'a> CardIndex<'a> {
         let whole = splits.iter().filter_map(|(split, key)| Some((*split, self.after_known_prefix.get(key)?)));
         let distinctive = splits.iter().filter(|(split, key)| split.is_known || key.len() >= CODE_LENGTH_MIN);
         let partial = distinctive.filter_map(|(split, key)| Some((*split, self.after_first_word.get(key)?)));
+        // An ending that several rows share, as in `ann-allowance`, is no number. Each account with that ending would
+        // be a twin of each of those rows.
+        let partial = partial.filter(|(split, cards)| split.is_known || cards.len() == 1);
 
         let mut by_card = BTreeMap::new();
         for (split, cards) in whole.chain(partial) {
