@@ -40,9 +40,11 @@ impl Restore {
 
         // The node may have been started meanwhile.
         let content = store.content()?;
-        if let StoreContent::UnusedRestore { cluster, height } = content
+        // Other sources can give a chain of the same length, whose last blocks have other entries.
+        let new_parent = chain.ending.blocks.last().map(|block| block.parent());
+        if let StoreContent::UnusedRestore { cluster, height, parent } = content
             && settings.flags.bank == Some(cluster)
-            && chain.ending.bank.height() <= height
+            && (chain.ending.bank.height() < height || new_parent == Some(parent))
         {
             check_not_shorter(&settings, &chain, height)?;
             settings.set_owners(user)?;
@@ -50,6 +52,10 @@ impl Restore {
         }
 
         create_restored_store(&RestoredFile::open(&file)?, staging.path(), settings.flags.id).await?;
+
+        // Creating the store takes long too, so check once more that no node uses the old one.
+        let content = store.content()?;
+
         // The settings come first, so that a store in its final place always has settings that start it.
         settings.set_bank(chain.ending.bank.tip())?;
         let aside = store.install(staging, content, chain.ending.bank.tip())?;

@@ -30,6 +30,8 @@ pub(super) enum StoreContent {
     UnusedRestore {
         cluster: Hash,
         height: Height,
+        /// The hash of the block before the restore block.
+        parent: Hash,
     },
 }
 
@@ -129,9 +131,11 @@ fn replaceable_content(database: &Path) -> Result<Option<StoreContent>, StoreErr
     let mut content = Some(StoreContent::Empty);
     while let Some(block) = store.next_block()? {
         content = match block.change() {
-            Some(Change::Restore(_)) => {
-                Some(StoreContent::UnusedRestore { cluster: block.hash(), height: block.height() })
-            }
+            Some(Change::Restore(_)) => Some(StoreContent::UnusedRestore {
+                cluster: block.hash(),
+                height: block.height(),
+                parent: block.parent(),
+            }),
             // `upgrade` can be run again, and a node may have raised the level by itself.
             Some(Change::Level(_)) => content,
             _ => None,
