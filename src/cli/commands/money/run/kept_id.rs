@@ -47,8 +47,9 @@ impl KeptId {
             None => "To resume it, pass the id that it printed to --run-id".to_owned(),
         };
         Err(CommandFailure::usage(format!(
-            "An earlier run of {shown} has not ended, so some lines may already be paid. {advice}. If {shown} now has \
-             different payments, delete {} first.",
+            "An earlier run of {shown} has not ended, so some lines may already be paid. {advice}, also if you have \
+             corrected lines. Only if {shown} now has none of those lines, delete {} first, because a new run pays \
+             every line.",
             path.display()
         )))
     }
