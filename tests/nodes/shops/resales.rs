@@ -127,6 +127,7 @@ async fn a3_the_first_card_of_a_prefix_says_why_it_needs_a_connection() {
     // The advice is to try again, which works with the same order number or a new one.
     assert_eq!(sell(&till, "gift-2", 30, "C-2").await.0, 409);
     bank.set_around("C", Way::Open);
+    bank.until("C", |status| status.peers_up.len() == 2).await;
     bank.settled().await;
     assert_has(&sell(&till, "gift-1", 20, "C-1").await, 200, &json!({ "to_balance": 20 }));
     assert_has(&sell(&till, "gift-2", 30, "C-3").await, 200, &json!({ "to_balance": 30 }));
