@@ -8,7 +8,7 @@ use crate::input::triplets::Triplet;
 use crate::ledger::Details;
 use crate::types::AccountId;
 
-/// One reading of the cells that identify a payment. A missing reference is empty.
+/// A reading of the cells that identify a payment. A missing reference is empty.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) struct Names<'a> {
     pub(super) from: &'a str,

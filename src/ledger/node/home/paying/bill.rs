@@ -44,7 +44,7 @@ pub(in crate::ledger::node::home) struct Bill<'a> {
 #[derive(Clone, Copy)]
 enum BillPrice {
     Known(Amount),
-    /// What the payee lacks of `total` (L17). `payee_has` is its money before the order.
+    /// The amount that the payee lacks of `total` (L17). `payee_has` is its money before the order.
     FillTo {
         total: Amount,
         payee_has: Amount,

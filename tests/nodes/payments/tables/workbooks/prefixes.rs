@@ -89,7 +89,7 @@ async fn all_codes_of_a_file_get_the_prefix_and_a_number_loses_its_blanks() {
 #[tokio::test]
 async fn a_card_keeps_the_name_under_which_release_0_13_0_has_loaded_it() {
     let (_bank, desk) = bank().await;
-    // That release made these accounts of the first two rows below.
+    // Release 0.13.0 made these accounts of the first two rows below.
     desk.assert_accepts_text(LOAD, "card,balance\nwiatsxpy,1.00\ncard-6006 4912,2.00").await;
 
     let file = "card,balance\nwiatsxpy,1.00\n6006 4912,2.00\n4h7c9e2b,4.00\nzszojugq,8.00\n6006 4913,16.00";

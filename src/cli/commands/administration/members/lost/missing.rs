@@ -37,7 +37,7 @@ pub(in crate::cli) struct MissingLosses {
     by_match: BTreeMap<Match, Vec<usize>>,
     /// The changes that no block has replaced since the loss.
     changes: Vec<LostChange>,
-    /// Those of `changes` whose effect the bank lacks. `None` if that has to be looked up.
+    /// The `changes` whose effect the bank lacks. `None` if that has to be looked up.
     missing_changes: Option<Vec<LostChange>>,
     /// The first block that has not been read.
     unread: Height,

@@ -85,7 +85,7 @@ impl Twin {
     }
 }
 
-/// One way to split a name.
+/// A way to split a name.
 #[derive(Clone, Copy)]
 struct Split<'a> {
     prefix: &'a str,
