@@ -7,6 +7,7 @@
 use clap::Args;
 
 use super::corrected::total_note;
+use super::kept_flags::RepeatFlags;
 use crate::cli::commands::shared::long_reference::fit_reference;
 use crate::cli::commands::shared::sending::{TypedAmount, parse_amount};
 use crate::client::payments::Payment;
@@ -76,6 +77,10 @@ impl LineFlags {
             reference.as_ref().map(|text| format!("reference {text}")),
         ];
         texts.into_iter().flatten().collect()
+    }
+
+    pub(super) fn for_repeats(&self) -> RepeatFlags {
+        RepeatFlags { reference: self.reference.clone(), at: self.at, alone: self.alone }
     }
 
     pub(super) fn is_alone(&self) -> bool {

@@ -12,8 +12,9 @@ use std::path::{Path, PathBuf};
 
 use super::run_id::MarkedId;
 use crate::cli::{CommandFailure, remark};
-use crate::store::durable::{create_new, sync, sync_name};
+use crate::store::durable::{create_new, directory_of, sync, sync_name};
 use crate::types::TransferId;
+use crate::types::text::printable;
 use crate::types::text_file::SavedText;
 
 /// Precedes an edit that the next resume must check again.
@@ -52,6 +53,21 @@ impl KeptId {
              every line.",
             path.display()
         )))
+    }
+
+    /// Warns if another file in the folder has an unfinished run, because people save a correction under a new name.
+    pub(super) fn warn_of_other_files(&self) {
+        let entries = std::fs::read_dir(directory_of(&self.path)).into_iter().flatten().flatten();
+        let mut paths = entries.map(|entry| entry.path());
+        let is_other_id = |path: &PathBuf| path.extension() == self.path.extension() && *path != self.path;
+        let Some(other) = paths.find(is_other_id) else { return };
+
+        let name = printable(&other.file_stem().unwrap_or_default().to_string_lossy());
+        remark(format_args!(
+            "The run of {name} has not ended. If {} is a copy of that file, a new run pays its lines again. To avoid \
+             that, pass the id in {name}.run-id to --run-id.",
+            self.shown
+        ));
     }
 
     /// Writes the id durably, before anything is sent. The run goes on if no file can be written there.
@@ -109,7 +125,12 @@ impl KeptId {
     }
 
     fn edits_path(&self) -> PathBuf {
-        self.path.with_extension("run-edits")
+        self.path_with("run-edits")
+    }
+
+    /// Returns the path of another file beside the transfers.
+    pub(super) fn path_with(&self, extension: &str) -> PathBuf {
+        self.path.with_extension(extension)
     }
 
     /// Deletes the id, after all lines are decided. The edits stay, because an ended run can still be resumed.
@@ -124,7 +145,7 @@ impl KeptId {
 }
 
 /// Returns the text of a file, or `None` if there is no such file.
-fn read(path: &Path) -> Result<Option<String>, CommandFailure> {
+pub(super) fn read(path: &Path) -> Result<Option<String>, CommandFailure> {
     match File::open(path).and_then(SavedText::read) {
         Ok(saved) => Ok(Some(saved.text)),
         // A name that is too long cannot have been written either.

@@ -12,6 +12,7 @@ use tempfile::SpooledTempFile;
 use super::balancing::LineFlags;
 use super::equal_rows::{AmbiguousLines, LineLabel, Place};
 use super::ids::{Ids, LineKey, content};
+use super::kept_flags::Referenced;
 use super::metadata::LinesWithMetadata;
 use super::references::{LineReferences, use_of};
 use super::repeats::{LineNumbers, Repeats};
@@ -282,10 +283,12 @@ impl Checked {
         self.count
     }
 
-    /// Returns true if each line has a reference. The file can then be run anew at any time, because a reference is
-    /// paid once.
-    pub(super) fn is_paid_once(&self) -> bool {
-        self.references.count == self.count
+    pub(super) fn referenced(&self) -> Referenced {
+        match self.references.count {
+            count if count == self.count => Referenced::All,
+            0 => Referenced::None,
+            _ => Referenced::Some,
+        }
     }
 
     /// Fails if a line names a home that the bank does not have.

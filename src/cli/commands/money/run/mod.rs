@@ -2,6 +2,7 @@
 //!
 //! - [`RunFile::run`] is the command: `lines` checks the file, `sender` sends it, and `results` prints the outcomes
 //! - `resuming` stops a resumed run whose flags or equal lines have changed
+//! - `kept_id` and `kept_flags` stop a new run that could repeat an unfinished one
 //! - `preview` shows the checked lines instead, for `--dry-run`
 //! - `replay` runs the tables of `paxbank members lost` that have more than payments
 //! - `simulated` sends a file without printing, for the simulation
@@ -15,6 +16,7 @@ mod end;
 mod equal_rows;
 mod forgotten;
 mod ids;
+mod kept_flags;
 mod kept_id;
 mod lines;
 mod metadata;
@@ -61,11 +63,12 @@ use balancing::LineFlags;
 use book::HistoryWriter;
 use forgotten::ForgottenPayments;
 use ids::Ids;
+use kept_flags::{KeptFlags, Referenced};
 use kept_id::KeptId;
 use lines::{Checked, TransferLines};
 use preview::Preview;
 pub(in crate::cli) use replay::repeat_approvals;
-use results::Results;
+use results::{Results, RunFiles};
 pub(in crate::cli::commands) use rounded::DoubtfulPayment;
 use sender::Sender;
 use slice::Homes;
@@ -98,8 +101,8 @@ A resumed run sends nothing and exits with status 2 if it has other flags for si
 if lines with equal accounts and amounts were moved or partly deleted. An id that you chose yourself has no such check.
 
 In a CSV file or spreadsheet, the columns reference, note and for work like the flags of paxbank transfer. An account
-can use a reference only once, so a file with a reference in every line is safe to repeat even without --run-id. A
-bank that was created by an older release may need paxbank upgrade before it accepts references.
+can use a reference only once, so a file with a reference in every line is safe to repeat with the same flags, even
+without --run-id. A bank that was created by an older release may need paxbank upgrade before it accepts references.
 
 A column such as metadata.model gives each payment that metadata key. A line with metadata needs a reference.
 
@@ -164,10 +167,8 @@ impl RunFile {
 
         // FILE.run-id has the id of an unfinished run. A run with another id would pay its lines again.
         let id_file = KeptId::of(&self.file, &shown);
-        if let Some(id_file) = &id_file
-            && !self.dry_run
-        {
-            id_file.check_can_begin(self.run_id)?;
+        if let Some(id_file) = &id_file {
+            self.warn_or_stop(id_file.check_can_begin(self.run_id))?;
         }
 
         // The units of the bank determine how the amounts are read.
@@ -190,9 +191,10 @@ impl RunFile {
         let preview =
             self.dry_run.then(|| Preview::new(output, self.flags.clone(), checked.columns(), &checked.skipped));
         let total = checked.count();
-        let is_paid_once = checked.is_paid_once();
+        let referenced = checked.referenced();
         let (homes, mut lines) = self.begin(client, checked, records_details).await?;
         let edit = Box::pin(self.check_resume(&homes, &mut lines, id_file.as_ref(), &shown)).await?;
+        let flags_file = self.check_unfinished_runs(id_file.as_ref(), referenced, &shown)?;
         if let Some(preview) = preview {
             return match self.together {
                 true => preview.show(together::all(&homes.client, &mut lines, within).await?.into_iter().map(Ok)),
@@ -213,17 +215,22 @@ impl RunFile {
         if let Some(edit) = edit {
             edit.keep(run, id_file.as_ref());
         }
-        // A file in which each line has a reference can be begun anew at any time, so its run id need not be kept.
-        let id_file = id_file.filter(|id_file| !is_paid_once || id_file.exists());
-        if let Some(id_file) = &id_file {
-            id_file.keep(run)?;
+
+        // A file in which each line has a reference can be begun anew, so only its flags need to be kept.
+        let id_file = id_file.filter(|id_file| referenced != Referenced::All || id_file.exists());
+        match (&id_file, &flags_file) {
+            (Some(id_file), _) => id_file.keep(run)?,
+            (None, Some(flags_file)) => flags_file.keep(&self.flags.for_repeats()),
+            (None, None) => {}
         }
+
         // The id is printed before anything is sent, with every output format: without it, an interrupted run could
         // only be begun anew.
         remark(format_args!("run {run}; to resume after an interruption, pass --run-id {run}"));
 
         let began = Instant::now();
-        let mut results = Results::new(run, output, progress(total, "transfers"), history, id_file);
+        let files = RunFiles { id_file, flags_file };
+        let mut results = Results::new(run, output, progress(total, "transfers"), history, files, referenced);
         if let Some(lines) = group {
             let are_paid = homes.send_group(lines, signals.next(), &mut results).await?;
             let finished = results.finish(total, began.elapsed().as_secs_f64());
@@ -236,6 +243,32 @@ impl RunFile {
             remark(format_args!("the rest of the lines cannot be read back from the temporary files: {error}"));
         }
         Ok(results.finish(total, began.elapsed().as_secs_f64()))
+    }
+
+    /// Compares this run with unfinished ones that `FILE.run-id` does not show. Returns the file for its flags.
+    fn check_unfinished_runs(
+        &self,
+        id_file: Option<&KeptId>,
+        referenced: Referenced,
+        shown: &str,
+    ) -> Result<Option<KeptFlags>, CommandFailure> {
+        let Some(id_file) = id_file else { return Ok(None) };
+        let flags_file = KeptFlags::read(id_file, shown)?;
+        self.warn_or_stop(flags_file.check(&self.flags.for_repeats(), referenced))?;
+
+        if self.run_id.is_none() && referenced != Referenced::All {
+            id_file.warn_of_other_files();
+        }
+        Ok(Some(flags_file))
+    }
+
+    /// Turns a failure into a warning in a dry run, which should show the file in any case.
+    fn warn_or_stop(&self, checked: Result<(), CommandFailure>) -> Result<(), CommandFailure> {
+        match checked {
+            Err(failure) if self.dry_run => remark(failure.message),
+            checked => checked?,
+        }
+        Ok(())
     }
 
     fn client_options(&self) -> ClientOptions {

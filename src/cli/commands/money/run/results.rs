@@ -10,6 +10,7 @@ use serde_json::json;
 
 use super::book::{CallTimes, HistoryWriter};
 use super::end::{End, HeldBackReason};
+use super::kept_flags::{KeptFlags, Referenced};
 use super::kept_id::KeptId;
 use super::sender::ResultSink;
 use crate::cli::{Finished, Output, Printed, Report, conclude as print_line, print, remark};
@@ -19,6 +20,13 @@ use crate::types::{Amount, TransferId, Unit};
 
 /// Approximate size of the pieces in which JSON is written, in bytes.
 pub(super) const BUFFER_BYTES: usize = 1 << 16;
+
+/// The files beside the transfers that show that a run has not ended.
+#[derive(Default)]
+pub(super) struct RunFiles {
+    pub(super) id_file: Option<KeptId>,
+    pub(super) flags_file: Option<KeptFlags>,
+}
 
 /// The printer and the counters of a run.
 pub(super) struct Results {
@@ -42,8 +50,8 @@ pub(super) struct Results {
     out_of_reach: u64,
     /// Number of approved lines of `--all` whose payers may still have money.
     not_emptied: u64,
-    /// The file with the id of the run, which is deleted when all lines are decided.
-    id_file: Option<KeptId>,
+    files: RunFiles,
+    referenced: Referenced,
 }
 
 impl Results {
@@ -52,7 +60,8 @@ impl Results {
         output: Output,
         bar: ProgressBar,
         history: Option<HistoryWriter>,
-        id_file: Option<KeptId>,
+        files: RunFiles,
+        referenced: Referenced,
     ) -> Self {
         let buffer = format!("{{\"run_id\":\"{run}\",\"transfers\":[");
         Self {
@@ -70,7 +79,8 @@ impl Results {
             conflicts: 0,
             out_of_reach: 0,
             not_emptied: 0,
-            id_file,
+            files,
+            referenced,
         }
     }
 
@@ -121,6 +131,20 @@ impl Results {
         self.buffer.clear();
     }
 
+    /// Deletes the files that a later run does not need.
+    fn end_files(&mut self, is_over: bool) {
+        let RunFiles { id_file, flags_file } = std::mem::take(&mut self.files);
+        match flags_file {
+            Some(flags_file) if is_over => flags_file.end(),
+            Some(flags_file) if self.approved + self.unknown == 0 => flags_file.end_unpaid(),
+            _ => {}
+        }
+
+        if is_over && let Some(id_file) = id_file {
+            id_file.end();
+        }
+    }
+
     /// Prints the summary of `total` lines. Lines without a result were not sent.
     pub(super) fn finish(mut self, total: u64, seconds: f64) -> Finished {
         self.bar.finish_and_clear();
@@ -132,10 +156,14 @@ impl Results {
 
         // Running the file again would change nothing if each line is decided or has a conflict.
         let is_over = unknown == 0 && not_sent == conflicts;
-        if let Some(id_file) = self.id_file.take()
-            && is_over
-        {
-            id_file.end();
+        self.end_files(is_over);
+
+        // No file protects an ended run, and people tend to correct the failed lines and run everything again.
+        if is_over && self.referenced != Referenced::All && approved > paid_before && refused + conflicts > 0 {
+            remark(format_args!(
+                "If you correct the lines that failed, run the file with --run-id {run}. A new run would pay the \
+                 approved lines again, unless they have references."
+            ));
         }
 
         let status = exit_status(unknown, not_sent);

@@ -136,7 +136,7 @@ impl RunFile {
         shown: &str,
     ) -> Result<(), CommandFailure> {
         let is_moved = if self.together {
-            // One movable line takes its whole group to the home.
+            // A group goes to the home if any of its lines is movable.
             was_movable != self.is_movable(lines)
         } else if was_movable {
             let found = homes.first_displaced(lines, at_home_without_reference).await;
@@ -196,7 +196,7 @@ async fn other_flags(homes: &Homes) -> CommandFailure {
     CommandFailure::usage(format!(
         "The flags differ from those that run {run} began with, so a row could be paid twice. Nothing was sent. Resume \
          with the original --at, --alone, --together, --up-to, --fill-to, --all and --reference, and the original \
-         flags for sheets, columns and amounts. {till}"
+         flags for sheets, columns and amounts. Delete any column that you have added. {till}"
     ))
 }
 

@@ -22,6 +22,10 @@ use crate::types::text::printable;
 use crate::types::{AccountId, TransferId};
 use crate::wire::client::ReferOptions;
 
+/// Replaces the site's advice to use a new id, which would pay the original lines again.
+const CHANGED_GROUP: &str = "this run has already sent its group with other lines, which may be paid. Restore those \
+                             lines to see their result, and pay only the new ones in a file of their own";
+
 /// Returns all lines, or fails if they cannot be paid together.
 pub(super) async fn all(
     client: &Client,
@@ -78,10 +82,13 @@ impl Homes {
 
         let pay = async {
             self.decide(&group, group.sendable()).await;
-            match all.clone().all(|index| group.result(index).is_conflict()) {
-                true => check_references(&self.client, &group.lines, self.within).await,
-                false => Ok(()),
+            if all.clone().all(|index| group.result(index).is_conflict()) {
+                check_references(&self.client, &group.lines, self.within).await?;
+                if !self.is_new_run {
+                    group.end_all(all.clone(), &End::conflict(CHANGED_GROUP.to_owned()));
+                }
             }
+            Ok::<_, CommandFailure>(())
         };
         tokio::select! {
             biased;
@@ -153,8 +160,7 @@ fn at_deciding_site(leg: &CheckedLeg, reply: &Reply) -> CheckedLeg {
     }
 }
 
-/// Fails if a payer has used the reference of a line before, for a payment without the others. All ids are of this run,
-/// so only references can conflict.
+/// Fails if a payer has used the reference of a line before, for a payment without the others.
 async fn check_references(client: &Client, lines: &[TransferLine], within: Duration) -> Result<(), CommandFailure> {
     for TransferLine { triplet, details, .. } in lines {
         let Some(reference) = &details.reference else { continue };

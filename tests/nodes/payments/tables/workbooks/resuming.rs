@@ -59,6 +59,61 @@ async fn a_resumed_run_must_read_its_workbook_or_pipe_as_it_began() {
 }
 
 #[tokio::test]
+async fn an_unfinished_run_with_references_is_repeated_only_with_those_and_at_the_same_sites() {
+    let (mut bank, desk) = bank().await;
+    bank.kill("C").await;
+    let run = "run file --deadline 2s";
+
+    // A run that has paid nothing binds no later one.
+    desk.begin_run("--deadline 2s --reference march", "C B 2.00", 3).await;
+    assert_eq!(desk.files(), ["file"]);
+
+    let fees = "A B 50.00\nC B 2.00\n";
+    desk.begin_run("--deadline 2s --reference march", fees, 3).await;
+    desk.assert_refuses_text(run, fees, "Pass --reference march,").await;
+    desk.assert_refuses_text(&format!("{run} --reference March"), fees, "Pass exactly --reference march,").await;
+    for flags in ["--at B --alone", "--till B"] {
+        desk.assert_refuses_text(&format!("{run} --reference march {flags}"), fees, "no --at and no --alone").await;
+    }
+    for (flags, said) in [("--dry-run", "Pass --reference march,"), ("--dry-run --reference april", "pays all lines")] {
+        let answer = desk.read(&format!("{run} {flags}"), fees).await;
+        assert!(answer.status == 0 && answer.said.contains(said), "{answer:?}");
+    }
+
+    std::fs::remove_file(desk.folder.path().join("file.run-flags")).unwrap();
+    let invoices = "from,to,amount,reference\nA,B,7.00,R-1\nC,B,1.00,R-2\n";
+    desk.begin_run("--deadline 2s", invoices, 3).await;
+    desk.assert_refuses_text(&format!("{run} --ignore-column reference"), invoices, "restore their column").await;
+
+    bank.run("C").await;
+    bank.all_ready().await;
+    desk.assert_accepts_text("run file", invoices).await;
+    assert_eq!(desk.files(), ["file"]);
+    assert_eq!(desk.balance("B").await, 10_000_000 + 5_000 + 800);
+}
+
+#[tokio::test]
+async fn a_run_says_how_to_correct_its_file_without_paying_twice() {
+    let (_bank, desk) = bank().await;
+    let typo = desk.read("run file", "A B 10.00\nA nobody@A 20.00\n").await;
+    let advice = typo.said.split_once("If you correct the lines that failed, run the file with ").unwrap().1;
+    let flag = advice.split_once('.').unwrap().0;
+    let corrected = desk.read(&format!("run file {flag}"), "A B 10.00\nA C 20.00\n").await;
+    assert!(corrected.json["approved"] == 2 && !corrected.said.contains("If you correct"), "{corrected:?}");
+
+    let group = "A B 1.00\nA C 2.00\n";
+    let resume = desk.begin_run("--together", group, 0).await + " --together";
+    let longer = desk.read(&resume, format!("{group}A B 3.00\n")).await;
+    let message = longer.rows()[0]["reason"]["message"].as_str().unwrap();
+    assert!(longer.status == 3 && message.contains("pay only the new ones"), "{longer:?}");
+
+    std::fs::write(desk.folder.path().join("wages.csv.run-id"), "01ARZ3NDEKTSV4RRFFQ69G5FAV").unwrap();
+    let copy = desk.read("run file --dry-run", group).await;
+    assert!(copy.status == 0 && copy.said.contains("The run of wages.csv has not ended"), "{copy:?}");
+    assert_eq!(desk.balance("B").await, 10_000_000 + 1_100);
+}
+
+#[tokio::test]
 async fn a_resumed_run_remembers_an_accepted_edit_of_equal_rows() {
     let (mut bank, desk) = bank().await;
     let (rent, fee, late) = ("A B 50.00\n", "A B 1.00\n", "C A 2.00\n");
