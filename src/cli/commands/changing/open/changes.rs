@@ -40,9 +40,7 @@ impl TableOpener {
                 return new;
             }
             match self.present(card.account, ReadLevel::Settled).await {
-                Ok(present) => {
-                    RowEffects { earlier_money: self.foresee_load(&card).await, ..self.effects_on(schedule, &present) }
-                }
+                Ok(present) => self.foresee_load(&card, self.effects_on(schedule, &present)).await,
                 Err(error) if error.code() == "unknown_account" => new,
                 Err(error) => {
                     is_readable.set(false);
@@ -59,14 +57,20 @@ impl TableOpener {
         effects
     }
 
-    /// Returns what would happen to the balance in the row of an existing account, if the account has had other money.
-    async fn foresee_load(&self, card: &Card<'_>) -> Option<EarlierMoney> {
-        let first = self.from.map(|from| from.home());
-        if card.balance == Amount::ZERO || matches!(self.find_load(first, card.account).await, Ok(Some(_))) {
-            return None;
+    /// Adds what would happen to the balance in the row of an existing account.
+    async fn foresee_load(&self, card: &Card<'_>, effects: RowEffects) -> RowEffects {
+        if card.balance == Amount::ZERO {
+            return effects;
         }
+
+        let first = self.from.map(|from| from.home());
+        if let Ok(Some(load)) = self.find_load(first, card.account).await {
+            return RowEffects { has_other_load: load.amount != card.balance, ..effects };
+        }
+
         let effect = if self.protects_balances() { EarlierMoney::NotLoaded } else { EarlierMoney::LoadedOnTop };
-        self.find_money(card.account).await.ok()?.then_some(effect)
+        let has_had_money = self.find_money(card.account).await.unwrap_or(false);
+        RowEffects { earlier_money: has_had_money.then_some(effect), ..effects }
     }
 
     /// Returns the old and the new values of an account that `--update` changes.

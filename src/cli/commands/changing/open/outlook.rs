@@ -44,6 +44,8 @@ pub(super) struct RowEffects {
     pub(super) updated: Differences,
     pub(super) update: Option<Box<Update>>,
     pub(super) earlier_money: Option<EarlierMoney>,
+    /// True if the account was loaded with another amount. Only a preview sets it, because a real run fails the row.
+    pub(super) has_other_load: bool,
 }
 
 impl RowEffects {
@@ -79,6 +81,7 @@ pub(super) struct Outlook<'a> {
     updates: Vec<(AccountId, &'a Update)>,
     not_loaded: Vec<AccountId>,
     loaded_on_top: Vec<AccountId>,
+    other_loads: Vec<AccountId>,
     is_preview: bool,
 }
 
@@ -94,6 +97,8 @@ impl<'a> Outlook<'a> {
             Some(EarlierMoney::LoadedOnTop) => self.loaded_on_top.push(account),
             None => {}
         }
+        self.other_loads.extend(effects.has_other_load.then_some(account));
+
         let Some(schedule) = schedule else { return };
         if effects.is_new && schedule.rule_end.is_some() {
             self.rule_ends.entry(&schedule.end_text).or_default().push(account);
@@ -193,6 +198,14 @@ impl<'a> Outlook<'a> {
             remark(format_args!(
                 "no balance will be loaded for {}, because of earlier money. To pay it on top, add --load-anyway",
                 list_text(&self.not_loaded)
+            ));
+        }
+
+        if !self.other_loads.is_empty() {
+            remark(format_args!(
+                "no balance will be loaded for {}, because an earlier import has loaded another amount. To change a \
+                 balance, use paxbank transfer",
+                list_text(&self.other_loads)
             ));
         }
     }

@@ -2,7 +2,7 @@
 //!
 //! A *twin* of a row is an account outside the table, in the same unit, whose name is equal apart from its home, its
 //! letter case, its separators and a prefix. To the ledger it is another account, so the reference of its load does not
-//! protect the row.
+//! protect the row. A row without a balance is compared by its refill, which would pay the card again too.
 //!
 //! This file searches the ledger for the twins of unloaded rows. `names` compares the names, and `verdict` decides
 //! whether the twins show a repeated import.
@@ -22,7 +22,7 @@ use super::prefixes::TillAccess;
 use super::table::{SEARCHES_IN_FLIGHT, TableOpener};
 use crate::cli::commands::shared::respelling::SpellingGuard;
 use crate::cli::{CommandFailure, remark};
-use crate::client::{ClientError, ListedAccount};
+use crate::client::{ClientError, ListedAccount, ReadLevel};
 use crate::input::genesis_table::GenesisTable;
 use crate::types::shell::{option, paxbank};
 use crate::types::{AccountId, Amount, NodeId, Unit};
@@ -46,7 +46,8 @@ impl TableOpener {
         if self.are_spellings_distinct {
             return Ok(());
         }
-        let index = CardIndex::new(table, &access.patterns);
+        let amounts: Vec<_> = cards(table).map(|card| (card.account, self.amount_to_compare(&card))).collect();
+        let index = CardIndex::new(table, &amounts, &access.patterns);
         if index.is_empty() {
             return Ok(());
         }
@@ -59,7 +60,7 @@ impl TableOpener {
         let is_new =
             |(account, balance): &&(AccountId, Amount)| *balance > Amount::ZERO && !found.contains_key(account);
         let traits = TableTraits {
-            new_rows: table.accounts().iter().filter(is_new).count(),
+            new_rows: amounts.iter().filter(is_new).count(),
             is_case_sensitive: search.index.is_case_sensitive(),
         };
         match judge(&twins, traits) {
@@ -72,6 +73,14 @@ impl TableOpener {
             remark(format_args!("{file} has both {one} and {other}. If they are the same card, delete one of them"));
         }
         Ok(())
+    }
+
+    /// Returns the balance of a row, or else the total of its refill.
+    fn amount_to_compare(&self, card: &Card<'_>) -> Amount {
+        match self.schedules.get(&card.account).and_then(|schedule| schedule.refill.as_ref()) {
+            Some(refill) if card.balance == Amount::ZERO => refill.total,
+            _ => card.balance,
+        }
     }
 }
 
@@ -131,7 +140,12 @@ impl TwinSearch<'_> {
         }
 
         let rows = cards(self.table).filter_map(|card| by_card.remove(&card.account).map(|twins| (card, twins)));
-        let searches = iter(rows).map(|(card, twins)| self.add_loads(card, twins));
+        let search = async |card: Card<'_>, twins| match card.balance {
+            Amount::ZERO if found.contains_key(&card.account) => Ok(Vec::new()),
+            Amount::ZERO => Ok(self.add_refills(twins).await),
+            _ => self.add_loads(card, twins).await,
+        };
+        let searches = iter(rows).map(|(card, twins)| search(card, twins));
         let twins = searches.buffered(SEARCHES_IN_FLIGHT).try_concat().await?;
 
         // The rows of these sites get their own attempt.
@@ -164,19 +178,19 @@ impl TwinSearch<'_> {
         Ok(twins)
     }
 
+    /// Returns the twins of a row without a balance. Their refills count as their loads, if the client can read them.
+    async fn add_refills(&self, mut twins: Vec<Twin>) -> Vec<Twin> {
+        let TableOpener { client, within, .. } = self.opener;
+        for twin in &mut twins {
+            let read = client.whole_balance(twin.account, ReadLevel::Settled, *within).await;
+            twin.load = read.ok().and_then(|balance| balance.told.refill).map(|refill| refill.total);
+        }
+        twins
+    }
+
     fn rejection(&self, finding: &Finding<'_>) -> CommandFailure {
-        let Twin { card, account, prefix, .. } = finding.first;
-
-        let mut flags = Vec::new();
-        if account.home() != card.home() {
-            flags.push(option("home", account.home()));
-        }
-        if !prefix.is_empty() && !card.name().to_ascii_lowercase().starts_with(&prefix.to_ascii_lowercase()) {
-            flags.push(option("prefix", prefix));
-        }
-        let keep =
-            if flags.is_empty() { "write it in the file".to_owned() } else { format!("pass {}", flags.join(" ")) };
-
+        let Twin { card, account, .. } = finding.first;
+        let keep = self.way_to_keep(finding.first);
         CommandFailure::usage(format!(
             "{}: {card} was already loaded as {account}{}. Nothing was sent. To keep that name, {keep}. To move the \
              money instead, run {} and {} --all, and likewise for the other cards. If the two are unrelated, add \
@@ -186,6 +200,27 @@ impl TwinSearch<'_> {
             paxbank("open").arg(card),
             paxbank("transfer").arg(account).arg(card),
         ))
+    }
+
+    /// Returns the advice with which a row gets the name of its twin.
+    fn way_to_keep(&self, Twin { card, account, prefix, .. }: &Twin) -> String {
+        let mut flags = Vec::new();
+        if account.home() != card.home() {
+            flags.push(option("home", account.home()));
+        }
+        if !prefix.is_empty() && !card.name().to_ascii_lowercase().starts_with(&prefix.to_ascii_lowercase()) {
+            flags.push(option("prefix", prefix));
+        }
+
+        // `--home` does not override a home in the file, and `--prefix` also changes the names that the file has.
+        let has_home_in_file = account.home() != card.home() && self.opener.home != Some(card.home());
+        if prefix.is_empty() && !self.table.prefix.is_empty() {
+            "write it in the file, and omit --prefix".to_owned()
+        } else if flags.is_empty() || has_home_in_file {
+            "write it in the file".to_owned()
+        } else {
+            format!("pass {}", flags.join(" "))
+        }
     }
 
     fn warning(&self, finding: &Finding<'_>) -> String {

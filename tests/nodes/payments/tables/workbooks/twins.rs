@@ -36,6 +36,8 @@ async fn twins_reject_a_repeat_and_only_warn_of_what_may_be_new_cards() {
         file("Ab1 GCab3dx8k2", &[25]),
         file("ann-allowance bob-allowance", &[25]),
         file(customers, &varied),
+        file("meal-card-KXMQ-PZTA-7WBN bonus-2026-6006491234567890", &varied),
+        file("xmas-2001 xmas-2002", &varied),
     ] {
         desk.assert_accepts_text("open file --from A --home A", &first).await;
     }
@@ -46,6 +48,9 @@ async fn twins_reject_a_repeat_and_only_warn_of_what_may_be_new_cards() {
         ("A", file("K2QF3HJQ", &[25]), "rejected"),
         ("B", file("card-k2qf-3hjq", &[25]), "rejected"),
         ("A", file("ab3dx8k2", &[25]), "rejected"),
+        ("A", file("KXMQ-PZTA-7WBN", &varied), "rejected"),
+        ("A", file("6006491234567890", &[23]), "rejected"),
+        ("A", file("2001 2002", &[5, 7]), "warned"),
         ("A", file("GC:17", &[25]), "rejected"),
         ("A", file("GC-17", &[20]), "warned"),
         ("B", file("11 12 13", &varied), "rejected"),
@@ -86,6 +91,22 @@ async fn twins_reject_a_repeat_and_only_warn_of_what_may_be_new_cards() {
 }
 
 #[tokio::test]
+async fn a_card_without_a_balance_gets_its_refill_under_one_name_only() {
+    let (_bank, desk) = bank().await;
+    let plans = "card,refill to,refill every\n6006491234567890,50.00,month\n";
+    let first = "open file --from A --home A";
+    desk.assert_accepts_text(first, plans).await;
+    desk.assert_accepts_text(first, plans).await;
+
+    desk.assert_refuses_text(&format!("{first} --prefix card-"), plans, "and omit --prefix").await;
+    desk.assert_refuses_text("open file --from B --home B", plans, "To keep that name, pass --home A.").await;
+    desk.assert_refuses_text(first, &plans.replace("890,", "890@B,"), "To keep that name, write it in the file.").await;
+
+    desk.assert_accepts_text("open file --from B --home B --distinct-spellings", plans).await;
+    desk.assert_accepts_text("open file --from B --home B", plans).await;
+}
+
+#[tokio::test]
 async fn a_twin_that_an_unreachable_payer_may_have_loaded_stops_the_file() {
     let (mut bank, desk) = bank().await;
     assert_eq!(desk.run("open card-70010021@A").await.status, 0);
@@ -116,6 +137,9 @@ async fn a_dry_run_warns_if_the_payer_lacks_what_remains_to_be_loaded() {
     let answer = desk.read(preview, file("1001 1002", &[30, 21])).await;
     let said = "office@A has 20.00 EUR available, but 21.00 EUR remains to be loaded";
     assert!(answer.status == 0 && answer.said.contains(said), "{answer:?}");
+
+    let answer = desk.read(preview, file("1001", &[3])).await;
+    assert!(answer.said.contains("(1001@A), because an earlier import has loaded another amount"), "{answer:?}");
 
     let answer = desk.read("open file --home A --from ofice@A --dry-run", file("1002", &[20])).await;
     assert!(answer.said.contains("the payer ofice@A does not exist"), "{answer:?}");

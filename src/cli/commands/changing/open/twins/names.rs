@@ -29,7 +29,7 @@ const SEPARATORS: [char; 4] = ['-', '_', ':', '.'];
 pub(super) struct Twin {
     /// The account of the row.
     pub(super) card: AccountId,
-    /// The balance in the row.
+    /// The balance in the row, or else the total of its refill.
     pub(super) balance: Amount,
     pub(super) account: AccountId,
     /// The prefix of `account`.
@@ -112,7 +112,12 @@ pub(super) struct CardIndex<'a> {
 }
 
 impl<'a> CardIndex<'a> {
-    pub(super) fn new(table: &'a GenesisTable, patterns: &'a [AccountPattern]) -> Self {
+    /// Indexes the rows of a table that have an amount in `amounts`.
+    pub(super) fn new(
+        table: &'a GenesisTable,
+        amounts: &'a [(AccountId, Amount)],
+        patterns: &'a [AccountPattern],
+    ) -> Self {
         let mut prefixes: Vec<_> = patterns.iter().filter_map(AccountPattern::prefix).collect();
         prefixes.push(&table.prefix);
         prefixes.retain(|prefix| prefix.contains(char::is_alphanumeric));
@@ -121,7 +126,7 @@ impl<'a> CardIndex<'a> {
         let mut index =
             Self { table, prefixes, after_known_prefix: BTreeMap::new(), after_first_word: BTreeMap::new() };
 
-        for (account, balance) in table.accounts() {
+        for (account, balance) in amounts {
             if *balance == Amount::ZERO || account.is_short() || SHOP_ACCOUNTS.contains(&account.name()) {
                 continue;
             }
@@ -155,7 +160,9 @@ impl<'a> CardIndex<'a> {
 
         // A match with the whole number of a row comes first. Many series share their short numbers, as `xmas-1` and
         // `easter-1` do, so two unknown prefixes need a long one.
-        let whole = splits.iter().filter_map(|(split, key)| Some((*split, self.after_known_prefix.get(key)?)));
+        let longer: Vec<_> = known.after_later_separators(name).map(|split| (split, key(split.number))).collect();
+        let whole = splits.iter().chain(longer.iter().filter(|(_, key)| key.len() >= CODE_LENGTH_MIN));
+        let whole = whole.filter_map(|(split, key)| Some((*split, self.after_known_prefix.get(key)?)));
         let distinctive = splits.iter().filter(|(split, key)| split.is_known || key.len() >= CODE_LENGTH_MIN);
         let partial = distinctive.filter_map(|(split, key)| Some((*split, self.after_first_word.get(key)?)));
         // An ending that several rows share, as in `ann-allowance`, is no number. Each account with that ending would
@@ -278,6 +285,12 @@ impl<'a> Split<'a> {
     /// Returns the split of `name` in which the prefix also has the first word of this number.
     fn after_separator(self, name: &'a str) -> Option<Self> {
         self.advance(name, self.number.find(['-', '_', ':'])? + 1)
+    }
+
+    /// Returns the splits of `name` in which the prefix has several words of this number, as `gift-card-` does.
+    fn after_later_separators(self, name: &'a str) -> impl Iterator<Item = Self> {
+        let separators = self.number.match_indices(['-', '_', ':']).skip(1);
+        separators.filter_map(move |(position, _)| self.advance(name, position + 1))
     }
 
     /// Returns the split of `name` in which the prefix reaches up to the first digit of this number.

@@ -86,7 +86,9 @@ fn judge_group(group: &[&Twin], table: TableTraits, are_numbers_shared: bool) ->
     let matches = group.iter().filter(|twin| has_same_amount(twin)).count();
     if 2 * matches <= group.len() {
         // The balances may have changed since the first export.
-        let is_suspect = first.is_close() || (first.kind == NameKind::Code && first.prefixes != Prefixes::Unknown);
+        let is_suspect = first.is_close()
+            || (first.kind == NameKind::Code && first.prefixes != Prefixes::Unknown)
+            || (first.prefixes == Prefixes::Added && first.has_same_home());
         return if is_suspect { Verdict::Doubtful } else { Verdict::Unrelated };
     }
 
