@@ -6,6 +6,7 @@ mod access;
 mod due;
 mod lost_blocks;
 mod nodes;
+mod shop_versions;
 mod stores;
 
 use std::fmt;

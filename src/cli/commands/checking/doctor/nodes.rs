@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{CheckResults, Subject, access, due, lost_blocks};
+use super::{CheckResults, Subject, access, due, lost_blocks, shop_versions};
 use crate::cli::commands::shared::clocks::{SKEW_MAX_MS, local_clock_error, seconds};
 use crate::client::{Client, Concern, Fault, LastHeard, NodeError, STATUS_WITHIN, State, Status, StatusReport};
 use crate::ledger::members::ENDED_STORE;
@@ -86,7 +86,7 @@ fn check_bank(report: &StatusReport, findings: &mut CheckResults) {
 
     check_tips(&statuses, findings);
     check_versions(&statuses, findings);
-    check_level(&statuses, findings);
+    check_level(report, &statuses, findings);
     check_clocks(report, findings);
     access::check_all(&statuses, findings);
     access::check_backups(report, findings);
@@ -162,6 +162,7 @@ async fn check_sites_of_lost_bank(
     if client.lineage().is_none_or(|lineage| lineage.earlier().is_empty()) {
         return named;
     }
+
     for site in client.members(STATUS_WITHIN).await.map(|members| members.told).unwrap_or_default() {
         let replace = paxbank("members replace").arg(site.node);
         if site.peer.returns && site.heir.is_none() {
@@ -175,6 +176,7 @@ async fn check_sites_of_lost_bank(
                           give it a new file from paxbank invite --peer. For a former voter, a node on Redis or a \
                           node of an earlier release, save its approvals with paxbank members lost, and then start it \
                           with --bank and a new, empty store.";
+
             // Such a shop has come back, and the voter has forgotten that.
             match lost_blocks::is_ahead_of_voter(site.node, report) {
                 true => {
@@ -334,11 +336,14 @@ fn check_versions(statuses: &[&Status], findings: &mut CheckResults) {
 }
 
 /// Checks the format level of the chain. In a bank that began with an older program, only an operator raises it.
-fn check_level(statuses: &[&Status], findings: &mut CheckResults) {
+fn check_level(report: &StatusReport, statuses: &[&Status], findings: &mut CheckResults) {
     let levels = || statuses.iter().filter_map(|status| status.levels.as_ref());
     let Some(level) = levels().map(|levels| levels.chain).max() else { return };
+    let needs_upgrade = level < LEVEL_NEWEST && levels().all(|levels| levels.rises_to < LEVEL_NEWEST);
+    shop_versions::check(report, level, needs_upgrade.then_some(LEVEL_NEWEST), findings);
+
     let message = format!("its chain has the format level {level}");
-    if level < LEVEL_NEWEST && levels().all(|levels| levels.rises_to < LEVEL_NEWEST) {
+    if needs_upgrade {
         let advice = match level {
             _ if levels().any(|levels| levels.may_hold(LEVEL_WITH_METADATA)) => {
                 "Run paxbank upgrade once all nodes run this version and you will not roll back. Until then, paxbank \
