@@ -153,7 +153,9 @@ impl Board {
             peer_status.last_heard =
                 downtime.and_then(|_| self.absences.as_ref()?.last_heard(*peer, self.status.height));
             self.stores.describe(peer, self.status.peers_up.contains(peer), &mut peer_status);
-            peer_status.lost_blocks = self.claims.lost_blocks(*peer).filter(|_| peer_status.returns);
+            if peer_status.returns {
+                peer_status.lost_blocks = self.claims.lost_blocks(*peer);
+            }
             (*peer, peer_status)
         };
         let is_listed = |(peer, peer_status): &(NodeId, PeerStatus)| {

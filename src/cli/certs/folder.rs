@@ -178,7 +178,8 @@ impl Folder {
                 format!(
                     "Step 3 of 3: the old authority is not trusted any more once each file is at its machine.\n\
                      Also copy {trusted_file} again to everything that uses it, because the earlier copies still trust \
-                     the old authority. In browsers, delete the old authority"
+                     the old authority. In browsers, delete the old authority, which is the one with the earlier \
+                     start date"
                 )
             }
         };
@@ -233,6 +234,7 @@ impl Folder {
                 ));
             }
         }
+
         let mut names = Vec::new();
         for (party, hosts) in parties {
             let name = name(*party);
@@ -243,6 +245,7 @@ impl Folder {
             if names.contains(&name.to_lowercase()) {
                 return Err(format!("The name {name} is used twice, and both would share one file."));
             }
+
             if file.exists() {
                 let (wanted, which) = match hosts.is_empty() {
                     true => (name, ""),

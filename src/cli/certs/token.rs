@@ -54,7 +54,7 @@ fn replace_token(folder: &Path, client: ClientName, token: &str) -> Result<Repor
     let access = folder.join(ACCESS);
     let shown = access.display();
     let rights = access_file::read_even_if_empty(&access).map_err(|error| error.to_string())?.rights;
-    let grants = rights.clients.get(&client).filter(|_| client.as_str() != PLAIN);
+    let grants = if client.as_str() == PLAIN { None } else { rights.clients.get(&client) };
     let grants = grants.ok_or_else(|| format!("{shown} has no client {client}. Check the name."))?;
     if grants.tokens.len() > 1 {
         return Err(format!(

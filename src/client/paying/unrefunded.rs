@@ -20,7 +20,7 @@ use crate::wire::client::{CallBody, DESCRIBED_MAX, ReplyBody};
 /// The sites that may have an unsettled refund of a payment.
 type RefundingSites = [Option<NodeId>; 2];
 
-/// One of the two rounds of questions.
+/// The two rounds of questions.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Round {
     /// Asks the homes of the payees, and finds out which of them hang.

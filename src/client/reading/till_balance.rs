@@ -18,7 +18,7 @@ struct BalanceRound {
     balance: FromNode<WholeBalance>,
     /// The connected sites without an answer.
     slow: BTreeSet<NodeId>,
-    /// Those of them that the budget did not allow to ask.
+    /// The slow sites that were not even asked, because the time had run out.
     unasked: BTreeSet<NodeId>,
     /// The sites whose logs do not continue the chain of the till's site, because a block came between the answers.
     out_of_step: BTreeSet<NodeId>,

@@ -46,7 +46,11 @@ impl GenesisTable {
 
     /// Returns the digits of a cell such as `6006 4912`.
     fn digits_in_groups(&self, account: AccountId) -> Option<String> {
-        let renamed = self.renamed.get(&account).filter(|_| self.prefixed.contains(&account))?;
+        if !self.prefixed.contains(&account) {
+            return None;
+        }
+
+        let renamed = self.renamed.get(&account)?;
         let digits: String = self.without_prefix(&renamed.name).split_whitespace().collect();
         let is_number = digits.bytes().all(|byte| byte.is_ascii_digit());
         (is_number && digits != self.without_prefix(account.name())).then_some(digits)

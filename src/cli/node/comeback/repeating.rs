@@ -70,18 +70,22 @@ impl Repeater {
         if self.comeback.record.stage == ComebackStage::Repeating {
             server.resume_return(self.comeback.lost_bank());
         }
+
         let identity = access.map(|access| access.now().identity().without_key().with_token(&self.token));
         let client =
             Client::with_optional_identity([server.client_address().to_string()], ClientOptions::default(), identity)?;
         let client = client.confined(&self.token).adopting_bank_unit();
+
         let status = server.remarks();
         if !is_done {
             status.do_send(Remark::Repeating);
         }
         let watch = LossWatch::new(&self.comeback, server.loss_warnings());
+
         // The receiver wakes when the node's runtime ends, and drops this task with the sender.
         let (mut node_runs, node_ended) = oneshot::channel::<()>();
         actix_rt::spawn(async move { node_runs.closed().await });
+
         let work = move || {
             actix_rt::System::new().block_on(async {
                 tokio::select! {
