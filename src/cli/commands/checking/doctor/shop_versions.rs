@@ -42,7 +42,44 @@ fn is_older(version: &str, other: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
+    use super::super::Finding;
     use super::*;
+    use crate::client::{State, Status};
+    use crate::types::Hasher;
+    use crate::wire::client::{SiteNews, SiteReport};
+
+    /// Returns the findings of a head office whose shops are not connected, and have reported these versions.
+    fn findings(level: u8, next: Option<u8>) -> Vec<String> {
+        let office = json!({
+            "node": "hq", "state": "ready", "height": 1, "tip": Hasher::new("tip").finish(), "peers_up": [],
+            "store": "memory", "behind": 0, "homes": {},
+        });
+        let mut office: Status = serde_json::from_str(&office.to_string()).unwrap();
+
+        let mut report = StatusReport::default();
+        for (shop, version) in [("east", "0.9.0"), ("north", "0.11.0"), ("south", "0.12.0")] {
+            let own = SiteReport { program: version.to_owned(), ..SiteReport::new(State::Stopped, None) };
+            let news = SiteNews { report: Some(own), ..SiteNews::default() };
+            office.access.get_or_insert_default().site_news.insert(shop.parse().unwrap(), news);
+            report.nodes.insert(shop.parse().unwrap(), None);
+        }
+        report.nodes.insert(office.node, Some(office));
+
+        let mut findings = CheckResults::default();
+        check(&report, level, next, &mut findings);
+        findings.0.iter().map(Finding::line).collect()
+    }
+
+    #[test]
+    fn an_old_shop_is_named_before_the_upgrade_and_after_it() {
+        assert!(findings(7, None).is_empty());
+
+        let [locked_out, at_risk] = &findings(8, Some(9))[..] else { panic!("{:?}", findings(8, Some(9))) };
+        assert!(locked_out.contains("0.10.0 or later at east. Update these shops, because"), "{locked_out}");
+        assert!(at_risk.contains("0.12.0 or later at north. Update these shops before you run"), "{at_risk}");
+    }
 
     #[test]
     fn versions_are_compared_by_their_numbers() {
