@@ -11,7 +11,7 @@
 # One suite is built without optimisation unless it needs speed. OPTIMISED=1 or OPTIMISED=0 overrides that.
 # SIM_SEEDS, CORE_SEEDS, CALM_SEEDS, REDB_CUTS, REDIS_DAMAGES, REDIS_CUTS, NEMESIS_SECONDS: sizes. MODEL_SIZE=large and
 # PROPTEST_CASES: more states, more cases. PROPTEST_RNG_SEED: other cases. NO_SKIPS=1: a test that cannot run here fails.
-# SIM_FIRST_SEED: other seeds for the simulation.
+# SIM_FIRST_SEED: other seeds for the simulation. SIM_DIVISOR: fewer of its default seeds.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -34,6 +34,8 @@ if [ "${1:-}" = --group ]; then
 elif [ $# -gt 0 ]; then
     exec tests/scripts/suite.sh "$@"
 fi
-cargo test --locked --quiet --features demo
 tests/scripts/suites.sh nodes waiting computing
+source tests/scripts/build-settings.sh
+cargo test "${packages[@]}" --quiet --lib --examples
+cargo test "${packages[@]}" --quiet --doc
 echo "tests: all passed, $SECONDS s"

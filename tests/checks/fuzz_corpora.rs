@@ -7,7 +7,7 @@ use std::path::Path;
 mod targets;
 
 #[test]
-#[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
+#[cfg_attr(debug_assertions, ignore = "slow; tests/all.sh runs all tests")]
 fn what_strangers_send_is_taken_in_as_it_is_or_refused() {
     for (name, target) in targets::ALL {
         let corpus = Path::new(env!("CARGO_MANIFEST_DIR")).join("fuzz/corpus").join(name);

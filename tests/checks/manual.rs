@@ -209,8 +209,9 @@ fn the_table_of_codes_has_those_of_the_source() {
     );
 }
 
-#[cfg(feature = "system-tests")]
+#[cfg(feature = "demo")]
 #[test]
+#[ignore = "needs Python; tests/all.sh runs all tests"]
 fn the_generated_pages_are_up_to_date() {
     let arguments = [env!("CARGO_BIN_EXE_paxbank"), "--check"];
     let output = std::process::Command::new("docs/generate").args(arguments).output().unwrap();

@@ -119,7 +119,6 @@ async fn a_site_that_is_cut_off_serves_more_customers_with_advances_and_collects
     assert!(number(weekend, "covered") > 100 && weekend["served"].as_f64() >= Some(0.99), "{weekend}");
 }
 
-#[cfg(feature = "system-tests")]
 #[tokio::test]
 async fn a_redis_is_measured_with_an_archive_and_without() {
     for store in ["redis", "archive"] {

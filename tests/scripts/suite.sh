@@ -26,6 +26,6 @@ esac
 
 if [ "${OPTIMISED:-0}" = 1 ]; then
     source tests/scripts/build-settings.sh
-    exec cargo test "${packages[@]}" "${targets[@]}" -- "$@"
+    exec cargo test "${packages[@]}" "${targets[@]}" -- --include-ignored "$@"
 fi
-exec cargo test --locked --features system-tests "${targets[@]}" -- "$@"
+exec cargo test --locked --features demo "${targets[@]}" -- --include-ignored "$@"

@@ -34,7 +34,8 @@ report() {
 # run NICENESS: runs the programs on stdin, one after the other. The standard harness only times tests with an unstable option.
 run() {
     while IFS=$'\t' read -r name package program; do
-        report "$name" env -C "$package" EXAMPLES_ARE_BUILT=1 RUSTC_BOOTSTRAP=1 nice -n "$1" "$program" -Zunstable-options --report-time
+        report "$name" env -C "$package" EXAMPLES_ARE_BUILT=1 RUSTC_BOOTSTRAP=1 \
+            nice -n "$1" "$program" --include-ignored -Zunstable-options --report-time
     done
 }
 

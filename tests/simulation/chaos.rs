@@ -432,7 +432,7 @@ fn the_voters_change_and_sites_join_at_any_moment() {
 const TRACE_OF: &str = "SIM_TRACE_OF";
 
 #[test]
-#[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
+#[cfg_attr(debug_assertions, ignore = "slow; tests/all.sh runs all tests")]
 fn a_seed_gives_the_same_trace_in_another_process() {
     if let Ok(seed) = std::env::var(TRACE_OF) {
         return println!("trace {:016x}", run(seed.parse().unwrap()).trace);

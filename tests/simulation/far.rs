@@ -144,7 +144,7 @@ async fn catch_up() {
 }
 
 #[test]
-#[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
+#[cfg_attr(debug_assertions, ignore = "slow; tests/all.sh runs all tests")]
 fn a_site_on_a_slow_link_catches_up_at_the_speed_of_the_link_and_stays_connected() {
     simulate(catch_up());
 }

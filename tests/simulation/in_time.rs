@@ -146,7 +146,7 @@ async fn run(seed: u64) {
 }
 
 #[test]
-#[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
+#[cfg_attr(debug_assertions, ignore = "slow; tests/all.sh runs all tests")]
 fn a10_a_till_gets_its_answer_in_time() {
     let seeds = Seeds::choose(140).divided_by(10);
     crate::campaign("its_answer_in_time", seeds, |seed| simulate(run(seed)), drop);

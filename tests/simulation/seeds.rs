@@ -1,13 +1,14 @@
 //! Chooses the seeds of every campaign.
 //!
 //! - `SIM_SEEDS=n` sets the size. A campaign runs n seeds, or a share of them if its runs are slow.
+//! - `SIM_DIVISOR=d` divides the default size of each campaign instead.
 //! - `SIM_FIRST_SEED=f` makes every campaign start at seed f instead of 0, whatever its share.
-//! - `SIM_SEED=s` replays one seed, and overrides the other two.
+//! - `SIM_SEED=s` replays one seed, and overrides the others.
 
 use std::fmt;
 use std::ops::RangeInclusive;
 
-use crate::common::IS_SHORT_RUN;
+use crate::common::is_short_run;
 
 /// The consecutive seeds that a campaign runs. There is always at least one.
 #[derive(Clone, Copy)]
@@ -27,7 +28,10 @@ impl Seeds {
     /// Panics if a variable has a bad value.
     pub fn choose(default_size: u64) -> Self {
         let first = number_from("SIM_FIRST_SEED", 0..=u64::MAX).unwrap_or(0);
-        let size = number_from("SIM_SEEDS", 1..=u64::MAX).unwrap_or(if IS_SHORT_RUN { 1 } else { default_size });
+        let divisor = number_from("SIM_DIVISOR", 1..=u64::MAX).unwrap_or(1);
+        let usual_size = if is_short_run() { 1 } else { default_size.div_ceil(divisor) };
+        let size = number_from("SIM_SEEDS", 1..=u64::MAX).unwrap_or(usual_size);
+
         match number_from("SIM_SEED", 0..=u64::MAX) {
             Some(seed) => Self::new(seed, 1, default_size),
             None => Self::new(first, size, default_size),

@@ -156,7 +156,7 @@ fn percentile(ascending: &[f64], percent: usize) -> f64 {
 }
 
 #[test]
-#[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
+#[cfg_attr(debug_assertions, ignore = "slow; tests/all.sh runs all tests")]
 fn in_a_busy_bank_98_percent_of_the_payments_need_no_other_site() {
     let payments: Vec<_> = simulate(async {
         let world = bank_with(1 << 40, ROUND_TRIP).await;

@@ -84,7 +84,7 @@ async fn spend_what_another_shop_has_paid(seed: u64) {
 }
 
 #[test]
-#[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
+#[cfg_attr(debug_assertions, ignore = "slow; tests/all.sh runs all tests")]
 fn d1_a_shop_refuses_only_what_is_missing_while_voters_fail_and_change() {
     let seeds = Seeds::choose(120).divided_by(6);
     crate::campaign("a_shop_refuses_only", seeds, |seed| simulate(spend_what_another_shop_has_paid(seed)), drop);
@@ -105,7 +105,7 @@ fn d1_a_first_payment_at_another_shop_does_not_wait_for_a_third_that_hangs() {
 }
 
 #[test]
-#[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
+#[cfg_attr(debug_assertions, ignore = "slow; tests/all.sh runs all tests")]
 fn d2_each_idle_shop_costs_the_same_messages_and_its_arrival_restarts_no_other_node() {
     simulate(async {
         let mut bank = chain_of(&[node("first")], 1).await;
@@ -127,7 +127,7 @@ fn d2_each_idle_shop_costs_the_same_messages_and_its_arrival_restarts_no_other_n
 }
 
 #[test]
-#[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
+#[cfg_attr(debug_assertions, ignore = "slow; tests/all.sh runs all tests")]
 fn d9_sales_that_nobody_waits_for_share_blocks_and_are_settled_within_two_seconds() {
     simulate(async {
         let shops = ["east", "mall", "north", "port", "south", "west"].map(node);

@@ -111,7 +111,7 @@ async fn first_visits_beside_a_slow_shop(seed: u64) {
 }
 
 #[test]
-#[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
+#[cfg_attr(debug_assertions, ignore = "slow; tests/all.sh runs all tests")]
 fn d10_a_slow_shop_that_sells_delays_no_first_visit_at_another_shop() {
     let seeds = Seeds::choose(24).divided_by(6);
     crate::campaign("a_slow_shop_that_sells", seeds, |seed| simulate(first_visits_beside_a_slow_shop(seed)), drop);
@@ -181,7 +181,7 @@ async fn first_visits_beside_refusals(seed: u64) {
 }
 
 #[test]
-#[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
+#[cfg_attr(debug_assertions, ignore = "slow; tests/all.sh runs all tests")]
 fn d11_refusals_hear_a_slow_shop_and_delay_no_first_visit() {
     let seeds = Seeds::choose(24).divided_by(6);
     crate::campaign("refusals_hear_a_slow_shop", seeds, |seed| simulate(first_visits_beside_refusals(seed)), drop);

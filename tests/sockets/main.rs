@@ -4,7 +4,6 @@
 #[path = "../common/mod.rs"]
 mod common;
 
-#[cfg(feature = "system-tests")]
 mod archives;
 mod bank;
 mod certificates;

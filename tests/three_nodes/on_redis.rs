@@ -15,12 +15,14 @@ fn check(store: &str) -> Output {
 }
 
 #[test]
+#[ignore = "needs Redis; tests/all.sh runs all tests"]
 fn a_process_that_is_killed_at_any_moment_loses_no_approval_in_a_redis() {
     let server = RedisServer::start();
     kill_at_any_moment(&server.address_tcp());
 }
 
 #[test]
+#[ignore = "needs Redis; tests/all.sh runs all tests"]
 fn a_bank_in_a_redis_goes_on_where_it_ended_and_can_be_checked() {
     let server = RedisServer::start();
     let directory = tempfile::tempdir().unwrap();
@@ -56,6 +58,7 @@ fn a_bank_in_a_redis_goes_on_where_it_ended_and_can_be_checked() {
 }
 
 #[test]
+#[ignore = "needs Redis; tests/all.sh runs all tests"]
 fn the_worked_example_ends_in_a_redis_as_it_should() {
     let server = RedisServer::start();
     let report = json_of(&["--store", &server.address_unix()]);
@@ -65,6 +68,7 @@ fn the_worked_example_ends_in_a_redis_as_it_should() {
 }
 
 #[test]
+#[ignore = "needs Redis; tests/all.sh runs all tests"]
 fn a_redis_that_dies_under_a_running_bank_is_waited_for() {
     let server = RedisServer::start();
     let directory = tempfile::tempdir().unwrap();
@@ -94,6 +98,7 @@ fn a_redis_that_dies_under_a_running_bank_is_waited_for() {
 }
 
 #[test]
+#[ignore = "needs Redis; tests/all.sh runs all tests"]
 fn a_redis_that_is_unsafe_or_not_there_is_refused_with_what_to_do() {
     let server = RedisServer::start_with(&["--appendfsync", "everysec"]);
     let address = server.address_tcp();
@@ -115,6 +120,7 @@ fn a_redis_that_is_unsafe_or_not_there_is_refused_with_what_to_do() {
 }
 
 #[tokio::test]
+#[ignore = "needs Redis; tests/all.sh runs all tests"]
 async fn the_stores_of_running_nodes_are_not_taken_over() {
     let mut bank = Bank::prepared_on(&["A"], 100).await;
     bank.run("A").await;

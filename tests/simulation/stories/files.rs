@@ -444,7 +444,7 @@ async fn run_undisturbed(seed: u64) -> Counts {
 }
 
 #[test]
-#[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
+#[cfg_attr(debug_assertions, ignore = "slow; tests/all.sh runs all tests")]
 fn a_resumed_file_pays_no_line_twice_and_reports_each_as_the_chain_has_it() {
     let seeds = Seeds::choose(100).divided_by(5);
     let mut counts = Counts::default();
@@ -469,7 +469,7 @@ fn an_undisturbed_file_has_the_results_of_sending_its_lines_one_at_a_time() {
 }
 
 #[test]
-#[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
+#[cfg_attr(debug_assertions, ignore = "slow; tests/all.sh runs all tests")]
 fn a_seed_gives_the_same_trace_with_files() {
     assert_eq!(simulate(resume_under_faults(1)).1, simulate(resume_under_faults(1)).1);
 }

@@ -203,7 +203,7 @@ fn r20_every_answer_over_http_is_true_and_final() {
 }
 
 #[test]
-#[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
+#[cfg_attr(debug_assertions, ignore = "slow; tests/all.sh runs all tests")]
 fn a_seed_gives_the_same_trace_over_http() {
     assert_eq!(simulate(run(1)).trace, simulate(run(1)).trace);
 }

@@ -85,7 +85,7 @@ async fn return_from_outage(world: &mut World) {
 }
 
 #[test]
-#[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
+#[cfg_attr(debug_assertions, ignore = "slow; tests/all.sh runs all tests")]
 fn a_long_log_settles_without_a_pause_while_reads_count_each_entry_once() {
     let seeds = Seeds::choose(1).at_most(4);
     let run = async |seed: u64| {

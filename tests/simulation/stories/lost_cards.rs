@@ -194,7 +194,7 @@ async fn run(seed: u64) -> Counts {
 }
 
 #[test]
-#[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
+#[cfg_attr(debug_assertions, ignore = "slow; tests/all.sh runs all tests")]
 fn no_customer_gains_or_loses_by_lost_cards_and_refunds_at_any_shop() {
     let seeds = Seeds::choose(250).divided_by(10);
     let mut counts = Counts::default();

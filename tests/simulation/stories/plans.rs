@@ -317,7 +317,7 @@ async fn run(mut chain: ChainOfShops) -> Counts {
 }
 
 #[test]
-#[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
+#[cfg_attr(debug_assertions, ignore = "slow; tests/all.sh runs all tests")]
 fn plans_and_sweeps_are_exact_through_changes_lost_stores_and_a_limited_shop() {
     let seeds = Seeds::choose(250).divided_by(10);
     let mut counts = Counts::default();

@@ -395,7 +395,7 @@ async fn run(seed: u64) -> Counts {
 }
 
 #[test]
-#[cfg_attr(all(debug_assertions, not(feature = "system-tests")), ignore = "slow; tests/all.sh runs all tests")]
+#[cfg_attr(debug_assertions, ignore = "slow; tests/all.sh runs all tests")]
 fn a_clerk_who_corrects_and_resumes_a_run_pays_no_row_twice() {
     let seeds = Seeds::choose(100);
     let mut counts = Counts::default();
