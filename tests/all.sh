@@ -36,6 +36,6 @@ elif [ $# -gt 0 ]; then
 fi
 tests/scripts/suites.sh nodes waiting computing
 source tests/scripts/build-settings.sh
-cargo test "${packages[@]}" --quiet --lib --examples
+cargo test "${packages[@]}" --quiet --lib --example actor_test
 cargo test "${packages[@]}" --quiet --doc
 echo "tests: all passed, $SECONDS s"

@@ -5,6 +5,8 @@
 #   nodes         the longest suite, which waits for real processes
 #   waiting       the other suites that use real time
 #   computing     the suites that only compute
+#
+# NODES_PROGRAM names the built suite nodes, which then starts without waiting for the lock of another build.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 work=$(mktemp -d)
@@ -44,7 +46,13 @@ run() {
 computing='^(core_random|model|properties|simulation)\s'
 run_group() {
     case $1 in
-        nodes) build 0 --test nodes | run 0 ;;
+        nodes)
+            if [ -n "${NODES_PROGRAM:-}" ]; then
+                printf 'nodes\t%s\t%s\n' "$PWD" "$NODES_PROGRAM" | run 0
+            else
+                build 0 --test nodes | run 0
+            fi
+            ;;
         waiting)
             nice cargo build "${packages[@]}" --quiet --profile test --example three_nodes &&
                 build 10 --test '*' | grep -vE "^nodes\s|$computing" | run 0
