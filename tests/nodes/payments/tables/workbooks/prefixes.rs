@@ -103,13 +103,13 @@ async fn a_card_keeps_the_name_under_which_release_0_13_0_has_loaded_it() {
 }
 
 #[tokio::test]
-async fn nothing_is_sent_while_the_earlier_name_of_a_card_cannot_be_checked() {
+async fn a_card_keeps_its_earlier_name_while_its_home_is_down() {
     let (mut bank, desk) = bank().await;
+    desk.assert_accepts_text(LOAD, "card,balance\ncard-6006 4912@C,2.00").await;
+    bank.settled().await;
     bank.kill("C").await;
 
-    let file = "card,balance\n1001,1.00\n6006 4912@C,2.00";
-    let answer = desk.read(&format!("{LOAD} --prefix card- --deadline 2s"), file).await;
-    let said = "cannot check whether an earlier import has used the name card-6006-4912@C";
-    assert!(answer.status == 3 && answer.said.contains(said), "{answer:?}");
-    assert_eq!(desk.run("balance A").await.json["total"], 10_000_000);
+    let answer = desk.read(&format!("{LOAD} --prefix card- --deadline 2s"), "card,balance\n6006 4912@C,2.00").await;
+    assert_eq!((answer.status, accounts(&answer)), (3, vec!["card-6006-4912@C"]), "{answer:?}");
+    assert_eq!(desk.run("balance A").await.json["total"], 10_000_000 - 200);
 }
