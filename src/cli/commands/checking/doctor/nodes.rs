@@ -27,7 +27,10 @@ pub(super) async fn check_all(client: &Client, findings: &mut CheckResults) {
             check_bank(&report, findings);
             let of_lost_bank = check_sites_of_lost_bank(client, &report, findings).await;
             check_shops(&report, &of_lost_bank, findings);
-            lost_blocks::check_all(client, &report, findings).await;
+
+            // A shop may have begun to wait since the report, and its readmission must not be advised without its claim.
+            let newer = if of_lost_bank.is_empty() { None } else { client.status().await.ok() };
+            lost_blocks::check_all(client, newer.as_ref().unwrap_or(&report), findings).await;
             due::check_bank(client, &report, findings).await;
         }
         Err(error) => match error.node_error().as_deref() {
