@@ -117,7 +117,13 @@ export async function open(test, url, options = {}, otherOrigins = []) {
     return page;
 }
 
-export const says = (locator, text) => locator.filter({ hasText: text }).first().waitFor();
+/** Waits until an element has a text. A failure shows what the page had instead. */
+export const says = (locator, text) => locator.filter({ hasText: text }).first().waitFor().catch(async (error) => {
+    const shown = await locator.page().locator('body').innerText({ timeout: 1000 }).catch(() => 'nothing');
+    error.message += `\nThe page shows: ${shown.slice(0, 2000)}`;
+    throw error;
+});
+
 export const get = async (at, path) => (await fetch(at + path)).json();
 export const post = async (at, path, body) => (await fetch(at + path, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) })).json();
 
