@@ -23,8 +23,8 @@ use super::guide::GUIDE;
 use super::machines::{Machines, steps};
 use crate::common::process::PATIENCE;
 
-/// The seed of a plain run.
-const SHORT_SEED: u64 = 1;
+/// The seed of a plain run. Its chores fill part of the minute until head office reports the dead backup.
+const SHORT_SEED: u64 = 8;
 
 /// A year mostly waits, so several run side by side.
 const YEARS_AT_ONCE: usize = 4;
