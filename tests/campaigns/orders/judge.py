@@ -100,9 +100,13 @@ def judge_answers(order: Order, entries: list[Entry]) -> str | None:
 def judge_answer(order: Order, attempt: Attempt, entries: list[Entry]) -> str | None:
     """Checks that the ledger has exactly what one caller was told. Only a later try may pay after a refusal."""
     ids = {entry.id for entry in entries}
-    was_tried_again = any(other.tried > attempt.answered for other in order.attempts if other is not attempt)
+    later_tries = [other for other in order.attempts if other is not attempt and other.tried > attempt.answered]
     match attempt.answer:
-        case Refused() if entries and not (was_tried_again and order.is_approved):
+        case Refused() if entries and later_tries and order.is_approved:
+            return None
+        case Refused() if entries and later_tries and not any(other.answer for other in later_tries):
+            return "tried again after a refusal, and never decided"
+        case Refused() if entries:
             return "refused, but paid"
         case Approved() if not entries:
             return "approved, but not paid"

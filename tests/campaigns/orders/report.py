@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from judge import Violation
 from orders import Order, Refused
 
-EXAMPLES = 10
+EXAMPLES_OF_A_KIND = 5
 SITUATIONS = (
     "payment", "hold", "charge", "refund", "void", "several payers", "group", "double click", "insufficient_funds"
 )  # fmt: skip
@@ -22,9 +22,12 @@ def report(orders: list[Order], violations: list[Violation], faults: Counter[str
     print_counts("refused", refused)
     print_counts("given up", Counter(type(order.told).__name__.lower() for order in orders if order.was_given_up))
 
-    for violation in violations[:EXAMPLES]:
-        print(f"\n{violation.what}: {violation.order}", *violation.entries, sep="\n    ")
-    print_counts("violations", Counter(violation.what for violation in violations))
+    kinds: Counter[str] = Counter()
+    for violation in violations:
+        kinds[violation.what] += 1
+        if kinds[violation.what] <= EXAMPLES_OF_A_KIND:
+            print(f"\n{violation.what}: {violation.order}", *violation.entries, sep="\n    ")
+    print_counts("violations", kinds)
     print_counts("violations by client", Counter(violation.order.till for violation in violations if violation.order))
 
     gaps = missing_situations(orders)

@@ -34,6 +34,9 @@ class JudgeTest(unittest.TestCase):
         self.expect([replace(SALE, attempts=[refusal, later])], [PAID])
         self.expect([replace(SALE, attempts=[refusal, replace(later, answer=REFUSED)])], [PAID], "refused, but paid")
 
+        unanswered = replace(SALE, attempts=[refusal, replace(later, answer=None)])
+        self.expect([unanswered], [PAID], "tried again after a refusal, and never decided")
+
         other_id = Attempt(Approved("x", 30))
         self.expect([replace(SALE, attempts=[other_id, later])], [PAID], "told the id of another payment")
 
