@@ -30,7 +30,7 @@ use crate::service::{ClientConnection, Gone, Service};
 use crate::store::index::{IndexThread, ReferenceFilter};
 use crate::types::{AccountId, Height, TransferId};
 use crate::wire::access::rights::Grants;
-use crate::wire::client::{Failure, FailureCode};
+use crate::wire::client::Failure;
 use crate::wire::shortcut::{Shortcut, SocketEnds};
 use crate::wire::socket::Socket;
 
@@ -175,7 +175,7 @@ impl Handler<ReadPast> for SimulatedListener {
                 actor.feeding = Feeding::Demanded;
             }
             if blocks.map_or(indexed, |blocks| actor.feed(blocks)) < needed {
-                return question.fail(Failure { code: FailureCode::NotReady, message: "the index is behind".into() });
+                return question.fail(Failure::index_is("behind the chain. Try again."));
             }
             actor.index.answer(question);
             // An empty batch waits until the index has answered, before virtual time goes on.

@@ -180,7 +180,12 @@ impl Failure {
         self.message == MAY_BE_LOST
     }
 
-    /// Returns true if a node cannot answer yet because its index is being opened or built, or is behind its chain.
+    /// Returns the failure of a node that cannot answer yet because of its index. `state` continues "The index is".
+    pub(crate) fn index_is(state: &str) -> Self {
+        Self { code: FailureCode::NotReady, message: format!("The index is {state}") }
+    }
+
+    /// Returns true for [`Failure::index_is`], and for the same failures of older nodes.
     pub(crate) fn says_index_is_behind(&self) -> bool {
         self.code == FailureCode::NotReady && self.message.to_ascii_lowercase().starts_with("the index is ")
     }

@@ -241,7 +241,10 @@ async fn send_with_used_key(mut failures: usize, deadline: Duration) -> Result<C
         CallBody::Used { .. } => vec![Act::Send(ReplyBody::Used(Some((ID.parse().unwrap(), Amount::new(1)))))],
         _ => panic!("{call:?} was sent"),
     });
+    send_with_key(&home, deadline).await
+}
 
+async fn send_with_key(home: &Node, deadline: Duration) -> Result<ClientError, OrderError> {
     let client = client([&home.address]);
     let payment = Order::pay("A".parse::<AccountId>().unwrap(), "B".parse().unwrap(), Amount::new(20));
     let mut results = client.send(&Order::batch([payment]).reference("K").within(deadline)).await?;
@@ -255,4 +258,16 @@ async fn k4_a_key_does_not_count_as_unused_while_the_index_is_behind() {
 
     let never_found = send_with_used_key(usize::MAX, Duration::from_secs(4)).await;
     assert!(matches!(never_found, Err(OrderError::Client(ClientError::NotReady(_)))), "{never_found:?}");
+}
+
+#[tokio::test]
+async fn k4_a_key_does_not_count_as_unused_while_only_the_index_is_silent() {
+    let mut bank = Bank::new().await;
+    let home = home(&mut bank, |call| match call.ask {
+        CallBody::Used { .. } => vec![],
+        _ => panic!("{call:?} was sent"),
+    });
+
+    let result = send_with_key(&home, Duration::from_secs(6)).await;
+    assert!(matches!(result, Err(OrderError::Client(ClientError::NotReady(_)))), "{result:?}");
 }

@@ -4,7 +4,7 @@ use actix::{Context, Handler};
 
 use super::health::IndexState;
 use super::{IndexActor, MISSING_BLOCKS_MAX, ReadPast};
-use crate::store::index::IndexThread;
+use crate::store::index::{IndexThread, being_opened};
 use crate::types::Height;
 use crate::wire::client::{Failure, FailureCode};
 
@@ -44,10 +44,7 @@ impl IndexActor {
         match (self.refusal(question.seen(), height), &self.thread) {
             (Some(failure), _) => question.fail(failure),
             (None, Some(thread)) => thread.answer(question),
-            (None, None) => {
-                let message = "The index is being opened. Try again.".to_owned();
-                question.fail(Failure { code: FailureCode::NotReady, message });
-            }
+            (None, None) => question.fail(being_opened()),
         }
     }
 
@@ -70,10 +67,8 @@ impl IndexActor {
 
         if self.indexed.is_none_or(|indexed| indexed < height) {
             let reached = self.thread.as_ref().map_or(Height(0), IndexThread::reached);
-            let message = format!(
-                "The index is being built, and is at height {reached} of {height}. Try again, or ask another node."
-            );
-            return failure(FailureCode::NotReady, message);
+            let state = format!("being built, and is at height {reached} of {height}. Try again, or ask another node.");
+            return Some(Failure::index_is(&state));
         }
         None
     }

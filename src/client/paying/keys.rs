@@ -4,10 +4,13 @@
 mod known;
 
 use std::collections::BTreeSet;
+use std::pin::pin;
+use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join_all;
-use tokio::time::{Instant, sleep_until};
+use futures_util::TryFutureExt as _;
+use futures_util::future::{Either, join_all, select};
+use tokio::time::{Instant, sleep_until, timeout};
 
 use crate::client::{Client, ClientError, Details, NodeError, OneLeg, OrderError, moment_after};
 use crate::ledger::details::canonical;
@@ -15,7 +18,7 @@ pub(crate) use crate::ledger::details::keys::reference_for;
 use crate::ledger::details::keys::{OrderKind, short_hash};
 use crate::ledger::{OrderKey, Price};
 use crate::types::{AccountId, Amount, Hasher, NodeId, TransferId};
-use crate::wire::client::{CallBody, ReplyBody};
+use crate::wire::client::{CallBody, Failure, ReplyBody};
 
 /// Number of legs at the beginning of an order that record its key. One approval among them is enough.
 pub(crate) const RECORDING_LEGS: usize = 16;
@@ -115,7 +118,7 @@ impl Client {
 
     /// Asks a site that may be silent, and returns `None` if it is.
     ///
-    /// A site whose index is behind is asked again. It may have the key, and would pay the order a moment later.
+    /// A site whose index is behind or slow is asked again. It may have the key, and would pay the order a moment later.
     async fn ask_briefly(
         &self,
         site: NodeId,
@@ -126,9 +129,9 @@ impl Client {
         let until = moment_after(Instant::now(), within / 2);
 
         loop {
-            let error = match self.try_once(site, Instant::now() + patience, question.clone()).await {
+            let error = match self.ask_index(site, &question, patience, until).await {
                 Ok(reply) => return Ok(Some(reply)),
-                Err((error, _)) => error.node_error(),
+                Err(error) => error.node_error(),
             };
             let Some(error) = error.filter(|error| is_index_behind(error)) else { return Ok(None) };
 
@@ -137,6 +140,39 @@ impl Client {
                 return Err(ClientError::NotReady(error));
             }
             sleep_until(resume).await;
+        }
+    }
+
+    /// Asks a site once, and waits for longer than `patience` only if it is not silent.
+    ///
+    /// A restarted site keeps the question until its index is open, which looks like silence. So after half of the
+    /// patience, it is also asked for its status, which needs no index.
+    async fn ask_index(
+        &self,
+        site: NodeId,
+        question: &CallBody,
+        patience: Duration,
+        until: Instant,
+    ) -> Result<ReplyBody, ClientError> {
+        let silent_at = self.reach_shops(&[site], self.attempt.limit(Instant::now() + patience)).await;
+        let ask = |question, until| self.try_for(site, until, until, question).map_err(|(error, _)| error);
+
+        let mut answer = pin!(ask(question.clone(), until.max(silent_at)));
+        if let Ok(answer) = timeout(patience / 2, &mut answer).await {
+            return answer;
+        }
+
+        let status = Box::pin(ask(CallBody::Status, silent_at));
+        match select(answer, status).await {
+            Either::Left((answer, _)) => answer,
+            Either::Right((Err(error), _)) => Err(error),
+            Either::Right((Ok(_), answer)) => answer.await.map_err(|error| match error {
+                ClientError::Late(why) if matches!(*why, NodeError::Silent { .. }) => {
+                    let failure = Failure::index_is("slow to answer. Try again.");
+                    ClientError::NotReady(Arc::new(NodeError::Failed { node: site, failure }))
+                }
+                error => error,
+            }),
         }
     }
 

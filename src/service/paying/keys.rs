@@ -17,10 +17,10 @@ use crate::ledger::{
     ReferenceKind,
 };
 use crate::service::reading::questions::Answerer;
-use crate::service::{Service, failure, stopped};
+use crate::service::{Service, stopped};
 use crate::store::index::PastQuery;
 use crate::types::AccountId;
-use crate::wire::client::{Failure, FailureCode, ReplyBody};
+use crate::wire::client::{Failure, ReplyBody};
 
 /// Time limit for the look-up of an opening or a change of state. A freeze is urgent.
 const LOOKUP_WITHIN: Duration = Duration::from_secs(1);
@@ -119,7 +119,7 @@ impl Answerer {
         // The Ledger has the entries that the index lacks, and notices if some blocks are in neither of them.
         match self.service.ports.find_use.send(FindUse { account, key, past }).await.map_err(|_| stopped())? {
             Ok(used) => Ok(ReplyBody::Used(used.map(|used| (used.id, used.amount)))),
-            Err(_) => Err(failure(FailureCode::NotReady, "The index is behind the chain. Try again.")),
+            Err(_) => Err(Failure::index_is("behind the chain. Try again.")),
         }
     }
 }

@@ -49,4 +49,4 @@ pub(crate) use references::{RefundedPayment, RefundsByPayment};
 pub(crate) use replacements::Replacements;
 pub(crate) use sales::{PossiblePayer, SaleQuery};
 pub(crate) use sums::{IdleAccounts, Scan};
-pub(crate) use thread::{IndexThread, PastQuery, Question, Reached, Statement};
+pub(crate) use thread::{IndexThread, PastQuery, Question, Reached, Statement, being_opened};

@@ -74,7 +74,10 @@ pub(crate) struct Statement {
     pub(crate) reply_to: oneshot::Sender<Result<StatementPage, Failure>>,
 }
 
-const OPENING: &str = "the index is being opened. Try again";
+/// Returns the failure of a question that arrives while the index is not open.
+pub(crate) fn being_opened() -> Failure {
+    Failure::index_is("being opened. Try again.")
+}
 
 enum Job {
     Open((Height, Hash), Vec<NodeId>, oneshot::Sender<Reached>),
@@ -301,23 +304,22 @@ impl Worker {
 
     /// Runs a search. An error closes the index.
     fn look_up<T>(&mut self, find: impl FnOnce(&mut ChainIndex) -> io::Result<T>) -> Result<T, Failure> {
-        let failure = |code, message| Failure { code, message };
-        let Some(index) = &mut self.index else { return Err(failure(FailureCode::NotReady, OPENING.to_owned())) };
+        let Some(index) = &mut self.index else { return Err(being_opened()) };
         find(index).map_err(|error| {
             self.close_damaged();
-            failure(FailureCode::Store, self.describe_error(&error))
+            Failure { code: FailureCode::Store, message: self.describe_error(&error) }
         })
     }
 
     /// Queues the computation of the balance for the first page of a statement. Later pages have no balance, and are
     /// answered at once.
     fn begin_statement(&mut self, statement: Statement) {
-        let Some(index) = &self.index else { return statement.fail(FailureCode::NotReady, OPENING) };
+        let Some(index) = &self.index else { return statement.fail(being_opened()) };
         let query = &statement.query;
         match index.begin_balance(query) {
             None => {
                 let message = format!("Unknown account: {}.", query.account);
-                statement.fail(FailureCode::UnknownAccount, message);
+                statement.fail(Failure { code: FailureCode::UnknownAccount, message });
             }
             Some(scan) if query.before.is_none() => self.scans.push_back((statement, scan)),
             Some(_) => self.reply_with_page(statement, None),
@@ -330,7 +332,7 @@ impl Worker {
         if statement.reply_to.is_closed() {
             return;
         }
-        let Some(index) = &self.index else { return statement.fail(FailureCode::NotReady, OPENING) };
+        let Some(index) = &self.index else { return statement.fail(being_opened()) };
         match index.continue_balance(&statement.query, &mut scan, TURN_READS) {
             Ok(true) => self.reply_with_page(statement, Some(&scan)),
             Ok(false) => self.scans.push_back((statement, scan)),
@@ -340,7 +342,7 @@ impl Worker {
 
     fn fail_unreadable(&mut self, statement: Statement, error: &io::Error) {
         self.close_damaged();
-        statement.fail(FailureCode::Store, self.describe_error(error));
+        statement.fail(Failure { code: FailureCode::Store, message: self.describe_error(error) });
     }
 
     fn reply_with_page(&mut self, statement: Statement, scan: Option<&BalanceScan>) {
@@ -354,7 +356,7 @@ impl Worker {
                 drop(statement.reply_to.send(Ok(page)));
             }
             Some(Err(error)) => self.fail_unreadable(statement, &error),
-            Some(Ok(None)) | None => statement.fail(FailureCode::NotReady, OPENING),
+            Some(Ok(None)) | None => statement.fail(being_opened()),
         }
     }
 }
@@ -378,7 +380,7 @@ fn find_past(index: &ChainIndex, PastQuery { id, from, to, details }: &PastQuery
 impl Question {
     pub(crate) fn fail(self, failure: Failure) {
         match self {
-            Self::Statement(statement) => statement.fail(failure.code, failure.message),
+            Self::Statement(statement) => statement.fail(failure),
             Self::Past(_, reply_to) => drop(reply_to.send(Err(failure))),
             Self::Payers(.., reply_to) => drop(reply_to.send(Err(failure))),
             Self::Charge(_, reply_to) => drop(reply_to.send(Err(failure))),
@@ -429,7 +431,7 @@ impl Question {
 }
 
 impl Statement {
-    pub(crate) fn fail(self, code: FailureCode, message: impl Into<String>) {
-        drop(self.reply_to.send(Err(Failure { code, message: message.into() })));
+    pub(crate) fn fail(self, failure: Failure) {
+        drop(self.reply_to.send(Err(failure)));
     }
 }
