@@ -5,6 +5,7 @@ mod card_names;
 mod card_numbers;
 mod columns;
 mod name_forms;
+mod other_names;
 mod reader;
 mod rows;
 mod sums;
@@ -16,6 +17,8 @@ use std::io::Read;
 
 pub(crate) use self::card_names::BetterName;
 pub(crate) use self::card_numbers::{CODE_LENGTH_MIN, is_bare_number, is_lower_case_code, number_after_word};
+pub(crate) use self::other_names::OtherName;
+use self::other_names::OtherNames;
 use self::reader::TableReader;
 pub(crate) use self::rows::former_account;
 pub(crate) use self::suspects::SuspectedSum;
@@ -95,6 +98,7 @@ pub struct GenesisTable {
     /// True if hidden cells of a workbook were read.
     pub(crate) has_read_hidden: bool,
     pub(crate) respelled: Vec<RespelledRow>,
+    pub(crate) other_names: OtherNames,
     /// The first names that a spreadsheet may have rounded, although the table does not prove it.
     pub(crate) doubtful: Vec<(RoundNumber, AccountId)>,
     /// True if all names have points between their thousands. Only accounts that exist may be named so.

@@ -8,6 +8,7 @@ use std::io::Read;
 
 use super::card_numbers::{UntitledColumns, check_comment, check_not_masked, is_bare_number, is_dotted_number};
 use super::columns::{GenesisColumnKind, LAYOUT, LAYOUT_WITH_SCHEDULES};
+use super::other_names::{COLUMNS_MAX, OtherName};
 use super::rows::{AccountCells, account, row, without_apostrophe};
 use super::sums::SumRows;
 use super::suspects::sum_message;
@@ -206,7 +207,22 @@ impl<'a> TableReader<'a> {
         let (_, total) = self.table.totals.entry(unit.name().to_owned()).or_insert((unit, Amount::ZERO));
         let too_much = || format!("the balances add up to more than {}, the maximum", u64::MAX);
         *total = total.checked_add(balance).ok_or_else(too_much)?;
+
+        let mut other_names = std::mem::take(&mut self.table.other_names);
+        other_names.add(|| self.other_names_of(line, row, balance));
+        self.table.other_names = other_names;
         self.add_account(line, row, account, changed_name, balance)
+    }
+
+    /// Returns the accounts that the unread cells of a row would name.
+    fn other_names_of(&self, line: u64, row: &AccountCells<'_>, balance: Amount) -> Vec<OtherName> {
+        let mut reading = row.clone();
+        let name_at = |(at, title): (usize, &str)| {
+            reading.account = row.cells.get(at)?.clone();
+            let (account, _) = self.account_of(&reading).ok()?;
+            Some(OtherName { line, title: title.to_owned(), account, balance })
+        };
+        self.header.iter().flat_map(Header::unread_titles).take(COLUMNS_MAX).filter_map(name_at).collect()
     }
 
     /// Returns the account of a row, with the prefix if the row has a bare number, and its name if that was changed.

@@ -358,6 +358,12 @@ impl<K: Copy + PartialEq> Header<K> {
         Some(&self.titles[self.position(kind)?])
     }
 
+    /// Returns the titles of the columns that are not read, with their positions.
+    pub(crate) fn unread_titles(&self) -> impl Iterator<Item = (usize, &str)> {
+        let titles = self.titles.iter().map(String::as_str).enumerate();
+        titles.filter(|(at, title)| !title.is_empty() && !self.column(*at).is_some_and(|one| self.is_read(*at, one)))
+    }
+
     /// Returns the titles that name no known column, with their positions.
     pub(crate) fn unknown_titles(&self) -> impl Iterator<Item = (usize, &str)> {
         let titles = self.titles.iter().map(String::as_str).enumerate();

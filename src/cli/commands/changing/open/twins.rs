@@ -5,8 +5,9 @@
 //! protect the row. A row without a balance is compared by its refill, which would pay the card again too.
 //!
 //! This file searches the ledger for the twins of unloaded rows. `names` compares the names, and `verdict` decides
-//! whether the twins show a repeated import.
+//! whether the twins show a repeated import. `columns` does the same for the columns that are not read.
 
+mod columns;
 mod names;
 mod verdict;
 
@@ -33,6 +34,8 @@ struct TwinSearch<'a> {
     guard: SpellingGuard<'a>,
     table: &'a GenesisTable,
     index: CardIndex<'a>,
+    /// The names in the columns that are not read.
+    other_index: CardIndex<'a>,
 }
 
 impl TableOpener {
@@ -52,8 +55,12 @@ impl TableOpener {
             return Ok(());
         }
 
+        let other_names = table.other_names.columns().into_iter().flatten();
+        let other_amounts: Vec<_> = other_names.map(|name| (name.account, name.balance)).collect();
+        let other_index = CardIndex::new(table, &other_amounts, &access.patterns);
+
         let guard = SpellingGuard { client: &self.client, within: self.within, file };
-        let search = TwinSearch { opener: self, guard, table, index };
+        let search = TwinSearch { opener: self, guard, table, index, other_index };
         let found = search.find_accounts(access).await?;
         let twins = search.twins_of_unloaded_rows(&found).await?;
 
@@ -68,6 +75,7 @@ impl TableOpener {
             Some(finding) => remark(search.warning(&finding)),
             None => {}
         }
+        search.check_other_columns(&found).await?;
 
         if let Some([one, other]) = search.index.rows_with_same_code() {
             remark(format_args!("{file} has both {one} and {other}. If they are the same card, delete one of them"));
@@ -88,7 +96,8 @@ impl TwinSearch<'_> {
     /// Returns the existing accounts of the rows and their twins, with their money as far as the client can read it.
     async fn find_accounts(&self, access: &TillAccess) -> Result<BTreeMap<AccountId, Amount>, CommandFailure> {
         let is_wanted = |account: AccountId| {
-            self.table.line_by_account.contains_key(&account) || !self.index.twins(account, Amount::ZERO).is_empty()
+            let is_twin = |index: &CardIndex<'_>| !index.is_empty() && !index.twins(account, Amount::ZERO).is_empty();
+            self.table.line_by_account.contains_key(&account) || is_twin(&self.index) || is_twin(&self.other_index)
         };
         let listed = match self.guard.accounts_with_prefix(String::new(), &is_wanted).await {
             Ok(listed) => listed,

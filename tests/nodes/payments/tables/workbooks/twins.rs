@@ -91,6 +91,37 @@ async fn twins_reject_a_repeat_and_only_warn_of_what_may_be_new_cards() {
 }
 
 #[tokio::test]
+async fn a_file_is_not_loaded_again_under_the_names_in_another_column() {
+    let (_bank, desk) = bank().await;
+    let by_name = "open file --from A --home A";
+    let by_number = "open file --from A --home A --column account=Kartennummer";
+    let table = |rows: &str| format!("Name,Kartennummer,Balance\n{}\n", rows.replace(' ', "\n"));
+
+    // She corrects the column.
+    let varied = table("Anna,501,11.00 Bert,502,23.00 Carl,503,37.00");
+    desk.assert_accepts_text(by_name, &varied).await;
+    let said = "line 2: the column \"Name\" names Anna@A, which was already loaded with this row's amount, and the same \
+                applies to 2 more rows. Nothing was sent. To keep these names, pass --column account=Name.";
+    desk.assert_refuses_text(by_number, &varied, said).await;
+    desk.assert_accepts_text(&format!("{by_name} --column account=Name"), &varied).await;
+
+    // She forgets the column and the prefix, and the file has grown at its top.
+    let rows = |count| (0..count).rev().map(|at| format!("Kunde{at},7001{at:04},1.00")).collect::<Vec<_>>().join(" ");
+    desk.assert_accepts_text(&format!("{by_number} --prefix card-"), &table(&rows(20))).await;
+    desk.assert_refuses_text(by_name, &table(&rows(300)), "pass --column account=Kartennummer.").await;
+
+    // These customers get further accounts.
+    let dry_run = format!("{by_number} --dry-run");
+    for (rows, is_doubtful) in [("Anna,601,5.00 Bert,602,23.00", false), ("Bert,602,23.00", true)] {
+        let answer = desk.read(&dry_run, table(rows)).await;
+        assert_eq!((answer.status, answer.said.contains("a second time")), (0, is_doubtful), "{answer:?}");
+    }
+
+    desk.assert_accepts_text(&format!("{by_number} --distinct-spellings"), &varied).await;
+    desk.assert_accepts_text(by_number, &varied).await;
+}
+
+#[tokio::test]
 async fn a_card_without_a_balance_gets_its_refill_under_one_name_only() {
     let (_bank, desk) = bank().await;
     let plans = "card,refill to,refill every\n6006491234567890,50.00,month\n";

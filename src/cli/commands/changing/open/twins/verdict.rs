@@ -60,6 +60,19 @@ pub(super) fn judge(twins: &[Twin], table: TableTraits) -> Option<Finding<'_>> {
     Some(Finding { verdict, first: judged.first()?.1, rows: cards.len() })
 }
 
+/// Judges the loaded twins of the names in an unread column. Returns `None` unless most got their row's amount.
+///
+/// Such a column may name other accounts of the same customers, so only a code or varying amounts prove a repeat.
+pub(super) fn judge_column(twins: &[Twin]) -> Option<Finding<'_>> {
+    let group: Vec<_> = twins.iter().collect();
+    let first = twins.iter().find(|twin| has_same_amount(twin))?;
+    let rows = twins.iter().filter(|twin| has_same_amount(twin)).count();
+
+    let is_repeat = first.kind == NameKind::Code || exceeds_chance(&group, rows);
+    let verdict = if is_repeat { Verdict::Repeat } else { Verdict::Doubtful };
+    (2 * rows > twins.len()).then_some(Finding { verdict, first, rows })
+}
+
 /// Returns what a twin shows without the other rows.
 fn judge_alone(twin: &Twin) -> Verdict {
     // An account of the genesis, or a card that a till has sold, has money but no load.
