@@ -96,6 +96,16 @@ fn outcomes(run: &Value) -> Vec<&str> {
 }
 
 #[tokio::test]
+async fn a_small_debit_does_not_overtake_one_that_waits_for_another_sites_credit() {
+    let bank = Bank::start(Stores::Redb, 100).await;
+    succeeds(&bank, &format!("open {} --from A", write_file(&bank, "accounts.csv", ["ann@A,10".to_owned()]))).await;
+
+    let rows = ["B,ann@A,40", "ann@A,C,50", "ann@A,C,5"].map(str::to_owned);
+    let run = succeeds(&bank, &format!("run {}", write_file(&bank, "day.csv", rows))).await;
+    assert_eq!(outcomes(&run), ["approved", "approved", "refused"]);
+}
+
+#[tokio::test]
 async fn purchases_during_a_run_get_no_row_refused_that_the_row_before_it_has_funded() {
     let bank = Bank::start(Stores::Redb, 1_000_000).await;
     let customers = || (0..60).map(|number| format!("customer-{number}@A"));
