@@ -23,7 +23,7 @@ for part; do
         simulation) SIM_SEEDS=${SIM_SEEDS:-250} SIM_KEEP_GOING=${SIM_KEEP_GOING:-1} tests/all.sh simulation --nocapture ;;
         planted) tests/campaigns/planted/run ;;
         page)
-            tests/scripts/need chromium chromium fonts-liberation
+            command -v chromium > /dev/null || tests/scripts/need chromium-headless-shell chromium-headless-shell fonts-liberation
             PATH=$PATH:/usr/sbin tests/scripts/need nginx nginx
             tests/scripts/need npm npm
             cargo test "${packages[@]}" --test nodes --no-run

@@ -275,6 +275,7 @@ test('cards, receipts and settings', async (test) => {
 
     await test.test('the keypad types the amount, and leaves the system’s keyboard closed', async () => {
         await visit(page, 'Counter');
+        await page.getByLabel('Card').and(page.locator('input:focus')).waitFor();
         await page.keyboard.type('1003\n');
         for (const name of ['4', '7', 'Delete', 'Decimal point', '5']) await page.getByRole('button', { name, exact: true }).tap();
         assert.equal(await page.getByLabel('Amount').getAttribute('inputmode'), 'none');

@@ -1,7 +1,7 @@
 // The counter in a browser that is killed.
 
 import assert from 'node:assert/strict';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { test } from 'node:test';
 
@@ -20,9 +20,11 @@ test('an order that was paid just before the browser was killed is shown again',
     await press(page, 'Charge the card');
     assert.ok((await paid).ok());
 
-    // Playwright gives the browser a process group of its own.
+    // Playwright gives the browser a process group of its own, whose leader may be the script that has started it.
+    const { id } = processInfo.find(({ type }) => type === 'browser');
+    const group = Number(readFileSync(`/proc/${id}/stat`, 'utf8').split(') ').at(-1).split(' ')[2]);
     const closed = page.context().waitForEvent('close');
-    process.kill(-processInfo.find(({ type }) => type === 'browser').id, 'SIGKILL');
+    process.kill(-group, 'SIGKILL');
     await closed;
 
     const next = await openProfile(profile, `${at}/#/counter`);
