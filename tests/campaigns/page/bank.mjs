@@ -96,6 +96,12 @@ export async function openProfile(profile, url) {
     return page;
 }
 
+/** Returns what a page shows, and what is typed into its fields. */
+const textOf = (page) => page.locator('body').evaluate((body) => {
+    const fields = [...body.querySelectorAll('input')].map(({ name, value }) => `${name}=${value}`);
+    return `${body.innerText.slice(0, 2000)}\nIts fields: ${fields.join(' ')}`;
+}, undefined, { timeout: 5000 }).catch(() => 'nothing');
+
 let browser;
 
 /** A page in a browser of its own, which fails the test where a script does, or asks another server. */
@@ -109,6 +115,7 @@ export async function open(test, url, options = {}, otherOrigins = []) {
     page.on('console', (message) => message.text().includes('Content Security Policy') && wrong.push(message.text()));
     page.on('request', (request) => ![new URL(url).origin, ...otherOrigins].includes(new URL(request.url()).origin) && !request.url().startsWith('data:') && wrong.push(request.url()));
     test.after(async () => {
+        if (test.error) (test.error.cause ?? test.error).message += `\nThe page shows: ${await textOf(page)}`;
         await context.close();
         if (wrong.length) throw new Error(wrong.join('\n'));
     });
@@ -117,12 +124,8 @@ export async function open(test, url, options = {}, otherOrigins = []) {
     return page;
 }
 
-/** Waits until an element has a text. A failure shows what the page had instead. */
-export const says = (locator, text) => locator.filter({ hasText: text }).first().waitFor().catch(async (error) => {
-    const shown = await locator.page().locator('body').innerText({ timeout: 1000 }).catch(() => 'nothing');
-    error.message += `\nThe page shows: ${shown.slice(0, 2000)}`;
-    throw error;
-});
+/** Waits until an element has a text. */
+export const says = (locator, text) => locator.filter({ hasText: text }).first().waitFor();
 
 export const get = async (at, path) => (await fetch(at + path)).json();
 export const post = async (at, path, body) => (await fetch(at + path, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) })).json();
