@@ -4,7 +4,7 @@ import { isApproximate } from './answers.js';
 import { ask, Failed, failure, newId } from './ask.js';
 import { CounterView } from './counter/view.js';
 import { dayOf, nowMs } from './days.js';
-import { accountLink, count, digitsOf, el, lineUp, list, moment, put, sleep, sum, unbroken } from './dom.js';
+import { accountLink, count, digitsOf, el, lineUp, list, moment, put, released, sleep, sum, unbroken } from './dom.js';
 import { taskForm } from './forms.js';
 import { holdsOf } from './holds.js';
 import { badge, downloadButton } from './list.js';
@@ -95,6 +95,8 @@ export function account(root, visit) {
     });
     const look = async () => {
         const told = await readBalance(name, visit);
+        // The balance and the warning are above the forms, so a change in their height moves each button.
+        await released();
         put(balance, summary(told));
         showState(told);
         rest.hidden = false;
@@ -102,6 +104,7 @@ export function account(root, visit) {
         const isChanged = JSON.stringify(told) !== seen || Boolean(statement?.incomplete);
         if (isChanged) statement = await page();
         const omitted = (statement.unsettled_count ?? 0) - PAGE;
+        await released();
         warn(warning, told, statement, held, omitted > 0 && `${count(omitted, 'older unsettled entry is', 'older unsettled entries are')} not shown.`);
         if (isChanged) showEntries(statement, told);
     };
@@ -129,6 +132,7 @@ export function account(root, visit) {
                     await look();
                 } catch (error) {
                     if (!(error instanceof Failed)) throw error;
+                    await released();
                     put(balance, failure(error));
                     if (!error.isTemporary) return;
                 }

@@ -31,11 +31,19 @@ function fill(element, attributes, children) {
 }
 
 let pressed = Promise.resolve();
+let release;
 addEventListener('pointerdown', () => {
-    pressed = new Promise((done) => {
-        for (const end of ['pointerup', 'pointercancel']) addEventListener(end, () => setTimeout(done), { once: true });
-    });
+    if (!release) pressed = new Promise((done) => { release = done; });
 });
+
+// A menu of the browser can swallow `pointerup`, so a move without a button also ends the press.
+for (const type of ['pointerup', 'pointercancel', 'pointermove']) {
+    addEventListener(type, ({ buttons }) => {
+        if (buttons || !release) return;
+        setTimeout(release);
+        release = undefined;
+    });
+}
 
 /** Waits while somebody holds a button down: one that was drawn anew meanwhile would not be clicked. */
 export const released = () => pressed;
