@@ -4,7 +4,7 @@
 import { closingPanel } from './counter/closing.js';
 import { shopNameSetting } from './counter/printer.js';
 import { CounterView } from './counter/view.js';
-import { el, put, sleep } from './dom.js';
+import { el, put, released, sleep } from './dom.js';
 import { coverCards, mayRead } from './rights.js';
 import { offlineWarnings, readOwnSite } from './sites.js';
 import { till } from './till.js';
@@ -54,6 +54,9 @@ export function counter(root, visit) {
 async function watchSite(warning, site) {
     for (; warning.isConnected; await sleep(LOOK_MS)) {
         if (document.hidden) continue;
-        warn(warning, ...await readOwnSite().then((nodes) => offlineWarnings(site, nodes), (error) => [error.message]));
+        const warnings = await readOwnSite().then((nodes) => offlineWarnings(site, nodes), (error) => [error.message]);
+        // The notice moves the buttons below it.
+        await released();
+        warn(warning, ...warnings);
     }
 }

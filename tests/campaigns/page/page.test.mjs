@@ -236,26 +236,34 @@ test('money is held, charged and released in the unit of the bank, and an accoun
 test('a warning that arrives during a click does not move the button away', async (test) => {
     const { at } = await demo(test);
     const page = await open(test, `${at}/#/accounts/A`);
+    const warning = (text) => page.locator('.notice', { hasText: text }).first();
+    const clickDuring = async (cause, text) => {
+        await page.locator('.panel button.main').hover();
+        await page.mouse.down();
+        await cause();
+        // Nothing shows that the page is waiting for the click, so only a warning that comes too soon ends this wait.
+        await warning(text).waitFor({ timeout: 4000 }).catch(() => {});
+        await page.mouse.up();
+        await warning(text).waitFor();
+    };
+
     await press(page, 'Place a hold');
     await page.getByLabel('For', { exact: true }).fill('B');
     await page.locator('.panel').getByLabel('Amount').fill('5');
-    await page.getByRole('button', { name: 'Hold', exact: true }).hover();
-
-    await page.mouse.down();
-    await post(at, '/v1/accounts/A/state', { state: 'frozen' });
-    // A page that waits for the click shows no sign of that, so only a warning can end this wait early.
-    const warning = page.locator('.notice', { hasText: 'A is frozen' }).first();
-    await warning.waitFor({ timeout: 4000 }).catch(() => {});
-    await page.mouse.up();
-
+    await clickDuring(() => post(at, '/v1/accounts/A/state', { state: 'frozen' }), 'A is frozen');
     await says(page.locator('.panel .said'), 'Refused');
-    await warning.waitFor();
 
     // After a context menu, the page never learns that the button was let go.
     await page.locator('h1').dispatchEvent('pointerdown');
     await page.mouse.move(1, 1);
     await post(at, '/v1/accounts/A/state', { state: 'open' });
-    await warning.waitFor({ state: 'hidden' });
+    await warning('A is frozen').waitFor({ state: 'hidden' });
+
+    await page.goto(`${at}/#/counter`);
+    await press(page, 'Check a balance');
+    await page.locator('.panel').getByLabel('Card').fill('A');
+    await clickDuring(() => Promise.all(['B', 'C'].map((other) => post(at, `/demo/links/A/${other}/cut`))), 'offline');
+    await says(page.locator('.panel .said'), '100 available');
 });
 
 test('on a phone a statement shows amounts first, and a payment that came back says so', async (test) => {

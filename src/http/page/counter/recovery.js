@@ -2,7 +2,7 @@
 // Shows the stored orders that no tab is working on, above every view. They never block a sale.
 
 import { Failed } from '../ask.js';
-import { el, pause } from '../dom.js';
+import { el, pause, released } from '../dom.js';
 import { resultArea } from '../result.js';
 import { belongsTo } from './delivery.js';
 import { Driver, readOwner } from './driver.js';
@@ -27,6 +27,7 @@ export async function showRecoveredOrders(parent, user) {
         if (!order) return;
 
         shown.add(order.body.id);
+        await released();
         list.append(driver.area);
         // The result of an earlier order must not pass for that of the next one.
         driver.onResult = () => addEventListener('input', () => {
