@@ -108,7 +108,7 @@ for part; do
             ;;
         trained)
             tests/scripts/need jq jq
-            program=$(env -u RUSTC_WORKSPACE_WRAPPER deploy/build)
+            program=$(deploy/build)
             suite=$(cargo test "${packages[@]}" --test nodes --no-run --message-format=json-render-diagnostics |
                 jq -r 'select(.profile.test? and .executable).executable')
             # The next run of cargo puts its own program back.
