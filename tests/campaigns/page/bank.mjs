@@ -1,7 +1,8 @@
 // Banks and browsers for the tests.
 
 import { spawn } from 'node:child_process';
-import { mkdtempSync, rmSync } from 'node:fs';
+import { mkdtempSync } from 'node:fs';
+import { rm } from 'node:fs/promises';
 import { connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -10,6 +11,7 @@ import { createInterface } from 'node:readline';
 import { chromium } from 'playwright-core';
 
 import { serveCheckout } from './checkout.mjs';
+import { atEnd } from './cleanup.mjs';
 
 const { PAXBANK, SHOTS } = process.env;
 
@@ -34,7 +36,7 @@ export async function demo(test, ...flags) {
     const child = spawn(PAXBANK, ['demo', '--output', 'json', ...flags], { env: { ...process.env, ...test.env }, stdio: ['pipe', 'pipe', 'inherit'] });
     const ended = new Promise((done) => { child.once('exit', done); });
     const end = () => { child.stdin.end(); return ended; };
-    test.after(end);
+    atEnd(test, end);
     const { http: at, nodes, consoles } = JSON.parse(await firstLine(child.stdout));
     return { at, nodes, consoles, end };
 }
@@ -42,7 +44,16 @@ export async function demo(test, ...flags) {
 /** A directory that is gone after the test. */
 export function directory(test) {
     const made = mkdtempSync(join(tmpdir(), 'paxbank-page-'));
-    test.after(() => rmSync(made, { recursive: true }));
+    // A browser's helper processes can outlive it for a moment, and still write to its profile.
+    atEnd(test, () => rm(made, { recursive: true, maxRetries: 10 }));
+    return made;
+}
+
+/** Returns a new directory, which is the current one until the test ends. */
+export function enterDirectory(test) {
+    const [made, before] = [directory(test), process.cwd()];
+    process.chdir(made);
+    atEnd(test, () => process.chdir(before));
     return made;
 }
 
@@ -51,7 +62,7 @@ export async function node(test, ...words) {
     const listens = ['http', 'peer', 'client'].flatMap((kind) => [`--${kind}-listen`, '127.0.0.1:0']);
     const child = spawn(PAXBANK, ['node', '--log-format', 'json', ...listens, ...words], { env: { ...process.env, ...test.env }, stdio: ['ignore', 'ignore', 'pipe'] });
     const ended = new Promise((done) => { child.once('exit', done); });
-    test.after(() => { child.kill('SIGKILL'); return ended; });
+    atEnd(test, () => { child.kill('SIGKILL'); return ended; });
     const log = [];
     createInterface({ input: child.stderr }).on('line', (text) => log.push(text));
     const logged = async (text) => JSON.parse(await firstLine(child.stderr, (one) => one.includes(text)));
@@ -78,7 +89,7 @@ export async function line(test) {
         Object.assign(state, change);
         sockets.forEach((socket) => socket.destroy());
     };
-    test.after(() => set({ isCut: true }) ?? server.close());
+    atEnd(test, () => set({ isCut: true }) ?? server.close());
     return { address: `127.0.0.1:${server.address().port}`, set, traffic };
 }
 
@@ -87,9 +98,10 @@ const CHROMIUM = {
     args: ['--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync'],
 };
 
-/** Starts a browser that keeps its data in a directory, and returns its page. The caller ends that browser. */
-export async function openProfile(profile, url) {
+/** Starts a browser that keeps its data in a directory, and returns its page. It ends with the test. */
+export async function openProfile(test, profile, url) {
     const context = await chromium.launchPersistentContext(profile, CHROMIUM);
+    atEnd(test, () => context.close());
     await serveCheckout(context, PAXBANK);
     const [page] = context.pages();
     await page.goto(url);
@@ -114,7 +126,7 @@ export async function open(test, url, options = {}, otherOrigins = []) {
     page.on('pageerror', (error) => wrong.push(error.stack));
     page.on('console', (message) => message.text().includes('Content Security Policy') && wrong.push(message.text()));
     page.on('request', (request) => ![new URL(url).origin, ...otherOrigins].includes(new URL(request.url()).origin) && !request.url().startsWith('data:') && wrong.push(request.url()));
-    test.after(async () => {
+    atEnd(test, async () => {
         if (test.error) (test.error.cause ?? test.error).message += `\nThe page shows: ${await textOf(page)}`;
         await context.close();
         if (wrong.length) throw new Error(wrong.join('\n'));

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 
-import { directory, get, line, node, open, paxbank } from './bank.mjs';
+import { directory, enterDirectory, get, line, node, open, paxbank } from './bank.mjs';
 import { fill, press, timezoneId, until } from './clerk.mjs';
 
 /** Starts the bank. `floats` has each shop with the money in its float, and `accounts` more lines of the genesis. */
@@ -31,9 +31,7 @@ export async function chain(test, floats, accounts) {
 
 /** Starts head office and two shops. Each shop has card-1001, and the south also has card-2001. */
 export async function invitedShops(test) {
-    const [keys, before] = [directory(test), process.cwd()];
-    process.chdir(keys);
-    test.after(() => process.chdir(before));
+    const keys = enterDirectory(test);
     await paxbank('certs', 'new', keys, 'hq=127.0.0.1', '--client', 'admin');
     const { token, fingerprint } = JSON.parse(await paxbank('certs', 'token', '--output', 'json'));
     appendFileSync('access.toml', `tokens = ["${fingerprint}"]\ndebit = ["*@*"]\n`);

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { appendFileSync, writeFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 
-import { close, directory, get, node, open, paxbank, post, says } from './bank.mjs';
+import { close, directory, enterDirectory, get, node, open, paxbank, post, says } from './bank.mjs';
 import { chain } from './chain.mjs';
 import { csv, fill, hasRows, look, press, rows, tile, timezoneId, visit } from './clerk.mjs';
 
@@ -157,9 +157,7 @@ test('a till sees its own sales and report, and is told what it could not freeze
 });
 
 test('head office sees how much of its allowance a shop has used, and what waits', async (test) => {
-    const [keys, before] = [directory(test), process.cwd()];
-    process.chdir(keys);
-    test.after(() => process.chdir(before));
+    const keys = enterDirectory(test);
     await paxbank('certs', 'new', keys, 'hq=127.0.0.1', '--client', 'admin');
     const { token, fingerprint } = JSON.parse(await paxbank('certs', 'token', '--output', 'json'));
     appendFileSync('access.toml', `tokens = ["${fingerprint}"]\ndebit = ["*@*"]\n`);

@@ -1,17 +1,16 @@
 // The counter in a browser that is killed.
 
 import assert from 'node:assert/strict';
-import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync } from 'node:fs';
 import { test } from 'node:test';
 
-import { demo, openProfile, says } from './bank.mjs';
+import { demo, directory, openProfile, says } from './bank.mjs';
 import { fill, press } from './clerk.mjs';
 
 test('an order that was paid just before the browser was killed is shown again', async (test) => {
     const { at } = await demo(test);
-    const profile = mkdtempSync(`${tmpdir()}/paxbank-profile-`);
-    const page = await openProfile(profile, `${at}/#/counter`);
+    const profile = directory(test);
+    const page = await openProfile(test, profile, `${at}/#/counter`);
     const session = await page.context().browser().newBrowserCDPSession();
     const { processInfo } = await session.send('SystemInfo.getProcessInfo');
 
@@ -27,10 +26,6 @@ test('an order that was paid just before the browser was killed is shown again',
     process.kill(-group, 'SIGKILL');
     await closed;
 
-    const next = await openProfile(profile, `${at}/#/counter`);
-    test.after(async () => {
-        await next.context().close();
-        rmSync(profile, { recursive: true });
-    });
+    const next = await openProfile(test, profile, `${at}/#/counter`);
     await says(next.locator('#unresolved'), /An earlier order was paid.*The payment of 7 /);
 });

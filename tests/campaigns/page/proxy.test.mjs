@@ -7,6 +7,7 @@ import { connect, createServer } from 'node:net';
 import { after, test } from 'node:test';
 
 import { close, directory, node, open, paxbank, says, shoot } from './bank.mjs';
+import { atEnd } from './cleanup.mjs';
 import { csv, fill, press, rows, until, visit } from './clerk.mjs';
 
 after(close);
@@ -29,7 +30,8 @@ async function nginx(test, settings) {
     writeFileSync(`${folder}/nginx.conf`, `daemon off; master_process off; pid ${folder}/pid; events {}
         http { access_log off; ${paths.join(' ')} ${settings(`127.0.0.1:${port}`)} }`);
     const child = spawn('nginx', ['-e', 'stderr', '-c', `${folder}/nginx.conf`], { stdio: 'inherit' });
-    test.after(() => child.kill('SIGKILL'));
+    const ended = new Promise((done) => { child.once('exit', done); });
+    atEnd(test, () => { child.kill('SIGKILL'); return ended; });
 
     await until(() => new Promise((answer) => {
         assert.equal(child.exitCode, null, 'nginx runs');
