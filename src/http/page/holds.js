@@ -15,12 +15,14 @@ export function holdsOf(account, { rights, site }) {
     const rows = new Map();
     const look = async () => {
         const told = await ask(`/v1/accounts/${encodeURIComponent(account)}/holds?within_ms=1500`);
+        await released();
+
         const { holds } = told;
         title.textContent = told.next ? `The first ${holds.length} holds` : 'Holds';
         const [gone, news] = [new Set(rows.keys()), holds.filter((hold) => !rows.has(hold.id))];
         holds.forEach((hold) => gone.delete(hold.id));
         if (!gone.size && !news.length) return told;
-        await released();
+
         // Do not replace the other rows, because somebody may be typing there.
         gone.forEach((id) => {
             rows.get(id).remove();

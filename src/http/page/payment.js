@@ -4,7 +4,7 @@ import { classify } from './answers.js';
 import { ask, Failed, keepTrying } from './ask.js';
 import { printSlip } from './counter/printer.js';
 import { copyOf } from './counter/receipt.js';
-import { accountLink, accountText, count, el, isolated, lineUp, moment, put, sentence, sum, unbroken } from './dom.js';
+import { accountLink, accountText, count, el, isolated, lineUp, moment, put, released, sentence, sum, unbroken } from './dom.js';
 import { isId, timeOf } from './ids.js';
 import { lookUpPayment } from './lookup.js';
 import { metadataOf, refundedOrder, wholePayments } from './payments.js';
@@ -33,7 +33,8 @@ export function payment(root, { rest: name, query, rights, site }) {
     };
     const withRefund = (one, made = []) => {
         const shown = card(one);
-        refundsOf(one, made).then(({ refunds, answer }) => {
+        refundsOf(one, made).then(async ({ refunds, answer }) => {
+            await released();
             const listed = refunds.reduce((all, refund) => all + BigInt(refund.amount_text), 0n);
             // The outcome counts only settled refunds.
             const back = listed > BigInt(one.refunded_text ?? 0) ? listed : BigInt(one.refunded_text ?? 0);

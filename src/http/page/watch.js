@@ -76,6 +76,7 @@ export function watch(root, { rights, demo, site }) {
     const sampled = el('p', { class: 'hint', role: 'status' });
     /** Plays the newest round that was not played, if there is one. */
     const explain = async () => {
+        await released();
         const caughtUp = recovery(bank.messages);
         if (caughtUp.length) {
             bank.messages = bank.messages.filter((one) => !caughtUp.some((phase) => phase.messages.includes(one)));

@@ -233,17 +233,39 @@ test('money is held, charged and released in the unit of the bank, and an accoun
     await shoot(page, 'hold');
 });
 
+/** Clicks `target`, and runs `cause` while the button is down. The page would then draw `news`. */
+async function slowClick(target, cause, news) {
+    await target.hover();
+    await target.page().mouse.down();
+    await cause();
+    // Nothing shows that the page is waiting for the click, so only news that come too soon end this wait.
+    await news.waitFor({ timeout: 4000 }).catch(() => {});
+    await target.page().mouse.up();
+}
+
+test('neither a replay nor the refunds of a payment replace what is being clicked', async (test) => {
+    const { at } = await demo(test);
+    const page = await open(test, at);
+    let paid;
+    const settle = async () => { paid = await post(at, '/v1/transfers?wait=settled', { from: 'A', to: 'B', amount: 30 }); };
+
+    await slowClick(page.getByRole('button', { name: 'Kill C' }), settle, page.getByText('Replay: how block 1 was made'));
+    await page.getByRole('button', { name: 'Bring C back' }).waitFor();
+
+    const refundsAsked = new Promise((asked) => { page.route('**/v1/payments?*', asked, { times: 1 }); });
+    await page.goto(`${at}/#/payments/${paid.id}`);
+    const refunds = await refundsAsked;
+
+    await slowClick(page.locator('.payment a[href*="accounts/B"]').first(), () => refunds.continue(), page.locator('.payment summary'));
+    await page.getByRole('heading', { name: 'Account B' }).waitFor();
+});
+
 test('a warning that arrives during a click does not move the button away', async (test) => {
     const { at } = await demo(test);
     const page = await open(test, `${at}/#/accounts/A`);
     const warning = (text) => page.locator('.notice', { hasText: text }).first();
     const clickDuring = async (cause, text) => {
-        await page.locator('.panel button.main').hover();
-        await page.mouse.down();
-        await cause();
-        // Nothing shows that the page is waiting for the click, so only a warning that comes too soon ends this wait.
-        await warning(text).waitFor({ timeout: 4000 }).catch(() => {});
-        await page.mouse.up();
+        await slowClick(page.locator('.panel button.main'), cause, warning(text));
         await warning(text).waitFor();
     };
 
@@ -266,11 +288,15 @@ test('a warning that arrives during a click does not move the button away', asyn
     await says(page.locator('.panel .said'), '100 available');
 });
 
+/** B makes the refunds of these tests, and the console reads from A, which may get their block later. */
+const untilRefundIsKnown = (at, id) => until(async () => (await get(at, '/v1/payments?unsettled=true')).payments?.some((one) => one.refund_of === id));
+
 test('on a phone a statement shows amounts first, and a payment that came back says so', async (test) => {
     const { at } = await demo(test);
     await post(at, '/v1/upgrade', {});
     const { id } = await post(at, '/v1/transfers?wait=settled', { from: 'A', to: 'B', amount: 30 });
     await post(at, '/v1/transfers?wait=settled', { from: 'B', to: 'A', amount: 10, refund_of: id });
+    await untilRefundIsKnown(at, id);
     const page = await open(test, `${at}/#/accounts/A`, { viewport: { width: 390, height: 800 } });
     const first = page.locator('tbody tr').first();
     await first.getByText('balance').or(first).first().waitFor();
@@ -288,8 +314,7 @@ test('metadata is shown as text in lists, in statements, and with a payment and 
     const metadata = { model: '<img src=x>', team: 'x'.repeat(200) };
     const { id } = await post(at, '/v1/transfers?wait=settled', { from: 'A', to: 'B', amount: 30, metadata });
     await post(at, '/v1/refunds?wait=settled', { of: id, amount: 5, reference: 'R-8', metadata: { cause: 'late' } });
-    // B has made the refund, and the console reads from A, which may get the block later.
-    await until(async () => (await get(at, '/v1/payments?unsettled=true')).payments?.some((one) => one.refund_of === id));
+    await untilRefundIsKnown(at, id);
 
     for (const path of ['payments', 'accounts/A', `payments/${id}`]) {
         const page = await open(test, `${at}/#/${path}`, { viewport: { width: 390, height: 800 } });
@@ -341,7 +366,8 @@ test('on a phone the payment form is at the top, and stays there', async (test) 
     await page.getByText('Replay: how block 1 was made').waitFor();
     assert.deepEqual(await form.boundingBox(), first, 'neither the outcome nor the replay moves it');
     await shoot(page, 'phone-form', false);
-    await page.getByRole('button', { name: /^Block 1/ }).scrollIntoViewIfNeeded();
+    await page.getByRole('button', { name: /^Block 1/ }).waitFor();
+    await page.locator('.chain').scrollIntoViewIfNeeded();
     assert.ok(await page.evaluate(() => scrollY) > 500);
     assert.equal((await form.boundingBox()).y, 0);
     await shoot(page, 'phone-scrolled', false);
