@@ -29,6 +29,8 @@ export async function visit(page, name) {
     const menu = page.getByRole('button', { name: 'Menu', expanded: false });
     if (await menu.isVisible()) await menu.click();
     await page.getByRole('navigation').getByRole('link', { name }).click();
+    // The link is marked when its view is drawn. Until then, the page has the old view or none.
+    await page.locator('nav [aria-current=page]', { hasText: name }).waitFor({ state: 'attached' });
 }
 
 export async function fill(page, values) {

@@ -155,6 +155,7 @@ test('a clerk with a phone serves customers', async (test) => {
         await page.getByRole('heading', { name: `Account ${account}` }).waitFor();
     };
     const sell = async (name, amount, order) => {
+        await page.getByLabel('Paid to').waitFor({ state: 'attached' });
         if (await page.getByLabel('Paid to').isVisible()) await fill(page, { 'Paid to': 'shop@C' });
         await fill(page.locator('.panel'), { Card: name, Amount: amount, 'Order number': order });
         await press(page, 'Charge the card');
@@ -331,14 +332,17 @@ test('a warning that the site is catching up goes away without another payment',
     const warning = page.getByText('is offline or catching up');
     await says(tile(page, 'All payments'), '0 payments');
 
+    let isBehind = true;
     await page.route('**/v1/turnover*', async (route) => {
         const response = await route.fetch();
-        await route.fulfill({ response, headers: { ...response.headers(), 'paxbank-incomplete': 'node A is behind' } });
-    }, { times: 1 });
+        await route.fulfill({ response, headers: { ...response.headers(), ...(isBehind && { 'paxbank-incomplete': 'node A is behind' }) } });
+    });
     await page.reload();
 
     await warning.waitFor();
+    isBehind = false;
     await warning.waitFor({ state: 'hidden' });
+    await page.unrouteAll({ behavior: 'ignoreErrors' });
 });
 
 test('a clerk sets a rule, the end of a card, and a refill', async (test) => {

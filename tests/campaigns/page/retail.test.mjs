@@ -136,6 +136,8 @@ test('the retail demo', async (test) => {
             'counter': 'form.task', 'today': '.chart', 'accounts': '.list', 'accounts/card-1004@A': '.statement', 'payments': '.list', 'payments/N-77': '.payment summary',
             'search/none': '.empty', 'shops': '.list', 'report': '.list', 'advances': '.tile', 'watch': '.home', 'tour': '.home',
         };
+        // A text that is just fading out has too little contrast.
+        await page.emulateMedia({ reducedMotion: 'reduce' });
         for (const [view, content] of Object.entries(views)) {
             await page.goto(`${at}/#/${view}`);
             await page.reload();
@@ -147,6 +149,7 @@ test('the retail demo', async (test) => {
             }
             await look(page, `retail-${view.replace(/\/.*/, '-one')}`);
         }
+        await page.emulateMedia({ reducedMotion: null });
     });
 
     await test.test('the offline site has a console of its own, without the orders and accounts of the first', async () => {

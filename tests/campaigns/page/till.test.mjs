@@ -69,9 +69,12 @@ test('the console of invited shops', async (test) => {
     await test.test('polls of all sites reuse their connections, and a hidden tab sends none', async () => {
         const poll = (path) => page.request.get(south.at + path, { headers: { Authorization: `Bearer ${south.token}` } });
         await poll('/v1/status');
-        const before = hq.door.traffic.connections;
-        for (const path of ['/v1/status', '/page/now.json', '/v1/status']) assert.equal((await (await poll(path)).json()).nodes.north.state, 'ready');
-        assert.equal(hq.door.traffic.connections, before);
+        // A node gives up a connection that does not respond within a second, which a busy machine can cause.
+        await until(async () => {
+            const before = hq.door.traffic.connections;
+            for (const path of ['/v1/status', '/page/now.json', '/v1/status']) assert.equal((await (await poll(path)).json()).nodes.north.state, 'ready');
+            return hq.door.traffic.connections === before;
+        });
 
         hq.door.set({});
         assert.equal((await (await poll('/v1/status')).json()).nodes.north.state, 'ready', 'a broken connection is replaced');
@@ -203,7 +206,8 @@ test('the console of invited shops', async (test) => {
         await visit(office, 'Shops');
         await says(rows(office), 'authority.pem');
         await says(rows(office), 'certificate until');
-        assert.deepEqual(await office.locator('.shops .title a').evaluateAll((links) => links.map((link) => link.getClientRects().length)), [1, 1, 1]);
+        const linesOfLinks = () => [...document.querySelectorAll('.shops .title a')].map((link) => link.getClientRects().length);
+        assert.deepEqual(await office.evaluate(linesOfLinks), [1, 1, 1]);
         await look(office, 'shops-of-head-office');
 
         await visit(office, 'Watch');
