@@ -145,6 +145,26 @@ async fn the_status_shows_an_index_that_has_fallen_far_behind() {
 }
 
 #[actix_rt::test]
+async fn an_index_waits_for_the_thread_from_before_a_restart_and_does_not_fail() {
+    let chain = RandomChain::new(1, 4);
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("index");
+    let earlier = IndexThread::spawn(path.clone(), chain.genesis.clone(), ReferenceFilter::default()).unwrap();
+    earlier.open((Height(0), chain.genesis.id()), Vec::new()).await.unwrap().unwrap();
+
+    let store = FakeStore { genesis: chain.genesis.clone(), blocks: Vec::new(), reads: Arc::default() }.start();
+    let index = IndexActor::new(path, chain.genesis.clone()).start();
+    index.do_send(Feed { blocks: store.clone().recipient(), head: store.recipient(), added: Vec::new() });
+    assert_eq!(ask(&index, &chain, Height(0)).await.unwrap_err().code, FailureCode::NotReady);
+
+    drop(earlier);
+    while let Err(failure) = ask(&index, &chain, Height(0)).await {
+        assert_eq!(failure.code, FailureCode::NotReady, "{failure:?}");
+        tokio::task::yield_now().await;
+    }
+}
+
+#[actix_rt::test]
 async fn a_question_waits_a_moment_for_an_index_that_is_being_opened() {
     tokio::time::pause();
     let chain = RandomChain::new(1, 4);

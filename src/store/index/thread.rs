@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc;
+use std::time::Duration;
 
 use tokio::sync::oneshot;
 use tracing::warn;
@@ -31,6 +32,10 @@ use crate::wire::client::{
 
 /// Number of entries that are read for a past balance before the next question gets its turn.
 const TURN_READS: u64 = 2_000;
+
+/// Pause between two attempts to open a locked file, and the number of such pauses.
+const LOCKED_PAUSE: Duration = Duration::from_millis(10);
+const LOCKED_PAUSES_MAX: u32 = 1_000;
 
 /// The height of the index, or the reason why there is none.
 pub(crate) type Reached = Result<Height, String>;
@@ -244,12 +249,14 @@ impl Worker {
             check_room_for(&self.path, 0).map_err(|error| self.describe_error(&error))?;
             self.is_disk_full = false;
         }
-        let reached = |height: Height| self.reached.store(height.0, Ordering::Relaxed);
         if added.len() > self.added.len() {
             self.added = added;
         }
-        let opened = ChainIndex::open(&self.path, self.genesis.clone(), self.added.clone(), height, tip, reached);
-        let index = opened.map_err(|error| self.describe_error(&error))?;
+
+        let reached = |height: Height| self.reached.store(height.0, Ordering::Relaxed);
+        let open = || ChainIndex::open(&self.path, self.genesis.clone(), self.added.clone(), height, tip, reached);
+        let index = when_unlocked(open).map_err(|error| self.describe_error(&error))?;
+
         let height = index.height;
         reached(height);
         self.unreadable.store(false, Ordering::Relaxed);
@@ -359,6 +366,19 @@ impl Worker {
             Some(Ok(None)) | None => statement.fail(being_opened()),
         }
     }
+}
+
+/// Opens the index, and waits a while if its file is locked. A node restarts within its process when the bank gets other
+/// nodes, and the thread of its earlier run may then still be finishing its jobs.
+#[expect(clippy::disallowed_methods, reason = "only this thread waits, and no simulation opens a file twice")]
+fn when_unlocked(open: impl Fn() -> io::Result<ChainIndex>) -> io::Result<ChainIndex> {
+    for _ in 0..LOCKED_PAUSES_MAX {
+        match open() {
+            Err(error) if error.kind() == io::ErrorKind::ResourceBusy => std::thread::sleep(LOCKED_PAUSE),
+            opened => return opened,
+        }
+    }
+    open()
 }
 
 /// Finds what a new payment depends on: an earlier use of its reference, and the payment that it refunds.
