@@ -7,6 +7,7 @@ use paxos_banking::wire::client::{
 use serde_json::{Value, json};
 
 use crate::commands::{json_of, text_of};
+use crate::common::ports::free_address;
 use crate::node::{Act, Bank, Node, node, status};
 
 /// Starts a node that reports a good status, modified by `change`.
@@ -168,7 +169,7 @@ async fn ports_and_stores_are_checked_without_a_bank() {
     let (status, value) = json_of(&["doctor", "--listen", &address]).await;
     let found = findings(&value, &address).remove(0);
     assert!(status == 1 && found.0 == "problem" && found.1.contains("another process uses it"), "{found:?}");
-    drop(busy);
+    let address = free_address();
     let (status, value) = json_of(&["doctor", "--listen", &address, "--store", "memory"]).await;
     assert_eq!((status, findings(&value, &address).remove(0).0), (0, "ok"));
     assert_eq!((findings(&value, "memory").remove(0).0, &value["warnings"]), ("warning", &json!(1)));

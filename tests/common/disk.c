@@ -3,11 +3,12 @@
  * DISK_FAULTS names a directory. While there is a file sync-fails in it, no sync succeeds; while there is sync-takes, each
  * takes the milliseconds that it says; while there is full, half of what is written to a file still finds room; while there
  * is free, so many bytes are said to be. What goes to sockets and pipes is left alone. If there is a file synced, each sync adds
- * a line to it, with the path of what is synced. */
+ * a line to it, with the path of what is synced. Once fatal leads to a file, the next sync kills the process. */
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -34,6 +35,7 @@ static int there(const char *name, long *number) {
 /* Whether a sync fails, after the time that it takes. */
 static int sync_fails(void) {
     long takes = 0;
+    if (there("fatal", NULL)) raise(SIGKILL);
     if (there("sync-takes", &takes)) {
         struct timespec time = {takes / 1000, takes % 1000 * 1000000};
         while (nanosleep(&time, &time) != 0 && errno == EINTR) {}

@@ -1,7 +1,7 @@
 //! A disk that is slow, full or fails when a test says so. A preloaded library simulates these faults for a
 //! redis-server or paxbank.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
@@ -51,6 +51,11 @@ impl FaultyDisk {
     /// Sets the free space that the disk reports.
     pub fn has_left(&self, bytes: u64) {
         self.set("free", &bytes.to_string());
+    }
+
+    /// Kills a process at its first sync after this file has appeared.
+    pub fn kills_after(&self, file: &Path) {
+        std::os::unix::fs::symlink(file, self.directory.path().join("fatal")).unwrap();
     }
 
     /// Starts to record which files are synced.

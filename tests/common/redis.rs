@@ -295,6 +295,13 @@ impl RedisServer {
         redis::Client::open(redis::ConnectionAddr::Unix(self.socket().into())).unwrap().get_connection().unwrap()
     }
 
+    /// Begins a rewrite of the log. Redis refuses that until the rewrite that follows the opening of a store has ended.
+    pub fn begin_rewrite(&self) {
+        while !self.cli(&["BGREWRITEAOF"]).contains("started") {
+            std::thread::yield_now();
+        }
+    }
+
     /// Deletes all data.
     pub fn flush_all(&self) {
         assert_eq!(self.cli(&["FLUSHALL"]), "OK");

@@ -249,7 +249,7 @@ fn r13_writes_wait_for_a_log_that_was_switched_off_between_two_checks() {
     server.cli(&["CONFIG", "SET", "rdb-key-save-delay", "60000000"]);
     store.check_epoch(epoch).unwrap();
     // A rewrite of an existing log does not block writes.
-    server.cli(&["BGREWRITEAOF"]);
+    server.begin_rewrite();
     store.check_epoch(epoch).unwrap();
     let write = journal.write(vec![Record::Admitted]);
     store.write(&write).unwrap();

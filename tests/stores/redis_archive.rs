@@ -50,7 +50,7 @@ fn blocks_up_to_the_checkpoint_are_archived_and_readers_see_the_whole_chain() {
 fn archived_blocks_stay_archived_after_a_log_rewrite_and_a_kill_of_the_server() {
     let fixture = ArchivedFixture::new();
     let growing = fill_and_archive(&fixture);
-    fixture.server.cli(&["BGREWRITEAOF"]);
+    fixture.server.begin_rewrite();
     while fixture.server.cli(&["INFO", "persistence"]).contains("aof_rewrite_in_progress:1") {
         std::thread::yield_now();
     }

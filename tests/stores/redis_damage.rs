@@ -84,7 +84,7 @@ impl History {
             history.take_snapshot(&model);
             match number {
                 REWRITTEN_AFTER => {
-                    history.fixture.server.cli(&["BGREWRITEAOF"]);
+                    history.fixture.server.begin_rewrite();
                     history.wait_for_new_log();
                 }
                 KILLED_AFTER => {
@@ -290,6 +290,7 @@ fn a_truncated_write_is_not_partly_applied_at_a_later_start() {
         journal.write(vec![Record::Log { first: Seq(seq), operations: vec![transfer(id, "A", "B")] }])
     };
     let (mut store, mut journal) = history.start();
+    history.wait_for_first_rewrite();
     store.write(&approved(&mut journal, 1, 1)).unwrap();
     let before = read(&server.log_directory());
     store.write(&approved(&mut journal, 2, 2)).unwrap();

@@ -14,7 +14,9 @@ async fn certs_status_and_doctor_warn_a_year_before_the_authority_ends() {
             assert!(output.status.success(), "{script}: {output:?}");
             String::from_utf8([output.stdout, output.stderr].concat()).unwrap()
         };
-        run(&format!("faketime -f {age} paxbank certs new keys A=127.0.0.1 --client admin")).await;
+        // The command `faketime` fails if a killed process with its process id has left a semaphore behind.
+        let earlier = format!("LD_PRELOAD='/usr/$LIB/faketime/libfaketime.so.1' FAKETIME={age}");
+        run(&format!("{earlier} paxbank certs new keys A=127.0.0.1 --client admin")).await;
         let mut printed = vec![run("paxbank certs renew keys").await, run("paxbank certs show keys/A.pem").await];
 
         let keys = directory.path().join("keys").display().to_string();

@@ -32,6 +32,7 @@ use tokio::time::{Instant, sleep};
 
 use self::thief::Thief;
 use crate::common::bank::{account, node};
+use crate::common::disk::FaultyDisk;
 use crate::common::liar::Liar;
 use crate::common::process::{NodeProcess, PATIENCE, Place};
 
@@ -123,6 +124,16 @@ impl Office {
     async fn fails(&self, script: &str, why: &str) {
         let (is_ok, output) = self.shell(script).await;
         assert!(!is_ok && output.contains(why), "{script}: {output}");
+    }
+
+    /// Runs a command, and kills it when it has created this file.
+    async fn kill_after(&self, command: &str, file: &str) {
+        let disk = FaultyDisk::new();
+        disk.kills_after(&self.directory.path().join(file));
+
+        let exports: String =
+            disk.environment().iter().map(|(name, value)| format!("export {name}='{value}'\n")).collect();
+        self.ok(&format!("({exports}{command}) || status=$?; test \"$status\" = 137; test -e {file}")).await;
     }
 
     async fn until(&self, script: &str) {

@@ -6,7 +6,7 @@ use std::net::{SocketAddr, TcpListener, TcpStream, ToSocketAddrs};
 use std::process::{Command, Stdio};
 
 use paxos_banking::client::{Client, ClientOptions, Order, Outcome, State};
-use paxos_banking::ledger::Wait;
+use paxos_banking::ledger::{Approval, Wait};
 use paxos_banking::types::Amount;
 use tokio::time::timeout;
 
@@ -41,13 +41,27 @@ async fn a_node_whose_log_nobody_reads_answers_and_ends_in_order() {
     assert_eq!(status.code(), Some(0));
 }
 
-#[tokio::test]
-async fn a_node_whose_files_are_deleted_leaves_what_it_approved_to_the_others_and_stops() {
-    let mut bank = Bank::start(Stores::Redb, 100).await;
+/// Starts a bank in which B approves a payment after its files were deleted. Returns nothing in the rare case that B's
+/// periodic check of its files falls between the deletion and the payment.
+async fn approval_without_files() -> Option<(Bank, Approval)> {
+    let bank = Bank::start(Stores::Redb, 100).await;
     let client = bank.client();
     bank.approved(&client, "B", "A", 5, Wait::Settled).await;
+
     fs::remove_dir_all(bank.store_directory("B")).unwrap();
-    let last = bank.approved(&client, "B", "A", 6, Wait::Local).await;
+    let order = Order::pay(account("B"), account("A"), Amount::new(6)).within(PATIENCE);
+    let Outcome::Approved(approval) = client.send(&order).await.ok()?.outcome else { return None };
+    Some((bank, approval))
+}
+
+#[tokio::test]
+async fn a_node_whose_files_are_deleted_leaves_what_it_approved_to_the_others_and_stops() {
+    let (mut bank, last) = match approval_without_files().await {
+        Some(approved) => approved,
+        None => approval_without_files().await.expect("B approves until it notices"),
+    };
+    let client = bank.client();
+
     let status = bank.until("B", |status| status.state == State::Stopped).await;
     let reason = status.reason.unwrap();
     assert!(reason.contains("deleted, moved or replaced") && reason.contains("B.redb"), "{reason}");

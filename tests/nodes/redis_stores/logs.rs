@@ -163,6 +163,7 @@ async fn r13_a_log_that_was_cut_stops_its_node_or_loses_only_what_no_peer_has_se
 async fn r13_an_older_copy_of_a_log_is_detected_by_peers_that_met_a_later_process() {
     let mut bank = Bank::start(Stores::Redis, 100).await;
     let client = bank.client();
+    wait_for_rewrite(&bank);
     let older = read(&bank);
     bank.kill("C").await;
     bank.run("C").await;

@@ -66,9 +66,7 @@ async fn b9_a_restore_can_be_interrupted_repeated_and_improved_but_never_replace
     office.fails("paxbank restore bank.jsonl --into other", "another ledger").await;
     office.fails(&format!("rm other/hq.pem; {}", RESTORE.replace("keys", "other")), "which is missing").await;
 
-    let staged = "keys/store/restore.unfinished/hq.redb";
-    let program = RESTORE.replace("paxbank", "\"$0\"");
-    office.ok(&format!("{program} & until [ -e {staged} ]; do kill -0 $!; done; kill -9 $!; wait")).await;
+    office.kill_after(RESTORE, "keys/store/restore.unfinished/hq.redb").await;
     office.ok("paxbank restore old.jsonl --into keys").await;
     let improved = office.ok("paxbank restore old.jsonl bank.jsonl --into keys").await;
     assert!(improved.contains("Only bank.jsonl has block") && improved.contains("hq.before-"), "{improved}");

@@ -43,8 +43,7 @@ async fn init_finishes_a_killed_run_and_never_begins_a_second_ledger() {
     office.fails(&format!("{INIT} --store redb:data --user no-such-user"), "has no user").await;
     office.ok("test ! -e keys").await;
 
-    let program = INIT.replace("paxbank", "\"$0\"");
-    office.ok(&format!("{program} & until [ -e keys/store/hq.redb ]; do kill -0 $!; done; kill -9 $!; wait")).await;
+    office.kill_after(INIT, "keys/store/hq.redb").await;
     office.ok("cp keys/init.unfinished marker").await;
     office.fails(&INIT.replace("EUR", "USD"), "--currency EUR:2").await;
     office.ok(&format!("{INIT}; test ! -e keys/init.unfinished")).await;
