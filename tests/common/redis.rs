@@ -297,8 +297,12 @@ impl RedisServer {
 
     /// Begins a rewrite of the log. Redis refuses that until the rewrite that follows the opening of a store has ended.
     pub fn begin_rewrite(&self) {
-        while !self.cli(&["BGREWRITEAOF"]).contains("started") {
-            std::thread::yield_now();
+        loop {
+            let reply = self.cli(&["BGREWRITEAOF"]);
+            if reply.contains("started") {
+                return;
+            }
+            assert!(reply.contains("already in progress") || reply.contains("scheduled"), "{reply}");
         }
     }
 
