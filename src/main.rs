@@ -2,6 +2,7 @@
 
 use std::process::ExitCode;
 
+// With the system's allocator, a sale over HTTP spends a quarter or more of its time on allocating and copying.
 #[cfg(feature = "http")]
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;

@@ -138,6 +138,7 @@ impl Default for Timing {
             proposer: ProposerTiming {
                 repeat: ms(250),
                 grace: Some(ms(200)),
+                // With a much shorter wait, busy homes keep outbidding each other, which halves their throughput.
                 wait_min: ms(1_000),
                 wait_max: ms(5_000),
             },

@@ -41,7 +41,8 @@ pub struct Block {
     hash: Hash,
     /// The summary of each run.
     summaries: Vec<RunSummary>,
-    /// The encoded block: the bytes that it was read from, or the result of the first encoding.
+    /// The encoded block: the bytes that it was read from, or the result of the first encoding. Stores and peers get
+    /// these bytes, so that a node which catches up does not encode its blocks again.
     bytes: IgnoredInEq<OnceLock<Box<[u8]>>>,
 }
 

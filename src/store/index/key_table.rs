@@ -2,7 +2,8 @@
 //!
 //! This is a log-structured merge tree of hashes and positions. New keys are in memory. When there are enough, another
 //! thread writes them into a sorted file, and a third one merges files of equal size. Nearly all references are new,
-//! which the Bloom filters show without a read, or with one for each of the largest files.
+//! which the Bloom filters show without a read, or with one for each of the largest files. The tree is our own,
+//! because the crate `lsm-tree` with its defaults took more than 50 µs for each payment.
 //!
 //! A *position* is the number of a row in the index, and a *seal* is a row that ends a batch of blocks. The rows are
 //! the write-ahead log of this tree, and no key is ever removed. A file names the seal at which it ends, and is valid

@@ -43,6 +43,7 @@ impl Default for HomeLimits {
             ids_remembered_max: 1_000_000,
             block_bytes_max: 8 << 20,
             unapplied_max: 250_000,
+            // A larger block delays all other work of the node, and smaller blocks lower the throughput.
             settle_at_entries: Some(4_000),
             checkpoint_entries: 250_000,
             checkpoint_part_rows: 4_096,
