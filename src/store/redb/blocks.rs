@@ -1,5 +1,8 @@
 //! The blocks file of an embedded store. It only grows, and a start reads only its first page and its last block.
 //!
+//! The blocks are outside the database because each start must verify all of that file: a flipped byte there could end
+//! the process, or make redb open an older state.
+//!
 //! Blocks arrive when the write-ahead log is *folded*: moved into the permanent files. First they are synced here. Then
 //! the database commits the new length of the file (`settled`), and only then are they part of the store.
 //!

@@ -239,6 +239,9 @@ impl Home {
     }
 
     /// Sends money to the site `by`. Returns false if there is nothing to give.
+    ///
+    /// The giver does not hurry to settle the move, because `by` collects the logs itself. A block that the giver
+    /// proposed without PREPARE would cross that collection, and delay the refusals of all sites.
     fn send_requested_funds(&mut self, step: &mut Step, by: NodeId, lack: Lack) -> bool {
         let Some(entry) = parts::move_for(&self.local, &self.pending, by, lack) else { return false };
         if !self.limited.has_entries_to_spare(&self.local) {

@@ -97,7 +97,7 @@ fn r10_the_shared_shelf_forgets_its_smallest_ids_first_and_none_of_the_local_log
 
 #[test]
 fn a_remembered_approval_takes_40_bytes_and_a_shelf_one_line_of_a_cache() {
-    assert_eq!(size_of::<Approved>(), 40, "docs/internals/measurements.md tells it");
+    assert_eq!(size_of::<Approved>(), 40, "a node remembers a million of them");
     assert_eq!(size_of::<Shelf>(), 64);
     assert!(size_of::<Rare>() <= 40, "each account with a horizon has one");
 }
