@@ -167,7 +167,8 @@ pub(in crate::http) struct NewRefill {
     from: Option<ShortName>,
     /// `day`, `week`, `month` or `year`.
     every: Option<String>,
-    /// The time zone of the periods, such as `Europe/Berlin` [default: that of the present refill, or UTC].
+    /// The time zone of the periods, such as `Europe/Berlin`. Send it with `start_ms` or `next_ms`, whose date in this
+    /// zone becomes the day of each refill [default: that of the present refill, or UTC].
     zone: Option<String>,
     /// The beginning of any one period, in milliseconds since 1970 [default: that of the present refill, or today].
     start_ms: Option<u64>,

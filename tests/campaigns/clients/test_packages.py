@@ -9,7 +9,9 @@ import sqlite3
 import subprocess
 import sys
 import typing
+import warnings
 from collections.abc import Iterator, Mapping, Sequence
+from datetime import datetime, timedelta, timezone
 from http.client import parse_headers
 from pathlib import Path
 from typing import Any
@@ -188,6 +190,23 @@ def test_the_python_types_match_openapi(demo: str) -> None:
 def test_a_python_result_cannot_be_used_as_a_condition() -> None:
     with pytest.raises(TypeError, match="neither true nor false"):
         bool(paxbank.Unknown(code="timed_out", message="", raw={}))
+
+
+def test_python_warns_of_a_plan_that_starts_on_another_date_in_utc_and_sends_the_same_request() -> None:
+    def sign_up(**terms: Any) -> Any:
+        return json.loads(paxbank.prepare.set_refill("plan@A", 100, source="A", reference="1", **terms).body)
+
+    midnight = datetime(2027, 3, 1, tzinfo=timezone(timedelta(hours=1)))
+    for name, every in ("start", "month"), ("next", "year"):
+        with pytest.warns(UserWarning, match=f"`{name}` is on 2027-03-01, but on 2027-02-28 in UTC.*`zone`") as caught:
+            body = sign_up(every=every, **{name: midnight})
+        assert [warning.filename for warning in caught] == [__file__]
+        assert body[f"{name}_ms"] == 1_803_855_600_000 and "zone" not in body
+
+    with warnings.catch_warnings(action="error"):
+        sign_up(every="month", start=midnight, zone="Europe/Berlin")
+        sign_up(every="month", start=midnight.replace(hour=12))
+        sign_up(every="week", start=midnight)
 
 
 def test_both_clients_take_their_settings_from_the_environment(cluster: Cluster) -> None:
