@@ -6,7 +6,7 @@ import { type PaxbankError, UnavailableError } from './errors.js';
 import { type ErrorBody, type Failure, readError } from './failures.js';
 import { type Outcome, parse } from './models.js';
 import { type Node, type Nodes, Route } from './nodes.js';
-import { checkPath } from './operations.js';
+import { checkPath, finite } from './operations.js';
 import { readResult, type Unknown, unknown } from './results.js';
 import type { CallOptions, Exchange, Query, Reply, Transport } from './transport.js';
 
@@ -190,7 +190,7 @@ export class Call {
     /** Posts a request that may lack an idempotency key, and so is not repeated once it may have arrived. */
     async post<T>(path: string, fields?: { id?: unknown; reference?: unknown }): Promise<T | Unknown> {
         checkPath(path);
-        const body = JSON.stringify(fields, (_, value) => typeof value === 'bigint' ? String(value) : value);
+        const body = JSON.stringify(fields, (name, value) => typeof value === 'bigint' ? String(value) : finite(name, value));
         const isOwn = ({ outcome }: Outcome, status: number) => status < 300 || status === 409 || (status === 504 && outcome === 'unknown');
         // Without a key, repeating the request could execute it twice.
         const inDoubt = (cause: Unknown | PaxbankError) =>

@@ -114,6 +114,10 @@ export interface RefillParams extends AccountParams {
     start?: Date;
     /** The time of the next refill. By default, a new refill is paid at once, and a changed one in the next period. */
     next?: Date;
+    /**
+     * The time zone of the periods, such as `Europe/Berlin`. Pass it with `start` or `next`, because a `Date` has no
+     * zone. The default is that of the present refill, or UTC.
+     */
     zone?: string;
     up_to?: boolean;
 }
@@ -154,10 +158,16 @@ export function pairsOf(metadata: unknown): [key: string, value: string | null |
     throw new TypeError('The metadata must be a plain object whose values are strings.');
 }
 
+/** Rejects `NaN` and `Infinity` for `JSON.stringify`, which would write `null`. As an amount, that can mean everything. */
+export function finite(name: string, value: unknown): unknown {
+    if (typeof value !== 'number' || Number.isFinite(value)) return value;
+    throw new TypeError(`The field "${name}" must be a finite number, and is ${value}.`);
+}
+
 function build(path: string, { wait, ...body }: Change & Record<string, unknown>): PreparedRequest {
     checkReference(body);
     if (body.metadata !== undefined) body.metadata = Object.fromEntries(pairsOf(body.metadata));
-    return { path: wait ? `${path}?wait=${wait}` : path, body: JSON.stringify(body) };
+    return { path: wait ? `${path}?wait=${wait}` : path, body: JSON.stringify(body, finite) };
 }
 
 /** Returns the id of the hold that a route charges. */

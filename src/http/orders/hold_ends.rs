@@ -78,7 +78,8 @@ pub(in crate::http) async fn charge_hold(
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct NewReplacement {
-    /// The amount, as a whole number of the minor unit [default: that of the old hold].
+    /// The amount, as a whole number of the minor unit. If it is omitted or `null`, it is the whole amount of the old
+    /// hold.
     amount: Option<json::Units>,
     /// Name of the unit in which the amount is meant. The request fails if the hold has another one.
     unit: Option<String>,

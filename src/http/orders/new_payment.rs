@@ -39,7 +39,8 @@ pub(in crate::http) struct NewPayment {
     #[serde(default)]
     pub(in crate::http) to_at: Option<NodeId>,
     /// The amount, as a whole number of the minor unit. Required, unless `fill_to` or `all` replaces it. It can be 0
-    /// only with `from_hold`, and then releases the hold.
+    /// only with `from_hold`, and then releases the hold. With `of`, an omitted or `null` amount refunds all that is
+    /// left of the payment. With `from_hold` and no accounts, it charges the whole hold.
     #[serde(default)]
     #[schema(nullable = false)]
     pub(in crate::http) amount: Option<json::UnitsOrZero>,
@@ -70,7 +71,7 @@ pub(in crate::http) struct NewPayment {
     #[serde(default)]
     pub(in crate::http) refund_of: Option<TransferId>,
     /// Reference or id of the payment that this one refunds, in place of the accounts: see `/v1/refunds`. `from` is
-    /// then the payer of that payment.
+    /// then the payer of that payment, or any payer if it is omitted or `null`.
     #[serde(default)]
     pub(in crate::http) of: Option<String>,
     /// Id of the hold that the money comes from. The hold ends for the payers in `from`, or for all without `from` and `to`.

@@ -24,7 +24,8 @@ pub(in crate::http) struct NewRefund {
     /// The refund's own reference, up to 64 bytes. Required, unless the header `Idempotency-Key` replaces it.
     #[schema(max_length = 64)]
     reference: Option<String>,
-    /// The amount, as a whole number of the minor unit [default: all that is not refunded yet].
+    /// The amount, as a whole number of the minor unit. If it is omitted or `null`, all that is left of the payment is
+    /// refunded. Check a calculated amount first, because `JSON.stringify` writes `null` for `NaN`.
     amount: Option<json::Units>,
     /// Name of the unit in which the amount is meant. The request fails if the payment has another one.
     unit: Option<String>,
@@ -41,7 +42,8 @@ pub(in crate::http) struct NewRefund {
     #[serde(default)]
     up_to: bool,
     /// The account that made the payment. Send it whenever `of` is a reference, because other payers may have used the
-    /// same one. If there were several payers, send the list or any one of them.
+    /// same one. If there were several payers, send the list or any one of them. If it is omitted or `null`, the payment
+    /// can be that of any payer.
     from: Option<ShortList>,
     /// The refund's own keys and values. It inherits none from its payment.
     metadata: Option<json::NewMetadata>,

@@ -1,5 +1,6 @@
 """Checks the helpers with which users start a ledger in their own tests. The manual's samples cover partitions."""
 
+import math
 import socket
 import subprocess
 import uuid
@@ -12,7 +13,7 @@ import httpx
 import pytest
 from cluster import PATIENCE, PAXBANK
 from drivers import call
-from paxbank import Done, Paid
+from paxbank import Done, Paid, PaxbankError
 from paxbank._ids import NodeClock
 from paxbank.testing import Demo
 
@@ -131,3 +132,67 @@ def test_the_node_helper_obeys_its_variable_in_a_webpack_bundle() -> None:
     bundle = "require('webpack')({ entry: './packed.mjs', target: 'node', mode: 'none', output: { filename: 'packed.cjs' } }, () => {})"
     subprocess.run(["node", "--input-type=commonjs", "--eval", bundle], cwd="app", check=True, timeout=3 * PATIENCE)
     subprocess.run(["node", "app/dist/packed.cjs"], check=True, timeout=3 * PATIENCE)
+
+
+def test_a_refill_tops_up_through_the_last_valid_day_and_never_resets() -> None:
+    with Demo(opening=1000) as demo:
+        bank = demo.client("A")
+        bank.post("expiry", {"accounts": "pass-*", "rest_to": "A", "after": "1mo"})
+        demo.settle()
+
+        # After this jump it is early in the day, so midnight cannot pass during the test.
+        demo.advance(f"{25 - bank.now().hour}h")
+        for account in "pass-1@A", "pass-2@A", "plan@A":
+            assert isinstance(bank.open_account(account, reference="1"), Done)
+            assert isinstance(bank.set_refill(account, 100, source="A", every="month", reference="1"), Done)
+        demo.advance("0s")
+        next_refill_ms = bank.get("accounts/pass-2@A")["refill"]["next_ms"]
+        bank.post("accounts/pass-2@A/expiry", {"expires_ms": next_refill_ms})
+        for account in "pass-1@A", "pass-2@A", "plan@A":
+            assert isinstance(bank.pay(account, "A", 100, reference=f"call of {account}"), Paid)
+
+        demo.advance("1mo")
+        assert [bank.balance(account).total for account in ("pass-1@A", "pass-2@A", "plan@A")] == [100, 0, 100]
+
+        assert isinstance(bank.refund("call of plan@A", 50, payer="plan@A", reference="2"), Paid)
+        demo.advance("2mo")
+        assert bank.balance("plan@A").total == 150
+
+
+def test_a_null_amount_means_everything_and_a_calculation_cannot_send_it() -> None:
+    script = """
+        import assert from 'node:assert';
+        import { Client } from 'paxbank';
+
+        const bank = new Client({ url: process.argv[1] });
+        const refund = { of: 'sale', reference: 'back' };
+        for (const amount of [NaN, Infinity, null, undefined]) {
+            await assert.rejects(bank.refund({ ...refund, amount }), TypeError);
+        }
+        await assert.rejects(bank.void({ ...refund, amount: NaN }), TypeError);
+        await assert.rejects(bank.post('refunds', { ...refund, amount: NaN }), TypeError);
+        await assert.rejects(bank.post('batches', { transfers: [{ ...refund, amount: 1 / 0 }] }), TypeError);
+    """
+    with Demo() as demo:
+        bank = demo.client("A")
+        assert isinstance(bank.pay("A", "B", 40, reference="sale", wait="settled"), Paid)
+
+        subprocess.run(["node", "--input-type=module", "--eval", script, demo.url], cwd="app", check=True)
+        no_amounts: list[Any] = [None, math.nan]
+        for amount in no_amounts:
+            with pytest.raises(TypeError, match="must be an int"):
+                bank.refund("sale", amount, reference="back")
+        with pytest.raises(PaxbankError):
+            bank.post("refunds", {"of": "sale", "amount": math.nan, "reference": "back"})
+
+        def with_null(path: str, **fields: Any) -> Any:
+            return httpx.post(f"{demo.url}/v1/{path}", json={"amount": None, **fields}, timeout=PATIENCE).json()
+
+        assert with_null("refunds", of="sale", reference="back", **{"from": None})["amount"] == 40
+
+        hold = bank.hold("A", "B", 30, reference="stay")
+        assert isinstance(hold, Done)
+        longer = with_null(f"holds/{hold.id}/replace", reference="longer stay")
+        assert longer["amount"] == 30
+        assert with_null("transfers", from_hold=longer["id"], reference="bill")["amount"] == 30
+        assert with_null("transfers", of="bill", reference="bill back")["amount"] == 30
