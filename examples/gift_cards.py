@@ -1,4 +1,4 @@
-"""Gift cards with a cap on their loads. docs/guides/top-ups.md has the setup, and the rule that renews the cards.
+"""Gift cards with a cap on their loads. docs/guides/gift-cards.md has the setup, and the rule that renews them.
 
 A till calls `sell` and `top_up`, which also work while its site is offline.
 

@@ -9,11 +9,11 @@ const MEASUREMENTS: &str = "docs/internals/measurements.md";
 
 /// Each passage that repeats figures, with its source.
 const REPEATED: [(Passage, Passage); 9] = [
-    ((README, "| HTTP, 1 caller"), (PERFORMANCE, "| 1 × 1 ")),
-    ((README, "| HTTP, 64 callers"), (PERFORMANCE, "| 1 × 64 ")),
-    ((README, "| HTTP, 8 callers"), (PERFORMANCE, "| 100 × 8 ")),
-    ((README, "| Binary protocol"), (PERFORMANCE, "| approved | 8,190")),
-    ((README, "The install command above gives"), (PERFORMANCE, "The ratios depend on the machine")),
+    ((README, "| 1 caller"), (MEASUREMENTS, "| 1 × 1 ")),
+    ((README, "| 16 callers |"), (MEASUREMENTS, "| 1 × 16 ")),
+    ((README, "| 64 callers"), (MEASUREMENTS, "| 1 × 64 ")),
+    ((README, "| 8 callers"), (MEASUREMENTS, "| 100 × 8 ")),
+    ((README, "| 16 callers, a hold"), (MEASUREMENTS, "| a hold and its charge")),
     ((README, "**All balances are in memory"), (PERFORMANCE, "Accounts | Payments |")),
     ((README, "**A cluster can have"), ("docs/reference/limits.md", "nodes in a new cluster")),
     ((PERFORMANCE, "Customers who visit another site"), (MEASUREMENTS, "who decides, of three sites")),

@@ -2,7 +2,7 @@
 //!
 //! The pages are read when the tests run, so a change of the manual needs no build.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -11,7 +11,33 @@ const PAGE_BYTES_MAX: usize = 20_000;
 const README_BYTES_MAX: usize = 12_000;
 const PROTOCOL_PAGE_BYTES_MAX: usize = 32_000;
 const CONTENTS: &str = "docs/SUMMARY.md";
-const PAGES_AT_THE_TOP: [&str; 4] = ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md"];
+const PAGES_OUTSIDE_DOCS: [&str; 5] =
+    ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md", "tests/README.md"];
+/// The pages in `docs` that the help and the messages of released binaries name.
+const PRINTED_BY_RELEASES: [&str; 22] = [
+    "access",
+    "client-history",
+    "configuration",
+    "export",
+    "history",
+    "payments",
+    "performance",
+    "redis",
+    "upgrading",
+    "webhooks",
+    "guides/payments",
+    "guides/webhooks",
+    "internals/client-history",
+    "internals/export",
+    "internals/measurements",
+    "operations/access",
+    "operations/redis",
+    "operations/upgrading",
+    "reference/codes",
+    "reference/configuration",
+    "reference/payments",
+    "start/tutorial",
+];
 /// Terms of the internals. The glossary has the words that users' pages use for them.
 const INTERNAL_TERMS: [&str; 8] =
     ["purse", "purses", "a share", "its share", "shares of", "own node", "incarnation", "watermark"];
@@ -72,6 +98,33 @@ fn anchors(page: &Path) -> BTreeSet<String> {
     text.lines().filter(|line| line.starts_with('#')).map(anchor).chain(rules).collect()
 }
 
+/// Returns the old addresses of the book, each with the relative address that it leads to.
+fn redirects() -> BTreeMap<String, String> {
+    let settings = read("book.toml");
+    let (_, table) = settings.split_once("[output.html.redirect]\n").unwrap();
+    let rows = table.lines().filter(|line| line.starts_with('"'));
+    let pairs = rows.map(|row| row.trim_matches('"').split_once("\" = \"").unwrap());
+    pairs.map(|(old, new)| (old.to_owned(), new.to_owned())).collect()
+}
+
+/// Returns the file of the page at an address that is relative to the address `from`.
+fn page_at(from: &str, address: &str) -> PathBuf {
+    let mut place = PathBuf::from(from.trim_start_matches('/'));
+    place.pop();
+    for step in address.split('/') {
+        if step == ".." {
+            assert!(place.pop(), "{address} leaves the book");
+        } else {
+            place.push(step);
+        }
+    }
+    place.set_extension("md");
+
+    // `docs/book.py` puts the pages from outside `docs` into the book, with their paths in lower case.
+    let outside = PAGES_OUTSIDE_DOCS.into_iter().find(|page| place == Path::new(&page.to_lowercase()));
+    outside.map_or_else(|| Path::new("docs").join(&place), PathBuf::from)
+}
+
 /// Returns the codes of refusals and errors in a source file, without its tests.
 fn codes(file: &Path) -> Vec<String> {
     let text = read(file);
@@ -102,7 +155,7 @@ fn each_page_is_short() {
 #[test]
 fn each_link_leads_somewhere() {
     let mut broken = Vec::new();
-    for page in files(Path::new("docs"), "md").into_iter().chain(PAGES_AT_THE_TOP.map(PathBuf::from)) {
+    for page in files(Path::new("docs"), "md").into_iter().chain(PAGES_OUTSIDE_DOCS.map(PathBuf::from)) {
         for link in links(&page) {
             let (file, anchor) = link.split_once('#').unwrap_or((&link, ""));
             let target = if file.is_empty() { page.clone() } else { page.with_file_name(file) };
@@ -136,12 +189,19 @@ fn the_readme_lists_the_pages_in_the_order_of_the_book() {
 
 #[test]
 fn each_old_address_of_the_book_leads_to_a_page() {
-    let settings = read("book.toml");
-    let (_, redirects) = settings.split_once("[output.html.redirect]\n").unwrap();
-    for redirect in redirects.lines() {
-        let quoted: Vec<_> = redirect.split('"').skip(1).step_by(2).collect();
-        let folder = Path::new(&format!("docs{}", quoted[0])).with_file_name("");
-        assert!(folder.join(quoted[1]).with_extension("md").exists(), "{redirect}");
+    for (old, new) in redirects() {
+        let (address, anchor) = new.split_once('#').unwrap_or((&new, ""));
+        let page = page_at(&old, address);
+        assert!(page.exists() && (anchor.is_empty() || anchors(&page).contains(anchor)), "{old} leads to {new}");
+    }
+}
+
+#[test]
+fn each_page_that_a_release_prints_exists_or_has_a_redirect() {
+    let redirects = redirects();
+    for name in PRINTED_BY_RELEASES {
+        let exists = Path::new(&format!("docs/{name}.md")).exists();
+        assert!(exists || redirects.contains_key(&format!("/{name}.html")), "docs/{name}.md leads nowhere");
     }
 }
 

@@ -12,7 +12,7 @@ from paxbank import Paid
 
 from ledger import ROOT, blocks, patiently
 
-PAGE = "guides/top-ups.md"
+PAGE = "guides/gift-cards.md#Cap top-ups, and renew cards"
 
 
 def test_the_page_caps_a_card_and_extends_it(ledger):

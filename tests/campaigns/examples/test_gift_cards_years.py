@@ -13,7 +13,7 @@ from paxbank import Paid, Refused
 
 from ledger import SEED, in_parallel
 
-PAGE = "guides/top-ups.md"
+PAGE = "guides/gift-cards.md#Cap top-ups, and renew cards"
 
 
 @dataclass

@@ -1,4 +1,4 @@
-//! Runs the examples of all pages for users, following the markers that `docs/internals/testing/suites.md` describes.
+//! Runs the examples of all pages for users, following the markers that `CONTRIBUTING.md` describes.
 //!
 //! `PAGE=guides/holds.md` runs only that page.
 
