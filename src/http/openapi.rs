@@ -1,8 +1,12 @@
 //! The OpenAPI document. It is generated from the handlers, so that it cannot differ from them.
 
+mod simple;
+
 use std::collections::BTreeMap;
+use std::sync::OnceLock;
 
 use actix_web::{App, HttpRequest, HttpResponse, get, web};
+use serde_json::{Value, json};
 use utoipa::IntoParams as _;
 use utoipa::openapi::path::PathItem;
 use utoipa::openapi::security::{Http, HttpAuthScheme, SecurityRequirement, SecurityScheme};
@@ -37,6 +41,10 @@ const LATER_PARAMETERS: [(&str, &[&str]); 8] = [
 const TILL_PATHS: [&str; 7] =
     ["/v1/accounts", "/v1/batches", "/v1/holds", "/v1/payments", "/v1/refunds", "/v1/transfers", "/v1/turnover"];
 
+/// Ends the description of each operation that moves or holds money.
+const REFERENCE_ADVICE: &str = "Always send a `reference`, even if your program never retries, because HTTP libraries \
+                                and proxies may silently repeat a POST.";
+
 /// Returns the document for all routes.
 pub(super) fn document() -> OpenApi {
     let app = App::new().into_utoipa_app().openapi(<Rest as utoipa::OpenApi>::openapi());
@@ -49,7 +57,9 @@ pub(super) fn document() -> OpenApi {
              request, and forwards it to the account's home site. Responses give each amount both as a number and as \
              a string, because JavaScript rounds numbers above 2^53, and requests may use either form. A till \
              identifies its site with its token, or with the Paxbank-Till header. Every outcome and error has a \
-             next_step, and a successful read has it in the Paxbank-Next-Step header unless it is final.",
+             next_step, and a successful read has it in the Paxbank-Next-Step header unless it is final. \
+             HTTP libraries and proxies may silently repeat a POST, so give every payment a reference. To generate a \
+             client for Go, Java, PHP or C#, use the simpler document at /openapi.json?simple=true.",
         ))
         .build();
 
@@ -70,6 +80,8 @@ pub(super) fn document() -> OpenApi {
             .sort_by_key(|parameter| matches!(parameter.name.as_str(), "give_up" | "metadata" | "metadata_columns"));
         if parameters.iter().any(|parameter| parameter.name == "give_up") {
             parameters.extend(SentHeader::into_params(|| None));
+            let paragraphs = operation.description.as_deref().into_iter().chain([REFERENCE_ADVICE]);
+            operation.description = Some(paragraphs.collect::<Vec<_>>().join("\n\n"));
         }
     }
 
@@ -114,10 +126,21 @@ fn as_one_object(schema: &RefOr<Schema>, schemas: &BTreeMap<String, RefOr<Schema
 }
 
 /// Returns this OpenAPI document, from which clients can be generated.
+///
+/// With `?simple=true`, returns a simpler form of it, from which openapi-generator makes clients for Go, Java, PHP
+/// and C#.
 #[utoipa::path(tag = "nodes", responses((status = 200, description = "This document.", body = Object)))]
 #[get("/openapi.json")]
-pub(super) async fn get_document(api: web::Data<OpenApi>) -> HttpResponse {
-    HttpResponse::Ok().json(&**api)
+pub(super) async fn get_document(request: HttpRequest, api: web::Data<OpenApi>) -> HttpResponse {
+    static SIMPLE: OnceLock<Value> = OnceLock::new();
+
+    // The parameter is not declared, because that would change the signature of this operation in generated clients.
+    // Other parameters have always been ignored here.
+    let is_simple = request.query_string().split('&').any(|pair| matches!(pair, "simple" | "simple=true" | "simple=1"));
+    match is_simple {
+        true => HttpResponse::Ok().json(SIMPLE.get_or_init(|| simple::simplify(&json!(api.get_ref())))),
+        false => HttpResponse::Ok().json(&**api),
+    }
 }
 
 /// Rejects a request that no route matches.

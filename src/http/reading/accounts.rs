@@ -13,6 +13,7 @@ use crate::http::orders::payments::{outcome_response, too_early};
 use crate::http::orders::schedules::end_of;
 use crate::http::requests::answer::{NumberParam, Problem, Problems};
 use crate::http::requests::body::Body;
+use crate::http::requests::queries::query_flag;
 use crate::http::requests::waiting::{SettleParams, Within};
 use crate::output::json::{self, BalanceJson, GapsJson, OutcomeCode, OutcomeJson, ReasonJson, StatementEntryJson};
 use crate::types::{AccountId, Amount, Height, NodeId, ShortName, TransferId};
@@ -165,7 +166,7 @@ pub(in crate::http) struct Period {
     #[param(minimum = 1, maximum = 1000, default = 100)]
     count: u64,
     /// Answer from this node, and add its unsettled entries to the first page.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "query_flag")]
     #[param(default = false)]
     unsettled: bool,
     /// Timeout in milliseconds.

@@ -14,7 +14,7 @@ use super::metadata::MetadataColumns;
 use super::tables::{TableParams, attachment};
 use crate::http::callers::clients::HttpCaller;
 use crate::http::requests::answer::{NumberParam, Problem, Problems};
-use crate::http::requests::queries::{QueryParams, period};
+use crate::http::requests::queries::{QueryParams, period, query_flag};
 use crate::output::journal::{Journal, JournalFormat, JournalQuery, JournalWriter, Prefix};
 
 /// Permits for downloads of journals. Each has the balances of all accounts in memory.
@@ -36,7 +36,7 @@ pub(in crate::http) struct JournalParams {
     #[param(inline, default = "csv")]
     format: JournalFormat,
     /// Adds up the movements by date, kind, site and account prefix.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "query_flag")]
     #[param(default = false)]
     summary: bool,
     /// The account prefixes of a summary, separated by commas. Other names are cut after their first hyphen or colon.

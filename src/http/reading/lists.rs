@@ -10,7 +10,7 @@ use super::metadata::MetadataFilter;
 use crate::client::{AccountsQuery, Client, CursorError, FromNode, PaymentCursor, PaymentsQuery};
 use crate::http::callers::clients::HttpCaller;
 use crate::http::requests::answer::{NumberParam, Problem, Problems};
-use crate::http::requests::queries::{Queries, QueryParams};
+use crate::http::requests::queries::{Queries, QueryParams, query_flag};
 use crate::http::requests::waiting::Within;
 use crate::ledger::AccountState;
 use crate::output::json::{Code, GapsJson, ListedAccountJson, ListedPaymentJson};
@@ -151,7 +151,7 @@ pub(in crate::http) struct PaymentConditions {
     #[param(value_type = u64, required = false)]
     max_amount: Option<NumberParam>,
     /// Starts the list with the unsettled payments of this node.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "query_flag")]
     #[param(default = false)]
     unsettled: bool,
     /// Only payments out of or into one of these accounts: at most 64, with commas between them.

@@ -11,6 +11,8 @@ use crate::ledger::Metadata;
 use crate::ledger::metadata::MetadataKeys;
 
 /// The parameters `metadata[KEY]=VALUE`. The caller chooses their names, so no struct can list them.
+///
+/// Clients that are generated from the simple document write `metadata=KEY=VALUE` instead.
 pub(in crate::http) struct MetadataFilter(pub(in crate::http) Metadata);
 
 impl MetadataFilter {
@@ -20,9 +22,12 @@ impl MetadataFilter {
 
         let mut pairs = Vec::new();
         for (name, value) in &named {
-            let key = name.strip_prefix("metadata[").and_then(|rest| rest.strip_suffix(']'));
-            let key = key.ok_or_else(|| Problem::usage("Write a metadata filter as metadata[KEY]=VALUE."))?;
-            pairs.push((key, value));
+            let pair = match name.strip_prefix("metadata[").and_then(|rest| rest.strip_suffix(']')) {
+                Some(key) => Some((key, value.as_str())),
+                None if name == "metadata" => value.split_once('='),
+                None => None,
+            };
+            pairs.push(pair.ok_or_else(|| Problem::usage("Write a metadata filter as metadata[KEY]=VALUE."))?);
         }
         Metadata::new(pairs).map(Self).map_err(|error| Problem::usage(error.to_string()))
     }

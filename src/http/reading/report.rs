@@ -13,7 +13,7 @@ use super::tables::{TableParams, attachment, lines};
 use crate::client::{FromNode, PeriodReport, ReportQuery};
 use crate::http::callers::clients::HttpCaller;
 use crate::http::requests::answer::{NumberParam, Problem, Problems};
-use crate::http::requests::queries::{Queries, period};
+use crate::http::requests::queries::{Queries, period, query_flag};
 use crate::http::requests::waiting::TimeoutParams;
 use crate::output::json::{GapsJson, ReportLineJson, SiteOffJson};
 use crate::types::{Height, NodeId};
@@ -46,7 +46,7 @@ pub(in crate::http) struct ReportParams {
     #[param(inline, default = "account")]
     by: LinesBy,
     /// Also counts the entries that this node has approved, and that is not settled yet.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "query_flag")]
     #[param(default = false)]
     unsettled: bool,
     /// Only the accounts of this home site.
@@ -57,7 +57,7 @@ pub(in crate::http) struct ReportParams {
     #[param(required = false)]
     contains: Option<String>,
     /// Only the lines with money that came in or went out.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "query_flag")]
     #[param(default = false)]
     moved: bool,
 }

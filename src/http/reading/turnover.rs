@@ -13,7 +13,7 @@ use super::tables::time_zone;
 use crate::client::{FromNode, Sellers, Turnover, TurnoverQuery};
 use crate::http::callers::clients::HttpCaller;
 use crate::http::requests::answer::{NumberParam, Problem, Problems};
-use crate::http::requests::queries::Queries;
+use crate::http::requests::queries::{Queries, query_flag};
 use crate::http::requests::waiting::TimeoutParams;
 use crate::output::json::{GapsJson, UnitJson, sum};
 use crate::types::{AccountId, Height, NodeId, ShortName, UnitWord};
@@ -54,7 +54,7 @@ pub(in crate::http) struct TurnoverParams {
     #[param(required = false, pattern = "^[A-Za-z0-9_.:-]{1,46}$")]
     name: Option<String>,
     /// Also counts the payments that this node has approved, and that is not settled yet.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "query_flag")]
     #[param(default = false)]
     unsettled: bool,
 }

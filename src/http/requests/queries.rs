@@ -6,7 +6,8 @@ use std::ops::Range;
 
 use actix_web::dev::Payload;
 use actix_web::{FromRequest, HttpRequest, web};
-use serde::de::DeserializeOwned;
+use serde::de::{self, DeserializeOwned, Unexpected};
+use serde::{Deserialize as _, Deserializer};
 use utoipa::IntoParams;
 
 use super::answer::{NumberParam, Problem, query_problem};
@@ -53,6 +54,15 @@ impl<'a> QueryParams<'a> {
     /// Reads all remaining parameters, so that `T` can reject the unknown ones.
     pub(in crate::http) fn rest<T: DeserializeOwned>(self) -> Result<T, Problem> {
         web::Query::<T>::from_query(&self.0.join("&")).map(web::Query::into_inner).map_err(query_problem)
+    }
+}
+
+/// Reads a boolean parameter. PHP writes booleans as `1` and `0`.
+pub(in crate::http) fn query_flag<'de, D: Deserializer<'de>>(deserializer: D) -> Result<bool, D::Error> {
+    match String::deserialize(deserializer)?.as_str() {
+        "true" | "1" => Ok(true),
+        "false" | "0" => Ok(false),
+        other => Err(de::Error::invalid_value(Unexpected::Str(other), &"`true` or `false`")),
     }
 }
 

@@ -9,6 +9,7 @@ use serde::Deserialize;
 use tokio::time::{Instant, sleep};
 use utoipa::{IntoParams, ToSchema};
 
+use super::queries::query_flag;
 use crate::actors::shared::steady::SteadyClock;
 use crate::client::{AccountChange, Order};
 use crate::ledger::Wait;
@@ -164,7 +165,7 @@ pub(in crate::http) struct WaitParams {
     within_ms: Within,
     /// Give up on the order, whose result is unknown. Send the same request, with the `id` of its earlier attempts. This
     /// never pays: the outcome is `approved` if an earlier attempt was paid, and `refused` if none will be.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "query_flag")]
     #[param(default = false)]
     give_up: bool,
 }
@@ -183,7 +184,7 @@ pub(in crate::http) struct HoldParams {
     within_ms: Within,
     /// Give up on the order, whose result is unknown. Send the same request, with the `id` of its earlier attempts. This
     /// never pays: the outcome is `approved` if an earlier attempt was paid, and `refused` if none will be.
-    #[serde(default)]
+    #[serde(default, deserialize_with = "query_flag")]
     #[param(default = false)]
     give_up: bool,
 }

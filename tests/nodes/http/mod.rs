@@ -5,6 +5,7 @@ mod holds;
 mod keys;
 mod monitored;
 mod next_steps;
+mod openapi;
 mod payments;
 pub mod requests;
 mod slow_orders;

@@ -262,6 +262,8 @@ async fn totals_agree_with_the_list_and_count_a_refund_under_its_sale() {
 
     let large = "metadata%5Bmodel%5D=large&metadata%5Bteam%5D=%3D1%2B1";
     assert_eq!(column(&http.get(&format!("/v1/payments?{large}")).await.1["payments"], "amount"), json!([8, 20, 10]));
+    let pairs = "metadata=model%3Dlarge&metadata=team%3D%3D1%2B1";
+    assert_eq!(column(&http.get(&format!("/v1/payments?{pairs}")).await.1["payments"], "amount"), json!([8, 20, 10]));
     let refunded_ms = http.get("/v1/payments?metadata%5Bmodel%5D=refund").await.1["payments"][0]["time_ms"].take();
     for (period, net) in [("to_ms", json!([19])), ("from_ms", json!([]))] {
         let (_, totals) = http.get(&format!("/v1/payments/totals?account=api@C&{period}={refunded_ms}")).await;
