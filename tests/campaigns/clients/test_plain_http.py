@@ -20,7 +20,7 @@ ORDER = {"from": "A", "to": "B", "amount": 60, "reference": "17"}
 @pytest.fixture(scope="module")
 def pay() -> Iterator[Any]:
     sample: dict[str, Any] = {}
-    exec(blocks("docs/guides/payments.md", "python"), sample)  # noqa: S102
+    exec(blocks("docs/guides/languages.md", "python"), sample)  # noqa: S102
     sample["time"] = SimpleNamespace(monotonic=sample["time"].monotonic, sleep=lambda _: None)
     with httpx.Client() as http:
         yield partial(sample["pay"], http)
