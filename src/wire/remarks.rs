@@ -1,7 +1,7 @@
 //! The conditions of a node that commands act on, and the texts with which it tells people of them.
 //!
 //! Clients go by [`Conditions`]. Only this file reads texts: those of older nodes, and those in released types that
-//! have no other field for the fact.
+//! have no other field for the fact. Released programs read them too, so `tests/checks/parsed_texts.rs` pins their wording.
 //!
 //! A *shop* is a site without a vote, and a *limited site* is a shop whose spending the voters limit.
 

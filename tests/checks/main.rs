@@ -7,6 +7,7 @@ mod figures;
 mod fuzz_corpora;
 mod layers;
 mod manual;
+mod parsed_texts;
 // Git for Windows checks links out as text files.
 #[cfg(unix)]
 mod released_paths;

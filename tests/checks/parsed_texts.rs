@@ -1,0 +1,160 @@
+//! Pins the texts for people that some program also parses, although all other such texts may be reworded.
+//!
+//! Released programs cannot learn a new wording, so a text that one of them reads must stay. A text that only the web
+//! console or this binary reads may change together with its reader. New code should read a field or a code instead.
+
+/// A file in `src`, and a piece of a string literal in it. A piece with its quotes is the whole literal.
+type Text = (&'static str, &'static str);
+
+const REMARKS: &str = "wire/remarks.rs";
+
+/// Each reader, with the texts that it depends on.
+const READERS: &[(&str, &[Text])] = &[
+    (
+        "Released Rust clients and commands compare the whole failure, to tell an id of a lost store from an unused one",
+        &[(REMARKS, r#""a store that was lost may have approved this id, and that approval may still be repeated""#)],
+    ),
+    (
+        "Released Python and TypeScript packages, and Rust clients, recognise an id from the future. Newer Rust clients \
+         compare the whole failure",
+        &[
+            (
+                REMARKS,
+                r#""The id {id} is more than a minute ahead of this node's clock. Synchronize the clocks (NTP){advice}.""#,
+            ),
+            (REMARKS, r#"", and generate a new id""#),
+        ],
+    ),
+    (
+        "Released Rust clients and HTTP servers wait for a site's index, instead of taking a key for unused",
+        &[(REMARKS, r#""The index is {state}""#)],
+    ),
+    (
+        "Released shops stop selling and ask to return when a voter rejects them so, and `doctor` reads their reason",
+        &[(REMARKS, r#""the bank was restored""#), ("actors/network/restored.rs", r#""{RESTORED} as "#)],
+    ),
+    (
+        "Released voters read the height at which a shop has closed",
+        &[(REMARKS, r#""it has stopped with everything settled at height ""#), (REMARKS, r#""{CLOSED_AT}{height}""#)],
+    ),
+    (
+        "Released nodes and commands split the reason of a status, and look for these conditions in it: `drain`, `members \
+         add`, `members replace --waiting` and the voters of a shop",
+        &[
+            ("actors/shared/advice.rs", r#""{first}; {second}""#),
+            (REMARKS, r#""accounts that keep money here, because it is held or no other site can take it""#),
+            ("actors/ledger/clock.rs", r#""{DRAINED}; {UNDRAINED}: {left}""#),
+            (REMARKS, r#""the access file of most voters lacks its limits, so it sells nothing""#),
+            (REMARKS, r#""it is repeating its approvals of the lost bank""#),
+            (REMARKS, r#""approvals of the lost bank are missing""#),
+            ("actors/board/status.rs", r#""{NOT_REPEATED}: {why}""#),
+        ],
+    ),
+    (
+        "Released clients choose another site than one whose reason begins so, and `status` takes the store's error out",
+        &[
+            ("actors/ledger/clock.rs", r#"= "drained"#),
+            (REMARKS, r#""this node cannot write to its store (""#),
+            (
+                REMARKS,
+                "\"), so it approves and settles nothing. It resumes automatically once you fix the cause, such as a \
+                 full disk or a stopped server\"",
+            ),
+        ],
+    ),
+    (
+        "This client reads what nodes up to release 0.4.0 send",
+        &[
+            (REMARKS, r#"starts_with("the chain has no room for that yet")"#),
+            (REMARKS, r#"starts_with("this node cannot write")"#),
+            (REMARKS, r#"starts_with("drained")"#),
+        ],
+    ),
+    (
+        "Released versions of `verify` find damaged blocks in the reason of a status",
+        &[("store/damage.rs", r#""{} {state} damaged here"#), ("store/damage.rs", r#""is""#)],
+    ),
+    (
+        "Released versions of `doctor` recognise a store in memory, a node without an access file, and bad credentials",
+        &[
+            ("store/memory.rs", r#""memory""#),
+            ("service/callers/caller.rs", "this node serves no clients"),
+            ("service/callers/caller.rs", "this node requires a client certificate or a token"),
+            ("service/callers/caller.rs", "has no [client.{name}]"),
+            ("wire/access/rights.rs", "this token is rejected"),
+            ("wire/access/rights.rs", "has this token"),
+        ],
+    ),
+    (
+        "`doctor` looks for words of its own connection errors, and `members add` waits for a shop without a clock",
+        &[
+            ("wire/access/tls.rs", "it does not use TLS"),
+            ("wire/access/tls.rs", "its certificate is signed by an authority"),
+            ("wire/access/tls.rs", "it did not present the certificate"),
+            ("wire/access/tls.rs", "it does not trust the authority"),
+            ("wire/access/tls.rs", "it requires a certificate"),
+            ("wire/access/tls.rs", "; renew it"),
+            ("wire/access/tls.rs", "; compare the clocks"),
+            ("wire/access/tls.rs", r#""{file} {OTHER_CLOCK}""#),
+            ("wire/access/tls.rs", "TLS failed"),
+        ],
+    ),
+    (
+        "Released commands suggest a similar name after an unknown account, and this binary also after an unknown site",
+        &[
+            ("service/reading/accounts.rs", r#""Unknown account: {account}.""#),
+            ("store/index/thread.rs", r#""Unknown account: {}.""#),
+            ("client/error.rs", r#""Unknown site: {node}. "#),
+        ],
+    ),
+    (
+        "Released nodes do not log a peer's refusal of their new store as a new problem",
+        &[
+            ("paxos/handshake/refusal.rs", r#""{peer} has a new or replaced store"#),
+            ("paxos/handshake/refusal.rs", r#""{own} has a new store"#),
+        ],
+    ),
+    (
+        "Installed copies of deploy/alerts.yml match the label `reason`",
+        &[("store/redis/replicas.rs", "a replica is missing"), ("actors/ledger/floats.rs", "{float} advances nothing")],
+    ),
+    (
+        "The web console rewrites these for cashiers, in wording.js. It may get them from a node of another release",
+        &[
+            ("output/json/mod.rs", r#""the amount must be at least"#),
+            ("output/render/reasons.rs", r#""The amount must be at least"#),
+            ("types/amount.rs", r#""the amount {0:?} is larger than"#),
+            ("ledger/entries/details.rs", r#""the {name} is {bytes} bytes"#),
+            ("ledger/entries/details.rs", r#""the {0} has "#),
+            ("ledger/requests/order.rs", r#""the reference has "#),
+            ("types/account_list.rs", r#""the list has {0} twice"#),
+            ("types/account_list.rs", r#""a list has 1 to {PAYERS_MAX} accounts"#),
+            ("types/names/error.rs", r#""the name {name:?} "#),
+            ("client/paying/leg.rs", r#""No payment with this reference"#),
+            ("service/callers/caller.rs", r#""Permission denied: {name} {what}""#),
+            ("wire/access/rights/denial.rs", r#""may not debit {0}. "#),
+            ("http/requests/body/mistake.rs", r#""{what} (in `{}`)""#),
+            ("output/render/reasons.rs", "or omit the id."),
+        ],
+    ),
+];
+
+/// Returns a file without its comments and unit tests, and with each continued string literal on one line.
+fn code_of(file: &str) -> String {
+    let source = std::fs::read_to_string(format!("src/{file}")).unwrap_or_else(|error| panic!("src/{file}: {error}"));
+    let lines = source.lines().map(str::trim_start).take_while(|line| *line != "mod tests {");
+    let code: Vec<_> = lines.filter(|line| !line.starts_with("//")).collect();
+    code.join("\n").replace("\\\n", "")
+}
+
+#[test]
+fn texts_that_programs_parse_keep_their_wording() {
+    let mut changed = Vec::new();
+    for (reader, texts) in READERS {
+        for (file, text) in texts.iter().filter(|(file, text)| !code_of(file).contains(text)) {
+            changed.push(format!("src/{file} no longer has `{text}`.\n    {reader}."));
+        }
+    }
+
+    assert!(changed.is_empty(), "{}", changed.join("\n"));
+}
