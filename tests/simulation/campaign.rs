@@ -3,7 +3,6 @@
 //! - `SIM_JOBS=n` sets the number of parallel runs. The default is one per core.
 //! - `SIM_KEEP_GOING=1` continues after a failure, so that one campaign finds all seeds that fail.
 
-use std::ops::RangeInclusive;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::mpsc;
 use std::thread;
@@ -22,12 +21,14 @@ const JOBS_MAX: u64 = 64;
 /// Panics if a run panics.
 pub fn campaign<T: Send>(test: &str, seeds: Seeds, run: impl Fn(u64) -> T + Sync, mut take: impl FnMut(T)) {
     let runner = Runner::from_environment();
-    println!("{test}: {seeds}");
+    let recorded = seeds.recorded();
+    let besides = if recorded.is_empty() { String::new() } else { format!(", and the recorded seeds {recorded:?}") };
+    println!("{test}: {seeds}{besides}");
     let style = ProgressStyle::with_template("{bar:40} {pos}/{len} seeds, {per_sec}, {eta} left").unwrap();
-    let bar = ProgressBar::new(seeds.count()).with_style(style);
+    let bar = ProgressBar::new(seeds.count() + recorded.len() as u64).with_style(style);
 
     let mut failed = Vec::new();
-    runner.run(seeds.range(), run, |seed, result| {
+    runner.run(seeds.range().chain(recorded), run, |seed, result| {
         if let Ok(result) = result {
             take(result);
         } else {
@@ -67,7 +68,7 @@ impl Runner {
     /// Runs the seeds, and reports each result or panic as soon as its run ends.
     fn run<T: Send>(
         &self,
-        mut seeds: RangeInclusive<u64>,
+        mut seeds: impl Iterator<Item = u64>,
         run: impl Fn(u64) -> T + Sync,
         mut report: impl FnMut(u64, thread::Result<T>),
     ) {

@@ -1,12 +1,15 @@
 //! Chooses the seeds of every campaign.
 //!
 //! - `SIM_SEEDS=n` sets the size. A campaign runs n seeds, or a share of them if its runs are slow.
-//! - `SIM_DIVISOR=d` divides the default size of each campaign instead.
+//! - `SIM_DIVISOR=d` divides the default size of each campaign instead. The campaign then also runs the seeds with which
+//!   it has caught planted bugs, because those reach rare situations that the smaller range would miss.
 //! - `SIM_FIRST_SEED=f` makes every campaign start at seed f instead of 0, whatever its share.
 //! - `SIM_SEED=s` replays one seed, and overrides the others.
 
-use std::fmt;
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
+use std::path::Path;
+use std::{fmt, fs, thread};
 
 use crate::common::is_short_run;
 
@@ -18,6 +21,8 @@ pub struct Seeds {
     /// Number of seeds before the campaign took its share.
     size: u64,
     is_default: bool,
+    /// True if `SIM_DIVISOR` has reduced the size.
+    is_divided: bool,
 }
 
 impl Seeds {
@@ -30,17 +35,18 @@ impl Seeds {
         let first = number_from("SIM_FIRST_SEED", 0..=u64::MAX).unwrap_or(0);
         let divisor = number_from("SIM_DIVISOR", 1..=u64::MAX).unwrap_or(1);
         let usual_size = if is_short_run() { 1 } else { default_size.div_ceil(divisor) };
-        let size = number_from("SIM_SEEDS", 1..=u64::MAX).unwrap_or(usual_size);
+        let given_size = number_from("SIM_SEEDS", 1..=u64::MAX);
+        let is_divided = divisor > 1 && given_size.is_none() && !is_short_run();
 
         match number_from("SIM_SEED", 0..=u64::MAX) {
             Some(seed) => Self::new(seed, 1, default_size),
-            None => Self::new(first, size, default_size),
+            None => Self { is_divided, ..Self::new(first, given_size.unwrap_or(usual_size), default_size) },
         }
     }
 
     fn new(first: u64, size: u64, default_size: u64) -> Self {
         assert!(first.checked_add(size - 1).is_some(), "SIM_FIRST_SEED is too large for {size} seeds");
-        Self { first, count: size, size, is_default: first == 0 && size == default_size }
+        Self { first, count: size, size, is_default: first == 0 && size == default_size, is_divided: false }
     }
 
     /// Keeps only the first share of the seeds, rounded up, for a campaign whose runs are slow.
@@ -65,6 +71,18 @@ impl Seeds {
         self.first..=self.first + (self.count - 1)
     }
 
+    /// Returns the recorded seeds that the calling test runs besides a divided range.
+    pub fn recorded(self) -> BTreeSet<u64> {
+        if !self.is_divided {
+            return BTreeSet::new();
+        }
+
+        // The test harness names each thread after the path of its test.
+        let mut seeds = recorded_for(thread::current().name().expect("a test calls this on its own thread"));
+        seeds.retain(|seed| !self.range().contains(seed));
+        seeds
+    }
+
     /// Returns true for the default range, in which a campaign must meet all its situations. Any other range may miss
     /// a rare situation by chance.
     pub fn is_default(self) -> bool {
@@ -77,6 +95,25 @@ impl fmt::Display for Seeds {
         let (first, last) = self.range().into_inner();
         if first == last { write!(f, "seed {first}") } else { write!(f, "seeds {first} to {last}") }
     }
+}
+
+/// Returns the seeds with which the test at this path has caught planted bugs. Like `tests/campaigns/planted/run`, it
+/// takes the filter for a bug's test from the first line of its patch.
+fn recorded_for(test: &str) -> BTreeSet<u64> {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/campaigns/planted");
+    let read = |name: &str| fs::read_to_string(folder.join(name)).unwrap_or_else(|error| panic!("{name}: {error}"));
+
+    let mut seeds = BTreeSet::new();
+    for (bug, seed) in
+        read("seeds").lines().filter(|line| !line.starts_with('#')).filter_map(|line| line.split_once(' '))
+    {
+        let patch = read(&format!("{bug}.patch"));
+        let filter = patch.lines().next().and_then(|line| line.strip_prefix("For the test: "));
+        if test.contains(filter.unwrap_or("chaos_breaks")) {
+            seeds.insert(seed.parse().unwrap());
+        }
+    }
+    seeds
 }
 
 /// Returns the number in an environment variable, or `None` if the variable is unset or empty.
@@ -115,6 +152,21 @@ fn a_moved_or_resized_range_is_not_the_default() {
     for (first, size) in [(1, 100), (0, 1), (0, 2_000)] {
         assert!(!Seeds::new(first, size, 100).is_default(), "{size} seeds from {first}");
     }
+}
+
+#[test]
+fn only_a_divided_campaign_adds_the_recorded_seeds_of_its_test_beyond_its_range() {
+    let recorded_in = |test: &str, seeds: Seeds| {
+        thread::Builder::new().name(test.to_owned()).spawn(move || seeds.recorded()).unwrap().join().unwrap()
+    };
+    let chaos = "chaos::chaos_breaks_no_rule_and_everything_settles_after_it";
+    let divided = Seeds { is_divided: true, ..Seeds::new(0, 25, 200) };
+
+    let beyond = recorded_for(chaos).split_off(&25);
+    assert!(!beyond.is_empty());
+    assert_eq!(recorded_in(chaos, divided), beyond);
+    assert!(recorded_in("seeds::without_bugs", divided).is_empty());
+    assert!(recorded_in(chaos, Seeds::new(0, 25, 200)).is_empty());
 }
 
 #[test]
