@@ -222,7 +222,7 @@ impl ProposerActor {
             metrics.round();
         }
 
-        // A grace period that is still running belongs to the previous collection.
+        // A straggler timeout that is still running belongs to the previous collection.
         self.cancel_timer(TimerKind::Grace, ctx);
     }
 

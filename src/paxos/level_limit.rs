@@ -1,5 +1,5 @@
-//! Finds the *limit*: the format level up to which the chain may rise without an operator (L12). It is the lowest level
-//! for which the store of a founder was made, because the operator may want to return to that program.
+//! Finds the *level limit*: the format level up to which the chain may rise without an operator (L12). It is the lowest
+//! level for which the store of a founder was made, because the operator may want to return to that program.
 //!
 //! No block records the limit. The founders work it out while they admit each other, and all other stores learn it from
 //! their peers. Of two different limits the lower one counts, so lost, late and repeated messages do no harm.

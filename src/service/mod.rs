@@ -7,8 +7,9 @@
 //!
 //! The terms:
 //!
-//! - A *call* is one frame from the client. It is an order or a question.
-//! - An *order* has *requests* that the Ledger decides, such as transfers or an opening.
+//! - A *call* is one frame from the client. It is an order call or a question.
+//! - An *order call* carries one order or a batch of orders. It has *requests* that the Ledger decides, such as
+//!   transfers or an opening.
 //! - The Ledger sends this actor an *answer* to each request. An *outcome* is that answer as the client gets it.
 //! - A *question* is any other call, such as one for a balance. Questions are answered one after the other in
 //!   `questions.rs`, without this actor.

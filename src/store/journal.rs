@@ -2,13 +2,13 @@
 //!
 //! - [`Journal::plan`] turns records into the next write. [`Journal::write`] also encodes it.
 //! - [`Journal::head`] returns the [`Head`] after that write.
-//! - [`Journal::is_saving`] returns true while parts of a checkpoint wait for further writes.
+//! - [`Journal::is_saving`] returns true while pieces of a checkpoint wait for further writes.
 //!
 //! All waiting records become one atomic write (R8). Each write contains a new head, which describes the complete
 //! store. So missing data is always detected (R13).
 //!
-//! A checkpoint is a saved state of the bank. It is stored in *parts*, one in each write. A *stream* is a sequence of
-//! numbered records, whose beginning can be *trimmed* off. A *field* is a single named value. The field
+//! A checkpoint is a saved state of the bank. It is stored in *pieces* (`parts`), one in each write. A *stream* is a
+//! sequence of numbered records, whose beginning can be *trimmed* off. A *field* is a single named value. The field
 //! *slot* holds the Acceptor's vote.
 
 mod unwritten;
@@ -52,11 +52,11 @@ pub struct Head {
     pub accepted: Option<StoredVote>,
     /// True if this node may vote and approve (R11).
     pub admitted: bool,
-    /// Number of fields with horizons. A horizon is the largest forgotten transfer id of an account.
+    /// Number of fields with horizons. An account's horizon is its largest forgotten transfer id.
     pub horizons: u64,
     /// Number of fields with peers.
     pub peers: u64,
-    /// The last part of a checkpoint, which may be trimmed. 0 if none was ever written.
+    /// The last piece of a checkpoint, which may be trimmed. 0 if none was ever written.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub state_last: u64,
     /// The last complete checkpoint.
@@ -78,9 +78,9 @@ const fn is_zero(number: &u64) -> bool {
 pub struct Saved {
     /// The height of its state.
     pub height: Height,
-    /// The number of its first part.
+    /// The number of its first piece.
     pub first: u64,
-    /// The number of its last part.
+    /// The number of its last piece.
     pub last: u64,
 }
 
@@ -133,7 +133,7 @@ impl Head {
         (self.log_last >= self.log_first).then_some(self.log_last.0)
     }
 
-    /// Returns the last part of a checkpoint. The store always keeps at least one after the first was written.
+    /// Returns the last piece of a checkpoint. The store always keeps at least one after the first was written.
     fn last_state_record(&self) -> Option<u64> {
         (self.state_last > 0).then_some(self.state_last)
     }
@@ -241,8 +241,8 @@ impl Journal {
         self.has_new_level_limit
     }
 
-    /// Returns true if a checkpoint is not completely written. Each write contains one part of it, even if there are no
-    /// other records.
+    /// Returns true if a checkpoint is not completely written. Each write contains one piece of it, even if there are
+    /// no other records.
     pub fn is_saving(&self) -> bool {
         self.unwritten.has_parts()
     }
@@ -393,7 +393,7 @@ impl Journal {
         Append { stream: Stream::State, after, id: self.head.state_last, bytes: Payload::Checkpoint(Box::new(part)) }
     }
 
-    /// Turns `draft` into one write: appends, the next part of a checkpoint, trims, and the new head. `before` is the
+    /// Turns `draft` into one write: appends, the next piece of a checkpoint, trims, and the new head. `before` is the
     /// head that the store has until this write.
     fn build_plan(&mut self, before: &Head, draft: WriteDraft) -> Plan {
         let WriteDraft { blocks, log, mut extras, refused, vote, horizons, mut fields } = draft;
@@ -450,7 +450,7 @@ impl Journal {
             fields.insert(field::HORIZON.to_owned(), Some(Payload::Horizons(horizons)));
         }
 
-        // The head is encoded last, because the part of a checkpoint changes it.
+        // The head is encoded last, because the piece of a checkpoint changes it.
         self.head.write += 1;
         let head_bytes = record::head(&self.head);
         fields.insert(field::HEAD.to_owned(), Some(Payload::Encoded(head_bytes.clone())));

@@ -33,8 +33,8 @@ pub enum Payload {
     Checkpoint(Box<Checkpoint>),
     /// A vote.
     Slot(Slot),
-    /// Horizons, in the order in which they rose. A *horizon* is the largest transfer id of an account that the node
-    /// has forgotten; the owner `None` stands for all accounts that do not exist. Each becomes a field of its own.
+    /// Horizons, in the order in which they rose. An account's *horizon* is the largest of its transfer ids that the
+    /// node has forgotten; the owner `None` stands for all accounts that do not exist. Each becomes a field of its own.
     Horizons(Vec<(Option<AccountId>, Horizon)>),
     /// A value that is already encoded, because it is short or is compared with the stored one.
     Encoded(Vec<u8>),

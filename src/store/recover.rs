@@ -3,8 +3,8 @@
 //! The loader trusts nothing: it verifies each checksum and hash, and names any missing record (R13).
 //!
 //! The *head* is the store's summary of its own content, against which the rest is checked. The *epoch* names the
-//! process that owns the store. A *horizon* is the largest transfer id of an account that the node has forgotten. A
-//! node's *watermark* is the seq of its last settled entry.
+//! process that owns the store. An account's *horizon* is the largest of its transfer ids that the node has forgotten.
+//! A node's *watermark* is the seq of its last settled entry.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

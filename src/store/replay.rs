@@ -30,7 +30,7 @@ pub(super) struct Replayed {
     pub(super) read_bytes: usize,
 }
 
-/// Horizons that a replay has raised. A horizon is the largest forgotten transfer id of an account.
+/// Horizons that a replay has raised. An account's horizon is its largest forgotten transfer id.
 type RaisedHorizons = BTreeMap<Option<AccountId>, TransferId>;
 
 /// A decoded checkpoint.

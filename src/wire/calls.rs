@@ -1,8 +1,8 @@
 //! The table of calls: one row for each [`CallBody`], with everything that a node checks before it handles the call.
 //!
 //! A row has five columns: the name in the audit log, the first version of the client protocol that has the call, the
-//! right that it needs, its line in the audit log, and the part of the node that handles it. A *leg* is one payment of
-//! an order.
+//! right that it needs, its line in the audit log, and the part of the node that handles it. A *leg* is one payment,
+//! hold, charge, release or refund.
 
 use std::fmt::Display;
 

@@ -1,7 +1,8 @@
 //! The batches of requests that the Ledger has not answered completely, and where to send their answers.
 //!
-//! A *batch* is the requests of one order. The Ledger gives it a *number*. The client knows it by a *tag* of its own,
-//! so batches are also indexed by client and tag, for a client that stops waiting.
+//! A *request batch*, or `batch` for short, has the requests of one order call: one order, or several. The Ledger gives
+//! it a *number*. The client knows it by a *tag* of its own, so batches are also indexed by client and tag, for a
+//! client that stops waiting.
 
 use std::collections::BTreeSet;
 

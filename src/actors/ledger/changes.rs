@@ -1,6 +1,7 @@
 //! Requests to change the bank itself, such as its members, its format level (L12) or its expiry rules.
 //!
-//! Each change is a block of its own, so the caller is answered when a *collection*, a round of Paxos, has ended.
+//! Each change is a block of its own, so the caller is answered when a *collection*, the first phase of Paxos, has
+//! ended.
 
 use std::time::Duration;
 

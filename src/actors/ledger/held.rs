@@ -1,4 +1,4 @@
-//! The Ledger's outbox, which *holds* each action until the writes before it are durable, and then *releases* it.
+//! The Ledger's outbox, which holds each action back until the writes before it are durable, and then releases it.
 //!
 //! If the store does not answer, held actions would fill the memory. So the outbox counts them by kind, and the Ledger
 //! takes no more work of a kind that is at its limit.
@@ -29,7 +29,7 @@ pub(super) enum HeldAction {
         /// The first entry among these decisions, unless all are refusals.
         first_entry: Option<Seq>,
     },
-    /// Marks the end of a write that has taken over a part of a checkpoint.
+    /// Marks the end of a write that has taken over a piece of a checkpoint.
     CheckpointPartWritten,
     /// Lines for people who watch the node.
     Narrate(Vec<String>),
@@ -50,7 +50,7 @@ pub(super) struct HeldCounts {
     pub(super) blocks: usize,
     /// Views and verdicts.
     pub(super) views: usize,
-    /// Checkpoint parts that Persistence has not confirmed.
+    /// Checkpoint pieces that Persistence has not confirmed.
     pub(super) checkpoint_parts: usize,
     /// Total size of the answers to readers.
     pub(super) reader_replies: usize,

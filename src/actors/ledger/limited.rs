@@ -1,8 +1,8 @@
 //! The Ledger's messages about limited sites (T3, T5, T7).
 //!
 //! A *limited site* is a shop that the voters do not trust. Its *allowance* is what its limits let it settle now.
-//! Entries beyond that are *held*: they wait in its log, and are its *backlog*. A voter reports all this to its peers
-//! in ALLOWANCE messages: when a backlog is new or grows, on each new link, and every ten seconds.
+//! Entries beyond that *wait* in its log (`is_held`), and are its *backlog*. A voter reports all this to its peers in
+//! ALLOWANCE messages: when a backlog is new or grows, on each new link, and every ten seconds.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

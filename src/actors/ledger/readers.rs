@@ -1,8 +1,8 @@
 //! Queries to the Ledger, which change nothing. Each answer waits until the state that it reveals is durable (R3),
 //! except for [`Recall`], [`FindUse`], [`HaveOtherSites`] and [`ReadReplacements`], whose answers are no outcomes.
 //!
-//! Some callers wait for a *collection*: a round of Paxos that settles the logs of all nodes. A [`Ticket`]
-//! identifies such a caller in the ledger.
+//! Some callers wait for a *collection*: the first phase of Paxos, which gets the unsettled logs of all nodes for the
+//! next block. A [`Ticket`] identifies such a caller in the ledger.
 
 use std::collections::{BTreeMap, VecDeque};
 

@@ -1,4 +1,4 @@
-//! Orders to the Ledger. Each order is a batch of requests, and each request gets one answer.
+//! Order calls to the Ledger. Each call arrives as one *request batch*, and each of its requests gets one answer.
 //!
 //! Plain transfers come by the thousand, so they queue and are decided in *turns* of limited length (`turns.rs`).
 //! Single sales that wait in the mailbox together are decided in one step, which makes one record. Any other order is

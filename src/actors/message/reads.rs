@@ -1,6 +1,7 @@
 //! Questions of readers to the roles of a node. All answers about the bank contain durable data only.
 //!
-//! A *collection* is a round of Paxos that settles the logs of all nodes. An *incarnation* is the id of a node's store.
+//! A *collection* is the first phase of Paxos, which gets the unsettled logs of all nodes for the next block. An
+//! *incarnation* is the id of a node's store.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

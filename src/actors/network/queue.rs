@@ -2,7 +2,7 @@
 //!
 //! - A COMMIT leaves out a block that the peer has received in an ACCEPT.
 //! - Only one *bulky* message (one with a log or blocks) of each kind may wait, so repetitions do not pile up.
-//! - In a bank with many shops, blocks for a shop that is not *involved* in them are *held* for a moment, and sent
+//! - In a bank with many shops, blocks for a shop that is not *involved* in them are held back for a moment, and sent
 //!   together.
 
 use std::collections::VecDeque;

@@ -1,7 +1,8 @@
 //! Keeps a far peer that hangs from delaying every collection by its whole response time (S5).
 //!
 //! A sale may need several collections to get its money from a healthy site. So once a peer has missed its time, the
-//! next collections give it only the shortest grace period. Then it gets its time again, because it may only be slow.
+//! next collections give it only the shortest *straggler timeout* (`grace`), which is the time for which a proposer
+//! with a majority waits for the remaining logs. Then it gets its time again, because it may only be slow.
 
 use std::collections::BTreeMap;
 
@@ -13,13 +14,13 @@ const SKIPS: u32 = 2;
 
 #[derive(Debug, Default)]
 pub(super) struct SilentPeers {
-    /// The peers that get their whole response time in the current grace period, and have not responded.
+    /// The peers that get their whole response time in the current straggler timeout, and have not responded.
     awaited: Vec<NodeId>,
     skips_left: BTreeMap<NodeId, u32>,
 }
 
 impl SilentPeers {
-    /// Returns those of the `missing` peers for whose response time a new grace period lasts.
+    /// Returns those of the `missing` peers for whose response time a new straggler timeout lasts.
     pub(super) fn begin_grace(&mut self, missing: Vec<NodeId>) -> &[NodeId] {
         self.awaited.clear();
         for peer in missing {
@@ -31,7 +32,7 @@ impl SilentPeers {
         &self.awaited
     }
 
-    /// Records that the grace period has ended without some logs.
+    /// Records that the straggler timeout has ended without some logs.
     pub(super) fn miss_grace(&mut self) {
         self.skips_left.extend(self.awaited.drain(..).map(|peer| (peer, SKIPS)));
     }

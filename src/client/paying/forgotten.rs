@@ -8,8 +8,8 @@
 //! are an incomplete search and a lost store (R19), which leave the outcome unknown.
 //!
 //! A search yields a [`Fate`], which becomes the answer that the site would have given. `repeats.rs` then describes it
-//! like any other approval. A *leg* is one payment, hold or refund, and has several entries if it names a list of
-//! payers.
+//! like any other approval. A *leg* is one payment, hold, charge, release or refund, and has several entries if it
+//! names a list of payers.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -1,6 +1,6 @@
 //! [`Payment`], the request for one entry, and the opening of accounts.
 //!
-//! A *part* is the money of an account at one site. A *leg* is one payment, hold or refund of an order, with its
+//! A *part* is the money of an account at one site. A *leg* is one payment, hold, charge, release or refund, with its
 //! options.
 
 use std::time::Duration;

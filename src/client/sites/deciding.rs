@@ -18,7 +18,7 @@ use crate::wire::client::{CallBody, Hold, ReplyBody};
 /// The kinds of requests that more than one site could decide.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::client) enum SiteRequestKind {
-    /// A payment with a reference that names a site.
+    /// A payment that has a reference and names a site.
     Order,
     /// A new hold.
     Hold,

@@ -124,8 +124,8 @@ impl<'a, S: Sites> Router<'a, S> {
         }
     }
 
-    /// Returns the request of the payer about which the sites know most, or else of the first one. For an order, that
-    /// is the payer with the first home by name: all tries agree on it, whichever site they name.
+    /// Returns the request of the payer about which the sites know most, or else of the first one. For a routed
+    /// payment, that is the payer with the first home by name: all tries agree on it, whichever site they name.
     pub(super) fn best_known(&self, requests: &[SiteRequest]) -> Option<SiteRequest> {
         let has_hold = |request: &SiteRequest| match request.kind {
             SiteRequestKind::EndOfHold(hold) => self.survey.approvers(hold, request.account()).next().is_some(),
@@ -481,7 +481,8 @@ fn may_be_contradicted(receipt: &Receipt, kind: SiteRequestKind, part: AccountId
         // All sites refuse a malformed request alike, and also one for an account that does not exist.
         Refusal::AmountZero | Refusal::SameAccount | Refusal::NotHome { .. } | Refusal::UnknownAccount { .. } => false,
         // The other refusals depend on the state of a site. A site other than the home gets a request only if no
-        // further site can have it. But while that site was silent, the home may have approved a retry of an order.
+        // further site can have it. But while that site was silent, the home may have approved a retry of a routed
+        // payment.
         _ => !part.is_remote_part() || kind == SiteRequestKind::Order,
     }
 }

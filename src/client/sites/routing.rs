@@ -2,9 +2,9 @@
 //! holds. `router.rs` has the rule for the site (S10). It is the same for a single leg, in a batch, and in a group.
 //! All tries of an order must reach the same site, because two sites could each pay it once.
 //!
-//! A *leg* is one payment, hold or refund. The legs of a *batch* are independent, and those of a *group* are all made
-//! or none. A *part* is the money of an account at one site. The *survey* has the answers of the sites, and *patience*
-//! is the time limit for one question.
+//! A *leg* is one payment, hold, charge, release or refund. The legs of a *batch* are independent, and those of a
+//! *group* are all made or none. A *part* is the money of an account at one site. The *survey* has the answers of the
+//! sites, and the variable `patience` is the time limit for one question.
 
 use std::borrow::Cow;
 use std::time::Duration;

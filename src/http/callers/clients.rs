@@ -1,8 +1,7 @@
 //! Callers of the HTTP server: their admission, their rights, and the limit of their orders.
 //!
-//! A *caller* sends an HTTP request, and a *client* is the connection with the bank that the request borrows. An
-//! *order* is a request that moves money or changes an account. Each order in progress has one of [`ORDERS_MAX`]
-//! *slots*.
+//! A *caller* sends an HTTP request, and a *client* is the connection with the bank that the request borrows. An *order
+//! call* moves money or changes an account. Each order call in progress has one of [`ORDERS_MAX`] *slots*.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::future::{Ready, ready};

@@ -7,8 +7,8 @@
 //! A client never serves two tokens, but it moves between these two uses while no request has it. So hundreds of tokens
 //! that take turns need one client each, and no request pays for new TLS handshakes.
 //!
-//! An *order* moves money or changes an account. A *sale* is a single payment or a new hold, but no refund or charge,
-//! whose id is new or recent.
+//! An *order call* moves money or changes an account. A *sale* is a single payment or a new hold, but no refund or
+//! charge, whose id is new or recent.
 
 use std::collections::VecDeque;
 use std::ops::{Deref, DerefMut};

@@ -1,6 +1,7 @@
 //! The nodes that vote on blocks, and the size of a majority.
 //!
-//! A block can *name* the voters. In this file, a *site* is a node of such a bank that has no vote.
+//! A block can *name* the voters. A *shop* is a site without a vote, which the released [`Voters::is_site`] calls a
+//! site.
 
 use std::collections::BTreeSet;
 
@@ -53,7 +54,8 @@ impl Voters {
         self.named.is_some()
     }
 
-    /// Returns true if a block has named the voters, and this node is none of them. Such a site may be off for any time.
+    /// Returns true if a block has named the voters, and this node is none of them. Such a shop may be off for any
+    /// time.
     pub fn is_site(self, node: NodeId) -> bool {
         self.is_shop(node)
     }

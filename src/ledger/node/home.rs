@@ -45,7 +45,8 @@
 //! actions such as answers to clients. An answer comes after the records that make it durable.
 //!
 //! A *seq* numbers an entry in the log of its home, and the home's *watermark* is its last settled seq. A *collection*
-//! is the first part of a settlement, and gets the logs. A *ticket* is the return address of an answer.
+//! is the first phase of Paxos, which gets the unsettled logs of all nodes for the next block. A *ticket* is the return
+//! address of an answer.
 
 mod action;
 mod advances;

@@ -1,7 +1,7 @@
 //! A compact list of answers. Thousands of approvals with consecutive entries need as much room as one.
 //!
-//! A *ticket* identifies a request by its batch and its index in that batch. A *leg* is one payment, hold or refund. A
-//! *run* is a single answer, or a series of such approvals.
+//! A *ticket* identifies a request by its batch and its index in that batch. A *leg* is one payment, hold, charge,
+//! release or refund. A *run* is a single answer, or a series of such approvals.
 
 use std::collections::BTreeMap;
 

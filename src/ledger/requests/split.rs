@@ -1,7 +1,7 @@
 //! The price of a leg, and the amounts that its home reports (L14 to L18).
 //!
-//! A *leg* is one payment, hold or refund. Its *payers* are the accounts that share its price. A *pay-out* is a payment
-//! of all that they have.
+//! A *leg* is one payment, hold, charge, release or refund. Its *payers* are the accounts that share its price. A
+//! *pay-out* is a payment of all that they have.
 
 use std::collections::{BTreeMap, BTreeSet};
 

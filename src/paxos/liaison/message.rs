@@ -1,8 +1,8 @@
 //! Messages between a shop and a voter. They share a link with those of [`Message`](crate::paxos::Message), and may be
 //! lost, late and duplicated like them.
 //!
-//! A *shop* is a site without a vote. It asks a voter for a *collection*: a round of Paxos that gathers the unsettled
-//! logs into a block. A voter's *roster* tells the shops which sites are on.
+//! A *shop* is a site without a vote. It asks a voter for a *collection*: the first phase of Paxos, which gets the
+//! unsettled logs of all nodes for the next block. A voter's *roster* tells the shops which sites are on.
 
 use std::collections::{BTreeMap, BTreeSet};
 

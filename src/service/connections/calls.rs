@@ -1,8 +1,8 @@
-//! Reads the calls of a client one after the other. *Orders*, such as transfers and openings, go to the Ledger. All
-//! other calls are *questions*, and go to the `Answerer`.
+//! Reads the calls of a client one after the other. *Order calls*, such as transfers and openings, go to the Ledger.
+//! All other calls are *questions*, and go to the `Answerer`.
 //!
-//! The *window* limits the calls that are read and not answered; `room` is a call's share of it. An open order has a
-//! *slot*, the number by which the Ledger's answers find it. A [`Shortcut`] brings the orders of a client in this
+//! The *window* limits the calls that are read and not answered; `room` is a call's share of it. An open order call has
+//! a *slot*, the number by which the Ledger's answers find it. A [`Shortcut`] brings the orders of a client in this
 //! process as values, without the socket.
 
 use std::time::Duration;

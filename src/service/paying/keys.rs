@@ -1,8 +1,9 @@
 //! Prepares the requests whose keys need format level 6, and answers the question whether a key is used (K1 to K5).
 //!
 //! A *key* is a text that an account may use only once: the reference of a hold, an opening or a change of state, or
-//! the key of a whole order. A *leg* is one payment of an order, with a *part* for each of its payers. The *past* of a
-//! request is the earlier use of its key, which the index finds.
+//! the *call key* of everything that one call sends. A *leg* is one payment, hold, charge, release or refund, and has a
+//! *request* for each of its payers (`parts`). The *past* of a request is the earlier use of its key, which the index
+//! finds.
 
 use std::time::Duration;
 

@@ -3,8 +3,8 @@
 //! Some orders are prepared first (`preparing.rs`). The orders of a connection reach the Ledger in the order of their
 //! arrival all the same, except for those that wait for a settlement: no sale queues behind a refund.
 //!
-//! A *leg* is one payment of an order, with a *part* for each of its payers. A *slot* is the number of an open call on
-//! this connection. [`Reads`] has the client's rights.
+//! A *leg* is one payment, hold, charge, release or refund, and has a *request* for each of its payers (`parts`). A
+//! *slot* is the number of an open call on this connection. [`Reads`] has the client's rights.
 
 use std::time::Duration;
 

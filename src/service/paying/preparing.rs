@@ -4,7 +4,8 @@
 //! 2. The index finds the order's *past*: earlier payments with the same reference, and earlier refunds.
 //! 3. Some orders wait for a settlement, because the log of another site may matter.
 //!
-//! A *leg* is one payment of an order, with a *part* for each of its payers. `what` names a feature for error messages.
+//! A *leg* is one payment, hold, charge, release or refund, and has a *request* for each of its payers (`parts`).
+//! `what` names a feature for error messages.
 
 use std::time::Duration;
 

@@ -6,8 +6,8 @@
 //!   log of another site (R15, A4).
 //!
 //! A refund runs against its sale: its `from` is the shop's account, and its `to` is the customer's, which was the
-//! *payer* of the sale. A *leg* is one payment or refund of an order. Its `parts` are one request for each of the
-//! customer's accounts. A leg `is_alone` if this site may decide it without the others.
+//! *payer* of the sale. A *leg* is one payment, hold, charge, release or refund. Its `parts` are one request for each
+//! of the customer's accounts. A leg `is_alone` if this site may decide it without the others.
 
 use std::collections::BTreeSet;
 use std::time::Duration;

@@ -1,8 +1,8 @@
 //! Finds the settled entry that has used a key.
 //!
 //! A *key* is a text that an account may use only once (K1, K4): the reference of a hold, a release, an opening or a
-//! change of state, or the key of a whole order. The references of payments are in `references` instead. Each use of a
-//! key is one row, which has a hash in place of the key.
+//! change of state, or the *call key* of everything that one call sends. The references of payments are in `references`
+//! instead. Each use of a key is one row, which has a hash in place of the key.
 
 use std::io;
 use std::ops::ControlFlow;

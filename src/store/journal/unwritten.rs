@@ -1,22 +1,22 @@
-//! Checkpoints that are not completely written yet. A checkpoint is stored in *parts*, one record each.
+//! Checkpoints that are not completely written yet. A checkpoint is stored in *pieces* (`parts`), one record each.
 
 use std::collections::VecDeque;
 
 use crate::ledger::Checkpoint;
 use crate::types::Height;
 
-/// The unwritten parts of one checkpoint.
+/// The unwritten pieces of one checkpoint.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 struct UnwrittenCheckpoint {
     parts: VecDeque<Checkpoint>,
-    /// The height of the checkpoint's state, or `None` if no part has arrived.
+    /// The height of the checkpoint's state, or `None` if no piece has arrived.
     height: Option<Height>,
-    /// True if no more parts will arrive.
+    /// True if no more pieces will arrive.
     complete: bool,
 }
 
 impl UnwrittenCheckpoint {
-    /// Adds parts. If they belong to another checkpoint, replaces the present one and returns true.
+    /// Adds pieces. If they belong to another checkpoint, replaces the present one and returns true.
     fn add(&mut self, parts: Vec<Checkpoint>, complete: bool) -> bool {
         let height = parts.first().map(|part| part.at.height);
         let is_new = height != self.height || self.complete;
@@ -29,11 +29,11 @@ impl UnwrittenCheckpoint {
     }
 }
 
-/// Queue of checkpoints. Each write of the journal contains one part.
+/// Queue of checkpoints. Each write of the journal contains one piece.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Unwritten {
     current: UnwrittenCheckpoint,
-    /// Number of the current checkpoint's first part.
+    /// Number of the current checkpoint's first piece.
     first: u64,
     /// The newest checkpoint that arrived since. It does not replace the current one: if writes are large, a new
     /// checkpoint always arrives before the last one is written, and none would ever be completed.
@@ -41,29 +41,29 @@ pub(super) struct Unwritten {
 }
 
 impl Unwritten {
-    /// Adds parts of a checkpoint. `number` is the number of the next part to be written.
+    /// Adds pieces of a checkpoint. `number` is the number of the next piece to be written.
     pub(super) fn add(&mut self, parts: Vec<Checkpoint>, complete: bool, number: u64) {
         let is_fully_queued = self.current.complete && !self.current.parts.is_empty();
         if is_fully_queued || self.next.height.is_some() {
             self.next.add(parts, complete);
         } else if self.current.add(parts, complete) {
-            // The last part of this checkpoint also trims the parts of an earlier, incomplete one.
+            // The last piece of this checkpoint also trims the pieces of an earlier, incomplete one.
             self.first = number;
         }
     }
 
-    /// Returns true if a part waits to be written.
+    /// Returns true if a piece waits to be written.
     pub(super) fn has_parts(&self) -> bool {
         !self.current.parts.is_empty()
     }
 
-    /// Removes and returns the next part to write.
+    /// Removes and returns the next piece to write.
     pub(super) fn take_part(&mut self) -> Option<Checkpoint> {
         self.current.parts.pop_front()
     }
 
-    /// Turns to the next checkpoint if the part with the number `last` has completed the current one. Returns the number
-    /// of the completed checkpoint's first part.
+    /// Turns to the next checkpoint if the piece with the number `last` has completed the current one. Returns the
+    /// number of the completed checkpoint's first piece.
     pub(super) fn finish_if_written(&mut self, last: u64) -> Option<u64> {
         if !self.current.complete || self.has_parts() {
             return None;

@@ -1,6 +1,7 @@
 //! The questions and requests of clients.
 //!
-//! "Version" is the first version of the client protocol that has a call. A *leg* is one payment of an order.
+//! "Version" is the first version of the client protocol that has a call. A *leg* is one payment, hold, charge, release
+//! or refund.
 
 use std::collections::BTreeSet;
 

@@ -258,7 +258,7 @@ pub(in crate::cli::commands) async fn ask<T>(
     // Any site may make a payment with a reference, so the messages name the account.
     let Payment { to, amount, ref details, .. } = order.payment;
     let from = order.action().account();
-    // An *order* has a reference and names a site. The account's home decides it, or another site stands in.
+    // A *routed payment* has a reference and names a site. The account's home decides it, or another site stands in.
     let is_order = order.is_order_at_site();
     let other_site = if is_order { paying_part(&result) } else { None };
     let what = match (other_site, paying_part(&result)) {

@@ -2,7 +2,7 @@
 //!
 //! A home of an older release speaks an older *version* of the client protocol, and lacks the later calls. So each
 //! request names the lowest version that it needs, with the advice for a home that is too old. A *leg* is one payment,
-//! hold or refund.
+//! hold, charge, release or refund.
 //!
 //! | version | constants | a home takes |
 //! |---|---|---|

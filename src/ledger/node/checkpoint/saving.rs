@@ -1,7 +1,7 @@
-//! Copies the state of a home into the parts of a checkpoint, some rows at a time.
+//! Copies the state of a home into the pieces of a checkpoint, some rows at a time.
 //!
-//! Here a *part* is a piece of a checkpoint with a limited number of rows, so that no write is long. A *row* is an item
-//! in any of its lists, such as one balance or one hold.
+//! A checkpoint is stored in *pieces* (`parts`) with a limited number of rows, so that no write is long. A *row* is an
+//! item in any of its lists, such as one balance or one hold.
 
 use super::{Checkpoint, CheckpointAt};
 use crate::ledger::chain::accounts::{Accounts, Place};
@@ -20,17 +20,17 @@ use crate::types::{AccountId, Amount, Height, Seq};
 ///   horizon of its account covers its id.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Saving {
-    /// The full parts.
+    /// The full pieces.
     parts: Vec<Checkpoint>,
-    /// The part that is being filled.
+    /// The piece that is being filled.
     current: Checkpoint,
-    /// The number of rows in the current part.
+    /// The number of rows in the current piece.
     rows: usize,
     rows_max: usize,
     amounts: CopiedTable<Amount>,
     ends: CopiedTable<EndRecord>,
     refills: CopiedTable<Refill>,
-    /// The holds, debts and other lists that were copied whole at the start. `None` once they are in parts.
+    /// The holds, debts and other lists that were copied whole at the start. `None` once they are in pieces.
     other_rows: Option<Checkpoint>,
     /// The position among the remembered entries at which copying continues.
     walk: Walk,
@@ -41,7 +41,7 @@ pub struct Saving {
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 struct CopiedTable<V> {
     values: Vec<V>,
-    /// The number of values that are in parts.
+    /// The number of values that are in pieces.
     taken: usize,
 }
 
@@ -173,17 +173,17 @@ impl Saving {
         }
     }
 
-    /// Returns true if all parts are complete.
+    /// Returns true if all pieces are complete.
     pub(in crate::ledger) fn is_complete(&self) -> bool {
         self.is_complete
     }
 
-    /// Returns the full parts that were not taken yet.
+    /// Returns the full pieces that were not taken yet.
     pub(in crate::ledger) fn take_parts(&mut self) -> Vec<Checkpoint> {
         std::mem::take(&mut self.parts)
     }
 
-    /// Counts one more row, and returns the part to add it to. Begins a new part if the current one is full.
+    /// Counts one more row, and returns the piece to add it to. Begins a new piece if the current one is full.
     fn reserve_row(&mut self) -> &mut Checkpoint {
         if self.rows == self.rows_max {
             self.end_part();

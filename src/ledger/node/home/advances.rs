@@ -3,7 +3,7 @@
 //! purpose. The customer then owes that amount to the float, and `repay.rs` collects the debt.
 //!
 //! A *part* is the money of an account at one site, and the *whole* is the account that it belongs to. A *leg* is one
-//! payment of an order, and its *bill* lists the accounts that may pay it. A *unit* is a currency.
+//! payment, hold, charge, release or refund, and its *bill* lists the accounts that may pay it. A *unit* is a currency.
 
 mod repay;
 

@@ -138,8 +138,8 @@ impl Home {
         match operation.action {
             Action::Transfer { ref from, ref to, amount } => {
                 let places = [accounts.from?, accounts.to?];
-                // `is_new` means that only the log has opened the payer. A *rebalancing* moves money to the payer's
-                // part at another site.
+                // `is_new` means that only the log has opened the payer. A *move* (`rebalance`) is a transfer to the
+                // payer's part at another site.
                 let is_home_of_both = self.local.is_home_of(*to);
                 let is_new = self.local.in_chain(accounts.from).is_none();
                 let credited = self.local.in_chain(accounts.to);

@@ -1,8 +1,8 @@
 //! The unsettled log of a home, and what its accounts can spend.
 //!
 //! A *place* is the position of an account in the table of balances. The *watermark* is the number (seq) of the home's
-//! last settled entry. A *rebalancing* moves money between the *parts* of an account: itself and its parts at other
-//! nodes (*sites*).
+//! last settled entry. A *part* is the money of an account at one site, and a *move* (`rebalanced`) is a transfer
+//! between two parts of one account.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -304,7 +304,7 @@ impl Book {
         self.places.0.drain(..count);
         self.extras.drop_front(count, first);
 
-        // Settled rebalancings now count in the receivers' balances, and are no longer in transit.
+        // Settled moves now count in the receivers' balances, and are no longer in transit.
         let settled = self.rebalancings.partition_point(|(seq, ..)| *seq < first);
         for (_, to, amount) in self.rebalancings.drain(..settled) {
             let left = self

@@ -3,9 +3,8 @@
 //! Each site approves payments from its own part. A home that is short of money asks the others, and they send ordinary
 //! transfers, which can be spent once a block holds them.
 //!
-//! A *part* is the money of an account at one site. A *site* is the node that is the home of a
-//! part. A *collection* gets the unsettled logs of all nodes for the next block. A [`Lack`] is a request for money, and
-//! a *move* is the transfer that answers it.
+//! A *part* is the money of an account at one site. A *collection* gets the unsettled logs of all nodes for the next
+//! block. A [`Lack`] is a request for money, and a *move* is the transfer that answers it.
 //!
 //! This file decides whom to ask and how much to give. `lack.rs` has the requests, `surplus.rs` fetches top-ups, and
 //! `drain.rs` empties a site.

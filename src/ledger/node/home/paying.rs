@@ -1,5 +1,5 @@
-//! The entry point for payments. A group of payments that succeed or fail together is one *order*, and any other
-//! payment is an order of its own. Each order takes these steps:
+//! The entry point for payments. An *order* is one leg, or a group of legs that succeed or fail together. Each order
+//! takes these steps:
 //!
 //! 1. This file checks that the home can decide it.
 //! 2. `earlier.rs` repeats the answer if its ids or its references are known (R10, R15).
@@ -9,7 +9,7 @@
 //!    and each collection. `receipt.rs` adds the amounts to the answers.
 //!
 //! A *leg* is one payment, hold, charge, release or refund, and has a request for each of its payers. A *collection*
-//! gets the unsettled logs of all nodes, as the first part of a settlement.
+//! gets the unsettled logs of all nodes for the next block.
 
 pub(super) mod attempt;
 pub(super) mod bill;

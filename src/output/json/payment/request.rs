@@ -1,7 +1,7 @@
 //! Adds the request to its outcome, and reads it back.
 //!
-//! A *leg* is one payment, hold or refund, which may name a list of payers. A *remote part* is the money of an account
-//! at another site than its home.
+//! A *leg* is one payment, hold, charge, release or refund, which may name a list of payers. A *remote part* is the
+//! money of an account at another site than its home.
 
 use super::OutcomeJson;
 use crate::ledger::{Action, Details, Found};

@@ -16,8 +16,8 @@
 //! later process finds the same id, or finds that it has expired too. Therefore no two ids of a line are ever executed,
 //! even if requests are still in transit.
 //!
-//! An *order* is one line, or all lines of a group. They share a step, and a home executes no group that has an expired
-//! id, so two groups of one run are never both executed.
+//! Each line is an *order*, except that all lines of a group are one order. They share a step, and a home executes no
+//! group that has an expired id, so two groups of one run are never both executed.
 //!
 //! A *triplet* is a payer, a payee and an amount. A line that lists several accounts has one for each.
 //! `line.triplets()` returns all, and `line.triplet` is the first.

@@ -9,8 +9,9 @@
 //! its *patience* ends, which is the short time for which it waits for money that it can do without. A site that a
 //! collection misses is *silent*.
 //!
-//! The order is already *admitted*, so only money and the states of accounts can still refuse it. A *leg* is one of its
-//! payments, and the *bill* of a leg lists the accounts that may pay it.
+//! This file sees only *admitted orders*, whose deadlines, references and refunds are checked, so only money and the
+//! states of accounts can still refuse them. A *leg* is one payment, hold, charge, release or refund, and the *bill* of
+//! a leg lists the accounts that may pay it.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -4,7 +4,8 @@
 //! Alice in turn. The second payment must see the first, or the card would spend 40 of its 30. So the card pays 10 and
 //! 20, and Alice pays 80.
 //!
-//! 1. Each *leg*, which is one payment, hold or refund, gets a *bill*: its price, and the payers that the rules allow.
+//! 1. Each *leg*, which is one payment, hold, charge, release or refund, gets a *bill*: its price, and the payers that
+//!    the rules allow.
 //! 2. A *division* goes through the bills in their order, and takes from each payer what it still has. `attempt.rs`
 //!    divides the same bills by the money at this site and by that at all sites, and compares the results.
 //! 3. The amounts become entries. A payer that pays nothing gets an entry of 0, or a second request with that reference

@@ -1,8 +1,7 @@
 //! Carries out the result of an attempt: appends the entries of an order, refuses it, or keeps it pending. A pending
 //! order is attempted again after each block and each collection, and at the end of each stage of its wait.
 //!
-//! A *collection* gets the unsettled logs of all nodes, as the first part of a settlement. `patience.rs` has the
-//! stages.
+//! A *collection* gets the unsettled logs of all nodes for the next block. `patience.rs` has the stages.
 
 use std::collections::BTreeSet;
 

@@ -5,8 +5,8 @@
 //! is new, and would be paid again, so the home also looks for the reference, and returns the first approval. A request
 //! for 6 with that reference is a conflict, because an approval would say that 6 were paid.
 //!
-//! A *leg* is one payment of an order, and the *fate* of a request is what became of it. *Facts* are what a client
-//! learns besides the outcome, such as the amounts that were paid.
+//! A *leg* is one payment, hold, charge, release or refund, and the *fate* of a request is what became of it. *Facts*
+//! are what a client learns besides the outcome, such as the amounts that were paid.
 
 use std::cmp::Ordering;
 

@@ -1,7 +1,8 @@
 //! Looks up what a home remembers about the ids of requests (R10). Changes nothing.
 //!
 //! The *memory* keeps the outcomes of recent ids. The *horizon* of an account is the id up to which it has forgotten
-//! them, so that unknown ids count as expired. A *leg* is one payment, which has an entry for each of its payers.
+//! them, so that unknown ids count as expired. A *leg* is one payment, hold, charge, release or refund, which has an
+//! entry for each of its payers.
 
 use crate::ledger::kind::RequestKind;
 use crate::ledger::node::home::repeating::Repetitions;

@@ -4,7 +4,7 @@
 //! would never get its money back. So debts come first, and he gets 38. Held money stays too, and so does money at the
 //! sites that were not heard.
 //!
-//! A *leg* is one payment of an order, and its *bill* lists the accounts that may pay it.
+//! A *leg* is one payment, hold, charge, release or refund, and its *bill* lists the accounts that may pay it.
 
 use std::collections::BTreeSet;
 

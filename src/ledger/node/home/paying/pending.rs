@@ -1,13 +1,14 @@
 //! Orders that wait for money, and clients that wait for an answer.
 //!
-//! An *order* is a group of payments (*legs*) that succeed or fail together. A leg has one request (*part*) for each of
-//! its payers. A *ticket* is the return address of an answer.
+//! An *order* is one leg, or a group of legs that succeed or fail together. A *leg* is one payment, hold, charge,
+//! release or refund, and has a *request* for each of its payers (`parts`). A *ticket* is the return address of an
+//! answer.
 //!
 //! A client waits for one of three events:
 //!
 //! - The decision about its order. An order without enough money stays pending until a settlement brings more.
 //! - The settlement of an approved entry: a block contains it.
-//! - The end of a collection. That is the first part of a settlement, and gets the unsettled logs of all nodes.
+//! - The end of a collection. That is the first phase of Paxos, and gets the unsettled logs of all nodes.
 
 mod invariants;
 

@@ -1,5 +1,5 @@
 //! The *facts* of an answer: what a client learns besides the decision, so that a till prints its receipt without
-//! another question (Q6). A *leg* is one payment, hold or refund. Changes nothing.
+//! another question (Q6). A *leg* is one payment, hold, charge, release or refund. Changes nothing.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,6 +1,7 @@
 //! The rules that decide whether a transfer or a hold passes. New, pending and grouped requests are all judged here.
 //!
-//! An *order* is one payment or a group. *Grounds* are the reason and the cause of a refusal.
+//! An *order* is one leg, or a group of legs that succeed or fail together. *Grounds* are the reason and the cause of a
+//! refusal.
 
 use std::collections::BTreeSet;
 
