@@ -1,4 +1,10 @@
-"""Lets a release write its stores, and then upgrades its nodes one by one under load."""
+"""Lets a release write its stores, and then upgrades its nodes one by one under load.
+
+Three nodes of the release, on the embedded store and on Redis, first use features of each format level that they have.
+While old and new clients keep paying, the nodes are killed and upgraded, and two also roll back once. The level must
+not rise before all nodes are new and `paxbank upgrade` has run. In the end, the old blocks and balances must be
+unchanged, and the chain must have each approved payment once.
+"""
 
 import argparse
 import contextlib
