@@ -65,19 +65,21 @@ export const till = {
 
     /**
      * Returns the account for a new card. A number gets the prefix that tills accept, so 1004 becomes `card-1004@north`
-     * whoever types it. A name gets that prefix only if the user may not open it as it is.
+     * whoever types it. A name gets that prefix only if such a card exists, or the user may not open it as it is.
      * @param {string} text
      */
     async newAccount(text) {
         const { rights, site } = known;
         const account = text.includes('@') ? text : `${text}@${site}`;
         if (!rights || till.prefixes().some((prefix) => text.startsWith(prefix))) return account;
-        if (mayOpen(rights, account) && (!/^\d/.test(text) || (text === account && (await ifOpen(account)).length))) return account;
+        if (mayOpen(rights, account) && text === account && (await ifOpen(account)).length) return account;
 
         /** @param {string} prefix */
         const fits = (prefix) => mayOpen(rights, prefix + account) && unitName(prefix) === unitName('');
         const ofTills = prefixesIn(rights.cards ?? []).filter(fits);
-        const cards = (ofTills.length ? ofTills : till.prefixes().filter(fits)).map((prefix) => prefix + account);
+        const possible = (ofTills.length ? ofTills : till.prefixes().filter(fits)).map((prefix) => prefix + account);
+        const isName = mayOpen(rights, account) && !/^\d/.test(text);
+        const cards = isName ? (await Promise.all(possible.map(ifOpen))).flat() : possible;
         if (cards.length > 1) throw new Question(`Which kind of card is ${text}?`, cards);
         return cards[0] ?? account;
     },

@@ -86,18 +86,126 @@ test('after a pay-out, an amount asks for its task, and the answer can lead to a
     assert.deepEqual(movements, [`card-${ANN}@A cash@A 5000`]);
 });
 
-test('"Sell another" skips the question, and a refused load keeps its tab', () => {
-    const { desk, type, click, movements } = counter();
+test('"Sell another" skips the question', () => {
+    const { type, click, movements } = counter();
     click('New card');
     type('8001\n25\n');
     click('Sell another');
     type('8002\n25\n');
     assert.deepEqual(movements, ['cash@A card-8001@A 2500', 'cash@A card-8002@A 2500']);
+});
 
-    desk.ledger.funds.set('cash@A', 0);
-    click('Top up');
-    const { kind, tab } = type(`${ANN}\n5\n`);
-    assert.deepEqual([kind, tab], ['no', 'Top up']);
+test('a refused load closes its tab, and its button and its key stay non-cash', () => {
+    const { desk, type, click, movements } = counter();
+    desk.ledger.funds.set('cash@A', 1000);
+    click('New card');
+    desk.perform('untick', 'inCash');
+    assert.deepEqual(type('8001\n25\n').buttons, ['Sell another, not in cash']);
+
+    const choices = ['Charge 4.00 EUR', 'Load 4.00 EUR onto a new card, not in cash', 'Cancel'];
+    assert.deepEqual(type('8002\n4\n').buttons, choices);
+    assert.deepEqual(movements, []);
+    assert.match(desk.perform('functionKey', 'F4').text, /^Take no cash/);
+
+    click('Sell another, not in cash');
+    assert.match(type('8003\n5\n').text, /^Take no cash/);
+});
+
+test('a load whose question is dropped closes its tab', () => {
+    for (const drop of [['escape'], ['keys', []]]) {
+        const { desk, type, click, movements } = counter();
+        click('Top up');
+        assert.equal(type(`${ANN}\n1000\n`).kind, 'question');
+        desk.perform(...drop);
+
+        assert.equal(type(`${ANN}\n3.80\n`).title, 'Which task?');
+        assert.deepEqual(movements, []);
+    }
+});
+
+test('after "Add another card", a typed amount asks which cards pay, and only a button or its key answers', () => {
+    const paid = (card, cents) => `card-${card}@A sales@A ${cents}`;
+
+    for (const [amount, answer, expected, order] of [
+        ['3.80', 'Only •••• 9302', [paid(BEN, 380)], ''],
+        ['70.00', '•••• 0931 and •••• 9302', [paid(ANN, 5000), paid(BEN, 2000)], 'N-1'],
+        ['3.80', 'Cancel', [], undefined],
+    ]) {
+        const { desk, type, scan, click, movements } = counter();
+        type(`${ANN}\n70\tN-1\n`);
+        click('Add another card');
+        scan(`${BEN}\n`);
+        assert.match(type(`${amount}\n`).title, /^Which cards pay/);
+
+        type('\n');
+        desk.perform('confirm');
+        scan(`${BEN}\n\n`);
+        assert.match(desk.perform('confirm').title, /^Which cards pay/);
+        assert.deepEqual(movements, []);
+
+        click(answer);
+        assert.deepEqual(movements, expected);
+        assert.equal([...desk.ledger.outcomes.values()].at(-1).reference, order);
+    }
+});
+
+test('after "Try another card", the next customer does not get the order number', () => {
+    const { desk, type, click } = counter();
+    type('7001\n9\tN-1\n');
+    click('Try another card');
+
+    assert.equal(type(`${BEN}\n3.80\n`).kind, 'yes');
+    assert.equal([...desk.ledger.outcomes.values()].at(-1).reference, '');
+});
+
+test('Caps Lock during the scan or the sale opens no card with a letter', () => {
+    for (const [code, duringScan, duringAmount, isSold] of [
+        ['gc3h8', true, true, false],
+        ['gc3h8', true, false, false],
+        ['GC3H8', false, true, false],
+        ['GC3H8', false, false, true],
+        ['80010', true, true, true],
+    ]) {
+        for (const choosesFirst of [true, false]) {
+            const { desk, type, scan, click, movements } = counter();
+            click('New card');
+            type('8001\n5\n');
+
+            if (choosesFirst) click('Sell another');
+            desk.perform('capsLock', duringScan);
+            scan(`${code}\n`);
+            desk.perform('capsLock', duringAmount);
+            if (!choosesFirst) click('New card');
+            assert.equal(type('25\n').title, isSold ? 'Card sold for 25.00 EUR' : 'Turn off Caps Lock and scan again');
+
+            desk.perform('capsLock', false);
+            click('Sell another');
+            type('GC4\n25\n');
+            assert.equal(movements.length, isSold ? 3 : 2);
+        }
+    }
+});
+
+test('the void of a partly paid sale names the rest, which may have been cash', () => {
+    const { type, click } = counter();
+    type(`${ANN}\n70\n`);
+    click('Take the available 50.00 EUR');
+    click('Void this sale');
+
+    const { title, text } = click('Void it');
+    assert.equal(title, 'Voided 50.00 EUR');
+    assert.match(text, /^It is back on the card\. Return the other 20\.00 EUR/);
+    assert.doesNotMatch(text, /no cash/);
+});
+
+test('a balance can be printed until the next customer, unless its card is frozen', () => {
+    const { type, scan, click } = counter();
+    click('Check a balance');
+    assert.deepEqual(scan(`${ANN}\n`).buttons, ['Print the balance', 'Show the statement']);
+    assert.match(click('Print the balance').receipt, /Card •••• 0931 Balance 50\.00\sEUR$/);
+
+    assert.deepEqual(type('7').buttons, []);
+    assert.deepEqual(type('001\n').buttons, []);
 });
 
 test('a second scan of the refused card does not add it to its own order', () => {

@@ -16,7 +16,7 @@ test('an order that was paid just before the browser was killed is shown again',
 
     const paid = new Promise((resolve) => { page.route('**/v1/transfers?*', (route) => resolve(route.fetch())); });
     await fill(page.locator('.panel'), { 'Card': 'A@A', 'Amount': '7', 'Paid to': 'B@B' });
-    await press(page, 'Charge the card');
+    await press(page, /^Charge \d/);
     assert.ok((await paid).ok());
 
     // Playwright gives the browser a process group of its own, whose leader may be the script that has started it.

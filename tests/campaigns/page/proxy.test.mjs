@@ -48,7 +48,7 @@ function genesis(folder) {
 async function sell(page) {
     await visit(page, 'Counter');
     await fill(page.locator('.panel'), { 'Card': '1', 'Amount': '4', 'Order number': 'N-1' });
-    await press(page, 'Charge the card');
+    await press(page, /^Charge \d/);
     await says(page.locator('.said.yes'), 'Paid 4.00');
 }
 

@@ -5,11 +5,11 @@ import { ask } from '../ask.js';
 import { dayOf, nowMs } from '../days.js';
 import { el, onSingleClick } from '../dom.js';
 import { ruleFor } from '../expiry.js';
-import { unitName } from '../format.js';
+import { digitsOf, unitName } from '../format.js';
 import { accountField, checkbox, field } from '../forms.js';
 import { amountInputMode, keypad } from './keypad.js';
 import { isLocked } from './machine.js';
-import { fieldsOf, labelOf, TABS, unitAccount } from './tabs.js';
+import { buttonOf, fieldsOf, labelOf, TABS, unitAccount } from './tabs.js';
 
 /** @param {HTMLInputElement} input */
 const valueOf = (input) => (input.type === 'checkbox' && !input.checked ? '' : input.value);
@@ -24,28 +24,43 @@ export class TabForm {
     /** @type {ExpiryRule[] | undefined} */
     #rules;
 
+    /** @type {HTMLElement | false} */
+    #keypad;
+
+    #button;
+
     /** @param {import('./driver.js').Driver} driver */
     constructor(driver) {
         const { state } = driver;
-        const { button, hint, tone } = TABS[state.tab];
+        const { hint, tone } = TABS[state.tab];
         const click = onSingleClick(() => {
             if (this.element.reportValidity()) driver.dispatch({ type: 'submit', values: this.values() });
         });
 
         const submit = (/** @type {Event} */ event) => event.preventDefault();
+        const fields = fieldsOf(state).flatMap((name) => this.#createField(state, name));
 
         // The button is no submit button, so that the browser never presses it for an Enter.
+        this.#button = el('button', { type: 'button', class: 'main', click });
+        this.#keypad = (this.#inputs.has('amount') || this.#inputs.has('card')) && keypad(() => this.#keypadTarget(), {
+            clear: () => driver.dispatch({ type: 'escape' }),
+            enter: () => {
+                const name = this.fieldOf(document.activeElement) ?? this.fieldOf(this.#keypadTarget());
+                if (this.element.reportValidity()) driver.dispatch({ type: 'enter', field: name });
+            },
+        });
+
         /** @type {HTMLFormElement} */
         this.element = el('form', { class: 'task', 'data-tone': tone, submit },
-            hint && el('p', { class: 'hint' }, hint),
-            fieldsOf(state).flatMap((name) => this.#createField(state, name)),
-            this.#inputs.has('amount') && keypad(() => this.#keypadTarget()),
-            el('button', { type: 'button', class: 'main', click }, button));
+            hint && el('p', { class: 'hint' }, hint), fields, this.#keypad, this.#button);
         // Folded fields are rarely needed, so they follow the button.
         this.element.append(...this.element.querySelectorAll('details'));
 
         const card = this.#inputs.get('card');
         card?.addEventListener('pointerdown', () => card.removeAttribute('inputmode'));
+        for (const type of ['pointerdown', 'focusin', 'focusout']) {
+            this.element.addEventListener(type, () => this.#showKeypadTarget());
+        }
 
         if (!this.#inputs.has('day')) return;
         ask('/v1/expiry').catch(() => ({ rules: [] })).then(({ rules }) => {
@@ -71,7 +86,15 @@ export class TabForm {
         const field = this.fieldOf(document.activeElement);
         const isTapped = field === 'card' && this.#inputs.get(field)?.inputMode !== 'none';
         const target = isTapped || field === 'order' || field === 'of' ? field : 'amount';
-        return /** @type {HTMLInputElement} */ (this.#inputs.get(target));
+        return /** @type {HTMLInputElement} */ (this.#inputs.get(target) ?? this.#inputs.get('card'));
+    }
+
+    #showKeypadTarget() {
+        if (!this.#keypad) return;
+
+        const target = this.#keypadTarget();
+        for (const input of this.#inputs.values()) labelAround(input).classList.toggle('has-keypad', input === target);
+        this.#keypad.ariaDescription = `Types into ${labelAround(target).textContent}`;
     }
 
     /** @param {EventTarget | null} target */
@@ -97,8 +120,10 @@ export class TabForm {
             if (summary) setText(summary, `${labelOf(tab, name)} ${draft[name]}`);
         }
 
+        setText(this.#button, buttonOf(state));
         this.#showUnit(unitAccount(state));
         this.#showDate(state);
+        this.#showKeypadTarget();
     }
 
     /** @param {string} account */
@@ -107,6 +132,7 @@ export class TabForm {
         if (!amount) return;
 
         amount.inputMode = amountInputMode(account);
+        amount.placeholder = digitsOf(0, account);
         setText(labelAround(amount).childNodes[0], unitName(account) ? `Amount (${unitName(account)})` : 'Amount');
     }
 
@@ -133,6 +159,7 @@ export class TabForm {
         input.closest('.own')?.setAttribute('open', '');
         input.focus({ preventScroll: true });
         if (input.type === 'text') input.setSelectionRange(appends ? input.value.length : 0, input.value.length);
+        this.#showKeypadTarget();
     }
 }
 
@@ -150,6 +177,7 @@ function controlFor(name, label) {
         case 'cash': return accountField(label, 'shop', { required: false });
         case 'to': return accountField(label, name, { required: false });
         // Card gets no suggestions, which would show the numbers of other customers.
+        case 'card': return [field(label, name, { placeholder: 'Scan a card' })];
         default: return [field(label, name)];
     }
 }

@@ -10,14 +10,29 @@ import { PAY, place } from './orders.js';
 import { replacementReceipt } from './receipt.js';
 import { frozenResult } from './results.js';
 import { call, caught, choose, confirm } from './script.js';
-import { checkLoad } from './tasks.js';
+import { cashLabel, checkLoad } from './tasks.js';
 
 /** Waits for no block, because an offline site gets none. */
 const OPEN = '/v1/accounts?wait=local&within_ms=6000';
 
+/** @type {Counter.Message} */
+const CAPS_LOCK = {
+    kind: 'no',
+    title: 'Turn off Caps Lock and scan again',
+    text: 'No card was opened, because Caps Lock can change the letters of its code.',
+};
+
+/**
+ * Returns true if Caps Lock may have changed a code. Only some scanners compensate for it, so it cannot be corrected.
+ * @param {Counter.Draft} draft
+ */
+const mayHaveWrongCase = ({ card, hadCapsLock }) => Boolean(hadCapsLock) && /\p{L}/u.test(card);
+
 /** @type {Counter.Tab['run']} */
 export function* issueCard(form) {
     const { draft } = form;
+    if (mayHaveWrongCase(draft)) return CAPS_LOCK;
+
     const load = draft.amount ? yield* checkLoad(form) : undefined;
     const card = yield* oneAccount(call('newAccount', draft.card));
     const taken = yield* checkNumber(card, form);
@@ -45,6 +60,8 @@ export function* issueCard(form) {
 /** @type {Counter.Tab['run']} */
 export function* replaceCard(form) {
     const { account: lost = '', site, prefixes } = form;
+    if (mayHaveWrongCase(form.draft)) return CAPS_LOCK;
+
     const card = yield* oneAccount(call('newAccount', form.draft.card));
     if (card === lost) throw new Failed(400, 'The new card needs another number than the lost one.');
     const taken = yield* checkNumber(card, form);
@@ -87,10 +104,10 @@ function* checkNumber(card, { draft, prefixes }) {
     const [name, home] = nameAndHome(card);
     const number = name.slice(prefixes.find((prefix) => name.startsWith(prefix))?.length);
     // Each site has its own `sales` and `cash`.
-    if (number === name && !/\d/.test(name)) return [];
+    const isOfEachSite = number === name && !/\d/.test(name);
 
     const known = [];
-    for (const prefix of ['', ...prefixes]) known.push(...yield* call('accountsNamed', prefix + number));
+    for (const prefix of isOfEachSite ? prefixes : ['', ...prefixes]) known.push(...yield* call('accountsNamed', prefix + number));
     const others = known.filter((other) => nameAndHome(other)[1] !== home && unitName(other) === unitName(card));
     if (!others.length || !draft.card.includes('@')) return others;
 
@@ -112,7 +129,7 @@ function topUpOffers(cards, { tabs, draft: { amount, inCash } }) {
     if (!tabs.includes(tab)) return {};
 
     const offer = (/** @type {string} */ card) => ({ isOffer: true, tab, draft: { card, amount, inCash } });
-    return Object.fromEntries(cards.map((card) => [`Top up ${card}`, offer(card)]));
+    return Object.fromEntries(cards.map((card) => [cashLabel(`Top up ${card}`, Boolean(inCash)), offer(card)]));
 }
 
 /**

@@ -21,12 +21,16 @@ export const amountInputMode = (account) => (hasKeypad ? 'none' : typed(account)
 /**
  * Returns the keypad, or nothing on a device with a mouse.
  * @param {() => HTMLInputElement} target Returns the field that gets the next key.
+ * @param {{ clear: () => void, enter: () => void }} [commands] The work of the keys Clear and Enter, if it has them.
  */
-export function keypad(target) {
-    const keys = KEYS.map((key) => {
-        const click = () => type(target(), key);
-        return el('button', { type: 'button', tabindex: -1, 'aria-label': NAMES[key], click }, key);
-    });
+export function keypad(target, commands) {
+    /** @type {(label: string, click: () => void, style?: string) => HTMLElement} */
+    const button = (label, click, style) => {
+        return el('button', { type: 'button', class: style, tabindex: -1, 'aria-label': NAMES[label], click }, label);
+    };
+    const keys = KEYS.map((key) => button(key, () => type(target(), key)));
+    if (commands) keys.push(button('Clear', commands.clear, 'clear'), button('Enter', commands.enter, 'enter'));
+
     // The focus stays in its field, so that the Enter of a scan presses no key.
     const mousedown = (/** @type {Event} */ event) => event.preventDefault();
     return hasKeypad && el('div', { class: 'keypad', role: 'group', 'aria-label': 'Keypad', mousedown }, keys);

@@ -8,12 +8,12 @@
 // 4. An empty field never means everything (tasks.js).
 // 5. An order is stored before it is sent, and until its result is shown (delivery.js).
 // 6. An edit form starts from the stored values (../schedule.js).
-// 7. A tab that was left open after its result never decides which way money moves.
+// 7. A tab that was left open after its result or its question never decides which way money moves.
 
 import { ungrouped } from '../format.js';
 import { draftBeforeRescan, isCardLike, isPlusOrDigit, scanIn, SILENCE_MS, typedPlusIn } from './scanner.js';
 import { replay } from './script.js';
-import { BLANK, fieldsOf, mistakeIn, SALE, TABS, UNDECIDED } from './tabs.js';
+import { BLANK, buttonOf, fieldsOf, mistakeIn, repetitionOf, SALE, TABS, UNDECIDED } from './tabs.js';
 
 /** @typedef {Counter.State} State */
 
@@ -22,12 +22,13 @@ export const initialState = (setup) => ({
     setup,
     phase: 'editing',
     tab: '',
-    lastTab: undefined,
+    lastTask: undefined,
     draft: { ...BLANK, ...setup.presets },
     focus: undefined,
     edited: undefined,
     keys: [],
     isRejecting: false,
+    isCapsLockOn: false,
     alert: '',
     message: undefined,
     job: undefined,
@@ -59,6 +60,7 @@ function handle(state, event) {
         case 'tab': return onTab(state, event.field);
         case 'silence': return onSilence(state);
         case 'touch': return endEdit(state);
+        case 'capsLock': return Object.assign(state, { isCapsLockOn: event.isOn });
         case 'escape': return onEscape(state);
         case 'submit': return submit(state);
         case 'confirm': return onConfirm(state);
@@ -83,11 +85,24 @@ function onInput(state, field, value, stroke) {
     if (startsEdit && field === 'card') startCard(state, value);
     resumeEditing(state);
 
-    state.draft = { ...state.draft, [field]: value };
+    state.draft = { ...state.draft, ...doubtsAfterEdit(state, field), [field]: value };
     state.edited = field;
     state.isRejecting = false;
     state.keys = key ? [...startsEdit ? [] : state.keys, key] : [];
     if (key) state.effects.push({ type: 'timer', ms: SILENCE_MS });
+}
+
+/**
+ * Returns the changes to a draft that make a script ask or refuse later. A second scan undoes them with its keys.
+ * @type {(state: State, field: Counter.Field) => Partial<Counter.Draft>}
+ */
+function doubtsAfterEdit({ draft, isCapsLockOn }, field) {
+    const { card, order, hadCapsLock, refusedSale } = draft;
+    if (field === 'card') return { hadCapsLock: isCapsLockOn || Boolean(card && hadCapsLock) };
+    if (field !== 'amount' || !refusedSale) return {};
+
+    // The customer of a refused sale never needs its amount typed again, so this may be the next one.
+    return { refusedSale: { ...refusedSale, isRetyped: true }, order: order === refusedSale.order ? '' : order };
 }
 
 /**
@@ -194,7 +209,12 @@ function startCard(state, value) {
     const isSameCustomer = !card || value.startsWith(earlierCards(state) || `${card},`);
 
     state.alert = '';
-    if (!isSameCustomer || state.phase === 'question') abandon(state);
+    if (isSameCustomer && state.phase !== 'question') return;
+
+    const { tab } = state;
+    closeUnansweredTask(state);
+    abandon(state);
+    if (state.tab !== tab) state.focus = { on: 'card', appends: true };
 }
 
 /**
@@ -223,7 +243,7 @@ function leaveCard(state) {
     if (state.alert.startsWith('Not paid')) state.effects.push({ type: 'beep' });
 
     if (preview) {
-        startTask(state, preview);
+        startTask(state, preview, { isPreview: true });
     } else if (hasField(state, 'amount')) {
         state.focus = { on: hasField(state, 'of') && !state.draft.of ? 'of' : 'amount' };
     } else {
@@ -257,7 +277,7 @@ function endRejection(state) {
 function submit(state, sentFrom) {
     if (isLocked(state) || !TABS[state.tab]) return;
     const mistake = mistakeIn(state);
-    if (!mistake) return startTask(state, TABS[state.tab].run, sentFrom);
+    if (!mistake) return startTask(state, TABS[state.tab].run, { sentFrom });
 
     endEdit(state);
     state.effects.push({ type: 'beep' });
@@ -289,6 +309,7 @@ function onEscape(state) {
     if (state.phase === 'sending' || state.phase === 'unknown') return;
 
     endEdit(state);
+    closeUnansweredTask(state);
     clearDraft(state);
     state.alert = '';
 }
@@ -306,9 +327,8 @@ function openTab(state, tab) {
 
     // The cashier may choose the task after the scan.
     if (!entered?.card || !hasField(state, 'card')) return;
-    for (const field of TABS[UNDECIDED].fields) {
-        if (hasField(state, field)) state.draft = { ...state.draft, [field]: entered[field] };
-    }
+    const values = Object.fromEntries(fieldsOf(state).map((field) => [field, entered[field]]));
+    state.draft = { ...state.draft, ...values, hadCapsLock: entered.hadCapsLock };
     leaveCard(state);
 }
 
@@ -321,7 +341,7 @@ function onShortcut(state, key) {
 /** @type {(state: State, label: string) => void} */
 function onPress(state, label) {
     const action = state.message?.actions?.[label];
-    if (!action) return;
+    if (!action || 'statementOf' in action) return;
 
     if ('answer' in action) {
         resume(state, { value: action.answer });
@@ -341,26 +361,30 @@ function onPress(state, label) {
 
 // Scripts
 
-/** @type {(state: State, task: Counter.Tab['run'], sentFrom?: Counter.Field) => void} */
-function startTask(state, task, sentFrom) {
-    const draft = { ...state.draft };
+/**
+ * @param {State} state
+ * @param {Counter.Tab['run']} task
+ * @param {{ sentFrom?: Counter.Field, isPreview?: boolean }} options
+ */
+function startTask(state, task, { sentFrom, isPreview }) {
+    const draft = { ...state.draft, hadCapsLock: state.draft.hadCapsLock || state.isCapsLockOn };
     for (const field of fieldsOf(state)) draft[field] = draft[field].trim();
     draft.card = ungrouped(draft.card);
 
-    const form = { ...state.setup, draft, sentFrom, previous: state.message, lastTab: state.lastTab };
-    start(state, () => task(form));
+    const form = { ...state.setup, draft, sentFrom, previous: state.message, lastTask: state.lastTask };
+    start(state, () => task(form), isPreview);
 }
 
-/** @type {(state: State, script: Counter.Job['script']) => void} */
-function start(state, script) {
+/** @type {(state: State, script: Counter.Job['script'], isPreview?: boolean) => void} */
+function start(state, script, isPreview) {
     endEdit(state);
     state.alert = '';
-    advance(state, { script, replies: [] });
+    advance(state, { script, replies: [], isPreview });
 }
 
 /** @type {(state: State, reply: Counter.Reply) => void} */
 function resume(state, reply) {
-    if (state.job) advance(state, { script: state.job.script, replies: [...state.job.replies, reply] });
+    if (state.job) advance(state, { ...state.job, replies: [...state.job.replies, reply] });
 }
 
 /**
@@ -385,28 +409,41 @@ function advance(state, job) {
         state.phase = next.draft ? 'editing' : 'result';
         state.message = next;
         state.job = undefined;
+        if (!job.isPreview && closeTask(state)) offerRepetition(state, next);
         state.draft = next.draft ?? newDraft(state);
         state.effects.push({ type: 'finish', result: next });
-        closeTask(state, next);
     }
     awaitScan(state);
 }
 
 /**
- * Leaves the tab of a load, a pay-out or a refund, so that the next amount asks for its task. A refusal keeps the tab.
- * @type {(state: State, result: Counter.Message) => void}
+ * Leaves the tab of a load, a pay-out or a refund, so that the next amount asks for its task. Returns true if it did.
+ * @param {State} state
  */
-function closeTask(state, result) {
-    const { tab } = state;
-    const isServed = !result.draft && (result.kind !== 'no' || result.order?.isGivenUp);
-    if (!isServed || !TABS[tab]?.choice || !state.setup.tabs.includes(SALE)) return;
+function closeTask(state) {
+    const { tab, draft, setup } = state;
+    if (!TABS[tab]?.choice || !setup.tabs.includes(SALE)) return false;
 
-    state.lastTab = tab;
+    state.lastTask = { tab, isNonCash: hasField(state, 'inCash') && !draft.inCash };
     state.tab = UNDECIDED;
+    return true;
+}
 
-    const { again } = TABS[tab];
-    if (!again || result.kind !== 'loaded') return;
-    state.message = { ...result, actions: { [again]: { isOffer: true, tab }, ...result.actions } };
+/**
+ * Closes a task whose question or check is dropped, as if the cashier had pressed "Cancel".
+ * @param {State} state
+ */
+function closeUnansweredTask(state) {
+    if (state.job && !state.job.isPreview) closeTask(state);
+}
+
+/** @type {(state: State, result: Counter.Message) => void} */
+function offerRepetition(state, result) {
+    const { lastTask } = state;
+    const again = lastTask && TABS[lastTask.tab].again;
+    if (!again || !['loaded', 'no'].includes(result.kind)) return;
+
+    state.message = { ...result, actions: { ...repetitionOf(lastTask, again, { isOffer: true }), ...result.actions } };
 }
 
 // Helpers
@@ -484,5 +521,5 @@ function awaitScan(state) {
 
 /** @param {State} state */
 function pointToButton(state) {
-    state.alert ||= `Nothing was sent yet. Press “${TABS[state.tab].button}”, or Ctrl+Enter.`;
+    state.alert ||= `Nothing was sent yet. Press “${buttonOf(state)}”, or Ctrl+Enter.`;
 }

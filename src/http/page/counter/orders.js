@@ -9,7 +9,7 @@ import { mayDebit, nameAndHome } from '../rights.js';
 import { cardLines } from './cards.js';
 import { deliver, resolveRecovered } from './delivery.js';
 import { originalOf, receiptOf } from './receipt.js';
-import { approvedResult, cardsOf, describe, describeBriefly, isEarlier, refusedResult } from './results.js';
+import { approvedResult, cardsOf, describe, describeBriefly, isEarlier, leftToPay, refusedResult } from './results.js';
 import { call, caught, choose } from './script.js';
 
 /** @typedef {import('./delivery.js').Delivery} Delivery */
@@ -96,6 +96,9 @@ function offersAfter(delivery, setup) {
     const { kind, original } = delivery.order;
     if (original?.isLoad) return offerToRefundPart(delivery, setup);
 
+    // The order number is the obstacle, for example that of a voided sale, and no other card should get it.
+    if (delivery.outcome.reason?.code === 'conflict') return {};
+
     // A recovered order has no tabs, and its customer has left.
     return kind === 'sale' && setup.tabs.length > 0 ? offersToPay(delivery, setup) : {};
 }
@@ -107,15 +110,22 @@ function offersAfter(delivery, setup) {
 function offersToPay({ order, outcome }, setup) {
     const { amount = '0', reference = '' } = order.body;
     const shop = String(order.body.to);
-    const draft = { amount: amountToEdit(order.price ?? amount, shop), order: reference };
+    const cards = namesIn(setup.draft?.card ?? '');
+    const price = amountToEdit(order.price ?? amount, shop);
+    /** @param {string[]} kept */
+    const draftWith = (kept) => ({
+        card: kept.map((card) => `${card}, `).join(''),
+        amount: price,
+        order: reference,
+        refusedSale: { cards: kept, order: reference },
+    });
 
     const part = payablePart(amount, outcome.reason ?? {});
-    if (!part) return { actions: { 'Try another card': { isOffer: true, draft } } };
+    if (!part) return { actions: { 'Try another card': { isOffer: true, draft: draftWith([]) } } };
 
-    const card = `${namesIn(setup.draft?.card ?? '').join(', ')}, `;
     const script = () => placePart(order, part, amount, setup);
     return { actions: {
-        'Add another card': { isOffer: true, draft: { ...draft, card } },
+        'Add another card': { isOffer: true, draft: draftWith(cards) },
         [`Take the available ${sum(part, shop)}`]: { isOffer: true, script },
     } };
 }
@@ -187,7 +197,9 @@ function* confirmVoid(delivery, setup) {
  */
 function* voidPayment({ order, outcome: paid }, setup) {
     const { at = setup.site, from, reference, note } = order.body;
-    const original = { ...originalOf({ ...paid, reference, note }, order.kind === 'load'), isVoid: true };
+    const due = order.kind === 'sale' ? leftToPay(order, paid) : 0n;
+    const rest = due > 0n ? String(due) : undefined;
+    const original = { ...originalOf({ ...paid, reference, note }, order.kind === 'load'), isVoid: true, rest };
     const body = { id: yield* call('newId'), of: paid.id, from, reference: `refund ${paid.id}`, at, to_at: at };
 
     const placed = yield* caught(place({ kind: 'refund', path: REFUND, body, original }, setup));

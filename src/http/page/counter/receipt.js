@@ -1,10 +1,12 @@
 // @ts-check
 // The lines of a receipt, and what they need to know about a payment.
 
+import { isApproximate } from '../answers.js';
+import { endText } from '../expiry.js';
 import { moment, sum, wholeOf } from '../format.js';
 import { isGeneratedReference, timeOf } from '../ids.js';
 import { nameAndHome } from '../rights.js';
-import { balanceOn, maskedCard, rowOf, withoutNumbers } from './cards.js';
+import { balanceOn, isBlocked, maskedCard, rowOf, withoutNumbers } from './cards.js';
 import { hasPrefix } from './scanner.js';
 
 /** @typedef {'from' | 'to'} Side */
@@ -124,6 +126,23 @@ export const replacementReceipt = ({ moved, lost, card, balance }, prefixes) => 
     ['Balance', balance, 'total'],
     ['Id', moved.id],
 ]);
+
+/** @type {(card: string, balance: Balance, now_ms: number, setup: Counter.Setup) => Counter.Slip} */
+export function balanceSlip(card, balance, now_ms, { site, prefixes }) {
+    const { available_text: available, total_text: total, expires_ms: end, state = 'open' } = balance;
+    const canPay = !isBlocked(balance);
+    const about = isApproximate(balance) ? 'about ' : '';
+
+    return slip('Card balance', [
+        ['Site', site],
+        ['Date', moment(now_ms)],
+        ['Card', maskedCard(card, prefixes), 'section'],
+        ['Valid through', balance.valid_through ?? (end !== undefined && endText(end))],
+        ['Balance', canPay && about + sum(available, card), 'total'],
+        ['In total', canPay && total !== available && about + sum(total, card)],
+        ['', !canPay && `This card ${state === 'open' ? 'has expired' : `is ${state}`}.`, 'note'],
+    ]);
+}
 
 /** @typedef {[label: string, value: string | false | undefined, style?: string]} Line */
 

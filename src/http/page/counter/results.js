@@ -52,6 +52,12 @@ export function cardsOf({ kind, body, original }) {
  */
 export const isEarlier = ({ body }, { paid_before: id = body.id }) => id !== body.id;
 
+/**
+ * Returns the part of a sale's price that its cards have not paid.
+ * @type {(order: Counter.Order, approval: Outcome) => bigint}
+ */
+export const leftToPay = ({ price, body }, approval) => BigInt(price ?? body.amount ?? 0) - BigInt(approval.kept_text ?? 0);
+
 // Refusals
 
 /** @type {Wording} */
@@ -93,7 +99,7 @@ function briefly(text, cards, prefixes) {
 }
 
 /**
- * Returns the result for a frozen card, which offers nothing, because its holder may be a thief.
+ * Returns the result for a frozen card, which offers nothing for that card, because its holder may be a thief.
  * @type {(card: string, setup: Counter.Setup) => Counter.Message}
  */
 export const frozenResult = (card, { prefixes }) => ({
@@ -160,7 +166,8 @@ function earlierResult(order, approval, { prefixes }) {
 }
 
 /** @type {Wording} */
-function soldResult({ price, body }, approval, { prefixes }) {
+function soldResult(order, approval, { prefixes }) {
+    const { body } = order;
     const cards = accountsOn(approval, 'from');
     const text = cards.flatMap((card) => {
         const left = fundsOf(approval, card);
@@ -171,7 +178,7 @@ function soldResult({ price, body }, approval, { prefixes }) {
     const common = { ...summaryOf(approval, cards, prefixes, warning), text };
 
     const paid = sum(approval.kept_text, String(body.to));
-    const due = BigInt(price ?? body.amount ?? 0) - BigInt(approval.kept_text ?? 0);
+    const due = leftToPay(order, approval);
     if (due <= 0n) return { kind: 'yes', title: `Paid ${paid}`, ...common };
 
     const title = `${sum(due, String(body.to))} left to pay`;
@@ -223,17 +230,21 @@ function refundedResult({ original = {}, price }, approval, { prefixes, presets 
     const summary = summaryOf(approval, cards, prefixes, rest ? `${rest} stays booked as a load.` : others);
     const text = `${amount} was refunded to ${list(payees)}.${funds(approval, cards)}`;
 
-    return { ...cashAfterRefund({ ...original, isLoad: wasLoad }, amount), ...summary, text };
+    return { ...cashAfterRefund({ ...original, isLoad: wasLoad }, amount, payees[0]), ...summary, text };
 }
 
 /**
  * Returns what the cashier does with the drawer. Before a void, she may not have touched any cash yet.
- * @type {(original: Counter.Original, amount: string) => Pick<Counter.Message, 'kind' | 'title' | 'advice'>}
+ * @type {(original: Counter.Original, amount: string, payee: string)
+ *     => Pick<Counter.Message, 'kind' | 'title' | 'advice'>}
  */
-function cashAfterRefund({ isLoad: wasLoad, isCash, isVoid }, amount) {
+function cashAfterRefund({ isLoad: wasLoad, isCash, isVoid, rest }, amount, payee) {
     const title = `${isVoid ? 'Voided' : 'Refunded'} ${amount}`;
     if (!wasLoad && isCash) return { kind: 'loaded', title, advice: 'Take back the cash, if you have handed it out.' };
-    if (!wasLoad) return { kind: 'voided', title, advice: 'It is back on the card. Hand out no cash.' };
+    if (!wasLoad) {
+        const cash = rest ? `Return the other ${sum(rest, payee)} too, if you have collected it.` : 'Hand out no cash.';
+        return { kind: 'voided', title, advice: `It is back on the card. ${cash}` };
+    }
 
     if (isCash) {
         const advice = isVoid ? 'In cash, if you have taken it.' : FROM_DRAWER;

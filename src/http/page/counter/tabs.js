@@ -2,9 +2,9 @@
 // The tabs of the counter: their fields, and the scripts that their buttons run.
 
 import { Failed } from '../failure.js';
-import { isAmount, smallest, sum, typed } from '../format.js';
+import { digitsOf, isAmount, smallest, sum, typed } from '../format.js';
 import { issueCard, replaceCard } from './issuing.js';
-import { checkBalance, hold, payOut, previewPayOut, refundOrder, refundPayment, sell, topUp } from './tasks.js';
+import { cashLabel, checkBalance, hold, payOut, previewPayOut, refundOrder, refundPayment, sell, topUp } from './tasks.js';
 
 export const SALE = 'Take a payment';
 
@@ -103,21 +103,29 @@ export const TABS = {
  * Asks whether an amount is a sale, or one more of the last task. Scanners send no function keys.
  * @type {Counter.Tab['run']}
  */
-function* askForTask({ draft, lastTab = SALE }) {
+function* askForTask({ draft, lastTask = { tab: SALE } }) {
     const { amount } = draft;
-    const { choice, tone, fields } = TABS[lastTab];
+    const { choice, tone, fields } = TABS[lastTask.tab];
     /** @param {string} account */
     const amountIn = (account) => (isAmount(amount, account) ? sum(smallest(amount, account), account) : amount);
-    const other = choice?.(amountIn(fields.includes('cash') ? draft.cash : draft.sales)) ?? lastTab;
+    const other = choice?.(amountIn(fields.includes('cash') ? draft.cash : draft.sales)) ?? lastTask.tab;
 
     /** @type {Record<string, Counter.Action>} */
     const actions = {
         [`Charge ${amountIn(draft.sales)}`]: { tab: SALE, submits: true, key: 'F2', tone: 'question' },
-        [other]: { tab: lastTab, submits: fields.includes('amount'), key: 'F4', tone },
+        ...repetitionOf(lastTask, other, { submits: fields.includes('amount'), key: 'F4', tone }),
         Cancel: { answer: false },
     };
     yield { prompt: { kind: 'question', title: 'Which task?', text: 'Nothing was sent yet.', actions } };
     throw new Failed(400, 'Nothing was paid or changed.');
+}
+
+/**
+ * Returns a button that opens the last task again. After a non-cash load, it keeps that choice and says so.
+ * @type {(task: Counter.LastTask, label: string, action: Counter.Action) => Record<string, Counter.Action>}
+ */
+export function repetitionOf({ tab, isNonCash }, label, action) {
+    return { [cashLabel(label, !isNonCash)]: { ...action, tab, draft: isNonCash ? { inCash: '' } : {} } };
 }
 
 /** @type {Record<Counter.Field, string>} */
@@ -137,10 +145,20 @@ const LABELS = {
     opening: 'Opening cash',
 };
 
-export const BLANK = /** @type {Counter.Draft} */ (Object.fromEntries(Object.keys(LABELS).map((field) => [field, ''])));
+export const BLANK = /** @type {typeof LABELS} */ (Object.fromEntries(Object.keys(LABELS).map((field) => [field, ''])));
 
 /** @type {(tab: string, field: Counter.Field) => string} */
 export const labelOf = (tab, field) => TABS[tab].labels?.[field] ?? LABELS[field];
+
+/**
+ * Returns the label of the main button. That of a sale has the amount, as soon as one is typed.
+ * @param {Counter.State} state
+ */
+export function buttonOf({ tab, draft }) {
+    const shop = draft.sales.trim();
+    if (tab !== SALE || !isAmount(draft.amount, shop)) return TABS[tab]?.button;
+    return `Charge ${digitsOf(smallest(draft.amount, shop), shop)}`;
+}
 
 /**
  * Returns the fields of the open tab.

@@ -3,12 +3,13 @@
 
 import { startOf } from '../days.js';
 import { Failed } from '../failure.js';
-import { list, moment, sum, wholeOf } from '../format.js';
+import { list, moment, namesIn, smallest, sum, wholeOf } from '../format.js';
 import { isId } from '../ids.js';
-import { nameAndHome } from '../rights.js';
+import { mayRead, nameAndHome } from '../rights.js';
+import { maskedCard } from './cards.js';
 import { checkAmount, checkCard, checkCards, checkShopAccount, checkUnresolved } from './checks.js';
 import { PAY, place, REFUND } from './orders.js';
-import { accountsOn, isLoad, originalOf } from './receipt.js';
+import { accountsOn, balanceSlip, isLoad, originalOf } from './receipt.js';
 import { balanceResult, frozenResult } from './results.js';
 import { call, caught, choose, confirm } from './script.js';
 
@@ -17,6 +18,8 @@ import { call, caught, choose, confirm } from './script.js';
 /** @type {Task} */
 export function* sell(form) {
     const { draft, site } = form;
+    if (draft.refusedSale?.isRetyped) yield* askWhichCardsPay(form, draft.refusedSale);
+
     const money = yield* checkAmount(form, 'Charge', draft.sales);
     const to = yield* checkShopAccount(form, 'sales');
     const from = yield* checkCards(form, to);
@@ -25,6 +28,36 @@ export function* sell(form) {
     const id = yield* call('newId');
     const terms = { at: site, alone: true, reference: draft.order, up_to: Boolean(draft.available) };
     return yield* place({ kind: 'sale', path: PAY, body: { id, from, to, ...money, ...terms } }, form);
+}
+
+/**
+ * Asks before the cards of a refused sale pay a newly typed amount, because their holder may have left. An answer
+ * starts the sale anew. No answer is a "yes", so Ctrl+Enter gives none.
+ * @type {(form: Counter.Form, refused: NonNullable<Counter.Draft['refusedSale']>) => Counter.Script<void>}
+ */
+function* askWhichCardsPay({ draft, prefixes }, refused) {
+    const cards = namesIn(draft.card);
+    const earlier = cards.filter((card) => refused.cards.includes(card));
+    const added = cards.filter((card) => !refused.cards.includes(card));
+    if (!earlier.length) return;
+
+    /** @param {string[]} some */
+    const named = (some) => list(some.map((card) => maskedCard(card, prefixes)));
+    /** @type {(some: string[], order: string, key: string) => Counter.Action} */
+    const charge = (some, order, key) => {
+        return { draft: { card: some.join(', '), order, refusedSale: undefined }, submits: true, key };
+    };
+
+    /** @type {Record<string, Counter.Action>} */
+    const actions = {
+        ...added.length > 0 && { [`Only ${named(added)}`]: { ...charge(added, draft.order, 'F2'), tone: 'question' } },
+        [named(cards)]: { ...charge(cards, draft.order || refused.order, 'F4'), tone: 'question' },
+        Cancel: { answer: false },
+    };
+    const amount = sum(smallest(draft.amount, draft.sales), draft.sales);
+    const text = `${named(earlier)} ${earlier.length > 1 ? 'are' : 'is'} from the refused sale.`;
+    yield { prompt: { kind: 'question', title: `Which cards pay ${amount}?`, text, actions } };
+    throw new Failed(400, 'Nothing was paid or changed.');
 }
 
 /** @type {Task} */
@@ -55,6 +88,12 @@ export function* checkLoad(form) {
     return { from, ...money, note, ...locally };
 }
 
+/**
+ * Returns the label of a button that continues with a load.
+ * @type {(label: string, isInCash: boolean) => string}
+ */
+export const cashLabel = (label, isInCash) => (isInCash ? label : `${label}, not in cash`);
+
 /** @type {Task} */
 export function* payOut(form) {
     const to = yield* checkShopAccount(form, 'cash');
@@ -82,7 +121,15 @@ export function* previewPayOut(form) {
 /** @type {Task} */
 export function* checkBalance(form) {
     const card = yield* checkCard(form);
-    return balanceResult(card, yield* call('balance', card), form);
+    const balance = yield* call('balance', card);
+    const result = balanceResult(card, balance, form);
+    if (result.kind === 'no') return result;
+
+    const actions = {
+        'Print the balance': { isOffer: true, slip: balanceSlip(card, balance, yield* call('now'), form) },
+        ...mayRead(form.rights, card) && { 'Show the statement': { isOffer: true, statementOf: card } },
+    };
+    return { ...result, actions };
 }
 
 /** @type {Task} */

@@ -9,7 +9,15 @@ declare namespace Counter {
     type Kind = import('../result.js').Kind;
 
     /** The text of each field. A ticked checkbox has 'on'. */
-    type Draft = Readonly<Record<Field, string>>;
+    interface Draft extends Readonly<Record<Field, string>> {
+        /** True if Caps Lock was on while the card was entered. */
+        readonly hadCapsLock?: boolean;
+        /** The refused sale that this draft continues. `isRetyped` is true once Amount has been edited. */
+        readonly refusedSale?: { cards: string[]; order: string; isRetyped?: boolean };
+    }
+
+    /** A task whose tab has closed itself. */
+    interface LastTask { tab: string; isNonCash?: boolean }
 
     /** The facts that stay the same while a counter is on the screen. */
     interface Setup {
@@ -49,15 +57,14 @@ declare namespace Counter {
     }
 
     /** The input of a tab's script. `sentFrom` is the field in which Enter was pressed. */
-    interface Form extends Setup { draft: Draft; sentFrom?: Field; previous?: Message; lastTab?: string }
+    interface Form extends Setup { draft: Draft; sentFrom?: Field; previous?: Message; lastTask?: LastTask }
 
     interface State {
         setup: Setup;
         phase: Phase;
         /** The title of the open tab, or ''. */
         tab: string;
-        /** The tab that has closed itself after its result. */
-        lastTab?: string;
+        lastTask?: LastTask;
         draft: Draft;
         /** Each move of the focus is a new object. It selects the field's text, unless `appends` is set. */
         focus?: { on: Field | 'message'; appends?: boolean };
@@ -67,6 +74,7 @@ declare namespace Counter {
         keys: Key[];
         /** True from the first character of an ignored scan to its end. */
         isRejecting: boolean;
+        isCapsLockOn: boolean;
         /** A line about the input, which leaves the message in place. */
         alert: string;
         message?: Message;
@@ -92,6 +100,7 @@ declare namespace Counter {
         /** The main button, or Ctrl+Enter. */
         | { type: 'submit' | 'confirm' }
         | { type: 'escape' | 'touch' | 'silence' }
+        | { type: 'capsLock'; isOn: boolean }
         | { type: 'open'; tab: string }
         | { type: 'press'; label: string }
         | { type: 'shortcut'; key: string }
@@ -136,6 +145,8 @@ declare namespace Counter {
         | { answer: unknown }
         | { script: () => Script<Message> }
         | { slip: Slip }
+        /** A link to the page of an account. */
+        | { statementOf: string }
         /** Opens a tab. With `submits`, it also presses the main button there. */
         | { tab?: string; draft?: Partial<Draft>; submits?: boolean });
 
@@ -156,7 +167,7 @@ declare namespace Counter {
         isGivenUp?: boolean;
     }
 
-    /** The payment that a refund gives back. Orders that earlier releases have stored lack the last two fields. */
+    /** The payment that a refund gives back. Orders that earlier releases have stored lack the last three fields. */
     interface Original {
         reference?: string;
         isLoad?: boolean;
@@ -164,6 +175,8 @@ declare namespace Counter {
         /** True for a cash load and a pay-out, and absent if that is unknown. */
         isCash?: boolean;
         isVoid?: boolean;
+        /** The part of a voided sale's price that the cards have not paid. */
+        rest?: string;
     }
 
     type Attempt = import('../answers.js').Reading & { outcome: Outcome };
@@ -201,5 +214,5 @@ declare namespace Counter {
     type Script<Result> = Generator<Call | { prompt: Message }, Result, unknown>;
 
     /** A running script, and the replies that it has had so far. */
-    interface Job { script: () => Script<Message>; replies: Reply[] }
+    interface Job { script: () => Script<Message>; replies: Reply[]; isPreview?: boolean }
 }

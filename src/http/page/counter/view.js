@@ -93,6 +93,10 @@ export class CounterView {
         if (!isListening || (takesText(event.target) && !field)) return;
         this.#lastKey = event;
 
+        // Autofill sends a `keydown` that is no keyboard event.
+        const isOn = event instanceof KeyboardEvent && event.getModifierState('CapsLock');
+        if (isOn !== driver.state.isCapsLockOn) driver.dispatch({ type: 'capsLock', isOn });
+
         const { focus } = driver.state;
         if (event.key === 'Enter') {
             const confirms = event.ctrlKey || event.metaKey;

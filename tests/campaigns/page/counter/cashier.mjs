@@ -20,6 +20,9 @@ export const cardsFrom = (first, rich) => ({
     [first]: rich, [`1${first}`]: rich, [first + 1]: rich, [first + 2]: 900, [first + 3]: 500,
 });
 
+/** Ends a task at whichever step it has reached. */
+class WalkedAway extends Error {}
+
 export class Cashier {
     /** Each movement that she has meant to make, as `payer payee cents`. */
     intended = [];
@@ -33,6 +36,10 @@ export class Cashier {
     #due = { goods: 0, drawer: 0 };
     /** True while an order is unknown, for which she has handed nothing over. */
     #isWaiting = false;
+    /** True if the last gesture has brought a result or a question, or has pressed a button of a result. */
+    #mayWalkAway = false;
+    #isPatient = true;
+    #network = 'up';
 
     #sales = [];
     #orders = 0;
@@ -52,16 +59,54 @@ export class Cashier {
     * shift(gestures, first = []) {
         const tasks = [this.sell, this.sell, this.sell, this.sellToTwoCards, this.topUp, this.payOut, this.refund,
             this.issueCard, this.forgetTheTab, this.loadSeveralCards, this.scanTwice, this.repeatAnOrderNumber,
-            this.takeAFrozenCard, ...this.isModel ? [this.changeHerMind, this.sellWithFullStorage] : []];
+            this.takeAFrozenCard, this.loseARefusedCustomer,
+            ...this.isModel ? [this.changeHerMind, this.sellWithFullStorage] : []];
 
         for (const name of first) {
             yield* this[name]();
             yield* this.checkBooks();
         }
         while (this.gestures < gestures) {
-            yield* this.pick(tasks).call(this);
+            yield* this.serve(this.pick(tasks));
             yield* this.checkBooks();
         }
+    }
+
+    /** Does a task for a customer who may walk away during it or after it. */
+    * serve(task) {
+        this.#isPatient = false;
+        try {
+            yield* task.call(this);
+            this.letHerWalkAway();
+        } catch (error) {
+            if (!(error instanceof WalkedAway)) throw error;
+            this.#isPatient = true;
+            yield* this.serveWithoutLooking();
+        }
+    }
+
+    letHerWalkAway() {
+        const mayLeave = this.#mayWalkAway && !this.#isPatient && !this.#isWaiting;
+        this.#mayWalkAway = false;
+        if (mayLeave && this.below(6) === 0) throw new WalkedAway();
+    }
+
+    /** Does scan, amount, Enter on whatever the last customer has left. Only this card may pay, and only this price. */
+    * serveWithoutLooking() {
+        const card = this.richCard();
+        const { amount: left } = this.screen;
+        const price = this.pick([/^\d\d?\.\d\d$/.test(left) ? left : '3.80', '3.80']);
+        yield* this.checkBooks();
+        yield* this.scan(card, { isGerman: false });
+        yield* this.type(`${price}\n`);
+
+        if (/^Which (task|cards)/.test(this.screen.title)) {
+            yield* this.type('\n');
+            yield* this.checkBooks();
+            yield* this.do('functionKey', 'F2');
+        }
+        if (this.screen.kind === 'yes' && !this.screen.isPast) this.intend(card, 'sales', Math.round(100 * price));
+        else yield* this.do('escape');
     }
 
     // Tasks
@@ -101,7 +146,7 @@ export class Cashier {
         yield* this.do('click', part > 0 ? 'Add another card' : 'Try another card');
         yield* this.scan(other, { isGerman: false });
         yield* this.checkBooks();
-        yield* this.do('click', 'Charge the card');
+        yield* this.do('click', `Charge ${euros(cents)}`);
 
         const shares = [[card, part], [other, cents - part]].filter(([, share]) => share > 0);
         for (const [payer, share] of shares) this.intend(payer, 'sales', share);
@@ -195,6 +240,17 @@ export class Cashier {
 
     // Habits
 
+    /** Offers another card to a customer who then pays in another way. */
+    * loseARefusedCustomer() {
+        const card = Object.keys(this.funds).find((one) => this.funds[one] > 0 && this.funds[one] < 5000);
+        if (!card) return;
+
+        yield* this.open(SALE);
+        yield* this.type(`${card}\n70.00\n`);
+        yield* this.do('click', 'Add another card');
+        yield* this.serveWithoutLooking();
+    }
+
     /** Sells a coffee after another task, without looking at the tabs. */
     * forgetTheTab() {
         const card = this.richCard();
@@ -235,17 +291,22 @@ export class Cashier {
     }
 
     * loadSeveralCards() {
+        const isCash = this.pick([true, false]);
+        const suffix = isCash ? '' : ', not in cash';
         yield* this.open('Top up');
+        if (!isCash) yield* this.do('untick', 'inCash');
 
         for (const way of ['first', this.pick(['button', 'question']), this.pick(['button', 'tab'])]) {
             const card = this.anyCard();
-            if (way === 'button') yield* this.do('click', 'Top up another');
+            if (way === 'button') yield* this.do('click', `Top up another${suffix}`);
             yield* this.scan(card, { isGerman: false });
             if (way === 'tab') yield* this.do('click', 'Top up');
 
             yield* this.type('8.00\n');
-            if (way === 'question') yield* this.do(...this.pick([['click', 'Load 8.00 EUR'], ['functionKey', 'F4']]));
-            this.intend('cash', card, 800);
+            const answers = [['click', `Load 8.00 EUR${suffix}`], ['functionKey', 'F4']];
+            if (way === 'question') yield* this.do(...this.pick(answers));
+            // A tab starts a new purchase, which is in cash.
+            this.intend('cash', card, 800, isCash || way === 'tab');
             yield* this.checkBooks();
         }
     }
@@ -266,7 +327,7 @@ export class Cashier {
         assert.equal(this.screen.texts, texts, 'a second scan keeps all fields');
         assert.doesNotMatch(this.screen.alert, /Not paid/);
 
-        yield* this.do('click', 'Charge the card');
+        yield* this.do('click', 'Charge 2.50');
         this.intend(card, 'sales', 250);
     }
 
@@ -291,7 +352,9 @@ export class Cashier {
         yield* this.type(tab === 'Pay out' ? card + (waits ? '\n' : '') : `${card}\n9.00\n`);
         if (tab === 'Pay out' && !waits) yield* this.do('click', 'Pay out everything');
 
-        assert.deepEqual([this.screen.kind, this.screen.tab, this.screen.buttons], ['no', tab, []]);
+        const isPreview = tab === 'Pay out' && waits;
+        assert.deepEqual([this.screen.kind, this.screen.tab === tab], ['no', isPreview]);
+        assert.ok(this.screen.buttons.every((label) => label.endsWith(' another')), 'nothing is offered for this card');
         assert.ok(this.screen.text.includes('Ask a manager') && !this.screen.text.includes(successor));
     }
 
@@ -431,7 +494,8 @@ export class Cashier {
             assert.ok(!screen.kind || screen.isPast, 'the last result is greyed out');
             assert.ok(!screen.buttons.some((label) => label.includes('another')), 'its offers are withdrawn');
             if (before.amount) assert.match(screen.alert, /^Not paid/);
-            return;
+            // An unanswered question has closed its tab.
+            return yield* this.open(before.tab);
         }
 
         const isGarbled = typed !== code && screen.card.startsWith('card');
@@ -441,6 +505,7 @@ export class Cashier {
         // She may not have looked up yet.
         if (!isRescan && this.pick([true, false])) yield* this.type('3.00\n');
         yield* this.do('escape');
+        yield* this.open(before.tab);
         yield* this.do('paste', card);
         yield* this.type('\n');
     }
@@ -521,9 +586,20 @@ export class Cashier {
     // Gestures and choices
 
     * do(...gesture) {
+        const [name, detail] = gesture;
+        const isHers = ['keys', 'click', 'functionKey'].includes(name);
+        if (name === 'network') this.#network = detail;
+        if (isHers) this.letHerWalkAway();
+
+        const before = this.screen;
         this.gestures += 1;
         this.screen = yield gesture;
         for (const result of this.screen.results) this.actOn(result);
+
+        // The next inputs after choosing another load equal those of a genuine one, as they do after `+`.
+        const isButton = name === 'click' && before?.buttons.includes(detail) && !/^(Top up|Sell) another/.test(detail);
+        const isNews = this.screen.results.length > 0 || this.screen.kind === 'question';
+        this.#mayWalkAway = isHers && this.#network === 'up' && (isButton || isNews);
     }
 
     * open(tab) {

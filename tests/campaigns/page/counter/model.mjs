@@ -7,9 +7,9 @@ import { cardsFrom, Cashier, explained, positionOf } from './cashier.mjs';
 const OWNER = { ledger: 'ours', site: 'A', client: 'till' };
 const SETUP = {
     site: 'A',
-    rights: { debit: ['*@*'], except: [] },
+    rights: { read: [], debit: ['*@*'], except: [] },
     prefixes: ['card-'],
-    tabs: ['Take a payment', 'Refund an order', 'New card', 'Top up', 'Pay out', 'Close the day'],
+    tabs: ['Take a payment', 'Refund an order', 'New card', 'Top up', 'Pay out', 'Check a balance', 'Close the day'],
     presets: { sales: 'sales@A', cash: 'cash@A', inCash: 'on' },
 };
 const TEXT_FIELDS = ['card', 'amount', 'order', 'of', 'reason'];
@@ -187,6 +187,14 @@ export class Desk {
         this.#dispatch({ type: 'escape' });
     }
 
+    confirm() {
+        this.#dispatch({ type: 'confirm' });
+    }
+
+    capsLock(isOn) {
+        this.#dispatch({ type: 'capsLock', isOn });
+    }
+
     functionKey(key) {
         this.#dispatch({ type: 'shortcut', key });
     }
@@ -203,7 +211,7 @@ export class Desk {
 
     click(text) {
         if (SETUP.tabs.includes(text)) return this.#dispatch({ type: 'open', tab: text });
-        if (text === this.core.TABS[this.#state.tab]?.button) return this.#dispatch({ type: 'submit' });
+        if (text === this.core.buttonOf(this.#state)) return this.#dispatch({ type: 'submit' });
 
         for (const machine of this.#machines) {
             const label = Object.keys(machine.state.message?.actions ?? {}).find((one) => plain(one) === text);
