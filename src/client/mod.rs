@@ -182,7 +182,7 @@ pub use sites::payer::parts_at;
 pub use crate::ledger::refusal::Refusal;
 pub use crate::ledger::{
     Debt, DebtMark, DebtsPage, Details, DetailsError, DueMark, End, ExpiryRule, HoldState, LeftBehind, Metadata,
-    MetadataError, Obstacle, PartBalance, PayerBalance, PaymentPart, Period, ReceiptAccount, Refill, Term,
+    MetadataError, Obstacle, Pack, PartBalance, PayerBalance, PaymentPart, Period, ReceiptAccount, Refill, Term,
     WholeBalance, ZoneName,
 };
 pub use crate::wire::client::{

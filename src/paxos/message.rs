@@ -31,7 +31,8 @@ pub const PROTOCOL_VERSION: u32 = 2;
 /// - 9: the messages of release 0.7.0.
 /// - 12: chains of format level 8. A level has the same version in both protocols, and only clients have 10 and 11.
 /// - 13: chains of format level 9, and LEVEL_LIMIT.
-pub const PROTOCOL_NEWEST: u32 = 13;
+/// - 14: chains of format level 10.
+pub const PROTOCOL_NEWEST: u32 = 14;
 
 /// Returns the lowest protocol version that a node needs for a chain of this format level.
 pub const fn protocol_for(level: u8) -> u32 {

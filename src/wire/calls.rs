@@ -10,7 +10,8 @@ use super::client::{
     CLIENT_PROTOCOL_VERSION, CallBody, CallLeg, KNOWS_ALL_SITES, ORDERS, READS_EXTENDED, RECALLS, Sellers, Transfer,
 };
 use super::version::{
-    FINDS_UNREFUNDED, JOURNALS, KEEPS_METADATA, LISTS_UNSETTLED, RECEIPTS, RENEWS, SCHEDULES, SUMS_UP, TRACES_HOLDS,
+    FINDS_UNREFUNDED, JOURNALS, KEEPS_METADATA, LISTS_UNSETTLED, RECEIPTS, SCHEDULES, SUMS_UP, TRACES_HOLDS,
+    client_protocol_for,
 };
 use crate::ledger::{Details, LEVEL_WITH_KEYS, ReferenceKind};
 use crate::types::{AccountId, FurtherUnit, TransferId};
@@ -125,7 +126,8 @@ impl CallBody {
                 (if opens { "open" } else { "schedule" }, SCHEDULES, right, About(account), Order(id))
             }
             Self::Expiry { rule, .. } => {
-                ("expiry", if rule.renew { RENEWS } else { SCHEDULES }, Right::Members, About(&rule.prefix), Question)
+                // An older node would ignore the options of the rule that it does not know.
+                ("expiry", client_protocol_for(rule.level()), Right::Members, About(&rule.prefix), Question)
             }
             Self::Used { account, key } if key.reference_kind == ReferenceKind::Opening && key.order_key.is_none() => {
                 ("used", ORDERS, Right::Read(*account), Never, Lookup)

@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::gaps::Gaps;
 use crate::ledger::order_history::{Debit, PaidEntry};
-use crate::ledger::{AccountState, Details, Metadata, Refill};
+use crate::ledger::{AccountState, Details, Metadata, Pack, Refill, ZoneName};
 use crate::types::{AccountId, Amount, Height, NameError, NodeId, Seq, TransferId};
 
 /// Maximum number of accounts or payments in a reply.
@@ -43,7 +43,8 @@ pub struct AccountsQuery {
     /// The state of the accounts. The client applies this condition to the pages of the node.
     #[serde(skip)]
     pub state: Option<AccountState>,
-    /// Only accounts that have not expired yet, and will have at this time. Only the client applies this condition.
+    /// Only accounts that have not expired yet, and will have at this time, and pack accounts with such a pack. Only
+    /// the client applies this condition.
     #[serde(skip)]
     pub expires_before_ms: Option<u64>,
 }
@@ -114,6 +115,12 @@ pub struct ListedAccount {
     /// Its refill. Version 9.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refill: Option<Refill>,
+    /// Its packs that have credits left, the earliest first. `None` unless it is a pack account. Version 14.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub packs: Option<Vec<Pack>>,
+    /// The time zone of the rule by which its packs expire. Version 14.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub zone: Option<ZoneName>,
 }
 
 fn is_zero(amount: &Amount) -> bool {
@@ -132,7 +139,14 @@ impl ListedAccount {
             expires_ms: None,
             is_expired: false,
             refill: None,
+            packs: None,
+            zone: None,
         }
+    }
+
+    /// Returns the packs that are still valid, and will have expired at `limit_ms`.
+    pub(crate) fn packs_expiring_by(&self, limit_ms: u64) -> impl Iterator<Item = &Pack> {
+        self.packs.iter().flatten().filter(move |pack| pack.expires_by(limit_ms))
     }
 }
 

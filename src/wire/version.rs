@@ -30,7 +30,8 @@ pub const CLIENT_PROTOCOL_VERSION: u32 = 2;
 /// - 11: the call `journal`.
 /// - 12: chains of format level 8, with metadata; `sale` in a leg; the deadline "at once"; the call `unrefunded`.
 /// - 13: chains of format level 9; `renew` in an expiry rule.
-pub const CLIENT_PROTOCOL_NEWEST: u32 = 13;
+/// - 14: chains of format level 10; `packs` in an expiry rule, a balance and a list of accounts.
+pub const CLIENT_PROTOCOL_NEWEST: u32 = 14;
 
 /// Lowest version with which a node refuses payments after their deadline.
 pub const KEEPS_DEADLINES: u32 = 3;
@@ -104,9 +105,6 @@ pub(crate) const CARD_SALES: u32 = 12;
 
 /// Lowest version with which a node stores metadata, and filters a list by it.
 pub(crate) const KEEPS_METADATA: u32 = 12;
-
-/// Lowest version with which an expiry rule can renew accounts. An older node would ignore that part of the rule.
-pub(crate) const RENEWS: u32 = 13;
 
 /// Returns the lowest version with which a client can read the logs and blocks of a chain at this format level.
 pub const fn client_protocol_for(level: u8) -> u32 {

@@ -60,7 +60,8 @@ pub fn past(blocks: &[Arc<Block>], request: &Request, details: &Details) -> Past
         let refunds = || own().filter(|(_, details, _)| details.refund_of == Some(payment)).map(|(entry, ..)| entry);
         let refunds = || refunds().filter(|entry| entry.operation.parts().1.whole() == by.whole());
         let refunded = Amount::new(refunds().map(|entry| entry.operation.parts().2.units()).sum());
-        Some(Paid { by, amount, refunded, by_this: refunds().any(|entry| entry.operation.id == request.id) })
+        let by_this = refunds().any(|entry| entry.operation.id == request.id);
+        Some(Paid { by, amount, refunded, by_this, pack_mark: None })
     });
     Past { reached: Height(blocks.len() as u64), used, paid }
 }

@@ -44,6 +44,7 @@ pub(super) fn change_of_schedule(account: AccountId) -> Action {
 /// Returns true if an account has the `asked` end or refill now.
 fn is_in_force(asked: &Schedule, balance: &WholeBalance) -> bool {
     let present = match asked {
+        Schedule::End(_) if balance.packs.is_some() => Schedule::Packs,
         Schedule::End(_) => Schedule::End(balance.expires_ms.into()),
         _ => balance.refill.clone().map_or(Schedule::StopRefill, Schedule::Refill),
     };

@@ -234,8 +234,11 @@ impl Client {
 /// Applies the conditions of a query that nodes do not know, or may not know.
 fn retain_wanted(accounts: &mut Vec<ListedAccount>, query: &AccountsQuery) {
     let part = query.contains.as_deref().map(SearchText::new);
-    accounts.retain(|ListedAccount { account, state, expires_ms, is_expired, .. }| {
-        let expires_by = |limit_ms| !is_expired && expires_ms.is_some_and(|end_ms| end_ms <= limit_ms);
+    accounts.retain(|listed @ ListedAccount { account, state, expires_ms, is_expired, .. }| {
+        let expires_by = |limit_ms| {
+            let has_expiring_pack = listed.packs_expiring_by(limit_ms).next().is_some();
+            has_expiring_pack || !is_expired && expires_ms.is_some_and(|end_ms| end_ms <= limit_ms)
+        };
         query.state.is_none_or(|wanted| wanted == *state)
             && query.expires_before_ms.is_none_or(expires_by)
             && part.as_ref().is_none_or(|part| part.is_in(&format!("{}@{}", account.name(), account.home())))

@@ -42,6 +42,9 @@ pub(in crate::http) struct NewRule {
     grace_ms: Option<u64>,
     /// If true, each top-up extends its account's expiry date to `after` from that day [default: false].
     renew: Option<bool>,
+    /// If true, new accounts do not expire as a whole. Instead, each load expires `after` its own day, and the earliest
+    /// is spent first. Existing accounts get no packs. This needs `after`, and excludes `renew` [default: false].
+    packs: Option<bool>,
 }
 
 /// Rules of expiry.
@@ -84,13 +87,14 @@ pub(in crate::http) async fn set_rule(
     timeout: web::Query<TimeoutParams>,
     new: Body<NewRule>,
 ) -> Result<web::Json<RuleList>, Problem> {
-    let NewRule { accounts, rest_to, after, zone, grace_ms, renew } = new.0;
+    let NewRule { accounts, rest_to, after, zone, grace_ms, renew, packs } = new.0;
     let mut rule = ExpiryRule::for_pattern(&accounts, rest_to).map_err(wrong("accounts"))?;
     rule.after = after.map(|after| after.parse()).transpose().map_err(wrong("after"))?;
     rule.zone = zone_name(zone)?.unwrap_or_default();
     rule.grace_ms = grace_ms.unwrap_or(rule.grace_ms);
     rule.renew = renew.unwrap_or_default();
-    rule.check_term().map_err(wrong("after"))?;
+    rule.packs = packs.unwrap_or_default();
+    rule.check_options().map_err(Problem::usage)?;
     caller.client().await?.set_expiry_rule(rule.clone(), timeout.within_ms.0).await.map_err(not_possible)?;
     Ok(web::Json(RuleList { rules: vec![RuleJson::from(&rule)], incomplete: None }))
 }

@@ -18,7 +18,7 @@ use crate::http::callers::clients::HttpCaller;
 use crate::http::requests::answer::{Problem, Problems};
 use crate::http::requests::queries::{Queries, QueryParams};
 use crate::http::requests::waiting::Within;
-use crate::output::csv::Dialect;
+use crate::output::csv::{Dialect, ExpiryColumns};
 use crate::types::NodeId;
 use crate::wire::client::LIST_PAGE_MAX;
 
@@ -87,18 +87,26 @@ pub(in crate::http) async fn download_accounts(
     let caller = Rc::new(caller);
     let (dialect, zone) = table.form()?;
     let within = table.within_ms.0;
+    let query = AccountsQuery { count: LIST_PAGE_MAX as u64, ..conditions.query()? };
+
+    let mut expiry = None;
+    if let Some(before_ms) = query.expires_before_ms {
+        let rules = caller.client().await?.expiry_rules(within).await.unwrap_or_default();
+        expiry = Some(ExpiryColumns { before_ms, zone, has_packs: rules.iter().any(|rule| rule.packs) });
+    }
+    let header = dialect.accounts_header(expiry.as_ref());
+
     let fetch = move |query: AccountsQuery| {
         let caller = caller.clone();
-        let ends_in = query.expires_before_ms.map(|_| zone.clone());
+        let expiry = expiry.clone();
         async move {
             let FromNode { node, told: page } = caller.client().await?.list_accounts(&query, within).await?;
-            let rows = lines(page.accounts.iter().map(|listed| dialect.account_row(listed, ends_in.as_ref())));
+            let rows = lines(page.accounts.iter().map(|listed| dialect.account_row(listed, expiry.as_ref())));
             let next = page.next.map(|after| AccountsQuery { after: Some(after), seen: page.height, ..query });
             Ok(TablePart { node, gaps: page.gaps, rows, next })
         }
     };
-    let query = AccountsQuery { count: LIST_PAGE_MAX as u64, ..conditions.query()? };
-    download("accounts", dialect.accounts_header(query.expires_before_ms.is_some()), query, fetch).await
+    download("accounts", header, query, fetch).await
 }
 
 /// Returns all payments that the caller may read and that meet the conditions, as CSV, the last settled first.

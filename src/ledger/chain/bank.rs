@@ -20,11 +20,13 @@ use crate::types::{AccountId, Amount, Hash, Height, NodeId, Seq, TransferId, Uni
 
 mod fault;
 mod money;
+pub(crate) mod packs;
 mod restoration;
 pub(crate) mod schedules;
 mod trial;
 
 pub use fault::{BlockFault, EntryFault};
+use packs::PackEvent;
 use schedules::{ExpiryRules, ScheduleEvent, Schedules};
 pub(in crate::ledger) use trial::Trial;
 
@@ -61,6 +63,7 @@ pub struct Delta {
     members: Option<Members>,
     marks: Vec<AccountEvent>,
     schedules: Vec<ScheduleEvent>,
+    packs: Vec<PackEvent>,
 }
 
 /// Settings of the whole bank, as the chain has them.
@@ -345,6 +348,10 @@ impl Bank {
         }
         for event in delta.schedules {
             self.schedules.apply(self.whole_of(event.part), event, None);
+        }
+        for event in delta.packs {
+            let grace_ms = self.grace_ms_of(event.part);
+            self.schedules.apply_to_packs(event, grace_ms, None);
         }
     }
 }

@@ -13,11 +13,10 @@ use unicode_normalization::UnicodeNormalization as _;
 
 use super::debts::DebtMark;
 use super::level::{
-    LEVEL_WITH_ADVANCES, LEVEL_WITH_EXTRAS, LEVEL_WITH_KEYS, LEVEL_WITH_METADATA, LEVEL_WITH_RENEWALS,
-    LEVEL_WITH_SCHEDULES, LEVEL_WITH_UNIT,
+    LEVEL_WITH_ADVANCES, LEVEL_WITH_EXTRAS, LEVEL_WITH_KEYS, LEVEL_WITH_METADATA, LEVEL_WITH_SCHEDULES, LEVEL_WITH_UNIT,
 };
 use super::metadata::Metadata;
-use super::schedule::{DueMark, Schedule};
+use super::schedule::{DueMark, PackMark, Schedule};
 use crate::types::codec::ValueReader;
 use crate::types::text::is_readable_line;
 use crate::types::{AccountId, Amount, Hasher, NoPart, NodeId, TransferId};
@@ -61,7 +60,7 @@ pub struct Details {
     pub paid_to: Option<Box<AccountId>>,
     /// Marks a sweep or a refill (E4, F2). A node rejects a request that has it.
     pub due: Option<DueMark>,
-    /// The change of an account's end or refill that the entry makes. A node rejects a payment that has it.
+    /// The change of an account's end, refill or packs that the entry makes. A node rejects a payment that has it.
     pub schedule: Option<Box<Schedule>>,
     /// The caller's own keys and values. A node rejects a hold or a release that has any.
     pub metadata: Metadata,
@@ -189,15 +188,12 @@ impl Details {
 
     /// Removes all details that need a higher format level than this one, for a program that does not know them.
     pub(crate) fn leave_out_above(&mut self, level: u8) {
-        if level < LEVEL_WITH_RENEWALS && self.has_renewal() {
-            self.schedule = None;
-        }
+        self.schedule.take_if(|schedule| schedule.level() > level);
         if level < LEVEL_WITH_METADATA {
             self.metadata = Metadata::default();
         }
         if level < LEVEL_WITH_SCHEDULES {
             self.due = None;
-            self.schedule = None;
             if self.reference_kind == ReferenceKind::Schedule {
                 self.reference = None;
                 self.reference_kind = ReferenceKind::Payment;
@@ -217,20 +213,32 @@ impl Details {
 
     /// Returns the lowest level of a chain that may contain the details.
     pub(crate) fn level(&self) -> u8 {
-        match NodeMark::of(self) {
-            _ if self.has_renewal() => LEVEL_WITH_RENEWALS,
+        let without_schedule = match NodeMark::of(self) {
             _ if !self.metadata.is_empty() => LEVEL_WITH_METADATA,
             _ if self.is_scheduled() => LEVEL_WITH_SCHEDULES,
             _ if StoredKeys::of(self).is_some() => LEVEL_WITH_KEYS,
             Some(_) => LEVEL_WITH_ADVANCES,
             None if self.has_terms() => LEVEL_WITH_UNIT,
             None => LEVEL_WITH_EXTRAS,
-        }
+        };
+        self.schedule.as_ref().map_or(without_schedule, |schedule| schedule.level().max(without_schedule))
     }
 
-    /// Returns true for a payment that renews its payee (G2).
-    pub(crate) fn has_renewal(&self) -> bool {
-        matches!(self.schedule.as_deref(), Some(Schedule::Renewal(_)))
+    /// Returns true if the site has added the schedule to a payment or an opening by itself: a renewal (G2), or a mark
+    /// of packs (P1, P2, P5).
+    pub(crate) fn has_derived_schedule(&self) -> bool {
+        let schedule = self.schedule.as_deref();
+        matches!(schedule, Some(Schedule::Renewal(_) | Schedule::Packs | Schedule::Load(_) | Schedule::Unload(_)))
+    }
+
+    /// Returns the effect of a transfer on packs.
+    #[inline]
+    pub(crate) fn pack_mark(&self) -> Option<PackMark> {
+        match *self.schedule.as_deref()? {
+            Schedule::Load(date) => Some(PackMark::Load(date)),
+            Schedule::Unload(date) => Some(PackMark::Unload(date)),
+            _ => None,
+        }
     }
 
     /// Returns true if the details are about an end or a refill.

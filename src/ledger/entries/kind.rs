@@ -13,7 +13,7 @@
 //! | `Hold` of 0 | `paid_to` | `Claim` | |
 //! | `Hold` of 0 | | `Release` | |
 //! | `Hold` | | `Hold` | |
-//! | `Transfer` | a `schedule` that is no renewal, and no `due` | `ScheduleChange` | |
+//! | `Transfer` | a `schedule` that is not derived, and no `due` | `ScheduleChange` | |
 //! | `Transfer` | `debt` is `advance` | `Transfer` | `Advance` |
 //! | `Transfer` | `debt` is `repayment` | `Transfer` | `Repayment` |
 //! | `Transfer` | `due` is `refill` | `Transfer` | `Refill` |
@@ -77,8 +77,10 @@ impl<'a> EntryKind<'a> {
             Action::Hold { amount: Amount::ZERO, .. } => Self::Release,
             Action::Hold { .. } => Self::Hold,
             Action::Transfer { .. } => match details {
-                // A refill records the time of the next one, and a top-up its renewal. Both remain transfers.
-                Some(details @ Details { schedule: Some(schedule), due: None, .. }) if !details.has_renewal() => {
+                // A refill records the time of the next one, and a top-up its renewal or its date. Both remain transfers.
+                Some(details @ Details { schedule: Some(schedule), due: None, .. })
+                    if !details.has_derived_schedule() =>
+                {
                     Self::ScheduleChange(schedule)
                 }
                 _ => Self::Transfer(TransferKind::of(details)),
@@ -208,6 +210,12 @@ impl Details {
     #[inline]
     pub(crate) fn is_refund(&self) -> bool {
         self.refund_of.is_some()
+    }
+
+    /// Returns true for a refund to the account that made the payment, and not to its successor (C5).
+    #[inline]
+    pub(crate) fn refunds_own_payer(&self) -> bool {
+        self.is_refund() && self.replaces.is_none()
     }
 
     /// Returns true for the refund of another shop's sale (C6), and for the claim that precedes it (C7).

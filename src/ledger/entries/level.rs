@@ -64,6 +64,9 @@ pub const LEVEL_WITH_METADATA: u8 = 8;
 /// Adds expiry rules by which a load renews its account, and these renewals (G1, G2).
 pub const LEVEL_WITH_RENEWALS: u8 = 9;
 
+/// Adds expiry rules with packs, pack accounts, and the dates of their loads (P1, P2).
+pub const LEVEL_WITH_PACKS: u8 = 10;
+
 /// The highest level that this program can read.
 pub const LEVEL_NEWEST: u8 = LEVELS.len() as u8;
 
@@ -92,6 +95,7 @@ pub(crate) const LEVELS: &[Versions] = &[
     Versions { program: "0.7.0", protocol: 9, export: 12, growing_export: 13 },
     Versions { program: "0.10.0", protocol: 12, export: 14, growing_export: 15 },
     Versions { program: "0.12.0", protocol: 13, export: 16, growing_export: 17 },
+    Versions { program: "0.15.0", protocol: 14, export: 18, growing_export: 19 },
 ];
 
 /// Returns the versions of a level, or those of the nearest one that this program knows.

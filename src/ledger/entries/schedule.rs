@@ -1,12 +1,13 @@
 //! Ends of accounts and refills, as requests and entries have them (E1, E2, F1). They need format level 7.
 //!
 //! An account *expires* at its end. Its home then *sweeps* it: it pays the money to the account that a rule names.
-//! With format level 9, a rule can also *renew* an account, which moves its end with each top-up (G2).
+//! With format level 9, a rule can also *renew* an account, which moves its end with each top-up (G2). With
+//! level 10, it can open *pack accounts*, in which each load expires on its own date (P1).
 
 use serde::{Deserialize, Serialize};
 
 use super::calendar::{DAY_MS, Period, TIME_MAX_MS, Term, ZoneName};
-use super::level::{LEVEL_WITH_RENEWALS, LEVEL_WITH_SCHEDULES};
+use super::level::{LEVEL_WITH_PACKS, LEVEL_WITH_RENEWALS, LEVEL_WITH_SCHEDULES};
 use crate::types::{AccountId, Amount, Hasher, UnitTable};
 
 /// The bank's rule for accounts that can expire, chosen by the beginning of their names.
@@ -29,12 +30,17 @@ pub struct ExpiryRule {
     /// expiry date gets none, and no date becomes earlier.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub renew: bool,
+    /// True if new accounts do not expire as a whole. Instead, each payment into them is a *pack* that expires `after`
+    /// its own day, and the earliest pack is spent first. This needs `after`, and excludes `renew`.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub packs: bool,
 }
 
 impl ExpiryRule {
     /// Creates a rule that gives no account an end by itself, with a grace of one day.
     pub fn new(prefix: &str, rest_to: AccountId) -> Self {
-        Self { prefix: prefix.into(), rest_to, after: None, zone: ZoneName::default(), grace_ms: DAY_MS, renew: false }
+        let zone = ZoneName::default();
+        Self { prefix: prefix.into(), rest_to, after: None, zone, grace_ms: DAY_MS, renew: false, packs: false }
     }
 
     /// Returns the rule that covers an account. `rules` are ordered by their beginnings.
@@ -47,6 +53,11 @@ impl ExpiryRule {
 
     /// Returns the end of an account that is opened at `now_ms`, if the rule gives it one.
     pub(crate) fn end_of_new(&self, now_ms: u64) -> Option<End> {
+        if self.packs { None } else { self.end_of_term(now_ms) }
+    }
+
+    /// Returns the end of a term that begins at `now_ms`, if the rule has a term.
+    pub(crate) fn end_of_term(&self, now_ms: u64) -> Option<End> {
         self.zone.day_end_after(self.after?, now_ms).map(End::At)
     }
 
@@ -55,18 +66,28 @@ impl ExpiryRule {
         if self.renew { self.end_of_new(time_ms)?.ms() } else { None }
     }
 
-    /// Checks that a rule that renews has a term.
+    /// Checks that the options of the rule fit together.
     #[cfg(feature = "node")]
-    pub(crate) fn check_term(&self) -> Result<(), &'static str> {
-        if self.renew && self.after.is_none() {
-            return Err("a rule that renews accounts needs a term, such as 5y");
+    pub(crate) fn check_options(&self) -> Result<(), &'static str> {
+        match self {
+            Self { packs: true, renew: true, .. } => {
+                Err("a rule cannot have both packs and renew, because each pack keeps its own date")
+            }
+            Self { packs: true, after: None, .. } => Err("a rule with packs needs a term in after, such as 1y"),
+            Self { renew: true, after: None, .. } => {
+                Err("a rule that renews accounts needs a term in after, such as 5y")
+            }
+            _ => Ok(()),
         }
-        Ok(())
     }
 
     /// Returns the lowest level of a chain that may contain the rule.
     pub(crate) fn level(&self) -> u8 {
-        if self.renew { LEVEL_WITH_RENEWALS } else { LEVEL_WITH_SCHEDULES }
+        match self {
+            Self { packs: true, .. } => LEVEL_WITH_PACKS,
+            Self { renew: true, .. } => LEVEL_WITH_RENEWALS,
+            _ => LEVEL_WITH_SCHEDULES,
+        }
     }
 
     pub(in crate::ledger) fn hash_into(&self, hasher: &mut Hasher) {
@@ -75,6 +96,9 @@ impl ExpiryRule {
         hasher.number(self.after.map_or(0, |term| term.count.into())).text(self.zone.as_str()).number(self.grace_ms);
         if self.renew {
             hasher.text("renew");
+        }
+        if self.packs {
+            hasher.text("packs");
         }
     }
 }
@@ -93,6 +117,11 @@ impl End {
     /// Returns the time of the end, if there is one.
     pub fn ms(self) -> Option<u64> {
         if let Self::At(ms) = self { Some(ms) } else { None }
+    }
+
+    /// Returns the time of the end, or the latest possible time if there is none.
+    pub(in crate::ledger) fn latest_ms(self) -> u64 {
+        self.ms().unwrap_or(u64::MAX)
     }
 }
 
@@ -222,8 +251,8 @@ impl Refill {
     }
 }
 
-/// A change of an account's end or refill. An opening or a transfer of 0 carries it, a refill the time of the next,
-/// and a top-up its renewal.
+/// A change of an account's end, refill or packs. An opening or a transfer of 0 carries it, a refill the time of the
+/// next, and a top-up its renewal or its date.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -238,9 +267,25 @@ pub enum Schedule {
     NextRefill(u64),
     /// Extends the end of the credited account to this time, if it has an earlier one. A node rejects a request for it.
     Renewal(u64),
+    /// Makes the account that is opened a pack account. A node rejects a request for it.
+    Packs,
+    /// Adds the amount to the pack of the credited account that has this date. A node rejects a request for it.
+    Load(End),
+    /// Takes the amount from the pack of the debited account that has this date, because its load is refunded. A node
+    /// rejects a request for it.
+    Unload(End),
 }
 
 impl Schedule {
+    /// Returns the lowest level of a chain that may contain the change.
+    pub(in crate::ledger) fn level(&self) -> u8 {
+        match self {
+            Self::End(_) | Self::Refill(_) | Self::StopRefill | Self::NextRefill(_) => LEVEL_WITH_SCHEDULES,
+            Self::Renewal(_) => LEVEL_WITH_RENEWALS,
+            Self::Packs | Self::Load(_) | Self::Unload(_) => LEVEL_WITH_PACKS,
+        }
+    }
+
     /// Returns the refill that this sets.
     pub(crate) fn refill(&self) -> Option<&Refill> {
         if let Self::Refill(refill) = self { Some(refill) } else { None }
@@ -252,7 +297,7 @@ impl Schedule {
             Self::End(end) => end.ms() < Some(TIME_MAX_MS),
             Self::Refill(refill) => refill.start_ms < Some(TIME_MAX_MS) && refill.zone.is_known(),
             Self::StopRefill => true,
-            Self::NextRefill(_) | Self::Renewal(_) => false,
+            Self::NextRefill(_) | Self::Renewal(_) | Self::Packs | Self::Load(_) | Self::Unload(_) => false,
         }
     }
 
@@ -285,7 +330,28 @@ impl Schedule {
             Self::StopRefill => hasher.text("stop_refill"),
             Self::NextRefill(ms) => hasher.text("next_refill").number(*ms),
             Self::Renewal(ms) => hasher.text("renewal").number(*ms),
+            Self::Packs => hasher.text("packs"),
+            Self::Load(date) => hasher.text("load").number(date.latest_ms()),
+            Self::Unload(date) => hasher.text("unload").number(date.latest_ms()),
         };
+    }
+}
+
+/// The effect of a transfer on the packs of one of its accounts. The refund of that transfer reverses it (P5).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub enum PackMark {
+    /// See [`Schedule::Load`].
+    Load(End),
+    /// See [`Schedule::Unload`].
+    Unload(End),
+}
+
+impl From<PackMark> for Schedule {
+    fn from(mark: PackMark) -> Self {
+        match mark {
+            PackMark::Load(date) => Self::Load(date),
+            PackMark::Unload(date) => Self::Unload(date),
+        }
     }
 }
 

@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use super::memory::Memory;
 use super::settled_at::SettledAt;
 use crate::ledger::chain::accounts::AccountsBuilder;
+use crate::ledger::chain::bank::packs::Loads;
 use crate::ledger::chain::bank::schedules::{EndRecord, ExpiryRules, Schedules};
 use crate::ledger::chain::bank::{Bank, Rules};
 use crate::ledger::chain::block::Genesis;
@@ -105,6 +106,9 @@ pub struct Checkpoint {
     /// The refills, with the stopped ones.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub refills: Vec<(AccountId, Refill)>,
+    /// The pack accounts, with their loads.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub packs: Vec<(AccountId, Loads)>,
     /// The greatest id that each origin has settled, for the horizon of a lost store (R16).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub newest_ids: Vec<(NodeId, TransferId)>,
@@ -148,6 +152,7 @@ impl Checkpoint {
             expiry_rules: Vec::new(),
             ends: Vec::new(),
             refills: Vec::new(),
+            packs: Vec::new(),
             newest_ids: Vec::new(),
         }
     }
@@ -177,6 +182,7 @@ impl Checkpoint {
             expiry_rules,
             ends,
             refills,
+            packs,
             newest_ids,
         } = part;
         if at != self.at {
@@ -194,6 +200,7 @@ impl Checkpoint {
         self.expiry_rules.extend(expiry_rules);
         self.ends.extend(ends);
         self.refills.extend(refills);
+        self.packs.extend(packs);
         self.newest_ids.extend(newest_ids);
         Ok(())
     }
@@ -209,6 +216,7 @@ impl Checkpoint {
         self.settled.sort_unstable();
         self.ends.sort_unstable_by_key(|(account, _)| *account);
         self.refills.sort_unstable_by_key(|(account, _)| *account);
+        self.packs.sort_unstable_by_key(|(account, _)| *account);
     }
 
     /// Removes what `other` does not know, because an earlier program has written it.
@@ -272,7 +280,7 @@ impl Checkpoint {
         let debts = self.debts.iter().map(|debt| AccountEvent::Debt(DebtMark::Advance, *debt));
         let replaced = self.successors.iter().map(|&(part, successor)| AccountEvent::Replaced { part, successor });
         let marks = holds.chain(replaced).chain(states).chain(debts).collect();
-        let schedules = Schedules::of_rows(&self.ends, &self.refills);
+        let schedules = Schedules::of_rows(&self.ends, &self.refills, &self.packs);
 
         let watermarks = watermarks.clone();
         let first_entry_ms = self.at.first_entry_ms.or_else(|| self.ends.iter().map(|(_, end)| end.1).min());

@@ -107,6 +107,7 @@ causes! {
     NoExpiryRule = "no_expiry_rule",
     NoRefill = "no_refill",
     OtherHome = "other_home",
+    HasPacks = "has_packs",
 }
 
 impl Serialize for Cause {

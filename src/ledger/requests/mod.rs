@@ -15,6 +15,7 @@ pub(super) mod obstacle;
 pub(crate) mod order;
 #[cfg(feature = "client")]
 pub(crate) mod order_history;
+pub(super) mod pack;
 pub(super) mod past;
 pub(crate) mod payment_parts;
 pub(super) mod reason;

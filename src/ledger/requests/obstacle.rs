@@ -29,6 +29,8 @@ pub enum Obstacle {
     MayBeInUse = 10,
     /// The unknown account is opened, but is the first with its prefix, so it can be used only once that is settled.
     NewPrefix = 11,
+    /// The payer has packs, and such an account gets no advance.
+    Packs = 12,
     /// An obstacle of a later version.
     // serde needs this variant last, and programs may rely on its released number.
     #[serde(other)]

@@ -6,6 +6,7 @@
 use crate::ledger::entries::details::Details;
 use crate::ledger::entries::entry::Operation;
 use crate::ledger::entries::kind::RequestKind;
+use crate::ledger::entries::schedule::PackMark;
 use crate::ledger::requests::cause::Deadline;
 use crate::ledger::requests::request::Request;
 use crate::types::{AccountId, Amount, Height, Seq, TransferId, sum};
@@ -82,6 +83,8 @@ pub struct Paid {
     pub refunded: Amount,
     /// True if the request itself is one of the refunds, by its id.
     pub by_this: bool,
+    /// The effect of the payments on packs.
+    pub pack_mark: Option<PackMark>,
 }
 
 /// The earlier payments that matter for a request, as the index knows them.

@@ -98,6 +98,8 @@ refusals! {
     NotEmpty = "not_empty",
     /// No expiry rule covers the account that was to get an expiry date.
     NoExpiryRule = "no_expiry_rule",
+    /// The account has packs, so it can get neither an expiry date of its own nor a refill.
+    HasPacks = "has_packs",
     /// The account has no refill to stop.
     NoRefill = "no_refill",
     /// The payer of a refill has another home site than the account.

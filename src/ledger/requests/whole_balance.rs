@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use crate::ledger::entries::calendar::ZoneName;
 use crate::ledger::entries::entry::AccountState;
 use crate::ledger::entries::schedule::Refill;
+use crate::ledger::requests::pack::Pack;
 use crate::types::{AccountId, Amount, Height, NodeId, Seq, sum};
 
 /// The money of an account at all sites: the state of one chain, and the unsettled entries of the sites that answered.
@@ -51,12 +52,17 @@ pub struct WholeBalance {
     /// The account that has replaced this one, and has its refill now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refill_moved_to: Option<AccountId>,
-    /// The time zone of the rule by which the account expires.
+    /// The time zone of the rule by which the account or its packs expire.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone: Option<ZoneName>,
     /// The last account that has taken the place of this one, if the client may read it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaced_by: Option<AccountId>,
+    /// The packs that have credits left, the earliest first. `None` unless this is a pack account.
+    ///
+    /// They add up to `total`, unless several sites have loads that are not settled yet.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub packs: Option<Vec<Pack>>,
 }
 
 /// The money of an account at one site.
@@ -126,6 +132,7 @@ impl WholeBalance {
             refill_moved_to: None,
             zone: None,
             replaced_by: None,
+            packs: None,
         }
     }
 
@@ -173,7 +180,22 @@ impl WholeBalance {
     /// Returns the same balance with only these parts.
     pub(crate) fn with_parts(&self, parts: Vec<PartBalance>) -> Self {
         let balance = Self::new(self.account, self.height, self.state, parts);
-        Self { not_heard: self.not_heard.clone(), replaced_by: self.replaced_by, ..balance }.with_schedule_of(self)
+        let packs = balance.packs_of_closest([self]);
+        Self { not_heard: self.not_heard.clone(), replaced_by: self.replaced_by, packs, ..balance }
+            .with_schedule_of(self)
+    }
+
+    /// Returns the packs of the answer that is closest to this total, cut to that total (P3).
+    ///
+    /// Each answer has the loads of one log. An answer that covers the total comes first, because payments at other
+    /// sites only use up its earliest packs, whereas the dates of their loads are unknown to it.
+    fn packs_of_closest<'a>(&self, answers: impl IntoIterator<Item = &'a Self>) -> Option<Vec<Pack>> {
+        let distance = |packs: &&Vec<Pack>| {
+            let total = Pack::total(*packs);
+            (total < self.total, total.units().abs_diff(self.total.units()))
+        };
+        let closest = answers.into_iter().filter_map(|answer| answer.packs.as_ref()).min_by_key(distance)?;
+        Some(Pack::cut_to(closest.iter().copied(), self.total))
     }
 
     fn with_schedule_of(self, other: &Self) -> Self {
@@ -224,10 +246,12 @@ impl WholeBalance {
         let at_home = current.clone().find(|answer| answer.parts.first().is_some_and(|own| own.spendable.is_some()));
         let current = once(chain).chain(current);
         let replaced_by = current.clone().find_map(|answer| answer.replaced_by);
-        let state = current.map(|answer| answer.state).find(|state| !state.is_open()).unwrap_or(AccountState::Open);
+        let state = current.clone().map(|answer| answer.state).find(|state| !state.is_open());
+        let state = state.unwrap_or(AccountState::Open);
 
-        Self { height: chain.height, state, replaced_by, ..self.with_parts(parts) }
-            .with_schedule_of(at_home.unwrap_or(chain))
+        let merged = self.with_parts(parts);
+        let packs = merged.packs_of_closest(at_home.into_iter().chain(current));
+        Self { height: chain.height, state, replaced_by, packs, ..merged }.with_schedule_of(at_home.unwrap_or(chain))
     }
 
     /// Returns true if the chains of both answers have the same money in each part, and the same state.

@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use super::Dialect;
-use crate::client::{ListedAccount, ListedPayment, Metadata, PeriodReport, PeriodSums, ReportLine, TotalsLine};
+use crate::client::{ListedAccount, ListedPayment, Metadata, Pack, PeriodReport, PeriodSums, ReportLine, TotalsLine};
 use crate::ledger::metadata::MetadataKeys;
 use crate::types::{AccountId, Unit};
 
@@ -50,22 +50,49 @@ impl PeriodReport {
     }
 }
 
-impl Dialect {
-    pub(crate) fn accounts_header(self, has_ends: bool) -> String {
-        self.header(
-            ["account", "state", "total", "held", "unit", "owed"].into_iter().chain(has_ends.then_some("expires")),
-        )
+/// The additional columns in a list of the accounts that expire before some time.
+#[derive(Clone)]
+pub(crate) struct ExpiryColumns {
+    pub(crate) before_ms: u64,
+    pub(crate) zone: TimeZone,
+    /// True if a rule has packs. Only then does the list have columns for them.
+    pub(crate) has_packs: bool,
+}
+
+impl ExpiryColumns {
+    fn titles(&self) -> &'static [&'static str] {
+        if self.has_packs { &["expires", "packs_expiring", "first_pack_expires"] } else { &["expires"] }
     }
 
-    /// Returns the row of an account. With a zone, it ends with the last second in which the account can pay.
-    pub(crate) fn account_row(self, listed: &ListedAccount, ends_in: Option<&TimeZone>) -> String {
+    /// Returns the cells of an account. Each time is the last second in which the money is valid.
+    fn cells<'a>(&self, dialect: Dialect, listed: &ListedAccount) -> Vec<Cow<'a, str>> {
+        let last_second = |end_ms: Option<u64>| end_ms.map(|ms| time_in(&self.zone, ms.saturating_sub(1)));
+        let mut cells = vec![last_second(listed.expires_ms).unwrap_or_default().into()];
+
+        if self.has_packs {
+            let expiring = || listed.packs_expiring_by(self.before_ms);
+            let total = dialect.sum(Unit::of(listed.account), Pack::total(expiring()).units().into());
+            cells.push(if listed.packs.is_some() { total } else { "".into() });
+            cells.push(last_second(expiring().next().and_then(|pack| pack.expires_ms)).unwrap_or_default().into());
+        }
+        cells
+    }
+}
+
+impl Dialect {
+    pub(crate) fn accounts_header(self, expiry: Option<&ExpiryColumns>) -> String {
+        let expiry_titles = expiry.map(ExpiryColumns::titles).unwrap_or_default().iter().copied();
+        self.header(["account", "state", "total", "held", "unit", "owed"].into_iter().chain(expiry_titles))
+    }
+
+    pub(crate) fn account_row(self, listed: &ListedAccount, expiry: Option<&ExpiryColumns>) -> String {
         let unit = Unit::of(listed.account);
         let [total, held, owed] =
             [listed.total, listed.held, listed.owed].map(|amount| self.sum(unit, amount.units().into()));
         let cells =
             [self.account(listed.account), listed.state.name().into(), total, held, self.text(unit.name()), owed];
-        let end = ends_in.zip(listed.expires_ms).map(|(zone, end_ms)| time_in(zone, end_ms.saturating_sub(1)).into());
-        self.row(cells.into_iter().chain(end))
+        let expiry_cells = expiry.map(|columns| columns.cells(self, listed)).unwrap_or_default();
+        self.row(cells.into_iter().chain(expiry_cells))
     }
 
     pub(crate) fn payments_header(self, zone: &TimeZone, metadata_columns: &MetadataKeys) -> String {

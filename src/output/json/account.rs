@@ -215,7 +215,8 @@ impl BalanceJson {
             can_spend_text: can_spend.map(Digits),
             sites: SiteJson::all(told),
             state: Some(told.state).filter(|state| !state.is_open()),
-            schedule: AccountScheduleJson::new(told.expires_ms, told.is_expired, told.refill.as_ref()),
+            schedule: AccountScheduleJson::new(told.expires_ms, told.is_expired, told.refill.as_ref())
+                .with_packs(told.packs.as_deref(), told.zone.as_ref()),
             not_heard: (read == ReadLevel::Fresh).then(|| told.not_heard.clone()),
             elsewhere_text: elsewhere.iter().map(|(site, amount)| (*site, Digits(*amount))).collect(),
             elsewhere,

@@ -121,7 +121,7 @@ pub(crate) struct TermsJson {
     /// Marks the sweep of an expired account, or a refill. Neither is a sale.
     #[serde(skip_serializing_if = "Option::is_none")]
     due: Option<DueMark>,
-    /// The new expiry date or refill of an account, in the format of exports.
+    /// The new expiry date or refill of an account, or the date of a pack, in the format of exports.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "http", schema(value_type = Option<serde_json::Value>))]
     schedule: Option<Box<Schedule>>,

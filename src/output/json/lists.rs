@@ -48,7 +48,8 @@ impl From<&ListedAccount> for ListedAccountJson {
             owed,
             owed_text: Digits(owed),
             unit: UnitJson::further_of(account),
-            schedule: AccountScheduleJson::new(listed.expires_ms, listed.is_expired, listed.refill.as_ref()),
+            schedule: AccountScheduleJson::new(listed.expires_ms, listed.is_expired, listed.refill.as_ref())
+                .with_packs(listed.packs.as_deref(), listed.zone.as_ref()),
         }
     }
 }

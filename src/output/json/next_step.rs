@@ -191,6 +191,7 @@ impl<'a> From<&'a Refusal> for Code<'a> {
             | Refusal::NotFrozen
             | Refusal::NotEmpty
             | Refusal::NoExpiryRule
+            | Refusal::HasPacks
             | Refusal::NoRefill
             | Refusal::OtherHome
             | Refusal::OtherUnit

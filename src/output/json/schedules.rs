@@ -1,4 +1,4 @@
-//! The ends and refills of accounts, and the bank's rules of expiry.
+//! The ends, refills and packs of accounts, and the bank's rules of expiry.
 
 use serde::Serialize;
 
@@ -8,10 +8,10 @@ use crate::client::Sweep;
 use crate::client::{AccountChange, Client, Order, ReadLevel};
 #[cfg(feature = "cli")]
 use crate::ledger::Schedule;
-use crate::ledger::{ExpiryRule, Refill};
+use crate::ledger::{ExpiryRule, Pack, Refill, ZoneName};
 use crate::types::{AccountId, Amount, TransferId};
 
-/// The end and the refill of an account.
+/// The expiry date, the refill and the packs of an account.
 #[derive(Clone, Debug, Default, Serialize)]
 #[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = AccountSchedule))]
 pub(crate) struct AccountScheduleJson {
@@ -28,6 +28,9 @@ pub(crate) struct AccountScheduleJson {
     /// The refill of the account, if it has one.
     #[serde(skip_serializing_if = "Option::is_none")]
     refill: Option<AccountRefillJson>,
+    /// Present only for a pack account: its packs that have credits left, the earliest first.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    packs: Option<Vec<PackJson>>,
 }
 
 impl AccountScheduleJson {
@@ -42,8 +45,41 @@ impl AccountScheduleJson {
             up_to: refill.up_to,
             next_ms: refill.next_ms,
         });
-        Self { expires_ms, expires: expires_ms.map(time), expired, refill }
+        Self { expires_ms, expires: expires_ms.map(time), expired, refill, packs: None }
     }
+
+    /// Adds the packs of a pack account, with their dates in the time zone of its rule.
+    pub(crate) fn with_packs(self, packs: Option<&[Pack]>, zone: Option<&ZoneName>) -> Self {
+        let Some(packs) = packs else { return self };
+        let zone = zone.cloned().unwrap_or_default();
+        let json = |pack: &Pack| PackJson {
+            expires_ms: pack.expires_ms,
+            valid_through: pack.valid_through(&zone),
+            left: pack.left,
+            left_text: Digits(pack.left),
+            expired: pack.is_expired,
+        };
+        Self { packs: Some(packs.iter().map(json).collect()), ..self }
+    }
+}
+
+/// The credits of a pack account that expire on one date.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Pack))]
+struct PackJson {
+    /// Expiry time of the credits, in milliseconds since 1970; `null` if they never expire.
+    expires_ms: Option<u64>,
+    /// The last day on which they are valid, as `YYYY-MM-DD` in the time zone of the expiry rule.
+    valid_through: Option<String>,
+    /// The credits that are left, including held ones.
+    left: Amount,
+    /// `left` as a text.
+    left_text: Digits,
+    /// Present if the date has passed, by the clock of the node that answered. The credits can be spent until they are
+    /// swept.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[cfg_attr(feature = "http", schema(required = false))]
+    expired: bool,
 }
 
 /// A payment that fills an account up once in each period.
@@ -120,6 +156,10 @@ pub(crate) struct RuleJson {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[cfg_attr(feature = "http", schema(required = false))]
     renew: bool,
+    /// Present if new accounts do not expire as a whole, but each load expires `after` its own day.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    #[cfg_attr(feature = "http", schema(required = false))]
+    packs: bool,
 }
 
 impl From<&ExpiryRule> for RuleJson {
@@ -131,6 +171,7 @@ impl From<&ExpiryRule> for RuleJson {
             zone: rule.zone.to_string(),
             grace_ms: rule.grace_ms,
             renew: rule.renew,
+            packs: rule.packs,
         }
     }
 }

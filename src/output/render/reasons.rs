@@ -141,6 +141,9 @@ impl Explanation<'_> {
                 "The payment was declined. Only clients that may read the payer's account can see the reason.".into()
             }
             Refusal::NoExpiryRule => "No expiry rule covers the account. Add one with paxbank expiry.".into(),
+            Refusal::HasPacks => {
+                "The account has packs, so it can have neither an expiry date nor a refill. Use a second account for that.".into()
+            }
             Refusal::NoRefill => "The account has no refill to stop.".into(),
             Refusal::OtherHome => "A refill must be paid by an account with the same home site, and cannot go to a \
                 single site balance."
@@ -251,6 +254,7 @@ pub(crate) fn obstacle_text(obstacle: Obstacle) -> &'static str {
         Obstacle::AdvanceLimit => "No advance was made, because the account would exceed this site's advance limit.",
         Obstacle::FloatEmpty => "No advance was made, because the site's float is too low. Top up the float.",
         Obstacle::FloatUnusable => "No advance was made, because the site's float is unusable. See paxbank status.",
+        Obstacle::Packs => "No advance was made, because the account has packs, which may expire meanwhile.",
         Obstacle::MayBeNew => "The account may be new, and not yet known here. Try again when its site is reachable.",
         Obstacle::MayBeElsewhere => {
             "If the sale was made there and is not settled yet, refund it there. If the card was replaced there, \

@@ -24,7 +24,7 @@ impl Service {
         if !rule.zone.is_known() {
             return Err(bad_call(format!("Unknown time zone: {}. Use a name such as Europe/Berlin.", rule.zone)));
         }
-        rule.check_term().map_err(bad_call)?;
+        rule.check_options().map_err(bad_call)?;
 
         let until = Instant::now() + within;
         // The account for the rest may have been opened a moment ago.
@@ -34,7 +34,11 @@ impl Service {
                 return Err(self.unknown_account(rule.rest_to, None).await);
             }
         }
-        let what = if rule.renew { "cards that a top-up renews" } else { "accounts that expire" };
+        let what = match rule {
+            ExpiryRule { packs: true, .. } => "packs",
+            ExpiryRule { renew: true, .. } => "cards that a top-up renews",
+            _ => "accounts that expire",
+        };
         self.ensure_level(rule.level(), what).await?;
 
         // Another client may have requested another change, and only one is made at a time.

@@ -26,7 +26,7 @@ use crate::service::{Service, failure, stopped};
 use crate::types::shell::paxbank;
 use crate::types::{AccountId, Amount, FurtherUnit, Height, NodeId, Seq, Unit, UnitTableError};
 use crate::wire::client::{
-    CallBody, Failure, FailureCode, Levels, LogEntry, ReplyBody, State, Status, client_protocol_for,
+    CallBody, Failure, FailureCode, Levels, LogEntry, ReadLevel, ReplyBody, State, Status, client_protocol_for,
 };
 
 /// Time limit for raising the format level before the first change of the bank that needs it.
@@ -294,6 +294,13 @@ impl Service {
                 FailureCode::UnknownAccount,
                 format!("Unknown account: {to}. If it was just opened, wait until that is settled."),
             ));
+        }
+
+        let balance = self.whole_balance(to, ReadLevel::Settled, Height(0), Duration::ZERO, None).await?;
+        if matches!(balance, ReplyBody::WholeBalance { balance, .. } if balance.packs.is_some()) {
+            let message =
+                format!("{to} has packs, and new money has no date. Create it in another account, and pay from there.");
+            return Err(failure(FailureCode::BadCall, message));
         }
 
         // The unit of an account is certain only when the account exists (U5).

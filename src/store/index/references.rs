@@ -15,9 +15,8 @@ use super::key_table::KeyHash;
 use super::row::{DetailsRow, Row, TransferSide};
 use crate::ledger::answers::RepeatedEntry;
 use crate::ledger::details::canonical;
-use crate::ledger::kind::TransferKind;
 use crate::ledger::order_history::Debit;
-use crate::ledger::{Details, DueMark, Paid, Used};
+use crate::ledger::{Details, DueMark, PackMark, Paid, Used};
 use crate::types::{AccountId, Amount, Height, TransferId, sum};
 use crate::wire::client::Referred;
 
@@ -104,6 +103,13 @@ struct DetailedPayment {
     continues_refund: bool,
 }
 
+/// The entry of one payer in a payment.
+#[derive(Clone, Copy)]
+struct PayerEntry {
+    amount: Amount,
+    pack_mark: Option<PackMark>,
+}
+
 impl DetailedPayment {
     fn has_reference(&self, key: &str) -> bool {
         self.details.reference_key().as_deref() == Some(key)
@@ -166,7 +172,7 @@ impl ChainIndex {
             return Ok(None);
         };
         let entries = self.payers_of(used.to, used.id)?.into_iter().filter(|(part, _)| part.home() == used.from.home());
-        Ok(Some(Used { total: sum(entries.map(|(_, amount)| amount)), ..used }))
+        Ok(Some(Used { total: sum(entries.map(|(_, entry)| entry.amount)), ..used }))
     }
 
     /// Adds an entry to `paid_twice` if another site has used its reference for the same account. Call it before the
@@ -227,9 +233,14 @@ impl ChainIndex {
 
     /// Returns how much all parts of `payer` have paid to an account under this id.
     pub(super) fn amount_paid(&self, payer: AccountId, account: AccountId, id: TransferId) -> io::Result<Amount> {
+        Ok(sum(self.entries_of_payer(payer, account, id)?.iter().map(|entry| entry.amount)))
+    }
+
+    /// Returns the entries with which the parts of `payer` have paid an account under this id.
+    fn entries_of_payer(&self, payer: AccountId, account: AccountId, id: TransferId) -> io::Result<Vec<PayerEntry>> {
         let own =
             self.payers_of(account, id)?.into_iter().filter(|(part, _)| self.whole_of(*part) == self.whole_of(payer));
-        Ok(sum(own.map(|(_, amount)| amount)))
+        Ok(own.map(|(_, entry)| entry).collect())
     }
 
     /// Returns true if an account got a sweep with this id.
@@ -251,20 +262,21 @@ impl ChainIndex {
         Ok(is_sweep.then(|| Details { due: Some(DueMark::Expired), ..details.clone() }))
     }
 
-    /// Returns the amount that each account or remote part has paid to an account under this id.
-    fn payers_of(&self, account: AccountId, id: TransferId) -> io::Result<BTreeMap<AccountId, Amount>> {
+    /// Returns the entry of each account or remote part that has paid an account under this id.
+    fn payers_of(&self, account: AccountId, id: TransferId) -> io::Result<BTreeMap<AccountId, PayerEntry>> {
         let mut by_part = BTreeMap::new();
         let Some(payee) = self.accounts.number(account) else { return Ok(by_part) };
         let _ = self.keys.search(SearchKey::Payment(payee, id).hash(), u64::MAX, &mut |position| {
             let rows = self.read_entry(position, false)?;
+            let details = rows.details_with_row().map(|(row, _)| row);
             if let Row::Transfer { id: found, amount, sides: [debit, credit], .. } = rows.entry()
                 && (found, credit.account) == (id, payee)
                 && amount > Amount::ZERO
                 && let Some((part, _)) = self.accounts.nth(debit.account as usize)
                 // Advances and repayments cannot be refunded (A6).
-                && !TransferKind::of(rows.details().as_ref()).changes_debt()
+                && !details.is_some_and(|row| row.kind().changes_debt())
             {
-                by_part.entry(part).or_insert(amount);
+                by_part.entry(part).or_insert(PayerEntry { amount, pack_mark: details.and_then(|row| row.pack_mark) });
             }
             Ok(ControlFlow::Continue(()))
         })?;
@@ -354,12 +366,15 @@ impl ChainIndex {
         refund: TransferId,
     ) -> io::Result<Option<Paid>> {
         let Some(number) = self.accounts.number(account) else { return Ok(None) };
-        let amount = self.amount_paid(payer, account, payment)?;
-        if amount == Amount::ZERO {
+        let entries = self.entries_of_payer(payer, account, payment)?;
+        if entries.is_empty() {
             return Ok(None);
         }
+
+        let amount = sum(entries.iter().map(|entry| entry.amount));
+        let pack_mark = entries.iter().find_map(|entry| entry.pack_mark);
         let (refunded, by_this) = self.refunded(number, payer, payment, refund)?;
-        Ok(Some(Paid { by: payer, amount, refunded, by_this }))
+        Ok(Some(Paid { by: payer, amount, refunded, by_this, pack_mark }))
     }
 
     /// Returns for each payment whether any part of its payee has refunded some of it.

@@ -10,7 +10,7 @@ use super::sums::SumsRow;
 use crate::ledger::details::{NOTE_BYTES_MAX, REFERENCE_BYTES_MAX};
 use crate::ledger::kind::{KindMarks, TransferKind};
 use crate::ledger::metadata::STORED_METADATA_BYTES_MAX;
-use crate::ledger::{DebtMark, Details, DueMark, Metadata, Source};
+use crate::ledger::{DebtMark, Details, DueMark, End, Metadata, PackMark, Source};
 use crate::types::{AccountId, Amount, Hash, Height, NodeId, PART_NAME_BYTES_MAX, Seq, TransferId};
 
 pub(super) const ROW_BYTES: usize = 72;
@@ -150,6 +150,8 @@ pub(super) struct DetailsRow {
     /// True if the payee takes the place of a frozen account (L18).
     pub(super) replaces: bool,
     pub(super) sale: SaleAccounts,
+    /// The effect on packs, which a refund reverses (P5). Its date is rounded down to [`PACK_DATE_MS`].
+    pub(super) pack_mark: Option<PackMark>,
     /// The lengths of reference and note in `text`.
     pub(super) lengths: [u8; 2],
     /// The length of the metadata, which follows the note. Releases up to 0.9.0 left these bytes 0.
@@ -228,6 +230,7 @@ pub(super) fn details_rows(details: &Details, seq: Seq, sale: SaleAccounts) -> i
         due,
         replaces,
         sale,
+        pack_mark: details.pack_mark(),
         lengths,
         metadata_length,
         text: part_of(texts, 0),
@@ -287,9 +290,9 @@ const KEY: u64 = 10;
 const SUMS: u64 = 11;
 const DETAILS: u64 = 12;
 
-/// The room for [`SaleAccounts`] and the length of the metadata. In [`LINKED_DETAILS`], releases up to 0.5.0 have linked
-/// lists of references there. They cut off a file at the first row of an unknown kind, and so never miss a
-/// reference.
+/// The room for [`SaleAccounts`], the length of the metadata and the [`PackMark`]. In [`LINKED_DETAILS`], releases up to
+/// 0.5.0 have linked lists of references there. They cut off a file at the first row of an unknown kind, and so never
+/// miss a reference.
 const LINK_BYTES: usize = 15;
 
 /// The place of the flags in a row of details: after its kind, its accounts and its seq.
@@ -305,6 +308,28 @@ const OUT_OF_BALANCE: u64 = 16;
 const OUT_OF_HOLD: u64 = 32;
 const IS_SWEEP: u64 = 64;
 const IS_REFILL: u64 = 128;
+
+/// The unit of a pack's date in a row. The day ends at a multiple of 15 minutes in every time zone.
+const PACK_DATE_MS: u64 = 15 * 60_000;
+
+/// The number of that date if the pack never expires. The number before it is in the year 2209.
+const NEVER_EXPIRES: u64 = (1 << 23) - 1;
+
+/// Returns the 24 bits of a mark: its date, and then a bit that is set for an unload. The result is never 0.
+fn encode_pack_mark(mark: PackMark) -> u64 {
+    let (PackMark::Load(date) | PackMark::Unload(date)) = mark;
+    let date = date.ms().map_or(NEVER_EXPIRES, |ms| (ms / PACK_DATE_MS).clamp(1, NEVER_EXPIRES - 1));
+    (date << 1) | u64::from(matches!(mark, PackMark::Unload(_)))
+}
+
+fn decode_pack_mark(bits: u64) -> Option<PackMark> {
+    let date = match bits >> 1 {
+        0 => return None,
+        NEVER_EXPIRES => End::Never,
+        date => End::At(date * PACK_DATE_MS),
+    };
+    Some(if bits & 1 == 0 { PackMark::Load(date) } else { PackMark::Unload(date) })
+}
 
 /// The marks in the details of a transfer by which sums tell it from a payment.
 #[derive(Clone, Copy)]
@@ -390,6 +415,7 @@ impl Row {
                 due,
                 replaces,
                 sale,
+                pack_mark,
                 lengths,
                 metadata_length,
                 text,
@@ -399,7 +425,7 @@ impl Row {
                     to.number::<5>(account.map_or(0, |number| u64::from(number) + 1));
                 }
                 to.bytes(&metadata_length.to_le_bytes());
-                to.at = 1 + LINK_BYTES;
+                to.number::<3>(pack_mark.map_or(0, encode_pack_mark));
                 to.number::<8>(seq.0);
                 let mark = debt.map_or(0, |mark| if mark == DebtMark::Advance { IS_ADVANCE } else { IS_REPAYMENT });
                 let hold = if let Source::Hold(hold) = source { Some(*hold) } else { None };
@@ -490,6 +516,7 @@ impl Row {
                 };
                 let sale = SaleAccounts { payer: account(), payee: account() };
                 let metadata_length = if kind == DETAILS { u16::from_le_bytes(from.bytes()) } else { 0 };
+                let pack_mark = if kind == DETAILS { decode_pack_mark(from.number::<3>()) } else { None };
                 from.at = 1 + LINK_BYTES;
                 let seq = Seq(from.number::<8>());
                 let flags = from.number::<1>();
@@ -510,6 +537,7 @@ impl Row {
                     due,
                     replaces,
                     sale,
+                    pack_mark,
                     lengths: from.bytes(),
                     metadata_length,
                     text: from.bytes(),

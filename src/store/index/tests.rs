@@ -285,7 +285,7 @@ fn payments_are_found_by_reference_with_their_refunded_amounts() {
             let entry = chain.entries[account].iter().find(|entry| entry.id == Some(*payment)).unwrap();
             let (by, amount, refunded) = (entry.other.unwrap(), entry.credit, Amount::new(*sum));
             for (id, by_this) in [(ids[0], true), (*payment, false)] {
-                let paid = Some(Paid { by, amount, refunded, by_this });
+                let paid = Some(Paid { by, amount, refunded, by_this, pack_mark: None });
                 assert_eq!(index.find_payment(*account, by, *payment, id).unwrap(), paid, "{payment}");
             }
         }
@@ -326,10 +326,11 @@ fn payments_with_one_id_are_summed_for_refunds_only_across_the_payers_own_remote
     let mut index = chain.open_at(&directory.path().join("index"), tip);
     index.add(&settled).unwrap();
     let paid = |payer, refund: u128| index.find_payment(shop, payer, 7.into(), refund.into()).unwrap();
-    let both = |by, by_this| Some(Paid { by, amount: Amount::new(8), refunded: Amount::new(6), by_this });
+    let both =
+        |by, by_this| Some(Paid { by, amount: Amount::new(8), refunded: Amount::new(6), by_this, pack_mark: None });
     assert_eq!((paid(payer, 8), paid(remote_part, 9)), (both(payer, true), both(remote_part, false)));
     let (amount, refunded) = (Amount::new(11), Amount::new(10));
-    assert_eq!(paid(other, 9), Some(Paid { by: other, amount, refunded, by_this: true }));
+    assert_eq!(paid(other, 9), Some(Paid { by: other, amount, refunded, by_this: true, pack_mark: None }));
     assert_eq!(paid(account("c3@A"), 9), None);
 }
 

@@ -8,11 +8,12 @@ use std::time::Duration;
 use clap::Args;
 use serde_json::json;
 
+use super::schedule::rule_of;
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::moment::OtherZone;
 use crate::cli::signals::unless_interrupted;
 use crate::cli::{CommandFailure, Finished, Report, remark};
-use crate::client::millis;
+use crate::client::{AccountsQuery, Client, millis};
 use crate::ledger::{ExpiryRule, Term, ZoneName};
 use crate::output::json::RuleJson;
 use crate::output::render::rule_text;
@@ -22,6 +23,7 @@ const EXAMPLES: &str = "Examples:
   paxbank expiry                                            shows the rules
   paxbank expiry --for 'gift-*' --rest-to breakage@A --after 3y --zone Europe/Berlin
   paxbank expiry --for 'card-*' --rest-to breakage@A --after 5y --renew
+  paxbank expiry --for 'packs-*' --rest-to breakage@A --after 1y --packs
   paxbank expiry --for 'promo-*' --rest-to A                no default term: set each date with paxbank expire
   paxbank expiry --repair                                   fixes the accounts that paxbank doctor reports";
 
@@ -32,6 +34,9 @@ new rule with the same --for replaces the old one completely, but existing accou
 
 With --renew, a site extends a card with each top-up, even while it is offline. The sweep of such a card therefore
 waits until every site has been online since the card expired.
+
+With --packs, new accounts do not expire as a whole. Instead, each payment into them expires on its own date, the
+earliest credits are spent first, and only expired credits are swept. Accounts that exist already get no packs.
 
 --repair undoes the damage of a wrong clock: it refunds early sweeps, corrects expiry dates and refills, and repays
 the advances of swept accounts from their sweeps. Correct the clocks first. The command shows its plan, asks for
@@ -56,6 +61,9 @@ pub(in crate::cli) struct SetRule {
     /// Count the term again from each top-up. No date becomes earlier, and an account without a date gets none.
     #[arg(long, requires = "after")]
     renew: bool,
+    /// Give each load of a new account its own expiry date, and spend the earliest credits first.
+    #[arg(long, requires = "after", conflicts_with = "renew")]
+    packs: bool,
     /// The grace period between an account's expiry and the sweep of its funds, such as 0s, 12h or 30d [default: 1d].
     #[arg(long, value_name = "TIME", requires = "accounts", value_parser = humantime::parse_duration)]
     grace: Option<Duration>,
@@ -91,6 +99,7 @@ impl SetRule {
         let mut rule = ExpiryRule::for_pattern(&accounts, rest_to).map_err(CommandFailure::usage)?;
         rule.after = self.after;
         rule.renew = self.renew;
+        rule.packs = self.packs;
         rule.zone = self.zone.or(&ZoneName::default()).bank_name()?;
         rule.grace_ms = self.grace.map_or(rule.grace_ms, millis);
 
@@ -108,13 +117,34 @@ impl SetRule {
 
         if rule.after.is_some() {
             remark(format_args!(
-                "Every new account {}* gets this term, even a float or a sales account. Open those with paxbank open \
+                "Every new account {}* gets {}, even a float or a sales account. Open those with paxbank open \
                  ACCOUNT --never-expires.",
-                rule.prefix
+                rule.prefix,
+                if rule.packs { "packs" } else { "this term" }
+            ));
+        }
+        if rule.packs
+            && let Some(older) = first_account_without_packs(&client, &rule, left()).await
+        {
+            remark(format_args!(
+                "Accounts that exist already, such as {older}, get no packs, because their money has no dates. To give \
+                 these customers packs, set the rule for a new prefix, open a second account for each, and pay from \
+                 both accounts, as in paxbank transfer OLD,NEW PAYEE AMOUNT."
             ));
         }
         Ok(report(&[rule]).into())
     }
+}
+
+/// Returns an account that a rule covers, and that has no packs. The result is only for a remark, so errors are ignored.
+async fn first_account_without_packs(client: &Client, rule: &ExpiryRule, within: Duration) -> Option<AccountId> {
+    // The list has only settled accounts.
+    drop(client.settle(None, within / 2).await);
+
+    let rules = client.expiry_rules(within / 4).await.ok()?;
+    let page = client.list_accounts(&AccountsQuery::with_prefix(&rule.prefix).ok()?, within / 4).await.ok()?.told;
+    let without_packs = page.accounts.into_iter().filter(|listed| listed.packs.is_none());
+    without_packs.map(|listed| listed.account).find(|account| rule_of(&rules, *account) == Some(rule))
 }
 
 fn report(rules: &[ExpiryRule]) -> Report {

@@ -361,10 +361,14 @@ fn lost_schedules(bank: &Bank) -> Option<String> {
     let rules = bank.expiry_rules().len();
     let ends = bank.schedules().ends.names().filter(|account| bank.expires_ms(*account).is_some()).count();
     let refills = bank.schedules().refills.entries().filter(|(_, refill)| !refill.is_stopped).count();
+    let packs = match bank.schedules().packs.len() {
+        0 => String::new(),
+        accounts => format!(", packs of accounts ({accounts})"),
+    };
     (rules + ends + refills > 0).then(|| {
         format!(
-            "Not in it: expiry rules ({rules}), ends of accounts ({ends}) and refills ({refills}). No account of the new \
-             bank expires or is refilled. To keep them, restore with --continue."
+            "Not in it: expiry rules ({rules}), ends of accounts ({ends}){packs} and refills ({refills}). No account of \
+             the new bank expires or is refilled. To keep them, restore with --continue."
         )
     })
 }

@@ -9,9 +9,11 @@ use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::csv::{CsvArgs, Dialect};
 use crate::cli::moment::{Moment, Zone, moment};
 use crate::cli::{CommandFailure, Finished, Output, remark};
-use crate::client::{AccountsQuery, Client, FromNode, ListedAccount};
+use crate::client::{AccountsQuery, FromNode, ListedAccount};
 use crate::ledger::{AccountState, ExpiryRule};
+use crate::output::csv::ExpiryColumns;
 use crate::output::json;
+use crate::output::render::packs_text;
 use crate::types::{AccountId, Unit, UnitTable};
 
 const EXAMPLES: &str = "Examples:
@@ -46,7 +48,7 @@ pub(in crate::cli) struct ListAccounts {
     /// Only accounts in this state.
     #[arg(long, value_enum)]
     state: Option<StateArg>,
-    /// Only accounts that are still valid, but expire before this date or time.
+    /// Only accounts that are still valid, but expire before this date or time, or have such a pack.
     #[arg(long, value_name = "DAY", value_parser = moment)]
     expires_before: Option<Moment>,
     #[command(flatten)]
@@ -94,8 +96,12 @@ impl ListAccounts {
             ..all
         };
         let client = self.nodes.client()?;
-        if self.expires_before.is_some() {
-            self.warn_of_other_zone(&client, prefix).await;
+        let mut expiry = None;
+        if let Some(before_ms) = all.expires_before_ms {
+            let rules = client.expiry_rules(self.deadline.deadline).await.unwrap_or_default();
+            self.warn_of_other_zone(&rules, prefix);
+            let has_packs = rules.iter().any(|rule| rule.packs);
+            expiry = Some(ExpiryColumns { before_ms, zone: self.zone.rules().clone(), has_packs });
         }
         let fetch = async |next: Option<AccountId>, count| {
             // A later page must not come from a node that is behind the node of the page before.
@@ -110,13 +116,12 @@ impl ListAccounts {
             empty_text: csv.is_none().then_some("No account was found."),
             unsettled: None,
         };
-        let rows = AccountRows { csv, width: WIDTH_MAX, zone: &self.zone, has_ends: self.expires_before.is_some() };
+        let rows = AccountRows { csv, width: WIDTH_MAX, zone: &self.zone, expiry };
         list.print(output.into(), self.limit, fetch, rows).await
     }
 
     /// Names the zone of `--expires-before` if a rule for these accounts has another, because the list may be a day off.
-    async fn warn_of_other_zone(&self, client: &Client, prefix: &str) {
-        let rules = client.expiry_rules(self.deadline.deadline).await.unwrap_or_default();
+    fn warn_of_other_zone(&self, rules: &[ExpiryRule], prefix: &str) {
         let mut fitting =
             rules.iter().filter(|rule| rule.prefix.starts_with(prefix) || prefix.starts_with(&*rule.prefix));
         let zone = self.zone.name();
@@ -134,8 +139,7 @@ struct AccountRows<'a> {
     /// Width of the column of accounts.
     width: usize,
     zone: &'a Zone,
-    /// True if a table has a column for the ends.
-    has_ends: bool,
+    expiry: Option<ExpiryColumns>,
 }
 
 impl AccountRows<'_> {
@@ -152,20 +156,22 @@ impl RowForm for AccountRows<'_> {
         if is_all {
             self.width = first.iter().map(|listed| listed.account.to_string().len()).fold(WIDTH_MIN, usize::max);
         }
-        let table = self.csv.map(|dialect| dialect.accounts_header(self.has_ends));
+        let table = self.csv.map(|dialect| dialect.accounts_header(self.expiry.as_ref()));
         Some(table.unwrap_or_else(|| self.columns(["account", "state", "total", "held"])))
     }
 
     fn line(&self, listed: &ListedAccount) -> String {
         if let Some(dialect) = self.csv {
-            return dialect.account_row(listed, self.has_ends.then(|| self.zone.rules()));
+            return dialect.account_row(listed, self.expiry.as_ref());
         }
         let ListedAccount { account, state, total, held, .. } = *listed;
         let [total, held] = [total, held].map(|amount| Unit::of(account).digits(amount).to_string());
         let row = self.columns([&account.to_string(), state.name(), &total, &held]);
         let unit = UnitTable::with_current(|units| units.further_of(account)).map(|unit| format!("  {}", unit.name()));
         let schedule = schedule_text(listed.expires_ms, listed.is_expired, listed.refill.as_ref(), self.zone);
-        row + &unit.unwrap_or_default() + &schedule.replacen(';', " ", 1)
+        let packs = listed.packs.as_ref().map(|packs| packs_text(account, packs, listed.zone.as_ref()));
+        let packs = packs.map(|text| format!("  packs: {text}"));
+        row + &unit.unwrap_or_default() + &schedule.replacen(';', " ", 1) + &packs.unwrap_or_default()
     }
 
     fn json(listed: &ListedAccount) -> Value {

@@ -13,7 +13,7 @@ use crate::client::{Client, ClientError, FromNode, PastBalance, ReadLevel, Whole
 use crate::ledger::Refill;
 use crate::output::json;
 use crate::output::render::wording::{UNREACHABLE, is_for_terminal};
-use crate::output::render::{balance_text, refill_text};
+use crate::output::render::{balance_text, packs_text, refill_text};
 use crate::types::{AccountId, Amount, ShortName, Unit, nodes_text};
 
 const EXAMPLES: &str = "Examples:
@@ -93,7 +93,10 @@ pub(in crate::cli::commands) async fn ask(
     let schedule = schedule_text(told.expires_ms, told.is_expired, told.refill.as_ref(), zone);
     let human = match is_for_terminal() {
         true => tables(&heard, &form, &schedule, gaps.is_some()),
-        false => text(&heard, read) + &total_text(told, read, &form) + &schedule,
+        false => {
+            let first_line = text(&heard, read) + &total_text(told, read, &form) + &schedule;
+            std::iter::once(first_line).chain(packs_line(told)).collect::<Vec<_>>().join("\n")
+        }
     };
     Ok(Report { human, json: json::value(&form) }.with_gaps(gaps).into())
 }
@@ -127,6 +130,7 @@ fn tables(heard: &FromNode<WholeBalance>, form: &json::BalanceJson, schedule: &s
     }
 
     lines.extend(schedule.strip_prefix("; ").map(|schedule| format!("Schedule: {schedule}.")));
+    lines.extend(packs_line(balance));
     if !balance.not_heard.is_empty() {
         lines.push(format!("Unreachable: {}.", nodes_text(&balance.not_heard)));
     }
@@ -134,6 +138,10 @@ fn tables(heard: &FromNode<WholeBalance>, form: &json::BalanceJson, schedule: &s
         lines.push("These figures may lack recent payments at other sites.".to_owned());
     }
     lines.join("\n")
+}
+
+fn packs_line(balance: &WholeBalance) -> Option<String> {
+    Some(format!("Packs: {}.", packs_text(balance.account, balance.packs.as_ref()?, balance.zone.as_ref())))
 }
 
 /// Returns the end and the refill of an account, each after a semicolon.

@@ -73,6 +73,11 @@ impl Trial<'_> {
         if supply.added() == Amount::ZERO || before != self.rules.totals.of(to) {
             return Err(EntryFault::Nothing);
         }
+        // New money has no date, and would count as expired in a pack account (P2).
+        if self.bank.loads_of(to).is_some() {
+            return Err(EntryFault::UnknownAccount);
+        }
+
         let at = self.bank.balances.place(to);
         let balance = self.balance(&to, at)?.checked_add(supply.added()).ok_or(EntryFault::Overflow)?;
         self.balances.set(&to, at, balance);

@@ -1,10 +1,12 @@
-//! The expiry rules, the ends and the refills in the settled state (E1, E2, F2, G2).
+//! The expiry rules, the ends and the refills in the settled state (E1, E2, F2, G2). `packs.rs` has the loads of
+//! pack accounts.
 
 use std::collections::VecDeque;
 
 use serde::{Deserialize, Serialize};
 
 use super::Bank;
+use super::packs::Loads;
 use crate::ledger::chain::accounts::Accounts;
 use crate::ledger::{Action, Block, Details, End, ExpiryRule, LEVEL_WITH_SCHEDULES, Operation, Refill, Schedule};
 use crate::types::{AccountId, Hasher};
@@ -28,6 +30,15 @@ pub(crate) enum ExpiryRuleError {
          or choose another account"
     )]
     RestExpires(AccountId),
+    #[error("{0} has packs, but the account that receives expired funds must not expire. Choose another account")]
+    RestHasPacks(AccountId),
+    #[error("top-ups renew the accounts with these names, and packs would end that. Use a new prefix for the packs")]
+    RenewsAccounts,
+    #[error(
+        "the present rule for these accounts has packs. Without them, new accounts would expire as a whole, so keep \
+         packs (--packs) in the new rule. To stop opening pack accounts, first set the rule without a term"
+    )]
+    DropsPacks,
     #[error("a bank has at most {RULES_MAX} expiry rules")]
     TooMany,
 }
@@ -74,6 +85,7 @@ impl ScheduleEvent {
     pub(crate) fn of(operation: &Operation, time_ms: Option<u64>, details: Option<&Details>) -> Option<Self> {
         let schedule = details?.schedule.as_deref()?.clone();
         let part = match (&schedule, operation.action) {
+            (Schedule::Packs | Schedule::Load(_) | Schedule::Unload(_), _) => return None,
             (Schedule::NextRefill(_) | Schedule::Renewal(_), Action::Transfer { to, .. }) => to,
             _ => operation.account(),
         };
@@ -92,16 +104,17 @@ impl ScheduleEvent {
     }
 }
 
-/// The ends and refills of accounts. An account that never had one takes no room.
+/// The ends, refills and packs of accounts. An account that never had one takes no room.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(crate) struct Schedules {
     pub(crate) ends: Accounts<EndRecord>,
     pub(crate) refills: Accounts<Refill>,
+    pub(crate) packs: Accounts<Loads>,
 }
 
 impl Schedules {
     pub(crate) fn is_empty(&self) -> bool {
-        self.ends.is_empty() && self.refills.is_empty()
+        self.ends.is_empty() && self.refills.is_empty() && self.packs.is_empty()
     }
 
     /// Applies an event to a whole `account`. If these are only the changes of a log, the `settled` ones lie below.
@@ -113,6 +126,7 @@ impl Schedules {
             Schedule::Refill(new) => Some(new),
             Schedule::StopRefill => refill().map(|old| Refill { is_stopped: true, ..old }),
             Schedule::NextRefill(next_ms) => refill().map(|old| Refill { next_ms, ..old }),
+            Schedule::Packs | Schedule::Load(_) | Schedule::Unload(_) => None,
         };
         if let Some(changed) = changed {
             put(&mut self.refills, account, changed);
@@ -133,20 +147,25 @@ impl Schedules {
     }
 
     /// Returns the state of a checkpoint.
-    pub(crate) fn of_rows(ends: &[(AccountId, EndRecord)], refills: &[(AccountId, Refill)]) -> Self {
-        let mut all = Self { ends: Accounts::with_room_for(ends.len()), refills: Accounts::new() };
-        for (account, end) in ends {
-            put(&mut all.ends, *account, *end);
-        }
-        for (account, refill) in refills {
-            put(&mut all.refills, *account, refill.clone());
-        }
-        all
+    pub(crate) fn of_rows(
+        ends: &[(AccountId, EndRecord)],
+        refills: &[(AccountId, Refill)],
+        packs: &[(AccountId, Loads)],
+    ) -> Self {
+        Self { ends: table_of(ends), refills: table_of(refills), packs: table_of(packs) }
     }
 }
 
+fn table_of<V: Clone>(rows: &[(AccountId, V)]) -> Accounts<V> {
+    let mut table = Accounts::with_room_for(rows.len());
+    for (account, value) in rows {
+        put(&mut table, *account, value.clone());
+    }
+    table
+}
+
 /// Sets the value of an account, in a table that needs no order.
-fn put<V>(table: &mut Accounts<V>, account: AccountId, value: V) {
+pub(super) fn put<V>(table: &mut Accounts<V>, account: AccountId, value: V) {
     match table.place(account) {
         Some(place) => *table.at_mut(place) = value,
         None => _ = table.place_or_push(&account, || value),
@@ -221,7 +240,27 @@ impl Bank {
         if self.expires_ms(rest).is_some() {
             return Err(ExpiryRuleError::RestExpires(rest));
         }
+        if self.loads_of(rest).is_some() {
+            return Err(ExpiryRuleError::RestHasPacks(rest));
+        }
+        self.check_change_of_packs(rule)?;
+
         let others = self.expiry_rules().iter().filter(|old| old.prefix != rule.prefix);
         if others.count() >= RULES_MAX { Err(ExpiryRuleError::TooMany) } else { Ok(()) }
+    }
+
+    /// Checks that a rule neither ends the renewals of accounts by adding packs, nor loses the packs of the rule that
+    /// it replaces (P10).
+    fn check_change_of_packs(&self, new: &ExpiryRule) -> Result<(), ExpiryRuleError> {
+        let covers = |old: &&ExpiryRule| {
+            new.prefix.starts_with(&*old.prefix) && self.units().is_one_unit(old.rest_to, new.rest_to)
+        };
+        let Some(old) = self.expiry_rules().iter().rfind(covers) else { return Ok(()) };
+
+        if new.packs && old.renew {
+            return Err(ExpiryRuleError::RenewsAccounts);
+        }
+        let drops_packs = old.packs && old.prefix == new.prefix && new.after.is_some() && !new.packs;
+        if drops_packs { Err(ExpiryRuleError::DropsPacks) } else { Ok(()) }
     }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use super::packs::PackEvent;
 use super::schedules::{ExpiryRules, ScheduleEvent};
 use super::{Bank, BlockFault, Delta, EntryFault, Rules, money};
 use crate::ledger::chain::accounts::overlay::Overlay;
@@ -247,6 +248,10 @@ impl<'a> Trial<'a> {
         for event in &schedules {
             event.hash_into(&mut hasher);
         }
+        let packs = PackEvent::all_in(bank, block);
+        for event in &packs {
+            event.hash_into(&mut hasher);
+        }
         if let Some(Change::Expiry(rule)) = block.change() {
             rule.hash_into(&mut hasher);
         }
@@ -254,6 +259,6 @@ impl<'a> Trial<'a> {
         let height = block.height();
         let tip = block.hash();
         let state = hasher.finish();
-        Delta { height, tip, state, balances, watermarks, rules, members, marks, schedules }
+        Delta { height, tip, state, balances, watermarks, rules, members, marks, schedules, packs }
     }
 }

@@ -19,7 +19,13 @@ fn all_details() -> Vec<Details> {
     }
 
     let other = [Box::new(account("other@A"))];
-    let schedules = [Schedule::End(End::Never), Schedule::StopRefill, Schedule::NextRefill(1), Schedule::Renewal(1)];
+    let schedules = [
+        Schedule::End(End::Never),
+        Schedule::StopRefill,
+        Schedule::NextRefill(1),
+        Schedule::Renewal(1),
+        Schedule::Load(End::Never),
+    ];
     let mut all = vec![Details::default()];
     all = vary(all, &[1], |details| &mut details.until_ms);
     all = vary(all, &[2.into()], |details| &mut details.from_hold);
@@ -68,7 +74,8 @@ fn has_marks(cell: &str, details: &Details, amount: Amount) -> bool {
         "due is expired" => details.due == Some(DueMark::Expired),
         "due is expired, and refund_of" => details.due == Some(DueMark::Expired) && details.refund_of.is_some(),
         "a schedule that is no renewal, and no due" => {
-            !matches!(details.schedule.as_deref(), None | Some(Schedule::Renewal(_))) && details.due.is_none()
+            !matches!(details.schedule.as_deref(), None | Some(Schedule::Renewal(_) | Schedule::Load(_)))
+                && details.due.is_none()
         }
         _ => panic!("the table has a condition that this test does not know: {cell}"),
     }

@@ -5,6 +5,7 @@
 
 use super::{Checkpoint, CheckpointAt};
 use crate::ledger::chain::accounts::{Accounts, Place};
+use crate::ledger::chain::bank::packs::Loads;
 use crate::ledger::chain::bank::schedules::EndRecord;
 use crate::ledger::node::memory::Walk;
 use crate::ledger::{Bank, LEVEL_WITH_UNIT, Memory, Refill, SettledAt};
@@ -30,6 +31,7 @@ pub struct Saving {
     amounts: CopiedTable<Amount>,
     ends: CopiedTable<EndRecord>,
     refills: CopiedTable<Refill>,
+    packs: CopiedTable<Loads>,
     /// The holds, debts and other lists that were copied whole at the start. `None` once they are in pieces.
     other_rows: Option<Checkpoint>,
     /// The position among the remembered entries at which copying continues.
@@ -110,13 +112,14 @@ impl Saving {
             amounts: CopiedTable::of(bank.balances()),
             ends: CopiedTable::of(&bank.schedules().ends),
             refills: CopiedTable::of(&bank.schedules().refills),
+            packs: CopiedTable::of(&bank.schedules().packs),
             other_rows: Some(other_rows),
             walk: Walk::default(),
             is_complete: false,
         }
     }
 
-    /// Copies about `rows` more of the balances, ends and refills, or else of the remembered entries.
+    /// Copies about `rows` more of the balances, ends, refills and packs, or else of the remembered entries.
     pub(in crate::ledger) fn copy_rows(&mut self, bank: &Bank, memory: &Memory, rows: usize) {
         for _ in 0..rows {
             if let Some(balance) = self.amounts.next_row(bank.balances()) {
@@ -125,11 +128,13 @@ impl Saving {
                 self.reserve_row().ends.push(end);
             } else if let Some(refill) = self.refills.next_row(&bank.schedules().refills) {
                 self.reserve_row().refills.push(refill);
+            } else if let Some(loads) = self.packs.next_row(&bank.schedules().packs) {
+                self.reserve_row().packs.push(loads);
             } else {
                 break;
             }
         }
-        if !(self.amounts.is_done() && self.ends.is_done() && self.refills.is_done()) {
+        if !(self.amounts.is_done() && self.ends.is_done() && self.refills.is_done() && self.packs.is_done()) {
             return;
         }
 

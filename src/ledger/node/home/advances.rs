@@ -154,7 +154,9 @@ impl Floats {
 
         let missing = least.checked_sub(sum(payers().filter_map(|payer| local.spendable(payer))))?;
         if sum(payers().map(|payer| credit_of(local, payer, float, limit))) < missing {
-            return Some(Obstacle::AdvanceLimit);
+            let has_packs_elsewhere =
+                |payer| local.has_packs(payer) && local.other_sites_with_money(payer).next().is_some();
+            return Some(if payers().any(has_packs_elsewhere) { Obstacle::Packs } else { Obstacle::AdvanceLimit });
         }
         (local.spendable(float) < Some(missing)).then_some(Obstacle::FloatEmpty)
     }
@@ -241,6 +243,11 @@ impl Floats {
 
 /// Returns how much a payer may borrow: what it has at other sites by this site's chain, within the limit.
 fn credit_of(local: &LocalBank, payer: AccountId, float: AccountId, limit: Amount) -> Amount {
+    // The credits at other sites may expire during the outage, and valid ones would then repay the advance (P8).
+    if local.has_packs(payer) {
+        return Amount::ZERO;
+    }
+
     let whole = local.bank.whole_of(payer);
     // A node that has taken over another node's accounts can have several parts of one account (R18).
     let owed = sum(local.usable_parts(whole).map(|(part, _)| local.own_debts().between(part, float)));

@@ -7,6 +7,7 @@ use std::sync::Arc;
 
 use super::own_entry::OwnEntry;
 use super::{Home, Step, TransferAccounts, schedules};
+use crate::ledger::chain::bank::packs::PackEvent;
 use crate::ledger::chain::bank::schedules::ScheduleEvent;
 use crate::ledger::entries::encumbrances::AccountEvent;
 use crate::ledger::requests::answers::Facts;
@@ -77,6 +78,11 @@ impl Home {
         details: Option<&Details>,
         accounts: TransferAccounts,
     ) -> Seq {
+        // Every credit passes here, including those that no client has requested, so none can lack its date (P2).
+        let now_ms = || step.repeated_ms.unwrap_or_else(|| self.bank_ms());
+        let load = schedules::with_load_date(&self.local, &operation.action, details, now_ms);
+        let details = load.as_ref().or(details);
+
         // The event comes first, because a charge spends the money that the end of its hold releases.
         if let Some(event) = AccountEvent::of(operation, details) {
             self.apply_event(event);
@@ -89,6 +95,10 @@ impl Home {
 
         if let Some(event) = ScheduleEvent::of(operation, Some(self.clock.wall_ms()), details) {
             self.local.apply_schedule(event);
+        }
+        if let Some(event) = PackEvent::of(operation, step.repeated_ms.or(Some(self.clock.wall_ms())), details) {
+            self.local.apply_to_packs(event);
+            self.agenda.note_money(&self.local, event.part);
         }
         if !self.local.are_plain(accounts) {
             self.note_moved_money(operation, details);

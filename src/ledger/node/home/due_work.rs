@@ -105,7 +105,8 @@ impl Home {
         // money.
         let fetched_ms = self.agenda.fetched_ms(chore, voters_ms);
         let clearance = self.agenda.clearance_for(due_ms.max(fetched_ms.unwrap_or_default()), self.clock.now());
-        let not_heard = clearance.unwrap_or(self.links.unheard());
+        let not_heard = clearance.map_or(self.links.unheard(), |clearance| &clearance.not_heard);
+        let collected_ms = clearance.map_or(voters_ms, |clearance| clearance.up_to_ms.min(voters_ms));
         let has_fetched = fetched_ms.is_some();
         let judge = ChoreJudge {
             local: &self.local,
@@ -122,6 +123,7 @@ impl Home {
         let (Chore::Sweep(at) | Chore::Refill(at)) = chore;
         let account = self.local.bank.balances().name_at(at);
         let next = match chore {
+            Chore::Sweep(_) if self.local.has_packs(account) => judge.sweep_packs(account, at, collected_ms),
             Chore::Sweep(_) => judge.sweep(account, self.agenda.sweep_times(&self.local, at, voters_ms)),
             Chore::Refill(_) => judge.refill(account),
         };
@@ -157,6 +159,14 @@ impl Home {
                 self.search_funds(step, FundsSearch::for_amount(&self.local, payer, amount, self.clock.id_of_now()));
                 self.agenda.await_funds(chore, voters_ms);
             }
+            NextStep::FetchExpired(amount) => {
+                let id = self.clock.id_of_now();
+                self.search_funds(
+                    step,
+                    FundsSearch::for_exactly(&self.local, account, amount, id, self.links.unheard()),
+                );
+                self.agenda.await_funds(chore, voters_ms);
+            }
             NextStep::Sweep(entry) => self.sweep_account(step, at, entry, voters_ms),
             // The block of this entry puts the next refill on the agenda.
             NextStep::Refill(entry) => _ = self.append_own(step, entry),
@@ -189,8 +199,11 @@ impl Home {
             self.append_own(step, sweep);
         }
 
-        if self.local.book.is_shared(at) {
-            let account = self.local.bank.balances().name_at(at);
+        let account = self.local.bank.balances().name_at(at);
+        if self.local.has_packs(account) {
+            // The account has later dates, and no debts (P8).
+            self.agenda.note_money(&self.local, account);
+        } else if self.local.book.is_shared(at) {
             self.cover_debts(step, DebtCover::new(&self.local, account, account, Amount::ZERO));
             if self.local.other_sites_with_money(account).next().is_some() {
                 self.agenda.schedule_retry(Chore::Sweep(at), voters_ms);

@@ -7,7 +7,7 @@
 //! - `places.rs`: which accounts exist, and where they are in the table of balances.
 //! - `money.rs`: what an account can spend and what it owes, here and at other sites.
 //! - `encumbrances.rs`: open holds, and frozen and closed accounts.
-//! - `schedules.rs`: the ends and refills of accounts.
+//! - `schedules.rs`: the ends, refills and packs of accounts.
 //! - `search.rs`: the entries of the log with a reference, an account or another key.
 //! - `level.rs`: the format level that new entries may use.
 
@@ -43,7 +43,7 @@ pub(super) struct LocalBank {
     pub(super) book: Book,
     /// The open holds and debts of this node's accounts, and the states of all accounts, by the chain and the log.
     pub(super) encumbrances: Encumbrances,
-    /// The ends and refills that the log changes.
+    /// The ends, refills and packs that the log changes.
     unsettled_schedules: Schedules,
     /// The time of this node, by which accounts expire here (E3).
     pub(super) wall_ms: u64,

@@ -97,6 +97,19 @@ impl FundsSearch {
         Self { to, has: Amount::ZERO, id, lacks, uncovered: lacks, spread: Spread::Full, givers: givers_of(local, to) }
     }
 
+    /// Returns a search that takes no more than an amount from all parts together, and skips the `unheard` sites (P6).
+    pub(super) fn for_exactly(
+        local: &LocalBank,
+        to: AccountId,
+        lacks: Amount,
+        id: TransferId,
+        unheard: &BTreeSet<NodeId>,
+    ) -> Self {
+        let givers = givers_of(local, to).filter(|(part, _)| !unheard.contains(&local.bank.home_of(*part)));
+        let givers = givers.collect::<Vec<_>>().into_iter();
+        Self { to, has: lack::NEEDS_NO_RESERVE, id, lacks, uncovered: lacks, spread: Spread::Split, givers }
+    }
+
     /// Returns the request to the next part that has money.
     pub(super) fn next_lack(&mut self, local: &LocalBank) -> Option<Lack> {
         for (from, at) in self.givers.by_ref() {

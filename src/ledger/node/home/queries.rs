@@ -8,7 +8,7 @@ use super::{Home, Tracing, holds, successors};
 use crate::ledger::requests::log_search::{LogExcerpt, LogQuery};
 use crate::ledger::{
     AccountState, AllowanceNotice, Answer, Backlogs, Bank, DebtsPage, Details, Entry, Extras, Found, Held, HoldId,
-    Operation, Past, Refill, Request, SiteAllowance, Used, WholeBalance,
+    Operation, Pack, Past, Refill, Request, SiteAllowance, Used, WholeBalance, ZoneName,
 };
 use crate::types::{AccountId, Amount, NodeId, Seq, TransferId};
 
@@ -36,6 +36,30 @@ impl Home {
 
     /// Returns the balance of an account at all sites. It has no parts if the account does not exist.
     pub fn whole_balance(&self, account: AccountId) -> WholeBalance {
+        let balance = self.balance_without_packs(account);
+
+        // The loads must be as recent as the total.
+        let knows_log = self.local.mode.knows_own_balances();
+        let loads = if knows_log { self.local.loads_of(account) } else { self.local.bank.loads_of(account) };
+        let Some(loads) = loads else { return balance };
+
+        let packs = Some(loads.packs(balance.total, self.local.wall_ms));
+        WholeBalance { packs, zone: self.zone_of_packs(account), ..balance }
+    }
+
+    /// Returns the packs of an account by the chain, in which the account has this `total`.
+    pub(crate) fn settled_packs(&self, account: AccountId, total: Amount) -> Option<Vec<Pack>> {
+        Some(self.local.bank.loads_of(account)?.packs(total, self.local.wall_ms))
+    }
+
+    /// Returns the time zone of a pack account's dates, or `None` for any other account.
+    pub(crate) fn zone_of_packs(&self, account: AccountId) -> Option<ZoneName> {
+        self.local.loads_of(account)?;
+        Some(self.local.bank.expiry_rule_for(account.whole())?.zone.clone())
+    }
+
+    /// Like [`Home::whole_balance`], for a receipt, which lists no packs.
+    pub(super) fn balance_without_packs(&self, account: AccountId) -> WholeBalance {
         let balance = self.local.whole_balance(account);
         let refill = self.refill_of(account);
         let refill_moved_to = self.refill_moved_to(account);

@@ -20,7 +20,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::LocalBank;
 use crate::ledger::requests::answers::RepeatedEntry;
-use crate::ledger::{Answer, Bank, Described, Details, Extras, Leg, Operation, Paid, Past, PaymentPart, Request, Used};
+use crate::ledger::{
+    Answer, Bank, Described, Details, Extras, Leg, Operation, PackMark, Paid, Past, PaymentPart, Request, Used,
+};
 use crate::types::{AccountId, Amount, Height, Seq, TransferId, sum};
 pub(super) use claims::{ClaimChange, ClaimOwner, ClaimVerdict, Claims};
 use recent_entries::{RecentEntries, RecentEntry};
@@ -79,6 +81,8 @@ pub(super) struct References {
     settled: usize,
     /// Refunds by refunding account and refunded payment. `to` is the payer of that payment.
     refunds: BTreeMap<(AccountId, TransferId), Vec<Used>>,
+    /// The marks of the payments in `recent` that have changed packs (P5).
+    pack_marks: BTreeMap<Seq, PackMark>,
     /// True if a remote part has made one of the payments. Only then can another part of an account have used a
     /// reference.
     has_remote_parts: bool,
@@ -147,6 +151,7 @@ impl References {
             recent: RecentEntries::default(),
             settled: 0,
             refunds: BTreeMap::new(),
+            pack_marks: BTreeMap::new(),
             has_remote_parts: false,
             of_sites: SiteReferences::default(),
             site_refunds: SiteRefunds::default(),
@@ -162,6 +167,9 @@ impl References {
             self.site_refunds.add(used, details);
         } else if let Some(payment) = used.refund_of {
             self.refunds.entry((from, payment)).or_default().push(Used { to: details.refunded_payer(to), ..used });
+        }
+        if let Some(mark) = details.pack_mark() {
+            self.pack_marks.insert(seq, mark);
         }
         self.recent.push(used, &operation.action, details);
     }
@@ -203,6 +211,7 @@ impl References {
             }
         }
 
+        self.pack_marks.remove(&used.seq);
         self.recent.remove_oldest();
     }
 

@@ -1,11 +1,12 @@
-//! Accounts that expire, and accounts that are refilled periodically (E1 to E8, F1 to F3). An *end* is an expiry date,
+//! Accounts that expire, and accounts that are refilled periodically (E1 to E8, F1 to F3, P1). An *end* is an expiry date,
 //! and a *sweep* moves the leftover money of an expired account to the account that its expiry rule names.
 //!
 //! - This file decides the requests for ends and refills, and refuses the payments of expired accounts.
 //! - `agenda.rs` knows which accounts are due, and sets the pace.
 //! - `chores.rs` decides on the sweep or the refill of one account.
 //! - `renewals.rs` moves the end of an account with each top-up (G1, G2, G4).
-//! - `heard_sites.rs` knows the sites that may have such a top-up in their logs (G3).
+//! - `packs.rs` gives each load of a pack account its own date (P2, P5).
+//! - `heard_sites.rs` knows the sites that may have a renewal in their logs (G3).
 //! - `stopped_renewals.rs` knows those that may not have heard that a rule has stopped renewing (G5).
 //! - `early_sales.rs` counts the sales that come before a refill that is due.
 //! - `mistimed.rs` finds the accounts that wrong clocks have affected.
@@ -17,6 +18,7 @@ mod early_sales;
 mod heard_sites;
 mod hindered;
 mod mistimed;
+mod packs;
 mod renewals;
 mod stopped_renewals;
 
@@ -28,6 +30,7 @@ pub(super) use agenda::{Agenda, Chore, LoadsEnd};
 pub(super) use chores::{ChoreJudge, NextStep};
 pub(super) use early_sales::EarlySales;
 pub(super) use mistimed::Timing;
+pub(super) use packs::{with_load_date, with_reversed_mark};
 pub(super) use renewals::{is_possible_renewal, with_renewal};
 pub(super) use stopped_renewals::StoppedRenewals;
 
@@ -60,7 +63,7 @@ pub(super) fn expired_account_grounds(local: &LocalBank, part: AccountId) -> Gro
 
 /// Returns a copy of the order with the fields that the home fills in, or `None` if there are none.
 ///
-/// A new account gets the end that its rule prescribes. A change of an end or a refill is stored as a transfer of 0,
+/// A new account gets the end or the packs that its rule prescribes. A change of an end or a refill is stored as a transfer of 0,
 /// whose payee is the target of the sweep, or the source of the refill. If there is no such account, the payee stays
 /// equal to the payer, which [`grounds_against`] refuses. `repeated_ms` is the time of the first approval, if a lost
 /// store has made one (R19).
@@ -74,6 +77,7 @@ pub(super) fn complete(
     let rule = || local.bank.expiry_rule_for(account);
 
     let (schedule, payee) = match (order.operation.action, order.schedule()) {
+        (Action::Open { account }, None) if !account.is_remote_part() && rule()?.packs => (Some(Schedule::Packs), None),
         (Action::Open { account }, None) if !account.is_remote_part() && local.wall_ms > 0 => {
             (Some(Schedule::End(rule()?.end_of_new(repeated_ms.unwrap_or_else(now_ms))?)), None)
         }
@@ -115,6 +119,7 @@ pub(super) fn grounds_against(local: &LocalBank, order: &AccountOrder) -> Option
         Schedule::End(_) if payee == part => because(Refusal::NoExpiryRule).without_payee(),
         Schedule::StopRefill if payee == part => because(Refusal::NoRefill).without_payee(),
         _ if local.usable_place(account).is_none() => unknown(part.whole()),
+        _ if local.has_packs(account) => because(Refusal::HasPacks),
         Schedule::End(_) => return None,
         _ if part != account => because(Refusal::OtherHome),
         Schedule::Refill(_) if local.bank.whole_of(payee) == account => because(Refusal::SameAccount),

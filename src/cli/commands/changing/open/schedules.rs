@@ -119,6 +119,7 @@ impl ScheduleReader<'_> {
             schedules.entry(account).or_default().unloaded = balance;
         }
         self.warn_of_renewals(table, &schedules);
+        self.warn_of_missing_packs(&schedules);
         self.add_rule_ends(table, &mut schedules);
         Ok(schedules)
     }
@@ -135,6 +136,17 @@ impl ScheduleReader<'_> {
                 "accounts such as {} get a later expiry date than their rows have, because loading a balance renews \
                  them. To keep the dates of the file, run it a second time with --update.",
                 card.account
+            ));
+        }
+    }
+
+    /// Warns if the date in a row keeps its account from getting the packs of its rule (P1).
+    fn warn_of_missing_packs(&self, schedules: &Schedules) {
+        let mut dated = schedules.iter().filter(|(_, schedule)| schedule.end.is_some()).map(|(account, _)| *account);
+        if let Some(account) = dated.find(|account| rule_of(self.rules, *account).is_some_and(|rule| rule.packs)) {
+            remark(format_args!(
+                "accounts such as {account} get no packs, because the file has a column for the expiry date of the whole \
+                 account. To open pack accounts, remove that column."
             ));
         }
     }

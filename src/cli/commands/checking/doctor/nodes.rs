@@ -9,8 +9,8 @@ use crate::cli::commands::shared::clocks::{SKEW_MAX_MS, local_clock_error, secon
 use crate::client::{Client, Concern, Fault, LastHeard, NodeError, STATUS_WITHIN, State, Status, StatusReport};
 use crate::ledger::members::ENDED_STORE;
 use crate::ledger::{
-    LEVEL_NEWEST, LEVEL_WITH_EXTENDED_NAMES, LEVEL_WITH_METADATA, LEVEL_WITH_SCHEDULES, LEVEL_WITH_SUCCESSORS,
-    LEVEL_WITH_UNIT,
+    LEVEL_NEWEST, LEVEL_WITH_EXTENDED_NAMES, LEVEL_WITH_METADATA, LEVEL_WITH_RENEWALS, LEVEL_WITH_SCHEDULES,
+    LEVEL_WITH_SUCCESSORS, LEVEL_WITH_UNIT,
 };
 use crate::types::shell::paxbank;
 use crate::types::{Height, NodeId, nodes_text};
@@ -348,6 +348,10 @@ fn check_level(report: &StatusReport, statuses: &[&Status], findings: &mut Check
     let message = format!("its chain has the format level {level}");
     if needs_upgrade {
         let advice = match level {
+            _ if levels().any(|levels| levels.may_hold(LEVEL_WITH_RENEWALS)) => {
+                "Run paxbank upgrade once all nodes run this version and you will not roll back. Until then, paxbank \
+                 expiry --packs is rejected."
+            }
             _ if levels().any(|levels| levels.may_hold(LEVEL_WITH_METADATA)) => {
                 "Run paxbank upgrade once all nodes run this version and you will not roll back. Until then, paxbank \
                  expiry --renew is rejected."

@@ -102,7 +102,7 @@ fn r15_refunds_that_are_made_together_are_never_more_than_the_payment() {
     let refund = |id, amount| {
         let mut refund = pay(id, amount, Details { refund_of: Some(5.into()), ..Details::default() });
         let (by, amount) = (account("x@B"), Amount::new(30));
-        refund.past.paid = Some(Paid { by, amount, refunded: Amount::ZERO, by_this: false });
+        refund.past.paid = Some(Paid { by, amount, refunded: Amount::ZERO, by_this: false, pack_mark: None });
         refund
     };
     let too_much = together(&mut home, &[refund(7, 20), refund(8, 11)]);

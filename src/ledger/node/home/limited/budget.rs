@@ -155,15 +155,19 @@ impl Budget {
         }
     }
 
-    /// Returns true if a sweep is due by a rule that the bank has, or had when the site may have made it (E7).
+    /// Returns true if a sweep is due by a rule that the bank has, or had when the site may have made it (E7, P11).
     fn is_due(&self, bank: &Bank, sweep: &Action) -> bool {
         let (from, to, _) = sweep.parts();
-        let Some(end_ms) = bank.expires_ms(from) else { return false };
 
         // The clock of this voter may be a little behind those of the majority.
-        let now_ms = u128::from(self.wall_ms) + IDS_AHEAD_MAX.as_millis();
+        let now_ms = u64::try_from(u128::from(self.wall_ms) + IDS_AHEAD_MAX.as_millis()).unwrap_or(u64::MAX);
+        let is_due_after = |grace_ms| match bank.schedules().packs.get(&from) {
+            Some(loads) => loads.has_due(grace_ms, now_ms),
+            None => bank.expires_ms(from).is_some_and(|end_ms| end_ms.saturating_add(grace_ms) <= now_ms),
+        };
+
         let mut rules = bank.expiry_history().filter(|rule| from.name().starts_with(&*rule.prefix));
-        rules.any(|rule| rule.rest_to == to && u128::from(end_ms.saturating_add(rule.grace_ms)) <= now_ms)
+        rules.any(|rule| rule.rest_to == to && is_due_after(rule.grace_ms))
     }
 
     /// If an entry forwards money to a settled successor, returns the limited sites that have named that successor
@@ -284,6 +288,36 @@ mod tests {
             let early = [(); 2].map(|()| budget.take_money(bank, &Operation { id: 2.into(), action }, Some(&sweep)));
             assert_eq!(early, [true, false], "a sweep that is not due uses a whole allowance");
             assert!(!is_free("rest@C", None, due_ms));
+        });
+    }
+
+    #[test]
+    fn p11_the_sweep_of_a_pack_account_is_free_once_a_date_is_due() {
+        use crate::ledger::entries::calendar::DAY_MS;
+        use crate::ledger::node::home::tests::sites::{Sites, account, payment};
+        use crate::ledger::node::home::tests::ticket;
+        use crate::ledger::{Change, ExpiryRule, LEVEL_WITH_PACKS, Opening, Period, Term, Wait};
+
+        const MIDNIGHT_MS: u64 = 20_000 * DAY_MS;
+        let [ann, rest] = ["packs-ann@B", "rest@C"].map(account);
+        Sites::run(&[("cash@B", 30), ("rest@C", 0)], |sites| {
+            let after = Some(Term::new(1, Period::Day));
+            sites.change("B", Change::Level(LEVEL_WITH_PACKS));
+            sites.change("B", Change::Expiry(ExpiryRule { after, packs: true, ..ExpiryRule::new("packs-", rest) }));
+            sites.at("B").open(ticket(0), Opening { id: 1.into(), account: ann, wait: Wait::Local });
+            sites.settle(&["B"]);
+
+            let mut load = payment(2, "cash@B", 30, Details::default());
+            load.request.to = ann;
+            sites.at("B").keep_time(MIDNIGHT_MS);
+            sites.running("B").submit_described([(ticket(0), &load)]);
+            sites.settle(&["B"]);
+
+            let bank = sites.running("B").bank();
+            let sweep = Action::Transfer { from: ann, to: rest, amount: Amount::new(30) };
+            let is_due =
+                |days| Budget { wall_ms: MIDNIGHT_MS + days * DAY_MS, ..Budget::default() }.is_due(bank, &sweep);
+            assert_eq!([2, 3].map(is_due), [false, true]);
         });
     }
 

@@ -10,6 +10,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::budget::Budget;
+use crate::ledger::chain::bank::packs::moves_between_accounts;
 use crate::ledger::entries::calendar::TIME_MAX_MS;
 use crate::ledger::entries::encumbrances::AccountEvent;
 use crate::ledger::node::home::schedules::is_possible_renewal;
@@ -89,11 +90,16 @@ pub(super) fn screen(bank: &Bank, site: NodeId, budget: Budget, log: &LogOffer) 
 }
 
 /// Returns false if an entry sets or pays a refill, or changes the expiry date of an existing account other than by a
-/// renewal. A limited site may do neither (E2, F1, G4).
+/// renewal. A limited site may do neither (E2, F1, G4). It may give packs only to a new account, whose money then has
+/// dates from the start (P11).
 fn may_schedule(bank: &Bank, action: &Action, details: &Details, time_ms: u64) -> bool {
     match (action, details.schedule.as_deref()) {
         _ if details.due == Some(DueMark::Refill) => false,
         (Action::Open { account }, Some(end @ Schedule::End(_))) => end.is_request() && !account.is_remote_part(),
+        (Action::Open { account }, Some(Schedule::Packs)) => !account.is_remote_part(),
+        (_, Some(Schedule::Load(date) | Schedule::Unload(date))) => {
+            moves_between_accounts(action) && date.ms() < Some(TIME_MAX_MS)
+        }
         // The site may have had refills before it was limited.
         (Action::Transfer { from, .. }, Some(Schedule::StopRefill)) => !from.is_remote_part(),
         (_, Some(&Schedule::Renewal(end_ms))) => is_possible_renewal(bank, action, details, time_ms, end_ms),
@@ -206,5 +212,38 @@ impl Screening<'_> {
         let free = self.free.entry(account).or_insert_with(|| settled().unwrap_or_default());
         *free = change(*free)?;
         Some(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ledger::End;
+    use crate::ledger::node::home::tests::sites::{Sites, account};
+
+    #[test]
+    fn p11_a_limited_site_marks_only_new_accounts_and_payments_between_accounts() {
+        let [ann, part, cash] = ["ann@A", "ann..A@B", "cash@B"].map(account);
+        let amount = Amount::new(5);
+        let actions = [
+            Action::Open { account: cash },
+            Action::Transfer { from: cash, to: part, amount },
+            Action::Open { account: part },
+            Action::Transfer { from: part, to: ann, amount },
+            Action::Transfer { from: part, to: cash, amount: Amount::ZERO },
+            Action::Hold { from: part, to: cash, amount },
+        ];
+
+        Sites::run(&[], |sites| {
+            let bank = sites.running("A").bank();
+            let allowed = |schedule: Schedule| {
+                let details = Details { schedule: Some(schedule.into()), ..Details::default() };
+                actions.iter().copied().filter(|action| may_schedule(bank, action, &details, 0)).collect::<Vec<_>>()
+            };
+            assert_eq!(allowed(Schedule::Packs), [actions[0]]);
+            assert_eq!(allowed(Schedule::Load(End::Never)), [actions[1]]);
+            assert_eq!(allowed(Schedule::Unload(End::At(1))), [actions[1]]);
+            assert_eq!(allowed(Schedule::Load(End::At(TIME_MAX_MS))), []);
+        });
     }
 }

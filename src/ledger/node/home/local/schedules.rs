@@ -1,7 +1,9 @@
-//! The expiry dates (*ends*) and the periodic refills of accounts, according to the chain and the log (E2, E3, F2).
+//! The expiry dates (*ends*), the periodic refills and the packs of accounts, according to the chain and the log (E2,
+//! E3, F2, P3).
 //!
 //! A change in the log overrides the chain, because it will be settled after everything that the chain has now.
 
+use crate::ledger::chain::bank::packs::{Loads, PackEvent};
 use crate::ledger::chain::bank::schedules::{EndRecord, ScheduleEvent, Schedules};
 use crate::ledger::node::home::{LocalBank, successors};
 use crate::ledger::{AccountState, Refill};
@@ -60,6 +62,34 @@ impl LocalBank {
         self.cache_end(account);
     }
 
+    /// Returns true if the chain or the log has opened a pack account.
+    #[inline]
+    pub(in crate::ledger::node::home) fn has_pack_accounts(&self) -> bool {
+        !self.bank.schedules().packs.is_empty() || !self.unsettled_schedules.packs.is_empty()
+    }
+
+    /// Returns the loads of the account that a part belongs to, or `None` if it is no pack account.
+    pub(in crate::ledger::node::home) fn loads_of(&self, part: AccountId) -> Option<&Loads> {
+        let unsettled = &self.unsettled_schedules.packs;
+        let logged = if unsettled.is_empty() { None } else { unsettled.get(&part.whole()) };
+        logged.or_else(|| self.bank.loads_of(part))
+    }
+
+    /// Returns true if a part belongs to a pack account.
+    #[inline]
+    pub(in crate::ledger::node::home) fn has_packs(&self, part: AccountId) -> bool {
+        self.has_pack_accounts() && self.loads_of(part).is_some()
+    }
+
+    /// Applies the effect that an entry in the log has on packs.
+    pub(in crate::ledger::node::home) fn apply_to_packs(&mut self, event: PackEvent) {
+        // A load into a part at another site counts only with its block, like its money.
+        if self.is_home_of(event.part) {
+            let grace_ms = self.bank.grace_ms_of(event.part);
+            self.unsettled_schedules.apply_to_packs(event, grace_ms, Some(self.bank.schedules()));
+        }
+    }
+
     /// Takes all parts of an account off the fast path of payments, if the account has an end.
     pub(in crate::ledger::node::home) fn cache_end(&mut self, part: AccountId) {
         let account = self.bank.whole_of(part);
@@ -85,7 +115,7 @@ impl LocalBank {
         }
     }
 
-    /// Computes ends and refills again, from the chain and the log.
+    /// Computes ends, refills and packs again, from the chain and the log.
     pub(in crate::ledger::node::home) fn rebuild_schedules(&mut self) {
         let ending = self.bank.schedules().ends.names().map(|account| ((), account));
         for at in self.bank.balances().places_of(ending).filter_map(|((), at)| at) {
@@ -95,16 +125,25 @@ impl LocalBank {
         self.apply_logged_schedules();
     }
 
-    /// Recomputes the unsettled ends and refills from the log.
+    /// Recomputes the unsettled ends, refills and packs from the log.
     fn apply_logged_schedules(&mut self) {
         self.unsettled_schedules = Schedules::default();
 
         let extras = self.book.extras();
         let entries = self.log().zip(extras.times_ms()).zip(self.log_first().0..);
-        let event = |((operation, time_ms), seq)| ScheduleEvent::of(operation, time_ms, extras.details(Seq(seq)));
-        let events: Vec<_> = entries.filter_map(event).collect();
+        let mut events = Vec::new();
+        let mut pack_events = Vec::new();
+        for ((operation, time_ms), seq) in entries {
+            let details = extras.details(Seq(seq));
+            events.extend(ScheduleEvent::of(operation, time_ms, details));
+            pack_events.extend(PackEvent::of(operation, time_ms, details));
+        }
+
         for event in events {
             self.apply_schedule(event);
+        }
+        for event in pack_events {
+            self.apply_to_packs(event);
         }
     }
 }

@@ -7,7 +7,7 @@
 //! | Request | Encoding |
 //! |---|---|
 //! | Money for a waiting payment | `lacks` is the missing amount. |
-//! | The same, without a reserve (S5, C6) | `has` is also `NEEDS_NO_RESERVE`. |
+//! | The same, without a reserve (S5, C6, P6) | `has` is also `NEEDS_NO_RESERVE`. |
 //! | A reserve ahead of need (S8) | `lacks` is `NOTHING_MISSING`. |
 //! | All money, even if it is frozen (L18) | `lacks` is `WHOLE_PART`. |
 //! | The opening of a payee's part (A4) | `to` and `from` belong to different accounts. |

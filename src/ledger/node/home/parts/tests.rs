@@ -172,7 +172,7 @@ fn s8_a_refund_asks_only_for_funds_that_it_lacks() {
     let asks = |takings, is_refund: bool| {
         let mut home = home_with(&[("bob@A", 0), ("shop@A", takings), ("shop..A@B", 100_000)]);
         drop(home.raise_level(LEVEL_WITH_UNIT));
-        let sale = Paid { by: customer, amount, refunded: Amount::ZERO, by_this: false };
+        let sale = Paid { by: customer, amount, refunded: Amount::ZERO, by_this: false, pack_mark: None };
         let debit = Described {
             request: Request { id: 2.into(), from: shop, to: customer, amount, wait: Wait::Local },
             until: Deadline::NEVER,
@@ -420,7 +420,7 @@ fn c6_a_refund_of_another_shops_sale_asks_that_shop_for_only_the_missing_amount(
 
     let [shop, seller, customer] = ["shop@A", "shop..A@B", "bob@A"].map(account);
     let amount = Amount::new(10);
-    let sale = Paid { by: customer, amount, refunded: Amount::ZERO, by_this: false };
+    let sale = Paid { by: customer, amount, refunded: Amount::ZERO, by_this: false, pack_mark: None };
     let refund = Described {
         request: Request { id: 2.into(), from: shop, to: customer, amount, wait: Wait::Local },
         until: Deadline::NEVER,

@@ -207,6 +207,8 @@ impl Home {
         match attempt {
             Attempt::Passes(accounts) => {
                 let leg @ Leg { payment: Described { request, details, .. }, .. } = &order.legs[0];
+                let marked = self.judge().refunds.with_pack_mark(leg, &request.action(Some(details)), details);
+                let details = marked.as_ref().unwrap_or(details);
                 let seq = self.approve(step, request, Some(details).filter(|one| !one.is_empty()), accounts);
                 if wants_reserve && may_ask_ahead(leg) {
                     self.request_reserve(step, request, accounts);
@@ -292,6 +294,7 @@ impl Home {
             firsts.push(self.local.last_seq().next());
             for PlannedEntry { request, action, details } in &planned.entries {
                 let details = Details { together: together.take().unwrap_or_default(), ..details.clone() };
+                let details = self.judge().refunds.with_pack_mark(leg, action, &details).unwrap_or(details);
                 let accounts = self.local.find_accounts(request.from, request.to);
                 self.approve_as(step, request, *action, Some(&details).filter(|one| !one.is_empty()), accounts);
                 if wants_reserve && !leg.has_choice_of_payers() {

@@ -143,7 +143,7 @@ impl Home {
         let payees = leg.parts().map(|part| (whole(part.request.to), false));
 
         let row = |(account, is_payer)| {
-            let mut balance = Some(self.whole_balance(account)).filter(|balance| !balance.parts.is_empty())?;
+            let mut balance = Some(self.balance_without_packs(account)).filter(|balance| !balance.parts.is_empty())?;
             // Another site counts a credit only with its block.
             let is_on_its_way = |entry: &&PaymentPart| {
                 whole(entry.to) == account && whole(entry.from) != account && !self.local.is_home_of(entry.to)

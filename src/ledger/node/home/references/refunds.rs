@@ -9,11 +9,11 @@ use crate::ledger::node::home::LocalBank;
 use crate::ledger::node::home::own_entry::is_of_home;
 use crate::ledger::node::home::paying::bill::name_closed_payee;
 use crate::ledger::node::home::paying::rules::Objection;
-use crate::ledger::node::home::schedules::expired_account_grounds;
+use crate::ledger::node::home::schedules::{expired_account_grounds, with_reversed_mark};
 use crate::ledger::refusal::Refusal;
 use crate::ledger::requests::split::refund_part_id;
 use crate::ledger::{Action, Answer, Described, Details, Entry, Leg, Memory, Operation, Paid, Request, SettledAt};
-use crate::types::{AccountId, Amount, Height, TransferId, sum};
+use crate::types::{AccountId, Amount, Height, Seq, TransferId, sum};
 
 /// The records from which a home tells how much of a payment is left to refund.
 #[derive(Clone, Copy)]
@@ -131,6 +131,23 @@ impl<'a> Refunds<'a> {
         })
     }
 
+    /// Returns the details for an entry of a leg, if that entry refunds a payment that has changed packs (P5).
+    #[inline]
+    pub(in crate::ledger::node::home) fn with_pack_mark(
+        &self,
+        leg: &Leg,
+        action: &Action,
+        details: &Details,
+    ) -> Option<Details> {
+        if !details.is_refund() || !self.local.has_pack_accounts() {
+            return None;
+        }
+
+        let (_, to, _) = action.parts();
+        let refund = leg.parts().find(|part| part.request.to == to && part.details.replaces == details.replaces)?;
+        with_reversed_mark(self.local, action, details, self.find_refundable(refund)?.pack_mark?)
+    }
+
     /// Like [`Self::left_to_refund`], after the earlier refunds of the same order.
     pub(super) fn left_after_own_refunds(
         &self,
@@ -154,16 +171,19 @@ impl<'a> Refunds<'a> {
 
         let own = self.local.usable_parts(payer).filter(|(part, _)| self.local.is_home_of(*part));
         let payee = details.refunded_payee(request.from);
-        let recent = sum(own.filter_map(|(part, _)| self.paid_above(past.reached, id, part, payee)));
 
-        let none = Paid { by: payer, amount: Amount::ZERO, refunded: Amount::ZERO, by_this: false };
-        let paid = indexed.or((recent > Amount::ZERO).then_some(none))?;
-        Some(Paid { amount: sum([paid.amount, recent]), ..paid })
+        let none = Paid { by: payer, amount: Amount::ZERO, refunded: Amount::ZERO, by_this: false, pack_mark: None };
+        let mut paid = indexed.unwrap_or(none);
+        for (seq, amount) in own.filter_map(|(part, _)| self.paid_above(past.reached, id, part, payee)) {
+            paid.amount = sum([paid.amount, amount]);
+            paid.pack_mark = paid.pack_mark.or(self.references.pack_marks.get(&seq).copied());
+        }
+        (indexed.is_some() || paid.amount > Amount::ZERO).then_some(paid)
     }
 
-    /// Returns the amount of the payment `id` from `payer` to `payee`, if it is unsettled or in a block above `height`.
-    /// Entries that the home has made by itself cannot be refunded, and do not count.
-    fn paid_above(&self, height: Height, id: TransferId, payer: AccountId, payee: AccountId) -> Option<Amount> {
+    /// Returns the seq and the amount of the payment `id` from `payer` to `payee`, if it is unsettled or in a block
+    /// above `height`. Entries that the home has made by itself cannot be refunded, and do not count.
+    fn paid_above(&self, height: Height, id: TransferId, payer: AccountId, payee: AccountId) -> Option<(Seq, Amount)> {
         let (content, outcome) = self.memory.find_own(self.local.bank.balances(), (id, payer))?;
         let seq = outcome.seq()?;
         let action = content.action(payer);
@@ -171,6 +191,6 @@ impl<'a> Refunds<'a> {
 
         let is_above = seq >= self.local.log_first() || self.settled_at.height_of(seq) > Some(height);
         let entry = Entry { origin: self.local.me, seq, operation: Operation { id, action } };
-        (is_above && to == payee && !is_of_home(&entry)).then_some(amount)
+        (is_above && to == payee && !is_of_home(&entry)).then_some((seq, amount))
     }
 }

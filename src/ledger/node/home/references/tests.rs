@@ -67,7 +67,7 @@ impl Site {
             let refunds = || payments.iter().filter(|(_, other)| other.refund_of == details.refund_of);
             let refunded = Amount::new(refunds().map(|(entry, _)| parts(entry).2.units()).sum());
             let by_this = refunds().any(|(entry, _)| entry.operation.id == id);
-            Paid { by: parts(&entry).0, amount: parts(&entry).2, refunded, by_this }
+            Paid { by: parts(&entry).0, amount: parts(&entry).2, refunded, by_this, pack_mark: None }
         });
         Past { reached, used, paid }
     }

@@ -13,7 +13,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::early_sales::LEAD_MAX_MS;
 use super::heard_sites::{CLOCK_ERROR_MAX_MS, HeardSites};
 use super::hindered::Hindered;
-use super::{EarlySales, StoppedRenewals, Timing};
+use super::{EarlySales, StoppedRenewals, Timing, packs};
 use crate::ledger::chain::accounts::Place;
 use crate::ledger::chain::bank::schedules::{EndRecord, ScheduleEvent};
 use crate::ledger::node::home::{ArrivalNumber, Links, LocalBank, successors};
@@ -74,11 +74,11 @@ impl SweepTimes {
 
 /// A finished collection of all logs, which allows sweeps and refills for a short time.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
-struct Clearance {
+pub(in crate::ledger::node::home) struct Clearance {
     /// The time at which the collection was requested. Chores that are due later need another collection.
-    up_to_ms: u64,
+    pub(in crate::ledger::node::home) up_to_ms: u64,
     until: Deadline,
-    not_heard: BTreeSet<NodeId>,
+    pub(in crate::ledger::node::home) not_heard: BTreeSet<NodeId>,
 }
 
 /// The state of the clocks at the last review.
@@ -117,7 +117,7 @@ pub(in crate::ledger::node::home) struct Agenda {
 
 /// Finding the accounts.
 impl Agenda {
-    /// Adds all accounts of this home that have a refill, or an end and money.
+    /// Adds all accounts of this home that have a refill, or money and either an end or packs.
     pub(in crate::ledger::node::home) fn note_all(&mut self, local: &LocalBank) {
         let may_have_money = |at: Place| local.book.spendable(at) > Amount::ZERO || local.book.is_shared(at);
         let schedules = local.bank.schedules();
@@ -127,6 +127,11 @@ impl Agenda {
         }
         for account in schedules.refills.names() {
             self.note_refill(local, account);
+        }
+        for account in schedules.packs.names() {
+            if let Some(at) = local.own_place(account) {
+                self.add_packs(local, account, at);
+            }
         }
     }
 
@@ -181,9 +186,9 @@ impl Agenda {
                 _ => {}
             }
 
-            // A site that did not know of the expiry may have accepted a top-up.
+            // A site that did not know of the expiry may have accepted a top-up. A refund may restore expired packs.
             if let Action::Transfer { to, .. } = entry.operation.action
-                && to.is_remote_part()
+                && (to.is_remote_part() || local.has_packs(to))
             {
                 self.note_money(local, to);
             }
@@ -281,13 +286,27 @@ impl Agenda {
         self.note_refill(local, local.bank.whole_of(part));
     }
 
-    /// Schedules a sweep for an account that may have received money, if the account has an expiry date.
+    /// Schedules a sweep for an account that may have received money, if the account has an expiry date or packs.
     pub(in crate::ledger::node::home) fn note_money(&mut self, local: &LocalBank, part: AccountId) {
+        if local.has_packs(part) {
+            // A pack account stays in use while its sweep fails, and one series of retries is enough.
+            if let Some(at) = local.own_place(part.whole()).filter(|at| !self.hindered.has_sweep(*at)) {
+                self.add_packs(local, part.whole(), at);
+            }
+            return;
+        }
+
         if !local.bank.schedules().ends.is_empty()
             && let Some(at) = local.own_place(local.bank.whole_of(part))
             && let Some(times) = self.sweep_times(local, at, 0)
         {
             self.add(times.first_ms(), Chore::Sweep(at));
+        }
+    }
+
+    fn add_packs(&mut self, local: &LocalBank, account: AccountId, at: Place) {
+        if let Some(due_ms) = packs::next_sweep_ms(local, account, at) {
+            self.add(due_ms, Chore::Sweep(at));
         }
     }
 
@@ -337,7 +356,7 @@ fn rounded(due_ms: u64) -> u64 {
 
 /// Taking turns.
 impl Agenda {
-    /// Returns the time of the next turn, if any account has an end or a refill.
+    /// Returns the time of the next turn, if any account has an end, a refill or packs.
     #[inline]
     pub(in crate::ledger::node::home) fn next_turn(&self, local: &LocalBank) -> Option<Deadline> {
         (!local.bank.schedules().is_empty()).then_some(Deadline(self.next_turn_ms))
@@ -410,11 +429,9 @@ impl Agenda {
         self.fetching.get(&chore).copied().filter(|ms| *ms <= voters_ms + 1)
     }
 
-    /// Returns the sites that the last collection has missed, or `None` if a chore that is due at `due_ms` needs a new
-    /// collection.
-    pub(in crate::ledger::node::home) fn clearance_for(&self, due_ms: u64, now: Deadline) -> Option<&BTreeSet<NodeId>> {
-        let clearance = self.clearance.as_ref().filter(|one| due_ms <= one.up_to_ms && now < one.until)?;
-        Some(&clearance.not_heard)
+    /// Returns the last collection, or `None` if a chore that is due at `due_ms` needs a new one.
+    pub(in crate::ledger::node::home) fn clearance_for(&self, due_ms: u64, now: Deadline) -> Option<&Clearance> {
+        self.clearance.as_ref().filter(|one| due_ms <= one.up_to_ms && now < one.until)
     }
 
     /// Waits for the collection with this number, unless another one is awaited.

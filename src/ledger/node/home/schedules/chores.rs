@@ -1,12 +1,12 @@
 //! Decides the next step for one account that may be due for a sweep or a refill. Changes nothing.
 //!
-//! A *sweep* moves the leftover money of an expired account to the account that its expiry rule names (E4, L18). A
-//! *refill* tops an account up to a total, once in each period, out of its *source* (F2, L17).
+//! A *sweep* moves the leftover money of an expired account to the account that its expiry rule names (E4, L18), or
+//! the expired credits of a pack account (P6). A *refill* tops an account up to a total, once in each period, out of its *source* (F2, L17).
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::agenda::SweepTimes;
-use super::{Agenda, EarlySales, LoadsEnd, Timing};
+use super::{Agenda, EarlySales, LoadsEnd, Timing, packs};
 use crate::ledger::chain::accounts::Place;
 use crate::ledger::node::home::limited::LimitedSites;
 use crate::ledger::node::home::own_entry::OwnEntry;
@@ -37,6 +37,8 @@ pub(in crate::ledger::node::home) enum NextStep {
         payer: AccountId,
         amount: Amount,
     },
+    /// The other sites of a pack account must send this amount first, and keep the rest, which is valid (P6).
+    FetchExpired(Amount),
     /// The home makes the entry, if there is one, and then covers the debts of the account.
     Sweep(Option<OwnEntry>),
     Refill(OwnEntry),
@@ -86,7 +88,7 @@ impl ChoreJudge<'_> {
         }
 
         let here = local.book.spendable(at);
-        let left = |not_heard| if local.book.is_shared(at) { local.left_after_debts(account, not_heard) } else { here };
+        let left = |not_heard| packs::free_money(local, account, at, not_heard);
         let nobody = BTreeSet::new();
         let within_reach = left(self.not_heard);
         let is_empty = here == Amount::ZERO && left(&nobody) == Amount::ZERO;
@@ -109,11 +111,8 @@ impl ChoreJudge<'_> {
             return if owes { NextStep::Hindered(OverdueReason::OwesAdvance) } else { NextStep::Nothing };
         }
 
-        if local.usable_place(rule.rest_to).is_none_or(|rest| local.book.state(rest) == AccountState::Closed) {
-            return NextStep::Hindered(OverdueReason::RestClosed);
-        }
-        if !self.limited.has_entries_for_sweeps(local) {
-            return NextStep::Hindered(OverdueReason::SiteLimit);
+        if let Some(why) = self.reason_against_sweeps(rule) {
+            return NextStep::Hindered(why);
         }
 
         // Ask the other sites for their money once, and then sweep whatever has arrived.
@@ -125,9 +124,61 @@ impl ChoreJudge<'_> {
         }
 
         let amount = here.min(within_reach);
-        let details = Details { due: Some(DueMark::Expired), ..Details::default() };
-        let entry = OwnEntry::transfer(account, rule.rest_to, amount).with_details(details);
-        NextStep::Sweep((amount > Amount::ZERO).then_some(entry))
+        NextStep::Sweep((amount > Amount::ZERO).then(|| sweep_entry(account, rule, amount)))
+    }
+
+    /// Returns the next step in sweeping the expired credits of a pack account (P6, P7).
+    ///
+    /// The dates are judged by `collected_ms`, the start of the last collection. A site may have made a payment after
+    /// that moment and before a date, and that payment has used the credits of this date.
+    pub(in crate::ledger::node::home) fn sweep_packs(
+        &self,
+        account: AccountId,
+        at: Place,
+        collected_ms: u64,
+    ) -> NextStep {
+        let local = self.local;
+        let (Some(loads), Some(rule)) = (local.loads_of(account), local.bank.expiry_rule_for(account)) else {
+            return NextStep::Nothing;
+        };
+        if successors::is_replaced(local, account) {
+            return NextStep::Nothing;
+        }
+
+        let valid = loads.not_due(rule.grace_ms, collected_ms);
+        let expired = |not_heard| packs::free_money(local, account, at, not_heard).saturating_sub(valid);
+        let nobody = BTreeSet::new();
+        if expired(&nobody) == Amount::ZERO {
+            return packs::next_sweep_ms(local, account, at).map_or(NextStep::Nothing, NextStep::Later);
+        }
+
+        let after_loss_ms = self.last_loss_ms(account, at, rule).saturating_add(rule.grace_ms);
+        if after_loss_ms > self.voters_ms {
+            return NextStep::Later(after_loss_ms);
+        }
+        if let Some(why) = self.reason_against_sweeps(rule) {
+            return NextStep::Hindered(why);
+        }
+
+        // A site that was not heard may have spent its money before the date, so that money counts as spent (P7).
+        let within_reach = expired(self.not_heard);
+        let here = local.book.spendable(at);
+        if within_reach > here && !self.has_fetched {
+            return NextStep::FetchExpired(within_reach.saturating_sub(here));
+        }
+        match here.min(within_reach) {
+            Amount::ZERO => NextStep::Hindered(OverdueReason::MoneyElsewhere),
+            amount => NextStep::Sweep(Some(sweep_entry(account, rule, amount))),
+        }
+    }
+
+    /// Returns why this home can sweep no account of a rule now.
+    fn reason_against_sweeps(&self, rule: &ExpiryRule) -> Option<OverdueReason> {
+        let local = self.local;
+        if local.usable_place(rule.rest_to).is_none_or(|rest| local.book.state(rest) == AccountState::Closed) {
+            return Some(OverdueReason::RestClosed);
+        }
+        (!self.limited.has_entries_for_sweeps(local)).then_some(OverdueReason::SiteLimit)
     }
 
     /// Returns when a store was last lost that may have approved payments of an account, or 0. The grace period
@@ -234,6 +285,7 @@ impl ChoreJudge<'_> {
         let local = self.local;
         let can_take = |new: &AccountId| {
             [old, *new].into_iter().all(|account| self.can_refill(refill.source, account))
+                && !local.has_packs(*new)
                 && local.refill_of(*new).is_none_or(|own| own.is_stopped)
                 && self.limited.may_move_refill(local, old, *new)
         };
@@ -266,4 +318,9 @@ impl ChoreJudge<'_> {
         let has_expired = self.local.expires_ms(account).is_some_and(|expires_ms| expires_ms <= now_ms);
         self.local.own_usable_place(account).filter(|at| self.local.book.state(*at).is_open() && !has_expired)
     }
+}
+
+fn sweep_entry(account: AccountId, rule: &ExpiryRule, amount: Amount) -> OwnEntry {
+    let details = Details { due: Some(DueMark::Expired), ..Details::default() };
+    OwnEntry::transfer(account, rule.rest_to, amount).with_details(details)
 }

@@ -70,6 +70,11 @@ impl Hindered {
         }
     }
 
+    /// Returns true if the sweep of an account has failed, and so will be tried again.
+    pub(super) fn has_sweep(&self, at: Place) -> bool {
+        self.sweeps.contains_key(&at)
+    }
+
     pub(super) fn len(&self) -> usize {
         let mistimed = self.late_refills.len() + self.wrong_terms.len() + self.debtors.len();
         self.sweeps.len() + self.refills.len() + self.spent_sources.len() + mistimed

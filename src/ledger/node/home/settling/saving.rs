@@ -125,7 +125,7 @@ impl Checkpoints {
         let bank = &local.bank;
         let accounts = bank.balances().len();
         let entries_min = limits.checkpoint_entries.max(2 * accounts + memory.len() / 4);
-        let rows = accounts + bank.schedules().ends.len() + memory.len();
+        let rows = accounts + bank.schedules().ends.len() + bank.schedules().packs.len() + memory.len();
 
         // The number of blocks does not count while the node catches up. It then writes many blocks with one sync, so
         // checkpoints would dominate its work.

@@ -105,7 +105,9 @@ fn rule_command(rule: &ExpiryRule) -> String {
         .option_if("after", rule.after.map(typed_term))
         .option("zone", &rule.zone)
         .option("grace", humantime::format_duration(Duration::from_millis(rule.grace_ms)));
-    format!("{command}{}", if rule.renew { " --renew" } else { "" })
+    let renew = if rule.renew { " --renew" } else { "" };
+    let packs = if rule.packs { " --packs" } else { "" };
+    format!("{command}{renew}{packs}")
 }
 
 fn typed_term(term: Term) -> String {

@@ -72,7 +72,7 @@ fn is_needed(LostEntry { entry, details, .. }: &LostEntry) -> bool {
     match entry.operation.action {
         // Later sales need the money of a refill. The new home sweeps by itself.
         Action::Transfer { amount, .. } if details.due == Some(DueMark::Refill) => amount > Amount::ZERO,
-        Action::Transfer { .. } if details.is_scheduled() && !details.has_renewal() => details.due.is_none(),
+        Action::Transfer { .. } if details.is_scheduled() && !details.has_derived_schedule() => details.due.is_none(),
         // A refill or a pay-out of nothing matters only for its reference, or for later refunds (L17, L18).
         Action::Transfer { amount: Amount::ZERO, .. } => {
             details.reference.is_some() || details.replaces.is_some() && !is_of_home(entry)
@@ -127,8 +127,8 @@ fn of_group(entries: &[&LostEntry], lost_at: Height) -> Vec<LostApproval> {
 }
 
 fn of_entry(LostEntry { entry, details, time_ms }: &LostEntry, lost_at: Height) -> LostApproval {
-    // The site computes a renewal again from the time of the row (G2).
-    let schedule = if details.has_renewal() { None } else { details.schedule.as_deref() };
+    // The site computes a renewal or the date of a pack again, from the time of the row (G2, P12).
+    let schedule = if details.has_derived_schedule() { None } else { details.schedule.as_deref() };
     let refill = schedule.and_then(Schedule::refill);
     let is_unneeded_by_charge =
         matches!(entry.operation.action, Action::Transfer { amount: Amount::ZERO, .. }) && details.ends_hold();

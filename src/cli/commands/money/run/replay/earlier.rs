@@ -57,6 +57,7 @@ impl Scheduled {
             Schedule::End(_) => Some(Self::End(part.whole())),
             Schedule::Refill(_) | Schedule::StopRefill => Some(Self::Refill(part)),
             Schedule::NextRefill(_) | Schedule::Renewal(_) => None,
+            Schedule::Packs | Schedule::Load(_) | Schedule::Unload(_) => None,
         }
     }
 }

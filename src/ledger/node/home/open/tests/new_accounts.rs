@@ -127,7 +127,13 @@ fn a4_a_payment_is_refunded_once_whether_the_log_or_the_index_has_it() {
             if is_settled {
                 sites.settle(&["B"]);
             }
-            let paid = Paid { by: account("ann@A"), amount: Amount::new(10), refunded: Amount::ZERO, by_this: false };
+            let paid = Paid {
+                by: account("ann@A"),
+                amount: Amount::new(10),
+                refunded: Amount::ZERO,
+                by_this: false,
+                pack_mark: None,
+            };
             let past = Past { reached: Height(is_indexed.into()), paid: is_indexed.then_some(paid), ..Past::default() };
             let refund = |id, from, amount| Described {
                 details: Details::new("", "", Some(3.into())).unwrap(),

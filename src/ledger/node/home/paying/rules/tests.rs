@@ -195,7 +195,13 @@ fn l7_a_group_that_is_sent_again_with_other_details_is_a_conflict() {
 fn r15_payments_of_two_payers_with_one_id_are_refunded_together() {
     let refund = |id, payer| {
         let mut refund = pay(id, 10, Details::new("", "", Some(7.into())).unwrap());
-        let paid = Paid { by: account(payer), amount: Amount::new(10), refunded: Amount::ZERO, by_this: false };
+        let paid = Paid {
+            by: account(payer),
+            amount: Amount::new(10),
+            refunded: Amount::ZERO,
+            by_this: false,
+            pack_mark: None,
+        };
         refund.request.to = account(payer);
         refund.past = Past { reached: crate::types::Height(9), paid: Some(paid), ..refund.past };
         refund

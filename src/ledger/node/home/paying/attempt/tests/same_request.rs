@@ -8,7 +8,13 @@ const ID: u128 = 9;
 const HOLDS: [u128; 2] = [1, 2];
 
 fn refund(of: u128, amount: u64) -> Leg {
-    let paid = Paid { by: account("shop@A"), amount: Amount::new(20), refunded: Amount::ZERO, by_this: false };
+    let paid = Paid {
+        by: account("shop@A"),
+        amount: Amount::new(20),
+        refunded: Amount::ZERO,
+        by_this: false,
+        pack_mark: None,
+    };
     fixed(ID, "card@A", amount).with(|part| (part.details.refund_of, part.past.paid) = (Some(of.into()), Some(paid)))
 }
 

@@ -1,0 +1,65 @@
+//! Dates the loads of pack accounts, and finds their credits that have expired (P2, P5, P6). Changes nothing.
+//!
+//! In a *pack account*, each payment from another account is a *load* that expires on its own date. The deciding site
+//! writes that date into the entry, so a load needs no other node. `chain/bank/packs.rs` has the list of loads.
+
+use std::collections::BTreeSet;
+
+use crate::ledger::chain::accounts::Place;
+use crate::ledger::chain::bank::packs::{moves_between_accounts, payee_needing_date};
+use crate::ledger::node::home::LocalBank;
+use crate::ledger::{Action, Details, End, PackMark, Schedule};
+use crate::types::{AccountId, Amount, NodeId};
+
+/// Returns the details with the date of a new pack, if an entry at `now_ms` loads a pack account (P2).
+///
+/// An entry has room for one schedule, so the date replaces a renewal, or the mark of a refunded load.
+pub(in crate::ledger::node::home) fn with_load_date(
+    local: &LocalBank,
+    action: &Action,
+    details: Option<&Details>,
+    now_ms: impl FnOnce() -> u64,
+) -> Option<Details> {
+    let [_, payee] = action.accounts();
+    if !local.has_packs(*payee) {
+        return None;
+    }
+
+    let account = payee_needing_date(action, details)?.whole();
+    let date = local.bank.expiry_rule_for(account).and_then(|rule| rule.end_of_term(now_ms()));
+    let load = Schedule::Load(date.unwrap_or(End::Never));
+    Some(Details { schedule: Some(load.into()), ..details.cloned().unwrap_or_default() })
+}
+
+/// Returns the details of a refund with the mark that reverses the `refunded` one, if its account has packs (P5).
+pub(in crate::ledger::node::home) fn with_reversed_mark(
+    local: &LocalBank,
+    action: &Action,
+    details: &Details,
+    refunded: PackMark,
+) -> Option<Details> {
+    let (from, to, _) = action.parts();
+    let (reversed, part) = match refunded {
+        PackMark::Load(date) => (Schedule::Unload(date), from),
+        PackMark::Unload(date) => (Schedule::Load(date), to),
+    };
+
+    // Another account may refund the payment in place of its payee (C6).
+    let is_by_payee = details.refunded_payee(from).whole() == from.whole();
+    let changes_packs = moves_between_accounts(action) && is_by_payee && local.has_packs(part);
+    changes_packs.then(|| Details { schedule: Some(reversed.into()), ..details.clone() })
+}
+
+/// Returns the money of this home's account that is not held, at all sites except `not_heard`.
+pub(super) fn free_money(local: &LocalBank, account: AccountId, at: Place, not_heard: &BTreeSet<NodeId>) -> Amount {
+    if local.book.is_shared(at) { local.left_after_debts(account, not_heard) } else { local.book.spendable(at) }
+}
+
+/// Returns when the earliest free credits of this home's pack account are due for their sweep.
+///
+/// Payments only make that time later. So the agenda needs it again only after a credit, or the end of a hold.
+pub(super) fn next_sweep_ms(local: &LocalBank, account: AccountId, at: Place) -> Option<u64> {
+    let loads = local.loads_of(account)?;
+    let expires_ms = loads.first_expiry_ms(free_money(local, account, at, &BTreeSet::new()))?;
+    Some(expires_ms.saturating_add(local.bank.expiry_rule_for(account)?.grace_ms))
+}
