@@ -1,21 +1,35 @@
-// The page of an account: its balance and its settled entries.
+// @ts-check
+// The page of an account: its balance and state, the actions on it, and its statement.
 
 import { isApproximate } from './answers.js';
 import { ask, Failed, failure, newId } from './ask.js';
 import { CounterView } from './counter/view.js';
 import { dayOf, nowMs } from './days.js';
-import { accountLink, count, digitsOf, el, lineUp, list, moment, put, released, sleep, sum, unbroken } from './dom.js';
+import { accountLink, count, el, lineUp, list, put, released, sleep, sum, unbroken } from './dom.js';
+import { expiryDate, packDate } from './expiry.js';
 import { taskForm } from './forms.js';
 import { holdsOf } from './holds.js';
-import { badge, downloadButton } from './list.js';
+import { badge, downloadButton, table } from './list.js';
 import { readBalance } from './lookup.js';
-import { addressOf, paymentsCsv, purposeOf } from './payments.js';
+import { menu } from './menu.js';
+import { paymentsCsv } from './payments.js';
 import { resultArea } from './result.js';
-import { isCashier, mayDebit, mayFreeze, maySchedule } from './rights.js';
-import { endForm, refillForm, scheduleText } from './schedule.js';
+import { isCashier, mayDebit, mayFreeze, maySchedule, nameAndHome } from './rights.js';
+import { cardNumber } from './rows.js';
+import { endForm, refillForm, refillText } from './schedule.js';
+import { isOwnDebt, statementTable } from './statement.js';
 import { till } from './till.js';
 import { uuidIn } from './uuid.js';
 import { notice, warn } from './warnings.js';
+
+/**
+ * @typedef {object} StatementPage
+ * @property {number} height
+ * @property {(StatementEntry & { number: number })[]} entries
+ * @property {StatementEntry[]} [unsettled]
+ * @property {number} [unsettled_count]
+ * @property {number | null} next
+ */
 
 /** How often the newest entries are read again. */
 const LOOK_MS = 2000;
@@ -25,153 +39,242 @@ const PAGE = 25;
 /** How long money is held unless the reader chooses another day. */
 const HOLD_MS = 7 * 24 * 3600 * 1000;
 
-export function account(root, visit) {
-    const { rest: name, rights } = visit;
-    const [balance, unsettled, entries] = [el('div', { role: 'status' }), el('tbody'), el('tbody')];
-    const older = el('button', { hidden: true }, 'Older entries');
-    const heads = ['When', 'Other account', 'Out', 'In', 'Balance', 'Details'];
-    const table = el('table', { class: 'statement', hidden: true }, el('caption', {}, 'Statement, last recorded first'),
-        el('thead', {}, el('tr', {}, heads.map((head) => el('th', { scope: 'col' }, head)))), unsettled, entries);
-    const [holds, state, said, warning] = [holdsOf(name, visit), el('div'), resultArea(), notice()];
-    const { element: actions } = new CounterView(visit, {
+/** The actions that have a button of their own. The others are in the menu. */
+const COMMON = ['Top up', 'Pay out'];
+
+/** @param {string} account */
+function heading(account) {
+    const number = cardNumber(account);
+    const name = unbroken(`Account ${account}`);
+    const printed = /^\d{8,}$/.test(number) ? number.replace(/\d{4}(?=\d)/g, '$& ') : number;
+    return number ? el('h1', {}, `Card ${printed} `, el('small', {}, name)) : el('h1', {}, name);
+}
+
+/**
+ * Returns the row of actions with their forms, and a function that removes those which a pack account does not have.
+ * @param {string} name
+ * @param {Visit} visit
+ * @param {HTMLElement} freeze
+ */
+function actionsOf(name, visit, freeze) {
+    const { rights } = visit;
+    const tabs = {
         'Top up': till.mayPayFrom('cash'),
         'Pay out': mayDebit(rights, name),
         'Replace a lost card': mayDebit(rights, name) && mayFreeze(rights, name) && rights.open.length > 0,
         'Place a hold': mayDebit(rights, name),
         'Expiry': maySchedule(rights, name) && (() => endForm(name)),
         'Refill': maySchedule(rights, name) && rights.debit.length > 0 && (() => refillForm(name, visit)),
-    }, { account: name, presets: { to: till.account('sales'), until: dayOf(nowMs() + HOLD_MS) } });
-    const history = downloadButton({ ...paymentsCsv(async () => ({ account: name, unsettled: 'true' })), name }, () => ({}), 'Download history');
-    const rest = el('div', { hidden: true }, warning, actions, state, said, holds.element, el('div', { class: 'wide' }, table), el('p', { class: 'pager' }, older, history));
-    root.append(el('h1', {}, unbroken(`Account ${name}`)), balance, rest);
-    const uuid = uuidIn(name);
-    if (uuid) balance.before(el('p', {}, el('a', { href: `#/accounts/${uuid}` }, 'All accounts of this customer')));
+    };
+    const { element, driver } = new CounterView(visit, tabs, { account: name, presets: { to: till.account('sales'), until: dayOf(nowMs() + HOLD_MS) } });
 
-    const path = `/v1/accounts/${encodeURIComponent(name)}`;
-    let known;
-    /** Shows the button that freezes or unfreezes the account, if the user may do that. */
-    const showState = ({ state: is = 'open' }) => {
-        if (is === known || !mayFreeze(rights, name)) return;
-        known = is;
-        const [next, text] = is === 'open' ? ['frozen', 'Freeze this account'] : ['open', is === 'frozen' ? 'Unfreeze' : 'Reopen'];
-        const form = taskForm(text, [], async (_, step, task) => {
-            if (next === 'frozen') await task.confirm(`Freeze ${name}? It cannot pay at any site until it is unfrozen.`, 'Freeze');
-            // Only a request that waits for settlement learns which sites were not reached.
-            const told = await step(`${path}/state?within_ms=8000`, { state: next, id: newId() });
-            await look().catch(() => {});
-            return `${name} is ${told.still_frozen ? 'unfrozen at this site' : next}.`;
-        }, said);
-        Object.assign(form.querySelector('button'), { id: 'state', className: '' });
-        put(state, form);
-    };
+    const row = element.querySelector('.actions');
+    const buttons = new Map(driver.state.setup.tabs.map((title, number) => [title, row.children[number]]));
+    const more = menu('More', [...buttons].filter(([title]) => !COMMON.includes(title)).map(([, button]) => button));
+    row.append(freeze, more);
+    element.hidden = false;
+
+    const removeSchedules = () => ['Expiry', 'Refill'].forEach((title) => buttons.get(title)?.remove());
+    return { element, removeSchedules };
+}
+
+/**
+ * Returns the button that freezes or unfreezes an account.
+ * @type {(name: string, state: string, said: HTMLElement, changed: () => Promise<void>) => HTMLElement}
+ */
+function stateForm(name, state, said, changed) {
+    const [next, text] = state === 'open' ? ['frozen', 'Freeze'] : ['open', state === 'frozen' ? 'Unfreeze' : 'Reopen'];
+    const form = taskForm(text, [], async (_, step, task) => {
+        if (next === 'frozen') await task.confirm(`Freeze ${name}? It cannot pay at any site until it is unfrozen.`, 'Freeze it');
+
+        // Only a request that waits for settlement learns which sites were not reached.
+        const told = await step(`/v1/accounts/${encodeURIComponent(name)}/state?within_ms=8000`, { state: next, id: newId() });
+        await changed().catch(() => {});
+        return `${name} is ${told.still_frozen ? 'unfrozen at this site' : next}.`;
+    }, said);
+    Object.assign(form.querySelector('button'), { id: 'state', className: '' });
+    return form;
+}
+
+/**
+ * Returns an account's statement, and `look`, which reads its newest entries if the balance has changed.
+ * @type {(name: string, visit: Visit) => { element: HTMLElement, look: (balance: Balance) => Promise<(Answer | string | false)[]> }}
+ */
+function statementOf(name, visit) {
+    const { element: statement, rowsOf } = statementTable(name, visit);
+    const unsettled = /** @type {HTMLElement} */ (statement.querySelector('tbody'));
+    const settled = statement.appendChild(el('tbody'));
+    const older = el('button', { hidden: true }, 'Older entries');
+    const problem = el('span', { role: 'alert' });
+    const history = downloadButton({ ...paymentsCsv(async () => ({ account: name, unsettled: 'true' })), name }, () => ({}), 'Download history');
+    const element = el('section', { hidden: true }, el('h2', {}, 'Statement ', el('small', {}, 'last recorded first')),
+        statement, el('p', { class: 'pager' }, older, problem, history));
+
     /**
-     * Returns the rows of some entries. A cashier sees a sale without the advance that has paid for it, and then no
-     * running balance, which would include that advance.
+     * A cashier sees a sale without the advance that has paid for it, and then no running balance, which would include
+     * that advance.
+     * @param {StatementEntry[]} all
      */
-    const rowsOf = (all, site) => {
-        const shown = all.filter((entry) => !(isCashier(rights) && isOwnDebt(entry)));
-        if (shown.length < all.length) table.classList.add('no-balance');
-        return shown.map((entry) => row(entry, name, site));
+    const draw = (all) => {
+        const shown = all.filter((entry) => !(isCashier(visit.rights) && isOwnDebt(entry)));
+        if (shown.length < all.length) statement.classList.add('no-balance');
+        return rowsOf(shown);
     };
-    let statement;
-    let [open, seen, next, newest] = [true, null, null, 0];
-    const page = (before) => ask(`${path}/statement?count=${PAGE}${before ? `&before=${before}` : '&unsettled=true'}`);
-    const turn = (told) => {
-        next = told.next;
+
+    /** @type {(before?: number | null) => Promise<StatementPage & Answer>} */
+    const read = (before) => ask(`/v1/accounts/${encodeURIComponent(name)}/statement?count=${PAGE}${before ? `&before=${before}` : '&unsettled=true'}`);
+
+    /** @type {number | null} */
+    let next = null;
+    const turn = (/** @type {StatementPage} */ page) => {
+        next = page.next;
         older.hidden = next === null;
     };
     older.addEventListener('click', async () => {
         older.disabled = true;
+        put(problem);
         try {
-            const told = await page(next);
-            entries.append(...rowsOf(told.entries));
-            turn(told);
-            lineUp(table);
+            const page = await read(next);
+            settled.append(...draw(page.entries));
+            turn(page);
+            lineUp(statement);
         } catch (error) {
-            put(balance, el('p', { role: 'alert' }, error.message));
+            if (!(error instanceof Failed)) throw error;
+            put(problem, error.message);
         }
         older.disabled = false;
         older.focus();
     });
+
+    let newest = 0;
+    const show = (/** @type {StatementPage} */ page) => {
+        put(unsettled, draw((page.unsettled ?? []).slice(0, PAGE)));
+
+        // Keep older entries that are shown, unless there is a gap between them and the new ones.
+        const news = page.entries.filter((entry) => entry.number > newest);
+        if (news.length < page.entries.length) settled.prepend(...draw(news));
+        else {
+            put(settled, draw(page.entries));
+            turn(page);
+        }
+        newest = page.entries[0]?.number ?? 0;
+        lineUp(statement);
+        element.hidden = false;
+    };
+
+    /** @type {(StatementPage & Answer) | undefined} */
+    let first;
+    let seenBalance = '';
+    const look = async (/** @type {Balance} */ balance) => {
+        if (!first || first.incomplete || JSON.stringify(balance) !== seenBalance) {
+            const page = await read();
+            await released();
+            if (JSON.stringify(page) !== JSON.stringify(first)) show(page);
+            first = page;
+            // The statement may come from a shorter chain than the balance.
+            if (page.height >= balance.height) seenBalance = JSON.stringify(balance);
+        }
+
+        const omitted = (first.unsettled_count ?? 0) - PAGE;
+        return [first, omitted > 0 && `${count(omitted, 'older unsettled entry is', 'older unsettled entries are')} not shown.`];
+    };
+    return { element, look };
+}
+
+/**
+ * @param {HTMLElement} root
+ * @param {Visit} visit
+ */
+export function account(root, visit) {
+    const { rest: name, rights } = visit;
+    const balance = el('div', { role: 'status' });
+    const warning = notice();
+    const freeze = el('span', { class: 'contents' });
+    const actions = actionsOf(name, visit, freeze);
+    const said = resultArea();
+    const controls = el('div', { hidden: true }, warning, actions.element, said);
+    const packs = el('section', { class: 'packs' });
+    const holds = holdsOf(name, visit);
+    const statement = statementOf(name, visit);
+
+    const uuid = uuidIn(name);
+    const customer = uuid && el('p', {}, el('a', { href: `#/accounts/${uuid}` }, 'All accounts of this customer'));
+    root.classList.add('account');
+    put(root, el('section', { class: 'summary' }, heading(name), customer, balance, controls), packs, holds.element, statement.element);
+
+    let shownState = '';
     const look = async () => {
         const told = await readBalance(name, visit);
+        const { state = 'open' } = told;
+
         // The balance and the warning are above the forms, so a change in their height moves each button.
         await released();
         put(balance, summary(told));
-        showState(told);
-        rest.hidden = false;
+        put(packs, packList(told));
+        if (told.packs) actions.removeSchedules();
+        if (state !== shownState && mayFreeze(rights, name)) put(freeze, stateForm(name, state, said, look));
+        shownState = state;
+        controls.hidden = false;
+
         const held = await holds.look().catch((error) => `The holds may be outdated. ${error.message}`);
-        const isChanged = JSON.stringify(told) !== seen || Boolean(statement?.incomplete);
-        if (isChanged) statement = await page();
-        const omitted = (statement.unsettled_count ?? 0) - PAGE;
+        const answers = await statement.look(told);
         await released();
-        warn(warning, told, statement, held, omitted > 0 && `${count(omitted, 'older unsettled entry is', 'older unsettled entries are')} not shown.`);
-        if (isChanged) showEntries(statement, told);
+        warn(warning, told, ...answers, held);
     };
-    let shown;
-    const showEntries = (first, told) => {
-        // The statement may come from a shorter chain than the balance.
-        if (first.height >= told.height) seen = JSON.stringify(told);
-        if (JSON.stringify(first) === shown) return;
-        shown = JSON.stringify(first);
-        put(unsettled, rowsOf((first.unsettled ?? []).slice(0, PAGE), first.node));
-        const news = first.entries.filter((entry) => entry.number > newest);
-        // Keep older entries that are shown, unless there is a gap between them and the new ones.
-        if (news.length < first.entries.length) entries.prepend(...rowsOf(news));
-        else {
-            put(entries, rowsOf(first.entries));
-            turn(first);
-        }
-        newest = first.entries[0]?.number ?? 0;
-        lineUp(table).hidden = false;
-    };
+
     (async () => {
-        while (open) {
-            if (!document.hidden) {
-                try {
-                    await look();
-                } catch (error) {
-                    if (!(error instanceof Failed)) throw error;
-                    await released();
-                    put(balance, failure(error));
-                    if (!error.isTemporary) return;
-                }
+        for (; root.isConnected; await sleep(LOOK_MS)) {
+            if (document.hidden) continue;
+            try {
+                await look();
+            } catch (error) {
+                if (!(error instanceof Failed)) throw error;
+                await released();
+                put(balance, failure(error));
+                if (!error.isTemporary) return;
             }
-            await sleep(LOOK_MS);
         }
     })();
-    return () => { open = false; };
 }
 
-/** The available funds of an account, followed by its total, holds and debts, and the money at each site. */
+/** @param {Balance} balance */
+function stateBadges({ state = 'open', expired, replaced_by: successor }) {
+    const obstacles = [successor && 'Replaced', state !== 'open' && state[0].toUpperCase() + state.slice(1), expired && 'Expired'];
+    const badges = obstacles.filter((text) => typeof text === 'string').map((text) => badge(text, 'bad'));
+    return badges.length ? badges : badge('Active', 'good');
+}
+
+/**
+ * Returns the available funds, the state and the expiry date of an account, followed by whatever is unusual about it.
+ * @param {Balance} balance
+ */
 function summary(balance) {
-    const { account: name, total_text: total, held_text: held, owed_text: owed = '0', available_text: available, state, sites, replaced_by: successor } = balance;
-    const site = (one) => `${sum(one.amount_text, name)} at ${one.site}`;
+    const { account: name, total_text: total, held_text: held, owed_text: owed = '0', available_text: available, sites, replaced_by: successor } = balance;
     const isPartial = sites.some((one) => 'as_of' in one);
-    return el('p', { class: 'balance' }, isApproximate(balance) && 'About ', el('strong', {}, sum(available, name)), ' available.',
-        state && [' ', badge(state, 'bad')],
-        successor && [' Its replacement is ', accountLink(successor), '.'],
-        total !== available && ` It has ${sum(total, name)} in total.`,
-        held !== '0' && ` ${sum(held, name)} of it is held.`,
-        owed !== '0' && [' ', badge(`owes ${sum(owed, name)}`, 'waits'), ' for an advance, which is collected automatically.'],
-        (sites.length > 1 || isPartial) && ` It has ${list(sites.map(site))}.`,
-        scheduleText(name, balance));
+    const remarks = [
+        successor && ['Its replacement is ', accountLink(successor), '. '],
+        total !== available && `It has ${sum(total, name)} in total. `,
+        held !== '0' && `${sum(held, name)} of it is held. `,
+        owed !== '0' && `It owes ${sum(owed, name)} for an advance, which is collected automatically. `,
+        (sites.length > 1 || isPartial) && `It has ${list(sites.map((one) => `${sum(one.amount_text, name)} at ${one.site}`))}. `,
+        refillText(name, balance),
+    ].filter(Boolean).flat();
+
+    /** @type {(title: string, value: unknown) => HTMLElement} */
+    const fact = (title, value) => el('div', {}, el('dt', {}, title), el('dd', {}, value));
+    const expiry = balance.packs ? fact('Expiry', 'Pack by pack') : balance.expires_ms === undefined ? fact('Expiry', 'Never expires') : fact('Valid through', expiryDate(balance));
+
+    return el('div', { class: 'balance' },
+        el('p', { class: 'available' }, isApproximate(balance) && 'About ', el('strong', {}, sum(available, name)), ' available'),
+        el('dl', {}, fact('State', stateBadges(balance)), expiry, fact('Home site', nameAndHome(name)[1])),
+        remarks.length > 0 && el('p', { class: 'remarks' }, remarks));
 }
 
-/** Returns true for an advance that the account has got or repaid, and false for one that it has made as a float. */
-const isOwnDebt = ({ debt, debit_text: debit }) => Boolean(debt) && (debt === 'advance') === (debit === '0');
-
-function row(entry, name, site) {
-    const some = (text) => (text === '0' ? '' : digitsOf(text, name));
-    const alone = entry.height === 0 ? '' : entry.credit_text === '0' ? 'opened' : 'new money';
-    const [from, to] = entry.debit_text === '0' ? [entry.other, name] : [name, entry.other];
-    const said = entry.other ? purposeOf({ ...entry, from, to }) : purposeOf({ ...entry, note: entry.note ?? alone });
-    const address = entry.unsettled && entry.other ? addressOf({ id: entry.id, from, at: site }) : `#/payments/${entry.id}`;
-    const when = entry.time_ms ? moment(entry.time_ms) : entry.height === 0 ? 'the beginning' : '';
-    return el('tr', {},
-        el('td', {}, entry.id ? el('a', { href: address }, when || entry.id) : when),
-        el('td', {}, entry.other && accountLink(entry.other)),
-        el('td', { class: 'sum' }, some(entry.debit_text)), el('td', { class: 'sum' }, some(entry.credit_text)),
-        el('td', { class: 'sum' }, entry.balance_text && digitsOf(entry.balance_text, name)),
-        el('td', {}, said, (entry.debt ?? entry.due) && badge(entry.debt ?? entry.due), entry.unsettled && badge('unsettled', 'waits')));
-}
+/** @param {Balance} balance */
+const packList = ({ account: name, packs = [] }) => packs.length > 0 && [
+    el('h2', {}, 'Packs ', el('small', {}, 'the earliest is spent first')),
+    table([
+        { head: 'Valid through', role: 'title', cell: (pack) => [packDate(pack), (pack.expires_ms ?? Infinity) <= nowMs() && badge('expired', 'bad')] },
+        { head: 'Left', role: 'sum', cell: (pack) => sum(pack.left_text, name) },
+    ], packs),
+];

@@ -2,12 +2,13 @@
 // The list of accounts.
 
 import { CounterView } from './counter/view.js';
-import { startOf } from './days.js';
-import { accountLink, el, sum } from './dom.js';
-import { endText } from './expiry.js';
+import { nowMs, startOf } from './days.js';
+import { el, sum } from './dom.js';
+import { endText, packDate } from './expiry.js';
 import { choice, field, valuesOf } from './forms.js';
 import { badge, pagedList, readPage, table } from './list.js';
 import { findAccounts } from './lookup.js';
+import { listedLink } from './rows.js';
 import { rulesPanel } from './schedule.js';
 import { till } from './till.js';
 import { isUuid } from './uuid.js';
@@ -24,20 +25,30 @@ export function availableOf({ state, expired, total_text: total, held_text: held
     return state === 'open' && !expired && free > 0n ? free : 0n;
 }
 
+/**
+ * Returns the pack of an account that expires next. Its amount shows that the date is not that of the whole account.
+ * @param {ListedAccount} account
+ */
+function nextPack({ account, packs = [] }) {
+    const pack = packs.find(({ expires_ms: end }) => (end ?? 0) > nowMs());
+    return pack && `${packDate(pack)} for a pack of ${sum(pack.left_text, account)}`;
+}
+
 /** @type {Column<ListedAccount>[]} */
 const COLUMNS = [
-    { head: 'Account', role: 'title', cell: ({ account, state, expired }) => [accountLink(account), state !== 'open' && badge(state, 'bad'), expired && badge('expired', 'bad')] },
+    { head: 'Account', role: 'title', cell: ({ account, state, expired }) => [listedLink(account), state !== 'open' && badge(state, 'bad'), expired && badge('expired', 'bad')] },
+    { head: 'Valid through', role: 'figure', cell: (row) => (row.expires_ms === undefined ? nextPack(row) : endText(row.expires_ms)) },
     { head: 'Held', role: 'figure', cell: ({ account, held_text: held }) => held !== '0' && sum(held, account) },
     { head: 'Owes', role: 'figure', cell: ({ account, owed_text: owed }) => owed !== '0' && sum(owed, account) },
     { head: 'In total', role: 'figure', cell: (row) => BigInt(row.total_text) !== availableOf(row) && sum(row.total_text, row.account) },
     { head: 'Available', role: 'sum', cell: (row) => sum(availableOf(row), row.account) },
 ];
 
-/** @type {Column<ListedAccount>} */
-const END = { head: 'Valid through', role: 'figure', cell: ({ expires_ms: end }) => end !== undefined && endText(end) };
-
-/** @param {ListedAccount[]} rows */
-export const accountTable = (rows) => table(rows.some((row) => 'expires_ms' in row) ? [COLUMNS[0], END, ...COLUMNS.slice(1)] : COLUMNS, rows);
+/**
+ * Returns a table without the columns that would be empty.
+ * @param {ListedAccount[]} rows
+ */
+export const accountTable = (rows) => table(COLUMNS.filter(({ cell }) => rows.some(cell)), rows);
 
 /** @type {(values: Record<string, string>) => Record<string, string>} */
 const parameters = ({ search, state, before }) => ({
@@ -53,7 +64,7 @@ export function accounts(root, visit) {
     if (isUuid(query.get('search') ?? '')) return location.replace(`#/accounts/${query.get('search')}`);
     const { form, element } = pagedList({
         query,
-        filters: [field('Search', 'search', { type: 'search', placeholder: 'Part of a name, or a UUID' }),
+        filters: [field('Search', 'search', { type: 'search', placeholder: 'Name or UUID' }),
             choice('State', 'state', { '': 'all', open: 'open', frozen: 'frozen', closed: 'closed' }), field('Expires before', 'before', { type: 'date' })],
         read: (values, position) => readPage('accounts', parameters(values), position),
         show: accountTable,

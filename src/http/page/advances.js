@@ -2,10 +2,11 @@
 // Open advances: who owes the float of a site what.
 
 import { ask, keepTrying } from './ask.js';
-import { accountLink, count, el, list, put, sum, unitName } from './dom.js';
+import { count, el, put, sum } from './dom.js';
 import { choice } from './forms.js';
 import { pagedList, readPage, ROWS, table, tile } from './list.js';
 import { nameAndHome } from './rights.js';
+import { listedLink } from './rows.js';
 import { warningsOf } from './warnings.js';
 
 /** @type {(float: string, parameters: Record<string, string>) => Promise<Debts>} */
@@ -41,7 +42,7 @@ export class OpenAdvances {
     }
 
     /**
-     * Returns a tile for each unit, and the answers for their warnings.
+     * Returns the debts to each float, or the reason why they could not be read.
      * @param {string} chosen A site, or '' for all.
      * @param {Record<string, NodeStatus>} nodes
      */
@@ -60,11 +61,7 @@ export class OpenAdvances {
         };
         const answers = [];
         while (floats.length) answers.push(...await Promise.all(floats.splice(0, FLOATS_AT_ONCE).map(readFloat)));
-
-        const debts = answers.filter((answer) => typeof answer !== 'string');
-        const units = [...new Set(debts.map(({ float }) => unitName(float)))];
-        const tiles = units.map((unit) => advancesTile(debts.filter(({ float }) => unitName(float) === unit)));
-        return { tiles, answers };
+        return answers;
     }
 
     /** @type {(float: string, settled: string | undefined, isConnected: boolean) => Promise<Debts>} */
@@ -83,22 +80,9 @@ export class OpenAdvances {
 /** @param {string} float */
 const homeOf = (float) => nameAndHome(float)[1];
 
-/** @param {Debts[]} all The floats of one unit. */
-function advancesTile(all) {
-    const lenders = all.filter(({ debtors }) => debtors > 0);
-    const shown = lenders.length ? lenders : all;
-    const owed = shown.reduce((total, debts) => total + BigInt(debts.owed_text), 0n);
-    const customers = count(shown.reduce((total, { debtors }) => total + debtors, 0), 'customer');
-
-    const [{ float }] = shown;
-    const sites = list([...new Set(shown.map((debts) => homeOf(debts.float)))]);
-    const link = el('a', { href: `#/advances?${new URLSearchParams({ float })}` }, `${customers} at ${sites}`);
-    return tile('Open advances', sum(owed, float), link);
-}
-
 /** @type {Column<Debts['debts'][number]>[]} */
 const COLUMNS = [
-    { head: 'Customer', role: 'title', cell: ({ account }) => accountLink(account) },
+    { head: 'Customer', role: 'title', cell: ({ account }) => listedLink(account) },
     { head: 'Owes', role: 'sum', cell: ({ account, amount_text: amount }) => sum(amount, account) },
 ];
 

@@ -154,16 +154,29 @@ interface ExpiryRule {
     zone: string;
     grace_ms: number;
     renew?: boolean;
+    packs?: boolean;
 }
+
+/** What is left of the loads with one expiry date. Credits that never expire have no date. */
+interface Pack { expires_ms?: number | null; valid_through?: string | null; left_text: string }
 
 interface AccountSchedule {
     valid_through?: string;
     expires_ms?: number;
     expired?: boolean;
+    /** Only a pack account has this list, which starts with the earliest. */
+    packs?: Pack[];
     refill?: { total_text: string; from: string; every: string; next_ms: number; zone: string; up_to?: boolean };
 }
 
-interface Balance extends Answer, AccountSchedule, AccountCondition { available_text: string; total_text: string }
+interface Balance extends Answer, AccountSchedule, AccountCondition {
+    available_text: string;
+    total_text: string;
+    held_text: string;
+    owed_text?: string;
+    height: number;
+    sites: { site: string; amount_text: string; as_of?: number }[];
+}
 
 interface ListedAccount extends AccountSchedule { account: string; state: string; total_text: string; held_text: string; owed_text: string }
 
@@ -182,7 +195,18 @@ interface ListedPayment {
     metadata?: Record<string, string>;
     refund_of?: string;
     due?: string;
+    returns_sweep?: boolean;
     refunded_text?: string;
+}
+
+/** An entry without `other` has opened the account, or has created money. The opening balance has no id and no time. */
+interface StatementEntry extends Omit<ListedPayment, 'from' | 'to' | 'amount_text'> {
+    other: string | null;
+    other_at?: string;
+    credit_text: string;
+    debit_text: string;
+    balance_text?: string;
+    debt?: string;
 }
 
 /** A payment with the rows of all its payers, or a refund with those of all its payees. */
@@ -240,4 +264,4 @@ interface Page<Row> { rows: Row[]; next: Record<string, string> | null; warnings
 interface Csv { list: string; name?: string; parameters: (values: Record<string, string>) => Promise<Record<string, string>> }
 
 /** A column of a table. On a phone, `title` and `sum` are the first line of a row, and the others follow below. */
-interface Column<Row> { head: string; role?: 'title' | 'sum' | 'figure'; cell: (row: Row) => unknown }
+interface Column<Row> { head: string; role?: 'title' | 'sum' | 'figure' | 'time' | 'site' | 'party' | 'details'; cell: (row: Row) => unknown }

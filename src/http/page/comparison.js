@@ -4,11 +4,12 @@
 // The node keeps sums for whole quarters of an hour, so the payments of the quarter that has begun are added one by one.
 
 import { dayOf, nowMs, startOf } from './days.js';
-import { wholeOf } from './dom.js';
-import { readPage, tile } from './list.js';
+import { el, wholeOf } from './dom.js';
+import { badge, readPage, tile } from './list.js';
 import { nameAndHome } from './rights.js';
 import { netOf, readTurnover, sumByUnit } from './turnover.js';
 import { ACCOUNTS_MAX } from './uuid.js';
+import { warningsOf } from './warnings.js';
 
 const QUARTER_MS = 900_000;
 
@@ -39,19 +40,22 @@ async function readQuarter({ name, accounts }, start) {
 }
 
 /**
- * Returns the change in percent, or '' if that has no meaning.
- * @type {(now: Figure[], then: Figure[]) => string}
+ * Returns the change in percent, unless that has no meaning.
+ * @type {(now: Figure[], then: Figure[], weekday: string) => HTMLElement | false}
  */
-function changeText(now, then) {
+function changeOf(now, then, weekday) {
     const total = (/** @type {Figure[]} */ figures) => Number(figures.reduce((all, { amount }) => all + amount, 0n));
-    if (new Set([...now, ...then].map(({ unit }) => unit?.name)).size > 1 || total(then) <= 0) return '';
+    if (new Set([...now, ...then].map(({ unit }) => unit?.name)).size > 1 || total(then) <= 0) return false;
 
     const percent = Math.round(100 * (total(now) / total(then) - 1));
-    return percent ? `; today is ${Math.abs(percent)}\u00a0% ${percent > 0 ? 'up' : 'down'}` : '; today is level';
+    const direction = percent > 0 ? 'up' : percent < 0 ? 'down' : 'level';
+    const text = percent ? `${Math.abs(percent)}\u00a0% ${direction} on last ${weekday}` : `Level with last ${weekday}`;
+    return el('span', { class: `change ${direction}` }, text);
 }
 
 export class LastWeek {
     #key = '';
+    #isIncomplete = false;
 
     /** @type {Figure[]} */
     #wholeQuarters = [];
@@ -59,26 +63,39 @@ export class LastWeek {
     /** @type {Awaited<ReturnType<typeof readQuarter>>} */
     #begunQuarter = [];
 
+    /** Makes the next comparison read the sales again if some may have been missing. */
+    retryIfIncomplete() {
+        if (this.#isIncomplete) this.#key = '';
+    }
+
     /**
-     * Returns the tile with the comparison. The node is asked once in each quarter of an hour.
+     * Returns the tile with last week's sales, and the change since. The node is asked once in each quarter of an hour.
      * @param {Sales} sales
-     * @param {TurnoverLine[]} today
+     * @param {Turnover} today
      */
-    async tile(sales, today) {
+    async compare(sales, today) {
         const time = weekAgoMs();
         const start = time - time % QUARTER_MS;
         const key = `${sales.whose} ${start}`;
         if (key !== this.#key) {
             const before = { from_ms: String(startOf(dayOf(time))), to_ms: String(start) };
-            const [{ totals }, quarter] = await Promise.all([readTurnover(before, 'day', sales.whose), readQuarter(sales, start)]);
-            this.#wholeQuarters = totals.map(netOf);
+            const [turnover, quarter] = await Promise.all([readTurnover(before, 'day', sales.whose), readQuarter(sales, start)]);
+            this.#wholeQuarters = turnover.totals.map(netOf);
+            this.#isIncomplete = warningsOf(turnover).length > 0;
             this.#begunQuarter = quarter;
             this.#key = key;
         }
 
         const figures = [...this.#wholeQuarters, ...this.#begunQuarter?.filter((one) => one.time_ms <= time) ?? []];
         const end = new Date(this.#begunQuarter ? time : start);
-        return tile(`Last ${end.toLocaleDateString('en', { weekday: 'long' })}`, sumByUnit(figures, sales.name),
-            `net, until ${end.toLocaleTimeString(undefined, { timeStyle: 'short' })}${changeText(today.map(netOf), figures)}`);
+        const weekday = end.toLocaleDateString('en', { weekday: 'long' });
+        const detail = [`net, until ${end.toLocaleTimeString(undefined, { timeStyle: 'short' })} `, this.#isIncomplete && badge('incomplete', 'waits')];
+
+        // A site that is offline would look like a bad day.
+        const isComparable = !this.#isIncomplete && !warningsOf(today).length;
+        return {
+            tile: tile(`Last ${weekday}`, sumByUnit(figures, sales.name), detail),
+            change: isComparable && changeOf(today.totals.map(netOf), figures, weekday),
+        };
     }
 }

@@ -6,9 +6,10 @@ import { Failed, keepTrying, newId } from './ask.js';
 import { count, el, list, put, sum, unitName } from './dom.js';
 import { taskForm } from './forms.js';
 import { pagedList, tile } from './list.js';
-import { paymentsCsv, paymentTable, readPayments } from './payments.js';
+import { paymentsCsv, readPayments } from './payments.js';
 import { resultArea } from './result.js';
 import { mayFreeze } from './rights.js';
+import { paymentTable } from './rows.js';
 import { accountsOfCustomer } from './uuid.js';
 
 /**
@@ -66,7 +67,7 @@ function overview(accounts, { rights, query }) {
         query,
         filters: [],
         read: (_, position) => readPayments(parameters, position),
-        show: paymentTable,
+        show: (payments) => paymentTable(payments, rights),
         empty: () => 'No payments yet.',
         csv: paymentsCsv(async () => parameters),
     });

@@ -69,7 +69,7 @@ export const isCharacter = (event) => /^\S$/u.test(event.key) && event.ctrlKey =
 export function lineUp(table) {
     const columns = [];
     for (const holder of table.querySelectorAll('td:is(.sum, .figure), td:is(.sum, .figure) :is(a, div)')) {
-        const [, whole, rest] = /^(-?[\d\u202f]+)((?:\.\d+)?(?:\u00a0.+)?)$/.exec(holder.textContent) ?? [];
+        const [, whole, rest] = /^([-+]?[\d\u202f]+)((?:\.\d+)?(?:\u00a0.+)?)$/.exec(holder.textContent) ?? [];
         if (whole && !holder.querySelector('a, div')) (columns[holder.closest('td').cellIndex] ??= []).push({ holder, whole, rest });
     }
     // Capitals are wider than digits, and points and spaces are narrower.

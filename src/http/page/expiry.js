@@ -45,15 +45,22 @@ export const dayText = (day) => new Date(startOf(day)).toLocaleDateString(undefi
 export const endText = (ms) => (startOf(dayOf(ms)) === ms ? dayText(dayOf(ms - 1)) : moment(ms));
 
 /**
- * Returns a sentence with the date on an account's receipts, or '' if the account never expires.
+ * Returns the date on an account's receipts, with the reader's time if that day ends in another zone.
+ * @param {Pick<Pack, 'expires_ms' | 'valid_through'>} schedule
+ */
+export function expiryDate({ expires_ms: end, valid_through: day }) {
+    if (end == null) return '';
+    return day && startOf(day, 1) !== end ? `${dayText(day)} (until ${moment(end)} here)` : endText(end);
+}
+
+/** @param {Pack} pack */
+export const packDate = (pack) => (pack.valid_through ? dayText(pack.valid_through) : expiryDate(pack) || 'Never expires');
+
+/**
+ * Returns a sentence with the expiry date of an account, or '' if the account never expires.
  * @param {AccountSchedule} schedule
  */
-export function validityText({ expires_ms: end, valid_through: day, expired }) {
-    if (end === undefined) return '';
-
-    const date = day && startOf(day, 1) !== end ? `${dayText(day)} (until ${moment(end)} here)` : endText(end);
-    return ` It ${expired ? 'was' : 'is'} valid through ${date}.`;
-}
+export const validityText = (schedule) => expiryDate(schedule) && ` It ${schedule.expired ? 'was' : 'is'} valid through ${expiryDate(schedule)}.`;
 
 /** @param {string | null} term Such as `3y` or `18 months`. */
 function daysOf(term) {
@@ -68,7 +75,7 @@ function daysOf(term) {
 export function shortenings(old, rule) {
     const before = old.after ? `after ${old.after}` : 'never';
     return [
-        daysOf(rule.after) < daysOf(old.after) && `New cards will expire after ${rule.after} instead of ${before}.`,
+        daysOf(rule.after) < daysOf(old.after) && `New ${rule.packs ? 'packs' : 'cards'} will expire after ${rule.after} instead of ${before}.`,
         old.renew && !rule.renew && 'Top-ups will no longer renew cards.',
         rule.zone !== old.zone && `Days will end in ${rule.zone} instead of ${old.zone}, which may be earlier.`,
         rule.grace_ms < old.grace_ms && `The grace period shrinks from ${graceText(old)} to ${graceText(rule)}, `

@@ -14,13 +14,30 @@ export const ROWS = 25;
 const TYPING_MS = 250;
 
 /**
+ * Follows the link in a row's title when the row is clicked, unless the click is for another link or selects text.
+ * @param {{ target: Element, currentTarget: Element }} event
+ */
+function openRow({ target, currentTarget: row }) {
+    if (target.closest('a, button') || String(getSelection())) return;
+    /** @type {HTMLElement | null} */ (row.querySelector('.title a'))?.click();
+}
+
+/**
+ * @template Row
+ * @param {Column<Row>[]} columns
+ * @param {Row} row
+ */
+export const tableRow = (columns, row) => el('tr', { click: openRow },
+    columns.map(({ head, role, cell }) => el('td', { class: role, 'data-head': head }, cell(row))));
+
+/**
  * @template Row
  * @param {Column<Row>[]} columns
  * @param {Row[]} rows
  */
 export const table = (columns, rows) => lineUp(el('table', { class: 'list' },
     el('thead', {}, el('tr', {}, columns.map(({ head, role }) => el('th', { scope: 'col', class: role }, head)))),
-    el('tbody', {}, rows.map((row) => el('tr', {}, columns.map(({ head, role, cell }) => el('td', { class: role, 'data-head': head }, cell(row))))))));
+    el('tbody', {}, rows.map((row) => tableRow(columns, row)))));
 
 /** @type {(text: string, kind?: string) => HTMLElement} */
 export const badge = (text, kind = '') => el('span', { class: `badge ${kind}` }, text);

@@ -11,6 +11,7 @@ import { customer } from './customer.js';
 import { consoleLinks } from './demo.js';
 import { countIn, el, isCharacter, put, sleep } from './dom.js';
 import { checkbox } from './forms.js';
+import './menu.js';
 import { payment } from './payment.js';
 import { payments } from './payments.js';
 import { report } from './report.js';
@@ -97,7 +98,7 @@ let wantsRemembering = false;
 async function checkOrigin() {
     if (isOriginChecked) return;
     await ask('/page/origin', {}).catch((error) => {
-        for (const control of [searchForm, document.querySelector('nav')]) control.hidden = true;
+        for (const control of [searchForm, ...document.querySelectorAll('nav')]) control.hidden = true;
         throw error;
     });
     isOriginChecked = true;
@@ -112,7 +113,7 @@ async function signedIn(root, named) {
         return null;
     });
     if (!demo) put(document.getElementById('who'), rights?.client && [`${rights.client} `, el('button', { click: signOut }, 'Sign out')]);
-    for (const control of [searchForm, document.querySelector('nav')]) control.hidden = !rights;
+    for (const control of [searchForm, ...document.querySelectorAll('nav')]) control.hidden = !rights;
     document.body.toggleAttribute('data-cashier', Boolean(rights && isCashier(rights)));
     if (!rights) return null;
 

@@ -7,8 +7,9 @@ import { copyOf } from './counter/receipt.js';
 import { accountLink, accountText, count, el, isolated, lineUp, moment, put, released, sentence, sum, unbroken } from './dom.js';
 import { isId, timeOf } from './ids.js';
 import { lookUpPayment } from './lookup.js';
-import { metadataOf, refundedOrder, wholePayments } from './payments.js';
+import { wholePayments } from './payments.js';
 import { refundForm, refundList, refundsOf } from './refund.js';
+import { metadataOf, refundedOrder, rowOf } from './rows.js';
 import { till } from './till.js';
 import { notice } from './warnings.js';
 
@@ -32,7 +33,7 @@ export function payment(root, { rest: name, query, rights, site }) {
         return { payments: [one, ...(one.others ?? [])] };
     };
     const withRefund = (one, made = []) => {
-        const shown = card(one);
+        const shown = card(one, rights);
         refundsOf(one, made).then(async ({ refunds, answer }) => {
             await released();
             const listed = refunds.reduce((all, refund) => all + BigInt(refund.amount_text), 0n);
@@ -40,7 +41,7 @@ export function payment(root, { rest: name, query, rights, site }) {
             const back = listed > BigInt(one.refunded_text ?? 0) ? listed : BigInt(one.refunded_text ?? 0);
             const now = { ...one, refunded_text: back ? String(back) : undefined };
             const done = (refund) => shown.replaceWith(withRefund({ ...one, refunded_text: String(back + BigInt(refund.amount_text)) }, [refund, ...made]));
-            put(shown, [...card(now).children], back > 0n && refundList(one, refunds, back - listed), notice(answer),
+            put(shown, [...card(now, rights).children], back > 0n && refundList(one, refunds, back - listed), notice(answer),
                 copyButton(now), refundForm(now, { rights, site }, said, done));
         });
         return shown;
@@ -70,11 +71,18 @@ async function lookUp(found) {
     return told?.outcome === 'approved' ? { ...told, duplicate_of: found.duplicate_of } : found;
 }
 
-function card(one) {
+/** Returns the words that lists have for a payment. An outcome does not say if a refund returns a sweep, so a refund gets none. */
+function typeOf(one, rights) {
+    if (!one.amount_text || one.refund_of || (one.outcome ?? 'approved') !== 'approved') return null;
+    const { label, site } = rowOf({ ...one, parts: one.parts ?? [one] }, rights);
+    return site ? `${label} at ${site}` : null;
+}
+
+function card(one, rights) {
     const fact = (name, value) => value != null && [el('dt', {}, name), el('dd', {}, value)];
     return el('article', { class: 'payment' }, el('h2', {}, unbroken(what(one))), el('p', {}, el('strong', {}, outcome(one))), one.outcome && notice({ ...one, hold_state: undefined }),
         el('dl', {},
-            fact('From', accountsOf(one, 'from')), fact('To', accountsOf(one, 'to')),
+            fact('Type', typeOf(one, rights)), fact('From', accountsOf(one, 'from')), fact('To', accountsOf(one, 'to')),
             fact('Time', (one.amount_text || one.hold_text || one.state) && moment(one.time_ms ?? timeOf(one.id))), fact('Held until', one.until_ms && moment(one.until_ms)),
             fact('Out of the hold', one.from_hold && el('a', { href: `#/payments/${one.from_hold}` }, one.from_hold)),
             fact('Made together with', one.parts ? null : one.together && count(one.together - 1, 'more payment')), fact(one.refund_of ? 'Reference' : 'Order number', isolated(one.reference)), fact('Note', isolated(one.note)),

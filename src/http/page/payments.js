@@ -1,22 +1,17 @@
 // @ts-check
 // The list of payments.
 
-import { ask, Failed } from './ask.js';
-import { LOCAL_ZONE, period, when } from './days.js';
-import { accountLink, el, isAmount, isolated, put, smallest, sum, typed, wholeOf } from './dom.js';
+import { Failed } from './ask.js';
+import { LOCAL_ZONE, period } from './days.js';
+import { el, isAmount, smallest, typed } from './dom.js';
 import { accountField, field, valuesOf } from './forms.js';
-import { isGeneratedReference, isId } from './ids.js';
-import { badge, pagedList, periodButtons, readPage, ROWS, table } from './list.js';
+import { isId } from './ids.js';
+import { pagedList, periodButtons, readPage, ROWS } from './list.js';
 import { findAccounts } from './lookup.js';
 import { nameAndHome } from './rights.js';
+import { paymentTable } from './rows.js';
 import { till } from './till.js';
-import { ACCOUNTS_MAX, accountsOfCustomer, isUuid, uuidIn } from './uuid.js';
-
-/**
- * Returns the address of a payment's page. With payer and site, only that site is asked, which may be offline.
- * @param {{ id: string, from: string, at?: string }} payment
- */
-export const addressOf = ({ id, from, at }) => `#/payments/${id}?${new URLSearchParams({ from, at: at ?? nameAndHome(from)[1] })}`;
+import { ACCOUNTS_MAX, accountsOfCustomer, isUuid } from './uuid.js';
 
 /**
  * Puts the rows of each payment with several payers together, and those of each refund to them.
@@ -62,68 +57,6 @@ export const paymentsCsv = (parameters) => ({
     parameters: async (/** @type {Record<string, string>} */ values) => ({ ...await parameters(values), zone: LOCAL_ZONE }),
 });
 
-/** @type {(payment: WholePayment, side: 'from' | 'to') => unknown[]} */
-const links = ({ parts }, side) => [...new Set(parts.map((part) => part[side]))].flatMap((account) => [', ', shortLink(account)]).slice(1);
-
-/**
- * Returns the link to an account, with only the ends of its UUID.
- * @param {string} account
- */
-function shortLink(account) {
-    const [link, uuid] = [accountLink(account), uuidIn(account)];
-    return uuid ? Object.assign(link, { title: account, textContent: account.replace(uuid, `${uuid.slice(0, 4)}…${uuid.slice(-6)}`) }) : link;
-}
-
-/** @type {Map<string, Promise<string | undefined>>} The order number of each refunded payment that was looked up. */
-const orderNumbers = new Map();
-
-/**
- * Returns a link to the payment that a refund gives back. Its text becomes the order number once that is known.
- * @param {{ refund_of?: string, to: string }} refund
- */
-export function refundedOrder({ refund_of: id = '', to }) {
-    const link = el('a', { href: `#/payments/${id}` }, 'a payment');
-    // A refund may go to a replacement card, which has not made the payment.
-    const lookUp = (/** @type {Record<string, string>} */ payer) => ask(`/v1/transfers/${id}?${new URLSearchParams({ ...payer, within_ms: '1500' })}`);
-    const read = async () => {
-        const first = await lookUp({ from: wholeOf(to) });
-        const found = first.outcome === 'approved' ? first : await lookUp({});
-        if (found.outcome !== 'approved') throw new Failed(404, 'The payment was not found.');
-        return found.reference;
-    };
-    if (!orderNumbers.has(id)) orderNumbers.set(id, read());
-    orderNumbers.get(id)?.then((number) => number && put(link, isolated(number)), () => orderNumbers.delete(id));
-    return link;
-}
-
-/**
- * Returns an element for each pair of a payment's metadata.
- * @param {{ metadata?: Record<string, string> }} payment
- */
-export const metadataOf = ({ metadata = {} }) => Object.entries(metadata).map(([key, value]) => el('span', { class: 'pair' }, `${key}=`, isolated(value)));
-
-/**
- * Returns the site, the order number, the note and the metadata of a payment, for a row of a list.
- * @param {{ at?: string, reference?: string, note?: string, metadata?: Record<string, string>, refund_of?: string, to: string }} payment
- */
-export function purposeOf(payment) {
-    const { at, reference, note, refund_of: refunded } = payment;
-    const parts = [at && `at ${at}`, refunded && el('span', {}, 'refund of ', refundedOrder(payment)), !isGeneratedReference(reference) && isolated(reference), isolated(note), payment.metadata && el('span', {}, metadataOf(payment))];
-    return parts.filter(Boolean).flatMap((part) => [' · ', part]).slice(1);
-}
-
-/** @type {Column<WholePayment>[]} */
-const COLUMNS = [
-    { head: 'When', cell: (one) => el('a', { class: 'time', href: addressOf(one) }, when(one.time_ms)) },
-    { head: 'From and to', role: 'title', cell: (one) => [...links(one, 'from'), ' → ', ...links(one, 'to')] },
-    { head: 'Details', cell: (one) => [...purposeOf(one),
-        one.due && badge(one.due), one.refunded_text && badge(`${sum(one.refunded_text, one)} refunded`), one.unsettled && badge('unsettled', 'waits')] },
-    { head: 'Amount', role: 'sum', cell: (one) => el('a', { href: addressOf(one) }, sum(`${one.refund_of ? '-' : ''}${one.amount_text}`, one)) },
-];
-
-/** @param {WholePayment[]} rows */
-export const paymentTable = (rows) => table(COLUMNS, rows);
-
 /**
  * Returns all accounts that a text can mean, such as the `sales` of each site. A list shows them together.
  * @type {(text: string, site: string) => Promise<string[]>}
@@ -156,8 +89,8 @@ async function parameters({ reference, account, note, first, last, min, max }, s
  * @param {HTMLElement} root
  * @param {Visit} visit
  */
-export function payments(root, { query, site }) {
-    const more = el('details', { open: matchMedia('(min-width: 48rem)').matches }, el('summary', {}, 'More filters'), el('div', {},
+export function payments(root, { query, rights, site }) {
+    const more = el('details', {}, el('summary', {}, 'More filters'), el('div', {},
         accountField('Account or UUID', 'account', { required: false }), field('Note contains', 'note'),
         field('First day', 'first', { type: 'date' }), field('Last day', 'last', { type: 'date' }),
         field('At least', 'min', { inputmode: 'decimal' }), field('At most', 'max', { inputmode: 'decimal' })));
@@ -165,7 +98,7 @@ export function payments(root, { query, site }) {
         query,
         filters: [field('Order number, id or UUID', 'reference', { type: 'search', maxlength: 64 }), periodButtons(), more],
         read: async (values, position) => readPayments(await parameters(values, site), position),
-        show: paymentTable,
+        show: (rows) => paymentTable(rows, rights),
         empty: ({ reference }) => ['No payment was found.', reference && [' ', el('a', { href: `#/payments/${encodeURIComponent(reference)}` }, 'Ask all sites')]].flat(),
         csv: paymentsCsv((values) => parameters(values, site)),
     });
@@ -173,6 +106,7 @@ export function payments(root, { query, site }) {
         const { reference } = valuesOf(form);
         if (isId(reference)) location.hash = `#/payments/${reference}`;
     });
-    form.after(el('p', { class: 'hint' }, 'Unsettled payments come first, and then those that were settled last. A site that was offline settles late, so times can be out of order.'));
-    root.append(el('h1', {}, 'Payments'), element);
+
+    const hint = 'Unsettled payments come first, and then those that were settled last. A site that was offline settles late, so times can be out of order.';
+    root.append(el('h1', {}, 'Payments'), element, el('p', { class: 'footnote' }, hint));
 }

@@ -5,8 +5,9 @@ import { CounterView } from './counter/view.js';
 import { nowMs, when } from './days.js';
 import { amountToEdit, el, isolated, sum, wholeOf } from './dom.js';
 import { table } from './list.js';
-import { addressOf, metadataOf, wholePayments } from './payments.js';
+import { wholePayments } from './payments.js';
 import { mayDebit, nameAndHome } from './rights.js';
+import { addressOf, metadataOf } from './rows.js';
 import { till } from './till.js';
 
 /** What is left to give back of a payment; 0 for anything else, such as a hold, a refusal or a refund. */

@@ -3,10 +3,11 @@
 
 import { ask, download, keepTrying } from './ask.js';
 import { dayOf, monthOf, nowMs, period, periodName, when } from './days.js';
-import { accountLink, count, digitsOf, el, list, put, sum } from './dom.js';
+import { count, digitsOf, el, list, put, sum } from './dom.js';
 import { choice, field, taskForm, valuesOf } from './forms.js';
 import { csvDialect, pagedList, periodButtons, slice, table, tile } from './list.js';
 import { readsAll } from './rights.js';
+import { listedLink } from './rows.js';
 import { SalesChoice } from './sales.js';
 import { charts, daysOf, hoursOf, readTurnover, turnoverTiles } from './turnover.js';
 import { warningsOf } from './warnings.js';
@@ -28,7 +29,7 @@ function lineTable(lines) {
     } });
     return table([
         // The line of new money is in brackets, and is no account.
-        { head: lines[0].site ? 'Site' : 'Account', role: 'title', cell: ({ account, site }) => site ?? (account?.startsWith('(') ? account : accountLink(account)) },
+        { head: lines[0].site ? 'Site' : 'Account', role: 'title', cell: ({ account, site }) => site ?? (account?.startsWith('(') ? account : listedLink(account ?? '')) },
         figure('Before', 'before'), figure('In', 'credits'), figure('Out', 'debits'),
         ...(lines.some((line) => line.advances_text) ? [figure('Advances', 'advances')] : []),
         ...(lines[0].refills_text ? [figure('Refills', 'refills')] : []),

@@ -4,6 +4,7 @@
 import { storageKey } from './ask.js';
 import { el, list, put } from './dom.js';
 import { accountField } from './forms.js';
+import { accountsNamed } from './lookup.js';
 import { isCashier, mayRead, nameAndHome, readsAll } from './rights.js';
 import { byNumber } from './sites.js';
 import { till } from './till.js';
@@ -22,16 +23,28 @@ const SITE = storageKey('shown-site');
  * @property {boolean} canSum False if the node has no such sums for this user.
  */
 
+/** Returns the name of each site's sales account, or '' if it is unknown. */
+export const salesName = () => nameAndHome(localStorage.getItem(ACCOUNT) || till.account('sales') || till.usualSalesAccounts()[0] || '')[0];
+
+/**
+ * Returns true if the user may read an account with this name. A node that does not respond is no reason to doubt it.
+ * @param {string} name
+ */
+async function isKnown(name) {
+    if (!name) return false;
+    if (name === 'sales' && till.usualSalesAccounts().length) return true;
+    return accountsNamed(name).then(({ accounts }) => accounts.length > 0, () => true);
+}
+
 export class SalesChoice {
     #visit;
+
+    /** Shows the field for the name of the sales accounts again. */
+    changeButton = el('button', { class: 'small', hidden: true }, 'Change');
 
     /** @param {Visit} visit */
     constructor(visit) {
         this.#visit = visit;
-    }
-
-    get #name() {
-        return nameAndHome(localStorage.getItem(ACCOUNT) || till.account('sales') || till.usualSalesAccounts()[0] || '')[0];
     }
 
     /** Includes sites that have left the cluster, whose sales still count. */
@@ -41,7 +54,7 @@ export class SalesChoice {
 
     /** The sites whose sales the user may read. */
     get sites() {
-        const name = this.#name;
+        const name = salesName();
         return this.#allSites.filter((site) => !name || mayRead(this.#visit.rights, `${name}@${site}`));
     }
 
@@ -58,7 +71,7 @@ export class SalesChoice {
 
     /** @returns {Sales} */
     sales(site = this.site) {
-        const name = this.#name;
+        const name = salesName();
         const sites = site ? [site] : this.sites;
         const isAll = !site && sites.length === this.#allSites.length;
         return {
@@ -84,7 +97,8 @@ export class SalesChoice {
     }
 
     /**
-     * Returns the form with the name of the sales accounts. A whole account, such as `shop@north`, also chooses its site.
+     * Returns the form with the name of the sales accounts, whose field is shown only until it has a name that works. A
+     * whole account, such as `shop@north`, also chooses its site.
      * @param {() => void} changed
      * @param {HTMLElement} [siteField]
      */
@@ -93,13 +107,37 @@ export class SalesChoice {
             const text = form.shop.value.trim();
             localStorage.setItem(ACCOUNT, text);
             if (text.includes('@')) this.site = nameAndHome(text)[1];
-            form.shop.value = this.#name;
+            form.shop.value = salesName();
             if (siteField) put(form.site, this.#options());
+            check();
         };
-        const name = accountField('Sales account', 'shop', { required: false, value: this.#name, change: rename });
-        name[0].hidden = isCashier(this.#visit.rights) && this.#name === 'sales';
+        const [label, suggestions] = accountField('Sales account', 'shop', { required: false, value: salesName(), change: rename });
+        const problem = el('small', { role: 'alert', hidden: true }, 'No account has this name.');
 
-        const form = el('form', { class: 'whose', change: changed, submit: (/** @type {Event} */ event) => event.preventDefault() }, siteField, name);
+        /** @param {boolean} isShown */
+        const showField = (isShown) => {
+            const isFixed = isCashier(this.#visit.rights) && salesName() === 'sales';
+            const hadFocus = label.contains(document.activeElement);
+            label.hidden = !isShown || isFixed;
+            this.changeButton.hidden = isShown || isFixed;
+            if (hadFocus && label.hidden) this.changeButton.focus({ preventScroll: true });
+        };
+        const check = async () => {
+            const name = salesName();
+            const works = await isKnown(name);
+            if (name !== salesName()) return;
+            showField(!works);
+            problem.hidden = works || !name || label.hidden;
+        };
+        this.changeButton.addEventListener('click', () => {
+            showField(true);
+            form.shop.select();
+            label.scrollIntoView({ block: 'nearest' });
+        });
+        showField(!salesName());
+        check();
+
+        const form = el('form', { class: 'whose', change: changed, submit: (/** @type {Event} */ event) => event.preventDefault() }, siteField, label, suggestions, problem);
         return form;
     }
 }

@@ -8,26 +8,18 @@ import { accountLink, el, put } from './dom.js';
 import { DAY_MS, dayText, endOfDay, graceDays, graceText, ruleFor, shortenings, validityText } from './expiry.js';
 import { amountToEdit, moment, smallest, sum } from './format.js';
 import { accountField, amountField, checkbox, choice, field, taskForm } from './forms.js';
-import { badge } from './list.js';
 import { accountOf } from './lookup.js';
 import { till } from './till.js';
 import { notice } from './warnings.js';
 
 /** @typedef {Record<string, string>} Values */
 
-/** @type {(account: string, schedule: AccountSchedule) => unknown[]} */
-export function scheduleText(account, schedule) {
-    const { expired, refill } = schedule;
-    return [
-        expired && [' ', badge('expired', 'bad')],
-        validityText(schedule),
-        refill && [
-            ` Each ${refill.every} it is refilled to ${sum(refill.total_text, account)} from `,
-            accountLink(refill.from),
-            `, next on ${moment(refill.next_ms)}.`,
-        ],
-    ].flat();
-}
+/** @type {(account: string, schedule: AccountSchedule) => unknown[] | undefined} */
+export const refillText = (account, { refill }) => refill && [
+    `Each ${refill.every} it is refilled to ${sum(refill.total_text, account)} from `,
+    accountLink(refill.from),
+    `, next on ${moment(refill.next_ms)}.`,
+];
 
 /** @type {(account: string, change?: string) => string} */
 const pathOf = (account, change = '') => `/v1/accounts/${encodeURIComponent(account)}${change}?within_ms=4000`;
@@ -167,12 +159,14 @@ const ruleValues = (rule) => ({
     grace: graceDays(rule),
     zone: rule.zone,
     renew: rule.renew ? 'on' : '',
+    packs: rule.packs ? 'on' : '',
 });
 
 /** @param {ExpiryRule} rule */
 function ruleText(rule) {
-    const { accounts, after, renew } = rule;
-    const term = renew ? `expire ${after} after their last top-up` : after ? `expire after ${after}` : 'can expire';
+    const { accounts, after, renew, packs } = rule;
+    const usualTerm = renew ? `expire ${after} after their last top-up` : after ? `expire after ${after}` : 'can expire';
+    const term = packs ? `have packs that each expire after ${after}` : usualTerm;
     const details = `. The grace period is ${graceText(rule)}, and the time zone is ${rule.zone}. `;
     return [`${accounts} ${term}, and unspent funds go to `, accountLink(rule.rest_to), details];
 }
@@ -183,12 +177,13 @@ function ruleText(rule) {
  */
 async function saveRule(accounts, changed, site, task) {
     const old = storedRule((await readRules()).rules, accounts);
-    const { after, zone, renew } = { ...ruleValues(old), ...changed };
-    if (renew && !after) throw new Failed(400, 'Enter the time after which a card expires.');
+    const { after, zone, renew, packs } = { ...ruleValues(old), ...changed };
+    if (renew && packs) throw new Failed(400, 'A top-up can renew the card or expire on its own date, but not both.');
+    if ((renew || packs) && !after) throw new Failed(400, `Enter the time after which a ${packs ? 'pack' : 'card'} expires.`);
 
     const rest_to = changed.rest ? await task.oneAccount(accountOf(changed.rest, site)) : old.rest_to;
     const grace_ms = changed.grace ? Math.round(Number(changed.grace) * DAY_MS) : old.grace_ms;
-    const rule = { accounts, after: after || null, zone, renew: Boolean(renew), rest_to, grace_ms };
+    const rule = { accounts, after: after || null, zone, renew: Boolean(renew), ...(packs && { packs: true }), rest_to, grace_ms };
 
     const risks = old === NEW_RULE ? [] : shortenings(old, rule);
     if (risks.length) await task.confirm(risks.join(' '), 'Change the rule');
@@ -209,12 +204,15 @@ export const rulesPanel = ({ rights, site }) => whenRead(async () => {
         field('Grace period (days)', 'grace', { required: true, type: 'number', min: 0, step: 'any' }),
         field('Time zone', 'zone', { required: true }),
         checkbox('Each top-up renews the card', 'renew'),
+        checkbox('Each top-up is a pack with its own date', 'packs'),
     ], async ({ accounts }, _, task) => {
         const rule = await saveRule(accounts, edits.changed, site, task);
         edits.show(ruleValues(rule));
         stored = await readRules().catch(() => stored);
         drawList();
-        return `The rule is set. Funds are swept ${graceText(rule)} after an account expires.`;
+
+        const sweep = `The rule is set. Funds are swept ${graceText(rule)} after ${rule.packs ? 'a pack' : 'an account'} expires.`;
+        return rule.packs ? `${sweep} Only accounts that are opened under such a rule have packs.` : sweep;
     });
     const pattern = form.querySelector('input');
     const edits = new Edits(form);

@@ -5,8 +5,9 @@ import { keepTrying } from './ask.js';
 import { accountLink, el, isolated, put } from './dom.js';
 import { isId } from './ids.js';
 import { findAccounts } from './lookup.js';
-import { addressOf, paymentTable, readPayments } from './payments.js';
+import { readPayments } from './payments.js';
 import { nameAndHome } from './rights.js';
+import { addressOf, paymentTable } from './rows.js';
 import { till } from './till.js';
 import { isUuid } from './uuid.js';
 import { notice } from './warnings.js';
@@ -18,7 +19,7 @@ const REFERENCE_MAX = 64;
  * @param {HTMLElement} root
  * @param {Visit} visit
  */
-export function search(root, { rest: text, site }) {
+export function search(root, { rest: text, rights, site }) {
     const results = el('div', { class: 'results' }, el('p', {}, 'Searching…'));
     root.append(el('h1', {}, 'Search for ', isolated(text)), results);
     const encoded = encodeURIComponent(text);
@@ -33,7 +34,7 @@ export function search(root, { rest: text, site }) {
         if (targets.length === 1 && isCertain && results.isConnected) return location.replace(targets[0]);
         return put(results, notice(...warnings, ...orders.warnings ?? []),
             accounts.length > 0 && [el('h2', {}, 'Accounts'), el('ul', { class: 'entries' }, accounts.map((account) => el('li', {}, accountLink(account))))],
-            orders.rows.length > 0 && [el('h2', {}, 'Payments'), paymentTable(orders.rows)],
+            orders.rows.length > 0 && [el('h2', {}, 'Payments'), paymentTable(orders.rows, rights)],
             !targets.length && el('p', { class: 'empty' }, 'No card or order with this number was found.'),
             el('p', { class: 'actions' }, el('a', { href: `#/accounts?search=${encoded}` }, 'Find accounts that contain this text'),
                 el('a', { href: `#/payments/${encoded}` }, 'Ask all sites for this order')));

@@ -3,7 +3,8 @@
 
 import { debtsTo, findFloats } from './advances.js';
 import { ask, Failed } from './ask.js';
-import { dayOf, nowMs, period, startOf, when } from './days.js';
+import { isOverdue, NEARLY_USED } from './attention.js';
+import { dayOf, nowMs, period, when } from './days.js';
 import { count, el, isolated, put, released, sleep, sum } from './dom.js';
 import { field } from './forms.js';
 import { badge, table, tile } from './list.js';
@@ -17,9 +18,6 @@ const LOOK_MS = 3000;
 
 /** Each float takes a request. So many are sent at a time, and each makes the pause between two rounds longer. */
 const [FLOATS_AT_ONCE, FLOAT_PAUSE_MS] = [3, 200];
-
-/** The use of an allowance from which a shop needs a person, in percent. */
-const NEARLY_USED = 80;
 
 /** The kinds of conditions, the most urgent first. The first two need a person. */
 const KINDS = ['bad', 'waits', 'good', 'closed'];
@@ -37,9 +35,7 @@ function condition(name, nodes, isLinked, floats, concerns) {
     if (allowance?.waiting) return { text: 'at its limit', kind: 'bad', why: `${count(allowance.waiting, 'entry', 'entries')} waiting` };
     if (state === 'unreachable' && !isLinked) {
         if (!off?.settled) return { text: 'offline', kind: 'bad', why: 'sales may be missing' };
-        // A site that starts without a connection cannot say so.
-        const isOverdue = off.last_heard_ms < startOf(dayOf(nowMs()), -1);
-        return { text: 'closed', kind: isOverdue || concerns.length ? 'waits' : 'closed', why: `everything settled${isOverdue ? ', but not seen since' : ''}` };
+        return { text: 'closed', kind: isOverdue(off) || concerns.length ? 'waits' : 'closed', why: `everything settled${isOverdue(off) ? ', but not seen since' : ''}` };
     }
     if (state === 'stopped') return { text: STATES[state], kind: 'bad', why: reason };
     if (isCutOff(name, nodes)) return { text: 'offline', kind: 'bad', why: `${count(log ?? 0, 'entry', 'entries')} unsettled` };
@@ -116,7 +112,7 @@ const BOX = { head: 'Server', cell: ({ report }) => report && box(report) };
 export function shops(root, visit) {
     const { rights, site } = visit;
     const choice = new SalesChoice(visit);
-    const [warning, tiles, rows, hint] = [notice(), el('div', { class: 'tiles' }), el('div', { class: 'rows shops' }), el('p', { class: 'hint' })];
+    const [warning, tiles, rows, hint] = [notice(), el('div', { class: 'tiles' }), el('div', { class: 'rows shops' }), el('span')];
     /** @type {{ nodes: Record<string, NodeStatus>, concerns: Concern[], turnover?: Turnover, debts: Map<string, Debts>, search: string }} */
     const known = { nodes: {}, concerns: [], debts: new Map(), search: '' };
     const draw = async () => {
@@ -133,7 +129,7 @@ export function shops(root, visit) {
     const readSites = async () => {
         const today = dayOf(nowMs());
         const { name, where, canSum } = choice.sales('');
-        put(hint, name && canSum ? `These are today’s payments to the account “${name}” ${where}.` : 'Enter the name of the sales account to count only sales.');
+        put(hint, name && canSum ? `Sales are today’s payments to the account “${name}” ${where}. ` : 'Enter the name of the sales account to count only sales. ');
         try {
             const { nodes, concerns = [] } = await ask('/v1/status');
             Object.assign(known, isCashier(rights) ? forCashier(nodes, concerns) : { nodes, concerns });
@@ -161,7 +157,8 @@ export function shops(root, visit) {
         known.search = target.value.trim().toLowerCase();
         draw();
     } });
-    root.append(el('div', { class: 'heading' }, el('h1', {}, 'Shops'), choice.form(readSites)), warning, tiles, hint, el('div', { class: 'filters', role: 'search', 'aria-label': 'Filters' }, search), rows);
+    root.append(el('div', { class: 'heading' }, el('h1', {}, 'Shops'), choice.form(readSites)), warning, tiles,
+        el('div', { class: 'filters', role: 'search', 'aria-label': 'Filters' }, search), rows, el('p', { class: 'footnote' }, hint, choice.changeButton));
     [readSites, readFloats].forEach(async (read) => {
         for (; root.isConnected; await sleep(LOOK_MS)) if (!document.hidden) await read();
     });

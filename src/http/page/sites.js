@@ -3,7 +3,6 @@
 
 import { ask, Failed } from './ask.js';
 import { count, el } from './dom.js';
-import { tile } from './list.js';
 
 /** @typedef {Record<string, NodeStatus>} Nodes */
 
@@ -88,19 +87,6 @@ export function otherSites(nodes) {
             const { text, kind } = condition(name, nodes);
             return el('li', { class: kind, title: text }, name, kind !== 'good' && el('small', {}, ` ${kind === 'off' ? absent : text}`));
         })));
-}
-
-/**
- * Counts the sites that can settle, as far as `site` can tell.
- * @type {(nodes: Nodes, site: string) => HTMLElement}
- */
-export function sitesTile(nodes, site) {
-    const [names, voters] = [Object.keys(nodes), votersOf(nodes)];
-    if (isCutOff(site, nodes)) return tile('Sites ready', `0 of ${names.length}`, 'as far as this offline site knows');
-
-    const isReady = (/** @type {string} */ name) => ['ready', 'connected'].includes(nodes[name].state) && !isCutOff(name, nodes);
-    const ready = (/** @type {string[]} */ some) => `${some.filter(isReady).length} of ${some.length}`;
-    return tile('Sites ready', ready(names), voters.length < names.length && `${ready(voters)} voters`);
 }
 
 /**

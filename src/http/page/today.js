@@ -1,19 +1,23 @@
 // @ts-check
-// The first page of a real bank: today's sales, and the state of the sites. It polls only its own node,
-// because it may be open all day.
+// A manager's first view: today's sales against last week's, what needs attention, and the balance of all cards. It polls
+// only its own node, because it may be open all day.
 
 import { OpenAdvances } from './advances.js';
 import { Failed } from './ask.js';
+import { attentionList } from './attention.js';
 import { LastWeek } from './comparison.js';
 import { dayOf, monthsUpTo, nowMs, period, startOf } from './days.js';
 import { el, put, released, sleep } from './dom.js';
-import { downloadButton, tile } from './list.js';
-import { paymentsCsv, paymentTable, readPayments } from './payments.js';
+import { badge, downloadButton, tile } from './list.js';
+import { outstandingTile } from './outstanding.js';
+import { paymentsCsv, readPayments } from './payments.js';
+import { isCashier } from './rights.js';
+import { paymentTable } from './rows.js';
 import { SalesChoice } from './sales.js';
-import { offlineWarnings, readOwnSite, sites, sitesTile } from './sites.js';
+import { offlineWarnings, readOwnSite, sites } from './sites.js';
 import { charts, daysOf, hoursOf, readTurnover, turnoverTiles } from './turnover.js';
 import { ACCOUNTS_MAX } from './uuid.js';
-import { notice, warn } from './warnings.js';
+import { notice, warn, warningsOf } from './warnings.js';
 
 /** @typedef {import('./sales.js').Sales} Sales */
 
@@ -40,15 +44,15 @@ async function readLatest(day, { accounts }) {
     return { ...pages[0], rows: pages.flatMap(({ rows }) => rows).sort((one, other) => place(other) - place(one)).slice(0, LATEST) };
 }
 
-/** @type {(day: string, sales: Sales, rows: WholePayment[]) => unknown[]} */
-function latestList(day, { accounts, whose, where }, rows) {
+/** @type {(day: string, sales: Sales, rows: WholePayment[], rights: Rights) => unknown[]} */
+function latestList(day, { accounts, whose, where }, rows, rights) {
     const fitsOneList = accounts.length <= ACCOUNTS_MAX;
     const address = `#/payments?${new URLSearchParams({ first: day, last: day, ...(fitsOneList && whose && { account: whose }) })}`;
     const [download, problem] = downloadButton(paymentsCsv(async () => paymentsOf(day, accounts)), () => ({ first: day, last: day }));
     download.id = 'download-today';
 
-    return [el('h2', {}, 'Latest payments ', el('small', {}, `${where}, last recorded first`)),
-        rows.length ? paymentTable(rows) : el('p', { class: 'empty' }, 'No payments yet today.'),
+    return [el('h2', {}, accounts.length ? 'Latest sales ' : 'Latest payments ', el('small', {}, `${where}, last recorded first`)),
+        rows.length ? paymentTable(rows, rights) : el('p', { class: 'empty' }, 'No payments yet today.'),
         el('p', { class: 'pager' }, el('a', { href: address }, 'All payments of today'), fitsOneList && [download, problem])];
 }
 
@@ -56,45 +60,61 @@ function latestList(day, { accounts, whose, where }, rows) {
  * Reads the sales of a day, and returns the parts of the view that show them.
  * @param {string} day
  * @param {Sales} sales
+ * @param {Rights} rights
  */
-async function readFigures(day, sales) {
-    if (!sales.canSum) return { tiles: tile('Sales', '–', 'Enter your sales account above.'), answers: [] };
+async function readFigures(day, sales, rights) {
+    if (!sales.canSum) return { tiles: [tile('Sales', '–', 'Enter your sales account above.')], answers: [] };
 
     const first = dayOf(startOf(day, 1 - DAYS));
     const [{ rows, warnings = [] }, byHour, byDay] = await Promise.all([readLatest(day, sales),
         readTurnover(period(day, day), 'hour', sales.whose), readTurnover(period(first, day), 'day', sales.whose)]);
     return {
-        totals: byHour.totals,
+        turnover: byHour,
         tiles: turnoverTiles(byHour.totals, sales),
-        charts: [...charts('Today by hour', hoursOf(day), byHour, sales), ...charts(`Last ${DAYS} days`, daysOf(first, day), byDay, sales)],
-        list: latestList(day, sales, rows),
+        hours: charts('Today by hour', hoursOf(day), byHour, sales),
+        days: charts(`Last ${DAYS} days`, daysOf(first, day), byDay, sales),
+        list: latestList(day, sales, rows, rights),
         answers: [...warnings, byHour, byDay],
     };
 }
+
+/** Returns links to the reports of this month and the last. */
+const monthLinks = () => el('p', { class: 'actions' }, Object.entries(monthsUpTo(dayOf(nowMs())))
+    .map(([text, [first, last]]) => el('a', { href: `#/report?${new URLSearchParams({ first, last })}` }, text)));
 
 /**
  * @param {HTMLElement} root
  * @param {Visit} visit
  */
 export function today(root, visit) {
-    const { site } = visit;
+    const { rights, site } = visit;
     const choice = new SalesChoice(visit);
     const lastWeek = new LastWeek();
     const openAdvances = new OpenAdvances(site);
+    const outstanding = isCashier(rights) ? undefined : outstandingTile(visit);
 
     const date = el('small');
     const whose = choice.form(() => refresh(), choice.siteField());
     const warning = notice();
-    const tiles = el('div', { class: 'tiles many' });
+    const headline = el('div', { class: 'headline' });
+    const change = el('span');
     const comparison = el('div', { class: 'contents' });
-    const pictures = el('div', { class: 'charts' });
+    const details = el('div', { class: 'figures' });
+    const hours = el('div', { class: 'hours' });
+    const attention = el('div');
+    const days = el('div', { class: 'days' });
     const latest = el('section');
-    const states = el('div');
-    const months = el('p', { class: 'actions' }, Object.entries(monthsUpTo(dayOf(nowMs())))
-        .map(([text, [first, last]]) => el('a', { href: `#/report?${new URLSearchParams({ first, last })}` }, text)));
+    const states = el('div', { class: 'states' });
+    const definition = el('span');
 
-    /** @type {TurnoverLine[] | undefined} */
-    let totals;
+    /** @type {Turnover | undefined} */
+    let turnover;
+
+    /** @param {Awaited<ReturnType<LastWeek['compare']>> | undefined} compared */
+    const showComparison = (compared) => {
+        put(comparison, compared?.tile);
+        put(change, compared?.change);
+    };
 
     /** @type {(day: string, sales: Sales, nodes: Record<string, NodeStatus>) => Promise<void>} */
     const draw = async (day, sales, nodes) => {
@@ -103,17 +123,24 @@ export function today(root, visit) {
         if (document.activeElement !== whose.shop) whose.shop.value = sales.name;
         whose.site.value = sales.site;
 
-        const [advances, figures] = await Promise.all([openAdvances.read(sales.site, nodes), readFigures(day, sales)]);
-        totals = figures.totals;
-        const compared = totals && await lastWeek.tile(sales, totals);
+        const [floats, figures] = await Promise.all([openAdvances.read(sales.site, nodes), readFigures(day, sales, rights)]);
+        const offline = offlineWarnings(site, nodes);
+        turnover = figures.turnover && { ...figures.turnover, is_outdated: figures.turnover.is_outdated || offline.length > 0 };
+        lastWeek.retryIfIncomplete();
+        const compared = turnover && await lastWeek.compare(sales, turnover);
 
         await released();
+        const [net, ...others] = figures.tiles;
         put(date, new Date(nowMs()).toLocaleDateString(undefined, { dateStyle: 'full' }), ` · site ${site}`);
-        put(comparison, compared);
-        put(tiles, figures.tiles, comparison, advances.tiles, sitesTile(nodes, site));
-        put(pictures, figures.charts);
+        put(headline, net, warningsOf(turnover).length > 0 && badge('incomplete', 'waits'), change);
+        showComparison(compared);
+        put(details, comparison, others);
+        put(hours, figures.hours);
+        put(attention, attentionList({ nodes, site, floats, limited: turnover?.incomplete?.waiting ?? [] }));
+        put(days, el('h2', {}, 'Trend'), figures.days, monthLinks());
         put(latest, figures.list);
-        warn(warning, ...offlineWarnings(site, nodes), ...figures.answers, ...advances.answers);
+        put(definition, sales.name && `Sales are the payments to each site’s account “${sales.name}”. `);
+        warn(warning, ...offline, ...figures.answers, ...floats.filter((answer) => typeof answer !== 'string'));
     };
 
     let shownState = '';
@@ -126,11 +153,14 @@ export function today(root, visit) {
         // Payments are read again only after something has changed.
         const state = JSON.stringify([day, sales, Object.values(nodes).map((node) => [node.state, node.height, node.log, node.peers_up, node.reason])]);
         if (state === shownState) {
-            const compared = totals && await lastWeek.tile(sales, totals);
-            if (compared?.textContent !== comparison.textContent) put(comparison, compared);
+            const compared = turnover && await lastWeek.compare(sales, turnover);
+            if (compared?.tile.textContent !== comparison.textContent) showComparison(compared);
             return;
         }
         await draw(day, sales, nodes);
+
+        // The scan of all cards starts after the other figures are drawn, and nothing waits for it.
+        if (!readState && root.isConnected) outstanding?.read();
 
         // The caveats of an answer can lag behind the state by a moment, so a warning stays only after a second read.
         shownState = warning.hidden || state === readState ? state : '';
@@ -141,11 +171,17 @@ export function today(root, visit) {
     const refresh = () => (turn = turn.then(look).catch((error) => {
         if (!(error instanceof Failed)) throw error;
         shownState = '';
+        put(attention, el('ul', {}, el('li', { class: 'bad' }, 'The state of the sites is unknown')));
         warn(warning, `These figures are not up to date. ${error.message}`);
     }));
 
-    root.append(el('div', { class: 'heading' }, el('h1', {}, 'Today ', date), whose), warning, tiles,
-        pictures, months, el('div', { class: 'columns' }, latest, states));
+    root.append(el('div', { class: 'heading' }, el('h1', {}, 'Today ', date), whose),
+        el('div', { class: 'overview' },
+            el('section', { class: 'takings' }, headline, details, warning),
+            el('div', { class: 'aside' }, el('section', { class: 'attention' }, el('h2', {}, 'Needs attention'), attention), outstanding?.element),
+            hours),
+        el('div', { class: 'columns' }, latest, el('div', {}, days, states)),
+        el('p', { class: 'footnote' }, definition, choice.changeButton));
     (async () => {
         while (root.isConnected) {
             if (!document.hidden) await refresh();

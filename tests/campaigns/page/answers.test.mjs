@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 
 import { close, demo, get, open, says } from './bank.mjs';
-import { fill, press, storedOrders, until } from './clerk.mjs';
+import { fill, freeze, press, storedOrders, until } from './clerk.mjs';
 
 after(close);
 
@@ -33,7 +33,7 @@ test('answers to orders', async (test) => {
     };
     const sell = async (kind, text) => {
         await fill(page.locator('.panel'), { 'Card': 'A@A', 'Amount': '1', 'Paid to': 'B@B' });
-        await press(page, 'Charge the card');
+        await press(page, /^Charge \d/);
         await says(page.locator(`.said.${kind}:not(.past)`), text);
     };
 
@@ -109,8 +109,7 @@ test('answers to orders', async (test) => {
         await page.goto(`${at}/#/accounts/A`);
         for (const [name, advice] of [['a broken connection', 'Press the button again'], ['an invalid request', 'Ask your manager']]) {
             await page.route('**/state?*', answer(name), { times: 1 });
-            await press(page, 'Freeze this account');
-            await press(page, 'Freeze');
+            await freeze(page);
             await says(page.locator('.said.unknown'), advice);
         }
     });

@@ -6,6 +6,16 @@ import { appendFileSync, readFileSync, writeFileSync } from 'node:fs';
 import { directory, enterDirectory, get, line, node, open, paxbank } from './bank.mjs';
 import { fill, press, timezoneId, until } from './clerk.mjs';
 
+/** Starts a single node, and waits until its answers no longer say that it is catching up. */
+export async function readyNode(test, ...flags) {
+    const started = await node(test, ...flags);
+    await until(async () => {
+        const { ok, headers } = await fetch(`${started.at}/v1/accounts`);
+        return ok && !headers.has('Paxbank-Incomplete');
+    });
+    return started;
+}
+
 /** Starts the bank. `floats` has each shop with the money in its float, and `accounts` more lines of the genesis. */
 export async function chain(test, floats, accounts) {
     const [folder, names] = [directory(test), ['hq', ...Object.keys(floats)]];

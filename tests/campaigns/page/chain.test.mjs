@@ -139,7 +139,7 @@ test('a till sees its own sales and report, and is told what it could not freeze
     await says(tile(page, 'Sales'), '0 payments');
     await visit(page, 'Counter');
     await fill(page.locator('.panel'), { Card: CARD, Amount: '3' });
-    await press(page, 'Charge the card');
+    await press(page, /^Charge \d/);
     await says(page.locator('.said.yes'), 'Paid 3.00');
     await visit(page, 'Today');
     await says(page.locator('.chart'), /by hour, at hq3\.00\sEUR net, 1 payment/);

@@ -22,15 +22,30 @@ export async function until(holds) {
 
 export const press = (page, name) => page.getByRole('button', { name, exact: true }).click();
 export const tile = (page, title) => page.locator('.tile', { has: page.getByRole('heading', { name: title }) });
+export const attention = (page) => page.locator('.attention');
 export const rows = (page) => page.locator('.list tbody tr');
 export const hasRows = (page, count) => page.waitForFunction((wanted) => document.querySelectorAll('.rows[aria-busy=false] tbody tr').length === wanted, count);
 
 export async function visit(page, name) {
     const menu = page.getByRole('button', { name: 'Menu', expanded: false });
     if (await menu.isVisible()) await menu.click();
-    await page.getByRole('navigation').getByRole('link', { name }).click();
+    const link = page.locator('nav a', { hasText: name });
+    const cluster = page.getByRole('button', { name: 'Cluster' });
+    if (['Watch', 'Tour'].includes(name) && await link.isHidden()) await cluster.click();
+    await link.click();
     // The link is marked when its view is drawn. Until then, the page has the old view or none.
     await page.locator('nav [aria-current=page]', { hasText: name }).waitFor({ state: 'attached' });
+}
+
+/** Chooses one of the rarer actions on the page of an account. */
+export async function chooseMore(page, name) {
+    await press(page, 'More');
+    await press(page, name);
+}
+
+export async function freeze(page) {
+    await press(page, 'Freeze');
+    await press(page, 'Freeze it');
 }
 
 export async function fill(page, values) {

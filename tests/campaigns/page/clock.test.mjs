@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
 import { close, demo, get, open, post, says } from './bank.mjs';
+import { chooseMore } from './clerk.mjs';
 
 after(close);
 
@@ -12,7 +13,7 @@ test('holds, ids and Today follow the clock of the demo', async (test) => {
     const { now_ms } = await post(at, '/v1/demo/advance', { by: '400d' });
 
     const page = await open(test, `${at}/#/accounts/A`, { timezoneId: 'UTC', locale: 'en-GB' });
-    await page.getByText('Place a hold').click();
+    await chooseMore(page, 'Place a hold');
     await page.getByLabel('For', { exact: true }).fill('B');
     await page.locator('.panel').getByLabel('Amount').fill('5');
     await page.getByRole('button', { name: 'Hold', exact: true }).click();

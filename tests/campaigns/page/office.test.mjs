@@ -5,7 +5,8 @@ import { writeFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 
 import { close, directory, get, line, node, open, post, says } from './bank.mjs';
-import { csv, fill, hasRows, look, PHONE, press, rows, tile, timezoneId, until, visit } from './clerk.mjs';
+import { readyNode } from './chain.mjs';
+import { attention, chooseMore, csv, fill, hasRows, look, PHONE, press, rows, tile, timezoneId, until, visit } from './clerk.mjs';
 
 after(close);
 
@@ -42,16 +43,6 @@ async function shops(test, cards) {
     return { at, cut, total: async (account) => (await get(at, `/v1/accounts/${account}?read=fresh`)).total };
 }
 
-/** Starts a single node, and waits until its answers no longer say that it is catching up. */
-async function readyNode(test) {
-    const { at } = await node(test, '--id', 'A', '--store', 'memory');
-    await until(async () => {
-        const { ok, headers } = await fetch(`${at}/v1/accounts`);
-        return ok && !headers.has('Paxbank-Incomplete');
-    });
-    return at;
-}
-
 test('the lists and the report of a bank with 3,000 cards', async (test) => {
     const { at } = await shops(test, 3000);
     const transfers = Array.from({ length: 60 }, (_, number) => ({
@@ -69,6 +60,8 @@ test('the lists and the report of a bank with 3,000 cards', async (test) => {
         await says(tile(page, 'Sales'), /47\.80\sEUR40 payments/);
         await post(at, '/v1/transfers?wait=settled', { from: card(5), to: 'shop@C', amount: 220 });
         await says(tile(page, 'Sales'), /50\.00\sEUR41 payments$/);
+        await press(page, 'Refresh');
+        await says(tile(page, 'Outstanding'), /149\s920\.10\sEURon all cards/);
         await says(page.locator('.sites'), 'AconnectedBconnectedC this siteready');
         await look(page, 'today');
     });
@@ -105,6 +98,7 @@ test('the lists and the report of a bank with 3,000 cards', async (test) => {
         await press(page, 'Next');
         await hasRows(page, 11);
         assert.ok(await page.getByRole('button', { name: 'Next' }).isDisabled());
+        await page.getByText('More filters').click();
         await fill(page, { 'Note contains': 'cake' });
         await hasRows(page, 6);
         await fill(page, { Account: 'shop', 'At least': '1,20' });
@@ -118,7 +112,7 @@ test('the lists and the report of a bank with 3,000 cards', async (test) => {
         await page.getByText('No payment was found.').waitFor();
         await fill(page, { 'Last day': '', 'Order number, id': 'order 20' });
         await hasRows(page, 1);
-        await rows(page).getByRole('link', { name: '1.20' }).click();
+        await rows(page).getByRole('link', { name: 'Sale' }).click();
         await page.getByText(/It is paid, and settled in block \d+/).waitFor();
         await page.goBack();
         await hasRows(page, 1);
@@ -144,6 +138,13 @@ test('the lists and the report of a bank with 3,000 cards', async (test) => {
         await page.getByLabel('Day', { exact: true }).fill('2020-01-01');
         await page.getByText('No money moved in this period.').waitFor();
     });
+
+    await test.test('a name behind 2,000 cards that only contains their prefix does not count as outstanding', async () => {
+        await post(at, '/v1/transfers?wait=settled', { from: 'cash@B', to: 'discard-bin@B', amount: 700, open: true });
+        await until(async () => (await get(at, '/v1/accounts?prefix=discard')).accounts.length === 1);
+        await visit(page, 'Today');
+        await says(tile(page, 'Outstanding'), /149\s920\.10\sEURon all cards/);
+    });
 });
 
 test('a clerk with a phone serves customers', async (test) => {
@@ -158,7 +159,7 @@ test('a clerk with a phone serves customers', async (test) => {
         await page.getByLabel('Paid to').waitFor({ state: 'attached' });
         if (await page.getByLabel('Paid to').isVisible()) await fill(page, { 'Paid to': 'shop@C' });
         await fill(page.locator('.panel'), { Card: name, Amount: amount, 'Order number': order });
-        await press(page, 'Charge the card');
+        await press(page, /^Charge \d/);
     };
 
     await test.test('a card is opened and loaded once, although an answer is lost', async () => {
@@ -179,7 +180,7 @@ test('a clerk with a phone serves customers', async (test) => {
     await test.test('a lost card is replaced, and stays frozen; the new one is paid out', async () => {
         const sale = await post(at, '/v1/transfers?wait=settled', { from: 'gift-1@C', at: 'A', to: 'shop@A', amount: 500 });
         await show('gift-1@C');
-        await press(page, 'Replace a lost card');
+        await chooseMore(page, 'Replace a lost card');
         await fill(page, { 'new card': card(2) });
         await press(page, 'Freeze and replace');
         await press(page, 'Cancel');
@@ -218,8 +219,7 @@ test('a clerk with a phone serves customers', async (test) => {
         await visit(page, 'Today');
         await page.getByLabel('Site', { exact: true }).selectOption('C');
         await says(tile(page, 'Sales'), /12\.00\sEUR1 payment, 1 unsettled/);
-        await says(tile(page, 'Sites ready'), '0 of 3');
-        await says(tile(page, 'Open advances'), /12\.00\sEUR1 customer/);
+        await says(attention(page), /This site has no connection.*12\.00\sEUR in open advances1 customer/);
         await visit(page, 'Counter');
         await sell(card(0), '12', 'order 1');
         await says(page.locator('.said.earlier'), /This order was paid earlier: 12\.00\sEUR on .*\d:\d\d/);
@@ -234,7 +234,7 @@ test('a clerk with a phone serves customers', async (test) => {
         await rows(page).getByRole('link', { name: '12.00' }).click();
         await says(rows(page), 'card-0000@A');
         await rows(page).getByRole('link').click();
-        await says(page.locator('.balance'), /About 38\.00\sEUR available\. It has 50\.00\sEUR in total\. owes 12\.00/);
+        await says(page.locator('.balance'), /About 38\.00\sEUR available.*It has 50\.00\sEUR in total\. It owes 12\.00/);
         await says(page.locator('.notice'), 'The balance uses the last known funds at A');
         await page.getByText('unsettled', { exact: true }).first().waitFor();
         await look(page, 'owes');
@@ -257,7 +257,7 @@ test('a clerk with a phone serves customers', async (test) => {
         await sell(card(1), '21', 'order 2');
         await says(said, /^Paid 21\.00/);
         await visit(page, 'Today');
-        await rows(page).getByRole('link', { name: '21.00' }).click();
+        await rows(page).getByRole('cell', { name: '21.00' }).click();
         await page.getByText('Refund this payment').click();
         await fill(page, { Amount: '6' });
         await press(page, 'Refund');
@@ -277,7 +277,7 @@ test('a clerk with a phone serves customers', async (test) => {
     await test.test('the debt is collected when the site reconnects', async () => {
         await cut(false);
         await visit(page, 'Today');
-        await says(tile(page, 'Open advances'), /0\.00\sEUR0 customers/);
+        await says(attention(page), 'no open advances');
         await says(tile(page, 'Sales'), /37\.00\sEUR3 payments$/);
         await says(tile(page, 'Refunds'), /6\.00\sEUR1 refund$/);
         assert.deepEqual(await Promise.all([card(0), card(1), 'gift-3@C', 'shop@C', 'float@C'].map(total)), [3800, 5000, 600, 3100, 20_000]);
@@ -299,7 +299,7 @@ test('a clerk with a phone serves customers', async (test) => {
 });
 
 test('three voters are told from 61 other sites, most of which are off', async (test) => {
-    const at = await readyNode(test);
+    const at = (await readyNode(test, '--id', 'A', '--store', 'memory')).at;
     const page = await open(test, at, { timezoneId });
     // The states of the other nodes are made up from that of the real one.
     const names = Array.from({ length: 61 }, (_, number) => `shop-${number + 1}`);
@@ -328,7 +328,7 @@ test('three voters are told from 61 other sites, most of which are off', async (
 });
 
 test('a warning that the site is catching up goes away without another payment', async (test) => {
-    const page = await open(test, await readyNode(test), { timezoneId });
+    const page = await open(test, (await readyNode(test, '--id', 'A', '--store', 'memory')).at, { timezoneId });
     const warning = page.getByText('is offline or catching up');
     await says(tile(page, 'All payments'), '0 payments');
 
@@ -355,17 +355,17 @@ test('a clerk sets a rule, the end of a card, and a refill', async (test) => {
     await says(page.locator('.panel'), 'card-* can expire, and unspent funds go to cash@A.');
 
     await page.getByRole('link', { name: card(2) }).click();
-    await press(page, 'Expiry');
+    await chooseMore(page, 'Expiry');
     await page.getByLabel('Valid through').fill('2099-03-31');
     await press(page, 'Set the expiry date');
     await press(page, 'Expire sooner');
-    await says(page.locator('.balance'), 'It is valid through Mar 31, 2099.');
-    await press(page, 'Refill');
+    await says(page.locator('.balance'), 'Valid throughMar 31, 2099');
+    await chooseMore(page, 'Refill');
     await fill(page, { Amount: '80', 'Paid from': 'cash@C' });
     await press(page, 'Set the refill');
     await says(page.locator('.balance'), /Each month it is refilled to 80\.00\sEUR from cash@C/);
     assert.equal(await total(card(2)), 8000);
-    await says(page.locator('.statement'), 'refill');
+    await says(rows(page), /^Refill.*\+30\.00/);
     await look(page, 'schedule');
 
     await page.goto(`${page.url().split('#')[0]}#/accounts?before=2099-04-01`);

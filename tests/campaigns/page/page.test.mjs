@@ -3,7 +3,7 @@ import { appendFileSync, readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 
 import { close, demo, directory, get, node, open, paxbank, post, says, shoot } from './bank.mjs';
-import { press, until } from './clerk.mjs';
+import { chooseMore, freeze, press, until } from './clerk.mjs';
 
 after(close);
 
@@ -193,7 +193,7 @@ test('money is held, charged and released in the unit of the bank, and an accoun
         await page.locator('.panel').getByLabel('Amount (EUR)').fill(amount);
         await page.getByRole('button', { name: 'Hold', exact: true }).click();
     };
-    await page.getByText('Place a hold').click();
+    await chooseMore(page, 'Place a hold');
     await hold('0,50');
     await page.getByText('0.50 EUR is held for B.').waitFor();
     await page.locator('.entries').getByLabel('Amount (EUR)').fill('0.3');
@@ -210,13 +210,12 @@ test('money is held, charged and released in the unit of the bank, and an accoun
     await hold('0.70');
     await page.getByRole('button', { name: 'Release' }).click();
     await page.getByText('The hold was released, and nothing was charged.').waitFor();
-    await page.getByRole('button', { name: 'Freeze this account' }).click();
-    await press(page, 'Freeze');
+    await freeze(page);
     await page.getByText('A is frozen, so it cannot pay.').waitFor();
     await shoot(page, 'frozen');
     assert.equal((await post(at, '/v1/transfers', { from: 'A', to: 'B', amount: 1 })).reason.code, 'frozen');
     await page.getByRole('button', { name: 'Unfreeze' }).click();
-    await page.getByRole('button', { name: 'Freeze this account' }).waitFor();
+    await page.getByRole('button', { name: 'Freeze', exact: true }).waitFor();
     assert.equal((await get(at, '/v1/accounts/A')).spendable, 70);
     await page.getByRole('link', { name: 'Watch' }).click();
     await pay(page, 'A', 'B', '0.20');
@@ -269,7 +268,7 @@ test('a warning that arrives during a click does not move the button away', asyn
         await warning(text).waitFor();
     };
 
-    await press(page, 'Place a hold');
+    await chooseMore(page, 'Place a hold');
     await page.getByLabel('For', { exact: true }).fill('B');
     await page.locator('.panel').getByLabel('Amount').fill('5');
     await clickDuring(() => post(at, '/v1/accounts/A/state', { state: 'frozen' }), 'A is frozen');
@@ -299,11 +298,10 @@ test('on a phone a statement shows amounts first, and a payment that came back s
     await untilRefundIsKnown(at, id);
     const page = await open(test, `${at}/#/accounts/A`, { viewport: { width: 390, height: 800 } });
     const first = page.locator('tbody tr').first();
-    await first.getByText('balance').or(first).first().waitFor();
-    const left = await first.locator('td').evaluateAll((cells) => cells.filter((cell) => cell.offsetWidth).sort((one, other) => one.offsetTop - other.offsetTop || one.offsetLeft - other.offsetLeft)[0].textContent);
-    assert.equal(left, '10');
-    const wide = await page.evaluate(() => [document.documentElement, document.querySelector('.wide')].map((one) => one.scrollWidth - one.clientWidth));
-    assert.deepEqual(wide, [0, 0], 'nothing is to be scrolled sideways');
+    await first.waitFor();
+    const topLine = await first.locator('td').evaluateAll((cells) => cells.filter((cell) => cell.offsetWidth && cell.offsetTop === cells[0].offsetTop).map((cell) => cell.textContent));
+    assert.deepEqual(topLine, ['Payment', '+10']);
+    assert.equal(await page.evaluate(() => document.documentElement.scrollWidth - document.documentElement.clientWidth), 0, 'nothing is to be scrolled sideways');
     await shoot(page, 'phone');
     await page.goto(`${at}/#/payments/${id}`);
     await page.getByText('10 of it was refunded.').waitFor();
@@ -462,7 +460,7 @@ test('a token shows and lets do what it grants, and no more', async (test) => {
     assert.equal(await page.getByRole('button', { name: 'New card' }).count(), 0);
     await page.getByRole('link', { name: 'A', exact: true }).click();
     await page.getByRole('button', { name: 'Pay out' }).waitFor();
-    assert.equal(await page.getByRole('button', { name: /Replace|Freeze/ }).count(), 0);
+    assert.equal(await page.getByRole('button', { name: /Replace|Freeze/, includeHidden: true }).count(), 0);
 });
 
 test('the writing direction of a reference or a note has no effect on other text', async (test) => {
@@ -493,7 +491,7 @@ test('the writing direction of a reference or a note has no effect on other text
 test('a hold lasts to the end of its day, also if the last hour of that day comes twice', async (test) => {
     const { at } = await demo(test);
     const page = await open(test, `${at}/#/accounts/A`, { timezoneId: 'America/Santiago' });
-    await page.getByText('Place a hold').click();
+    await chooseMore(page, 'Place a hold');
     await page.getByLabel('For', { exact: true }).fill('B');
     await page.getByLabel('Amount').fill('5');
     await page.getByLabel('Until the end of').evaluate((field) => Object.assign(field, { min: '', value: '2025-04-05' }) && null);

@@ -26,13 +26,32 @@ test('two sites settle a block while the third is offline', async (test) => {
     await shoot(page, 'watch', false);
 });
 
-test('the retail demo opens on the sales of the day', async (test) => {
+test('the retail demo opens on the sales of the day, and a card has its statement', async (test) => {
     const evening = Date.UTC(new Date().getUTCFullYear() + 1, 2, 15, 18, 40);
     test.env = { ...FAKETIME, TZ: 'UTC', FAKETIME: `+${Math.round((evening - Date.now()) / 1000)}` };
     const { at } = await demo(test, '--retail');
-    const page = await open(test, at, { timezoneId: 'UTC', locale: 'en-GB', viewport: { width: 1200, height: 530 } });
-    await says(page.locator('.chart'), 'Last 30 days');
+    const page = await open(test, at, { timezoneId: 'UTC', locale: 'en-GB', viewport: { width: 1200, height: 770 } });
+    await says(page.locator('.outstanding'), 'on all cards');
     await shoot(page, 'today', false);
+
+    const card = 'card-600471569954@A';
+    const pay = (body) => post(at, '/v1/transfers?wait=settled', body);
+    const laterBy = (by) => post(at, '/v1/demo/advance', { by });
+    await post(at, '/v1/expiry', { accounts: 'card-*', after: '3y', rest_to: 'cash@A' });
+    await pay({ from: 'cash@A', to: card, amount: 5000, open: true, note: 'cash' });
+    await laterBy('42h');
+    await pay({ from: card, to: 'sales@C', at: 'C', amount: 1390, reference: 'C-2041', note: 'Lunch' });
+    await laterBy('51h');
+    const { id } = await pay({ from: card, to: 'sales@B', at: 'B', amount: 690, reference: 'B-2187', note: 'Tea and cake' });
+    await laterBy('9m');
+    await pay({ from: 'sales@B', to: card, amount: 240, refund_of: id, note: 'The tea was cold' });
+    await laterBy('1d');
+
+    await page.setViewportSize({ width: 1200, height: 630 });
+    await page.goto(`${at}/#/accounts/${card}`);
+    await page.reload();
+    await says(rows(page), 'refund of B-2187');
+    await shoot(page, 'account', false);
 });
 
 test('a cashier has scanned a card and charged it', async (test) => {

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
 import { close, demo, get, open, paxbank, post, says, shoot } from './bank.mjs';
-import { audit, csv, fill, look, PHONE, press, rows, tile, timezoneId, until, visit, WIDE } from './clerk.mjs';
+import { attention, audit, csv, fill, look, PHONE, press, rows, tile, timezoneId, until, visit, WIDE } from './clerk.mjs';
 
 after(close);
 
@@ -26,6 +26,11 @@ test('the retail demo', async (test) => {
         const { lines } = JSON.parse(await paxbank('report', '--from', from, '--to', to, '--zone', timezoneId, '--nodes', nodes, '--output', 'json'));
         const total = (name) => lines.filter(({ account }) => sites.some((site) => account === `sales@${site}`)).reduce((all, line) => all + line[name], 0);
         return { gross: euros(total('credits')), net: euros(total('credits') - total('debits')) };
+    };
+    const outstanding = async () => {
+        const filter = ['--by', 'site', '--contains', 'card-'];
+        const { totals } = JSON.parse(await paxbank('report', '--from', dayAgo(0), '--to', dayAgo(0), '--zone', timezoneId, ...filter, '--nodes', nodes, '--output', 'json'));
+        return euros(totals[0].after);
     };
     const submit = async (form, values) => {
         await press(page, form);
@@ -59,16 +64,25 @@ test('the retail demo', async (test) => {
             await page.getByRole('heading', { name: 'Today', level: 1 }).waitFor();
             await selector.selectOption(site);
             await says(tile(page, 'Net sales'), `sales${today.net}${where}`);
+            await says(tile(page, 'Outstanding'), `${await outstanding()}on all cards`);
             await says(page.locator('.chart'), `Today by hour, ${where}${today.net} net`);
             await says(page.locator('.chart'), `Last 30 days, ${where}${month.net} net`);
             assert.equal(await page.locator('.chart').last().locator('li').count(), 30);
-            assert.ok(sellers(await rows(page).allTextContents()).every((one) => sites.includes(one)));
+            const listed = await rows(page).locator('.site').allTextContents();
+            assert.ok(listed.length > 0 && listed.every((one) => sites.includes(one)));
             assert.deepEqual(sellers(await csv(page)), sites);
 
             await page.goto(`${at}/#/report?first=${dayAgo(29)}&last=${dayAgo(0)}`);
             await says(tile(page, 'Net sales'), `sales${month.net}${where}`);
             await says(page.locator('.chart'), `by day, ${where}${month.net} net`);
             assert.deepEqual([await selector.inputValue(), sellers(await csv(page))], [site, sites]);
+        }
+    });
+
+    await test.test('Watch and Tour are one click away, also on a phone', async () => {
+        for (const viewport of [PHONE, WIDE]) {
+            await page.setViewportSize(viewport);
+            assert.deepEqual(await page.getByRole('navigation', { name: 'Cluster' }).getByRole('link').allTextContents(), ['Watch', 'Tour']);
         }
     });
 
@@ -155,7 +169,9 @@ test('the retail demo', async (test) => {
     await test.test('the offline site has a console of its own, without the orders and accounts of the first', async () => {
         for (const other of ['A', 'B']) await post(at, `/demo/links/${other}/C/cut`);
         await visit(page, 'Today');
-        await says(tile(page, 'Sites ready'), '2 of 3');
+        await says(attention(page), 'C is unreachable');
+        await says(page.locator('.headline'), /after refundsincomplete$/);
+        await says(tile(page, 'Outstanding'), `${await outstanding()}incomplete`);
         await page.goto(`${at}/#/counter`);
         await page.reload();
         await page.route('**/v1/transfers?*', (route) => route.abort(), { times: 3 });
@@ -170,7 +186,7 @@ test('the retail demo', async (test) => {
         assert.equal((await get(consoles.C, '/v1/payments?unsettled=true')).payments[0].to, 'sales@C');
 
         const office = await open(test, `${at}/#/today`);
-        await says(tile(office, 'Open advances'), '5.00 EUR1 customer at C');
+        await says(attention(office), '5.00 EUR in open advances1 customer at C');
         await office.close();
 
         // In a demo, the server of C can still read the longer chain of the others.
@@ -180,7 +196,8 @@ test('the retail demo', async (test) => {
         await submit('Check a balance', { Card: 'card-1001@A' });
         await says(said, /^About 45\.00/);
         await visit(page, 'Today');
-        await says(tile(page, 'Open advances'), '5.00 EUR1 customer at C');
+        await says(attention(page), /This site has no connection.*5\.00\sEUR in open advances1 customer at C/);
+        await says(tile(page, 'Outstanding'), 'EURincomplete');
         await look(page, 'retail-offline');
 
         for (const other of ['A', 'B']) await post(at, `/demo/links/${other}/C/heal`);
@@ -208,7 +225,8 @@ test('the retail demo', async (test) => {
 
         await visit(page, 'Today');
         await selector.selectOption('A');
-        await says(tile(page, /^Last \w+day/), /day8\.00 EURnet, until .*125\s% down/);
+        await says(tile(page, /^Last \w+day/), /day8\.00 EURnet, until /);
+        await says(page.locator('.headline'), /125\s% down on last \w+day/);
         await says(page.locator('.chart'), 'Today by hour, at A-2.00 EUR net');
         assert.equal(await page.locator('.chart i.negative').count(), 2);
         await look(page, 'retail-negative');
@@ -237,7 +255,7 @@ test('the retail demo', async (test) => {
 
             // The card's page has the date of its home, which learns of the load when it is settled.
             for (const other of ['A', 'B']) await post(at, `/demo/links/${other}/C/heal`);
-            await says(page.locator('.balance'), new RegExp(`valid through \\d+ \\w+ ${year}`));
+            await says(page.locator('.balance'), new RegExp(`Valid through\\d+ \\w+ ${year}`));
         }
     });
 });

@@ -6,7 +6,7 @@ import { after, test } from 'node:test';
 
 import { close, says, shoot } from './bank.mjs';
 import { invitedShops, signIn } from './chain.mjs';
-import { audit, fill, hasRows, look, PHONE, press, rows, tile, until, visit } from './clerk.mjs';
+import { attention, audit, chooseMore, fill, freeze, hasRows, look, PHONE, press, rows, tile, until, visit } from './clerk.mjs';
 
 after(close);
 
@@ -28,7 +28,7 @@ test('the console of invited shops', async (test) => {
     const total = async (account) => JSON.parse(await admin(`balance ${account} --output json`)).total;
     const charge = async (card, amount, order) => {
         await fill(page.locator('.panel'), { Card: card, Amount: amount, 'Order number': order });
-        await press(page, 'Charge the card');
+        await press(page, `Charge ${amount}.00`);
     };
     const newCard = async (number) => {
         await press(page, 'New card');
@@ -49,7 +49,7 @@ test('the console of invited shops', async (test) => {
         await page.getByRole('heading', { name: 'Counter' }).waitFor();
         await page.waitForResponse('**/page/site.json');
         await visit(page, 'Today');
-        await says(tile(page, 'Sites ready'), '3 of 3');
+        await says(attention(page), '3 of 3 sites online');
         await page.getByText('2 online, 0 offline').waitFor();
         await visit(page, 'Counter');
         await page.waitForResponse('**/page/site.json');
@@ -121,6 +121,7 @@ test('the console of invited shops', async (test) => {
         const selector = page.getByLabel('Site', { exact: true });
         assert.deepEqual([await selector.inputValue(), await selector.locator('option').allTextContents()], ['north', ['All permitted sites', 'north']]);
         await says(tile(page, 'Net sales'), 'at north');
+        assert.equal(await tile(page, 'Outstanding').count(), 0);
     });
 
     await test.test('the console asks if two sites have a card with the number', async () => {
@@ -140,7 +141,7 @@ test('the console of invited shops', async (test) => {
         await press(page, 'Refund');
         await says(said, /1\.00\sEUR was refunded to card-1004@north/);
         await visit(page, 'Today');
-        await says(rows(page).first(), /card-1004@northrefund of N-1.*-1\.00\sEUR$/);
+        await says(rows(page).first(), /^Refund.*northcard-1004@northrefund of N-1.*-1\.00\sEUR$/);
         await says(tile(page, 'Net sales'), /39\.00\sEUR/);
         await says(tile(page, 'Refunds'), /-1\.00\sEUR/);
         await search(page, 'N-1');
@@ -148,7 +149,7 @@ test('the console of invited shops', async (test) => {
         const id = await page.locator('.payment code').textContent();
         await showCard('1004', 'card-1004@north');
         await says(page.locator('.statement'), 'refund of N-1');
-        assert.equal(await page.getByRole('button', { name: /Expiry|Refill/ }).count(), 0);
+        assert.equal(await page.getByRole('button', { name: /Expiry|Refill/, includeHidden: true }).count(), 0);
         const { name, text } = await downloaded(page, 'Download history');
         assert.match(name, /^card-1004@north-as-of-\d{4}-\d\d-\d\d\.csv$/);
         assert.deepEqual(text.trim().split('\n').slice(1).map((row) => row.includes('card-1004@north')), Array(4).fill(true));
@@ -178,6 +179,7 @@ test('the console of invited shops', async (test) => {
         await says(tile(office, 'Sales'), /40\.00\sEUR2 payments/);
         await says(rows(office).first(), 'refund of N-1');
         assert.equal(await rows(office).count(), 3, 'loading a card is not a sale');
+        await says(tile(office, 'Outstanding'), /141\.00 EURon all cards/);
         await look(office, 'head-office');
         const [thisMonth, lastMonth] = await office.evaluate(() => [0, 1]
             .map((back) => new Date(new Date().getFullYear(), new Date().getMonth() - back, 1).toLocaleDateString('sv').slice(0, 7)));
@@ -238,11 +240,10 @@ test('the console of invited shops', async (test) => {
         await showCard('1001@south', 'card-1001@south');
         await says(page.locator('.notice'), 'south is unreachable');
         await says(page.locator('.balance'), /^About 40\.00/);
-        await press(page, 'Freeze this account');
+        await press(page, 'Freeze');
         await press(page, 'Cancel');
         await says(said, 'Nothing was changed.');
-        await press(page, 'Freeze this account');
-        await press(page, 'Freeze');
+        await freeze(page);
         await says(said, /card-1001@south is frozen\.south is unreachable or slow, and may still accept card-1001@south\. Up to .* can still be spent there\./);
         await look(page, 'till-freeze');
         await press(page, 'Top up');
@@ -268,7 +269,7 @@ test('the console of invited shops', async (test) => {
         const office = await signIn(test, hq);
         await visit(office, 'Counter');
         await fill(office.locator('.panel'), { 'Card': '3001', 'Amount': '2', 'Paid to': 'hq' });
-        await press(office, 'Charge the card');
+        await press(office, 'Charge 2.00');
         await press(office, 'hq@hq');
         await press(office, '3001@hq');
         await says(office.locator('.said'), /Details3001@hq has paid 2\.00/);
@@ -289,7 +290,7 @@ test('the console of invited shops', async (test) => {
         await look(page, 'till-offline');
         await showCard('card-2001@south', 'card-2001@south');
         await says(page.locator('.statement'), 'N-3');
-        assert.doesNotMatch(await page.locator('.statement').innerText(), /float|Balance/);
+        assert.doesNotMatch(await page.locator('.statement').innerText(), /float|Advance|Balance/);
         await look(page, 'till-offline-statement');
         await visit(page, 'Counter');
         // Only the connection between the nodes is cut, so head office answers reads with its longer chain.
@@ -307,7 +308,7 @@ test('the console of invited shops', async (test) => {
 
     await test.test('only the page of a lost card names its replacement', async () => {
         await showCard('card-1001@north', 'card-1001@north');
-        await press(page, 'Replace a lost card');
+        await chooseMore(page, 'Replace a lost card');
         await fill(page, { 'new card': '1005' });
         await press(page, 'Freeze and replace');
         await says(said, /card-1005@north replaces this card.*hq and south are unreachable or slow, and may still accept card-1001@north/);
@@ -409,6 +410,9 @@ test('the counter on a phone', async (test) => {
         await shows('voided', /10\.00\sEUR was refunded to card-7@north/);
         await charge('7', '10', '17');
         await shows('earlier', 'Voided earlier');
+        await charge('7', '11', '17');
+        await shows('no', 'use a new number');
+        assert.equal(await page.locator('.said button').count(), 0, 'no other card is offered that number');
         assert.deepEqual([await available('card-7@north'), await available('card-8@north')], [5000, 500]);
     });
 

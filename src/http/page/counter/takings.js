@@ -1,5 +1,5 @@
 // @ts-check
-// Adds up a day's payments for the closing report.
+// Decides what a payment means to a shop, and adds up a day's payments for the closing report.
 
 import { wholeOf } from '../format.js';
 import { nameAndHome } from '../rights.js';
@@ -7,25 +7,26 @@ import { isPaidInCash } from './receipt.js';
 import { hasPrefix } from './scanner.js';
 
 /** @typedef {{ site: string, sales: string, cash: string, prefixes: string[] }} Shop */
+/** @typedef {{ sales: string[], cash: string[], prefixes: string[] }} Books The accounts of one shop or of several. */
 /** @typedef {'sale' | 'cashLoad' | 'nonCashLoad' | 'unmarkedLoad' | 'payOut' | 'otherIn' | 'otherOut'} Movement */
 /** @typedef {'sales' | 'cash'} Role */
 /** @typedef {{ count: number, amount: bigint }} Total */
 /** @typedef {{ from: string, to: string, note?: string, due?: string }} Entry */
 
-/** @type {(payment: Entry, shop: Shop) => Movement} */
+/** @type {(payment: Entry, books: Books) => Movement} */
 function movementOf({ note = '', due, ...payment }, { sales, cash, prefixes }) {
     const from = wholeOf(payment.from);
     const to = wholeOf(payment.to);
-    const other = from === cash || from === sales ? 'otherOut' : 'otherIn';
+    const other = [...cash, ...sales].includes(from) ? 'otherOut' : 'otherIn';
     // No cashier takes part in a sweep or a refill.
     if (due) return other;
 
-    if (from === cash && isPaidInCash({ note }) && isCustomer(to, [sales])) return 'cashLoad';
-    if (from === cash && isPaidInCash({ note }) === false) return 'nonCashLoad';
-    if (from === cash && hasPrefix(to, prefixes)) return 'unmarkedLoad';
-    if (to === cash && note === 'pay-out') return 'payOut';
-    if (to === sales && isCustomer(from, [sales, cash])) return 'sale';
-    return to === cash && hasPrefix(from, prefixes) ? 'payOut' : other;
+    if (cash.includes(from) && isPaidInCash({ note }) && isCustomer(to, sales)) return 'cashLoad';
+    if (cash.includes(from) && isPaidInCash({ note }) === false) return 'nonCashLoad';
+    if (cash.includes(from) && hasPrefix(to, prefixes)) return 'unmarkedLoad';
+    if (cash.includes(to) && note === 'pay-out') return 'payOut';
+    if (sales.includes(to) && isCustomer(from, [...sales, ...cash])) return 'sale';
+    return cash.includes(to) && hasPrefix(from, prefixes) ? 'payOut' : other;
 }
 
 /**
@@ -37,12 +38,59 @@ function isCustomer(account, own) {
     return ![home, 'float', ...own.map((one) => nameAndHome(one)[0])].includes(name);
 }
 
+/** The home of an account decides its loads, so these name their site in the note. */
+const siteInNote = (note = '') => /^(?:non-)?cash: at site ([\w-]+)/.exec(note)?.[1];
+
 /**
- * Returns the site at which a payment was made. The home of an account decides its loads, so these name their site.
+ * Returns the site at which a payment was made.
  * @param {WholePayment} payment
  */
-function siteOf({ at, from, note = '' }) {
-    return /^(?:non-)?cash: at site ([\w-]+)/.exec(note)?.[1] ?? at ?? nameAndHome(from)[1];
+const siteOf = ({ at, from, note }) => siteInNote(note) ?? at ?? nameAndHome(from)[1];
+
+/**
+ * @typedef {object} Activity
+ * @property {string} label
+ * @property {string} site The shop whose account took part, or '' if none did.
+ * @property {string[]} cards The customers' accounts. Is empty for a plain payment, which only its two sides describe.
+ */
+
+const LOAD = { label: 'Load', reversed: 'Load reversed', isToCard: true };
+
+/** @type {Record<string, typeof LOAD | undefined>} The words for movements, and for the ledger's own marks. */
+const ACTIVITIES = {
+    sale: { label: 'Sale', reversed: 'Refund', isToCard: false },
+    cashLoad: LOAD,
+    nonCashLoad: LOAD,
+    unmarkedLoad: LOAD,
+    payOut: { label: 'Pay-out', reversed: 'Pay-out reversed', isToCard: false },
+    expired: { label: 'Expired', reversed: 'Expiry reversed', isToCard: false },
+    refill: { label: 'Refill', reversed: 'Refill reversed', isToCard: true },
+    advance: { label: 'Advance', reversed: 'Advance reversed', isToCard: true },
+    repayment: { label: 'Repayment', reversed: 'Repayment reversed', isToCard: false },
+};
+
+/** @type {Activity} */
+const PLAIN = { label: 'Payment', site: '', cards: [] };
+
+/**
+ * Returns what happened in a payment, for a row of any list. Whatever would be a guess is a plain "Payment".
+ * @param {{ parts: Entry[], note?: string, due?: string, debt?: string, refund_of?: string, returns_sweep?: boolean }} payment
+ * @param {Books} books
+ * @returns {Activity}
+ */
+export function activityOf({ parts, note, due, debt, refund_of: isReversal, returns_sweep: returnsSweep }, books) {
+    const mark = returnsSweep ? 'expired' : due ?? debt;
+    const originals = parts.map(({ from, to }) => (isReversal ? { from: to, to: from } : { from, to, note }));
+    const [activity, ...others] = originals.map((original) => ACTIVITIES[mark ?? movementOf(original, books)]);
+    if (!activity || others.some((other) => other !== activity)) return PLAIN;
+
+    const cards = originals.map(({ from, to }) => wholeOf(activity.isToCard ? to : from));
+    // `books` lacks the accounts of other shops that the user may not read.
+    if (!mark && !cards.every((card) => isCustomer(card, ['sales', 'cash', ...books.sales, ...books.cash]))) return PLAIN;
+
+    const [, home] = nameAndHome(activity.isToCard ? originals[0].from : originals[0].to);
+    const site = (activity === LOAD && siteInNote(note)) || home;
+    return { label: isReversal ? activity.reversed : activity.label, site, cards };
 }
 
 /** @type {Partial<Record<Movement, Role>>} The account of each movement that involves a cashier. */
@@ -56,9 +104,10 @@ const ROLES = { sale: 'sales', cashLoad: 'cash', nonCashLoad: 'cash', payOut: 'c
  * @param {Shop} shop
  */
 export function takingsOf(payments, originals, shop) {
+    const books = { sales: [shop.sales], cash: [shop.cash], prefixes: shop.prefixes };
     const rows = payments.map((payment) => {
         const { from, to, refund_of: reversed, amount_text: amount } = payment;
-        const movement = movementOf(reversed ? { ...originals.get(reversed), from: to, to: from } : payment, shop);
+        const movement = movementOf(reversed ? { ...originals.get(reversed), from: to, to: from } : payment, books);
         const isElsewhere = siteOf(payment) !== shop.site;
         return { movement, role: ROLES[movement], isReversal: Boolean(reversed), isElsewhere, amount: BigInt(amount) };
     });
