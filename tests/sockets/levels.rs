@@ -37,11 +37,11 @@ async fn an_older_client_can_still_pay_and_learns_which_version_reads_the_chain(
     let mut old = Client::greeted(address).await;
     assert!(matches!(old.ask(CallBody::Chain { from: Height(1), to: Height(9) }).await, ReplyBody::Chain { .. }));
     let mut new = greeted(address).await;
-    assert_eq!(new.ask(UPGRADE).await, ReplyBody::Upgraded { level: 9, height: Height(1) });
+    assert_eq!(new.ask(UPGRADE).await, ReplyBody::Upgraded { level: 10, height: Height(1) });
     for unreadable in [CallBody::Chain { from: Height(1), to: Height(9) }, CallBody::Log { from: Seq(1) }] {
         let Failure { code, message } = failure(old.ask(unreadable).await);
         assert_eq!(code, FailureCode::Version);
-        assert!(message.contains("use paxbank 0.12.0 or later"), "{message}");
+        assert!(message.contains("use paxbank 0.15.0 or later"), "{message}");
     }
     let tag = old.send(transfers(Wait::Settled, 20_000, &[(1, "A", "B", 5)])).await;
     assert!(matches!(old.outcomes(tag, 1).await[&0], Answer::Approved(_)));
@@ -90,6 +90,6 @@ async fn the_level_is_not_raised_while_a_node_runs_an_old_version() {
     client.until(|status| status.peers_up.len() == 2).await;
     let Failure { code, message } = failure(client.ask(UPGRADE).await);
     assert_eq!(code, FailureCode::Version);
-    assert!(message.contains("stays 1: B runs an old version. Upgrade it to paxbank 0.12.0 or later"), "{message}");
+    assert!(message.contains("stays 1: B runs an old version. Upgrade it to paxbank 0.15.0 or later"), "{message}");
     assert_eq!(client.status().await.levels.unwrap().read[&node("B")], 1);
 }

@@ -96,6 +96,6 @@ fn unknown_values_of_a_later_version_decode_and_a_common_version_is_found() {
     let later = BTreeMap::from([("refused", BTreeMap::from([("code", "frozen")]))]);
     let verdict = codec::decode::<crate::ledger::Verdict>(&bytes(&|bytes| codec::encode_into(bytes, &later))).unwrap();
     assert!(matches!(verdict, crate::ledger::Verdict::Refused(_)));
-    assert_eq!((common_version(2, 2), common_version(2, 14), common_version(3, 3)), (Some(2), Some(13), Some(3)));
-    assert_eq!((common_version(1, 1), common_version(14, 15)), (None, None));
+    assert_eq!((common_version(2, 2), common_version(2, 15), common_version(3, 3)), (Some(2), Some(14), Some(3)));
+    assert_eq!((common_version(1, 1), common_version(15, 16)), (None, None));
 }

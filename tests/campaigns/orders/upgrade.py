@@ -63,7 +63,7 @@ class Upgrade:
         await self.cluster.settle()
         await self.cluster.run_until_done("export before.jsonl")
 
-        assert (await self.cluster.run_until_done("upgrade"))["level"] == 9
+        assert (await self.cluster.run_until_done("upgrade"))["level"] == 10
         await self.cluster.settle()
         assert await self.sell(SHOP, SHOP, {"cashier": "7"}) == 200
         await self.cluster.settle()
@@ -71,7 +71,7 @@ class Upgrade:
         self.cluster.program = self.old
         listed = await self.cluster.run_until_done("payments --limit 1")
         assert listed["payments"][0]["reference"] == list(self.paid)[-1] and "cashier" not in str(listed), listed
-        await self.expect_failure("chain", "use paxbank 0.12.0 or later")
+        await self.expect_failure("chain", "use paxbank 0.15.0 or later")
         self.cluster.program = self.new
 
     async def restore(self) -> None:

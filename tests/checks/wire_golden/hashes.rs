@@ -313,27 +313,39 @@ fn the_keys_of_an_entry_are_hashed_as_the_document_says() {
 }
 
 #[test]
-fn a_renewal_is_encoded_and_hashed_as_the_document_says() {
-    use paxos_banking::ledger::{Block, Details, Extras, Schedule};
+fn renewals_and_the_marks_of_packs_are_encoded_and_hashed_as_the_document_says() {
+    use paxos_banking::ledger::{Block, Details, End, Extras, Schedule};
 
-    let mut details = Details::default();
-    details.schedule = Some(Schedule::Renewal(7).into());
-    let mut bytes = Vec::new();
-    paxos_banking::codec::encode_into(&mut bytes, &details);
-    assert_eq!(bytes, b"\x95\xa0\xa0\x90\x93\x00\xc0\x00\x95\xa7payment\xc0\xc0\xc0\x81\xa7renewal\x07");
+    let table = [
+        (Schedule::Renewal(7), b"\x81\xa7renewal\x07".as_slice(), "renewal", Some(7), 9),
+        (Schedule::Packs, b"\xa5packs", "packs", None, 10),
+        (Schedule::Load(End::At(7)), b"\x81\xa4load\x07", "load", Some(7), 10),
+        (Schedule::Unload(End::Never), b"\x81\xa6unload\xc0", "unload", Some(u64::MAX), 10),
+    ];
+    for (schedule, encoded, name, time, level) in table {
+        let mut details = Details::default();
+        details.schedule = Some(schedule.into());
+        let mut bytes = Vec::new();
+        paxos_banking::codec::encode_into(&mut bytes, &details);
+        assert_eq!(bytes, [b"\x95\xa0\xa0\x90\x93\x00\xc0\x00\x95\xa7payment\xc0\xc0\xc0", encoded].concat());
 
-    let plain = described();
-    let mut extras = Extras::default();
-    extras.put(plain.runs()[0].first, details);
-    let block = Block::with_extras(plain.height(), plain.parent(), plain.state(), plain.runs().to_vec(), vec![extras]);
+        let plain = described();
+        let mut extras = Extras::default();
+        extras.put(plain.runs()[0].first, details);
+        let runs = plain.runs().to_vec();
+        let block = Block::with_extras(plain.height(), plain.parent(), plain.state(), runs, vec![extras]);
 
-    let mut hashed = Hashed::new("paxos-banking block 2");
-    hashed.number(2).hash(&raising_block(2).finish()).hash(&raised_state(2).finish()).number(1);
-    hashed.text("A").number(1).number(1);
-    hashed.bytes(&id('V').to_bytes()).number(0).text("A").text("A").text("B").text("B").number(60);
-    hashed.number(0).number(1).number(1).text("").text("").bytes(&[2]).number(0).bytes(&[]).number(0);
-    hashed.text("payment").number(8).text("renewal").number(7);
-    assert_eq!(block.map(|block| (block.level(), *block.hash().as_bytes())), Ok((9, hashed.finish())));
+        let mut hashed = Hashed::new("paxos-banking block 2");
+        hashed.number(2).hash(&raising_block(2).finish()).hash(&raised_state(2).finish()).number(1);
+        hashed.text("A").number(1).number(1);
+        hashed.bytes(&id('V').to_bytes()).number(0).text("A").text("A").text("B").text("B").number(60);
+        hashed.number(0).number(1).number(1).text("").text("").bytes(&[2]).number(0).bytes(&[]).number(0);
+        hashed.text("payment").number(8).text(name);
+        if let Some(time) = time {
+            hashed.number(time);
+        }
+        assert_eq!(block.map(|block| (block.level(), *block.hash().as_bytes())), Ok((level, hashed.finish())));
+    }
 }
 
 #[test]

@@ -2,6 +2,9 @@
 //!
 //! A site is a node that can spend a share of another node's account. `card@A` has 40 at A, and 30 at each of B and C.
 
+use std::time::Duration;
+
+use futures_util::future::join_all;
 use paxos_banking::client::{ClientError, Order};
 use paxos_banking::ledger::AccountState;
 use paxos_banking::types::Amount;
@@ -68,7 +71,7 @@ async fn k1_one_key_serves_for_each_kind_of_request_once() {
     let file = directory.path().join("chain.jsonl");
     ends(&bank, 0, &format!("export {}", file.display())).await;
     let export = std::fs::read_to_string(&file).unwrap();
-    assert!(export.starts_with("{\"format\":16,") && !export.contains("\"amount\":0,"), "{export}");
+    assert!(export.starts_with("{\"format\":18,") && !export.contains("\"amount\":0,"), "{export}");
     ends(&bank, 0, &format!("import {} --compare", file.display())).await;
 }
 
@@ -208,5 +211,93 @@ async fn k4_a_key_is_used_once_with_a_reference_beside_it_or_without() {
                 bank.all_ready().await;
             }
         }
+    }
+}
+
+fn with_reference(body: &Value, reference: &str) -> Value {
+    let mut body = body.clone();
+    body["reference"] = json!(reference);
+    body
+}
+
+#[tokio::test]
+async fn k4_a_key_is_checked_at_the_restarting_site_for_which_its_order_waits() {
+    let mut bank = bank().await;
+    let http = Http::of(&bank, "B").await;
+    let sale = ends(&bank, 0, "transfer B card@A 10 --wait settled").await;
+    let orders = [
+        ("transfers", json!({ "from": "card@A", "to": "B", "amount": 1 })),
+        ("transfers", json!({ "from": ["card@A", "A"], "to": "B", "amount": 1, "at": "A" })),
+        ("transfers", json!({ "from": "card@A", "to": "B", "amount": 1, "at": "C", "alone": true })),
+        ("transfers", json!({ "from": "card@A", "to": "B", "amount": 1, "refund_of": sale["id"] })),
+        ("holds", json!({ "from": "card@A", "to": "B", "amount": 1 })),
+        ("holds", json!({ "from": "card@A", "to": "B", "amount": 1, "at": "C" })),
+    ];
+    let send = async |number: usize, attempt: &str| {
+        let (route, body) = &orders[number];
+        let body = with_reference(body, &format!("{attempt} {number}"));
+        post(&http, &format!("/v1/{route}?within_ms=40000"), &format!("key-{number}"), &body).await
+    };
+    for number in 0..orders.len() {
+        let (status, answer) = send(number, "first").await;
+        assert_eq!(status, 200, "{answer}");
+    }
+    bank.settled().await;
+
+    for site in ["A", "C"] {
+        bank.kill(site).await;
+    }
+    let restart = async {
+        // This is the length of the outage, in which the retries arrive.
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        for site in ["A", "C"] {
+            bank.run(site).await;
+        }
+    };
+    let (retries, ()) = tokio::join!(join_all((0..orders.len()).map(|number| send(number, "second"))), restart);
+
+    for (order, (status, answer)) in orders.iter().zip(retries) {
+        assert_eq!((status, &answer["reason"]["code"]), (409, &json!("conflict")), "{order:?}: {answer}");
+    }
+    bank.all_ready().await;
+    assert_eq!([card(&http, "total").await, card(&http, "held").await], [106, 2]);
+}
+
+#[tokio::test]
+async fn k4_tills_stand_ins_and_batches_with_a_key_do_not_need_the_home() {
+    let mut bank = bank().await;
+    let http = Http::of(&bank, "B").await;
+    let sale = |reference| with_reference(&transfer("card@A", "B", 1), reference);
+    let at_c = |reference| with_reference(&json!({ "from": "card@A", "to": "B", "amount": 1, "at": "C" }), reference);
+    bank.kill("A").await;
+
+    let of_till = http.post_with("/v1/transfers", &sale("R-1"), &["Idempotency-Key: key-1", "Paxbank-Till: B"]).await;
+    let stand_in = post(&http, "/v1/transfers", "key-2", &at_c("R-2")).await;
+    let hold = post(&http, "/v1/holds?wait=local", "key-3", &at_c("R-3")).await;
+    let (_, batch) = post(&http, "/v1/batches", "key-4", &json!({ "transfers": [at_c("R-4")] })).await;
+    for answer in [&of_till.1, &stand_in.1, &hold.1, &batch["outcomes"][0]] {
+        assert_eq!(answer["outcome"], "approved", "{answer} {batch}");
+    }
+
+    let (status, answer) = post(&http, "/v1/transfers?within_ms=500", "key-5", &sale("R-5")).await;
+    assert_eq!((status, &answer["next_step"]), (503, &json!("repeat")), "{answer}");
+}
+
+#[tokio::test]
+async fn k4_only_the_reference_protects_a_batch_of_refunds_and_a_key_counts_for_each_payer() {
+    let bank = bank().await;
+    let http = Http::of(&bank, "B").await;
+    ends(&bank, 0, "transfer card@A B 10 --reference sale --wait settled").await;
+
+    for reference in ["R-1", "R-1", "R-2"] {
+        let refunds = json!({ "transfers": [{ "of": "sale", "amount": 2, "reference": reference }] });
+        let (_, answer) = post(&http, "/v1/batches?wait=settled", UUID, &refunds).await;
+        assert_eq!(answer["outcomes"][0]["outcome"], "approved", "{answer}");
+    }
+    assert_eq!(card(&http, "total").await, 94);
+
+    for (payer, reference) in [("A", "R-3"), ("C", "R-4")] {
+        let payment = with_reference(&transfer(payer, "B", 1), reference);
+        assert_eq!(post(&http, "/v1/transfers", "key", &payment).await.0, 200);
     }
 }

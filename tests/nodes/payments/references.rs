@@ -188,7 +188,7 @@ async fn the_first_reference_raises_the_format_level_while_a_node_is_down() {
     bank.all_ready().await;
     assert_eq!(bank.settled().await, Height(2), "the level is raised once");
     let (status, reply) = bank.json(&["upgrade"]).await;
-    assert_eq!((status, &reply["level"]), (0, &json!(9)), "an operator raises it further: {reply}");
+    assert_eq!((status, &reply["level"]), (0, &json!(10)), "an operator raises it further: {reply}");
     tokio::time::timeout(Duration::from_secs(60), bank.json(&["verify"])).await.unwrap();
 }
 
