@@ -145,7 +145,9 @@ pub struct Receipt {
     pub(crate) lacks_refunds: bool,
     /// True if a cancellation has found an approval, and the search for its amount has failed.
     pub(crate) lacks_amount: bool,
-    /// Like `id_known`, but also true for any repeated hold, and if the site knew the id from an earlier attempt of this call.
+    /// True if the site had decided this request before, and has only repeated its answer. A refund or the end of a hold
+    /// may have followed since, so the client looks those up. Unlike `id_known`, it is also true if an earlier attempt of
+    /// this same call got that decision, and for a repeated hold at a node of any release.
     pub(crate) is_repeated: bool,
     /// True if the site has refused this very request because it arrived late, or because the site stalled.
     pub(crate) came_late: bool,

@@ -195,12 +195,16 @@ impl LocalBank {
         let operation = *self.unsettled_entry(seq)?;
         let details = self.book.extras().details(seq);
 
-        // Only the first entry of a refund has a reference.
+        // A refund to several payers has an entry for each, and only the first has the refund's id and reference. The
+        // relabeler passes those on to the later entries, so it must see the entries before this one, in their order.
         if details.is_some_and(|details| details.is_refund() && details.reference.is_none()) {
             let mut refunds = RefundRelabeler::default();
-            let relabel = |at| refunds.relabel(self.unsettled_entry(at)?, self.book.extras().details(at));
-            let with_earlier = each(Seq(seq.0.saturating_sub(REQUEST_SPAN))..seq.next());
-            if let Some((id, details)) = with_earlier.map(relabel).fold(None, |_, last| last) {
+            let mut relabel = |at| refunds.relabel(self.unsettled_entry(at)?, self.book.extras().details(at));
+            for earlier in each(Seq(seq.0.saturating_sub(REQUEST_SPAN))..seq) {
+                relabel(earlier);
+            }
+
+            if let Some((id, details)) = relabel(seq) {
                 return Some((Operation { id, ..operation }, Some(Cow::Owned(details))));
             }
         }
