@@ -26,7 +26,7 @@ using var http = Connect(Environment.GetEnvironmentVariable("PAXBANK_CA"));
 var config = new Configuration
 {
     BasePath = Environment.GetEnvironmentVariable("PAXBANK_URL") ?? "http://127.0.0.1:8080",
-    AccessToken = Environment.GetEnvironmentVariable("PAXBANK_TOKEN"),
+    AccessToken = Environment.GetEnvironmentVariable("PAXBANK_TOKEN") ?? "",
 };
 using var payments = new PaymentsApi(http, config);
 using var holds = new HoldsApi(http, config);

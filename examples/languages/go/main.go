@@ -191,31 +191,33 @@ func main() {
 
 	sell := func(reference string, amount int64) {
 		take(reference, func(id string) (*paxbank.Outcome, *http.Response, error) {
-			payment := paxbank.NewPaymentRequest(payers, []string{payee})
+			payment := paxbank.PaymentRequest{From: payers, To: []string{payee}}
 			payment.SetAmount(amount)
 			payment.SetReference(reference)
 			payment.SetId(id)
 			payment.SetAt(site)
-			return bank.PaymentsAPI.MakeTransfer(ctx).PaymentRequest(*payment).Execute()
+			return bank.PaymentsAPI.MakeTransfer(ctx).PaymentRequest(payment).Execute()
 		})
 	}
 	sell(order+"-book", price)
 	sell(order+"-yacht", 1_000_000_000_000)
 
 	held := take(order+"-room", func(id string) (*paxbank.Outcome, *http.Response, error) {
-		hold := paxbank.NewHoldRequest(price, payers, payee)
+		hold := paxbank.HoldRequest{From: payers, To: &payee}
+		hold.SetAmount(price)
 		hold.SetReference(order + "-room")
 		hold.SetId(id)
 		hold.SetAt(site)
-		return bank.HoldsAPI.HoldMoney(ctx).HoldRequest(*hold).Execute()
+		return bank.HoldsAPI.HoldMoney(ctx).HoldRequest(hold).Execute()
 	})
 	if held.GetOutcome() == "approved" {
 		take(order+"-bill", func(id string) (*paxbank.Outcome, *http.Response, error) {
-			charge := paxbank.NewChargeRequest((price + 1) / 2)
+			var charge paxbank.ChargeRequest
+			charge.SetAmount((price + 1) / 2)
 			charge.SetReference(order + "-bill")
 			charge.SetId(id)
 			charge.SetAt(site)
-			return bank.HoldsAPI.ChargeHold(ctx, held.GetId()).ChargeRequest(*charge).Execute()
+			return bank.HoldsAPI.ChargeHold(ctx, held.GetId()).ChargeRequest(charge).Execute()
 		})
 	}
 }

@@ -17,21 +17,6 @@ pub(super) fn simplify(usual: &Value) -> Value {
     let named = &usual["components"]["schemas"];
     let mut document = usual.clone();
 
-    // Only objects keep their names. Other schemas are copied to where they are used.
-    let mut models: Map<String, Value> = named.as_object().cloned().unwrap_or_default();
-    models.retain(|_, schema| is_model(schema));
-    for name in ["Outcome", "Outcomes"] {
-        if let Some(model) = models.get_mut(name) {
-            allow_error(model, &named["Failed"]);
-        }
-    }
-    for model in models.values_mut() {
-        visit(model, &mut |schema| choose_one_form(schema, named));
-        visit(model, &mut accept_later_values);
-        visit(model, &mut mark_optional_fields);
-    }
-    document["components"]["schemas"] = models.into();
-
     let mut bodies = Vec::new();
     for operation in children(&mut document["paths"]).flat_map(children) {
         for parameter in operation.get_mut("parameters").into_iter().flat_map(children) {
@@ -41,12 +26,31 @@ pub(super) fn simplify(usual: &Value) -> Value {
         bodies.extend(body.map(str::to_owned));
     }
 
+    // Only objects keep their names. Other schemas are copied to where they are used.
+    let mut models: Map<String, Value> = named.as_object().cloned().unwrap_or_default();
+    models.retain(|_, schema| is_model(schema));
+    for (name, model) in &mut models {
+        if matches!(name.as_str(), "Outcome" | "Outcomes") {
+            allow_error(model, &named["Failed"]);
+        }
+        visit(model, &mut |schema| choose_one_form(schema, named));
+        visit(model, &mut accept_later_values);
+        if bodies.contains(name) {
+            require_only_in_words(model);
+        }
+        visit(model, &mut mark_optional_fields);
+    }
+    document["components"]["schemas"] = models.into();
+
     // In Go, the constructor of `Payment` is `NewPayment`, so no schema can have that name.
     for body in &bodies {
         if let Some(subject) = body.strip_prefix("New") {
             rename(&mut document, body, &format!("{subject}Request"));
         }
     }
+
+    // PHP and Java have a type of this name.
+    rename(&mut document, "Float", "SiteFloat");
     document
 }
 
@@ -107,9 +111,17 @@ fn accept_later_values(schema: &mut Value) {
 
     // No option makes a C# client accept an unknown value of an enumeration, so these become strings.
     if let Some(Value::Array(values)) = remove(schema, "enum") {
-        let known: Vec<&str> = values.iter().filter_map(Value::as_str).collect();
-        describe(schema, &format!("Known values: `{}`.", known.join("`, `")));
+        describe(schema, &format!("Known values: {}.", in_words(&values)));
         schema["x-extensible-enum"] = values.into();
+    }
+}
+
+/// Moves the required fields of a body into its description.
+///
+/// A C# client that omits the fields which are not set would also omit the required arguments of its constructors.
+fn require_only_in_words(body: &mut Value) {
+    if let Some(Value::Array(fields)) = remove(body, "required") {
+        describe(body, &format!("Required fields: {}.", in_words(&fields)));
     }
 }
 
@@ -194,6 +206,12 @@ fn fill_in(target: &mut Value, source: &Value) {
 
 fn remove(object: &mut Value, key: &str) -> Option<Value> {
     object.as_object_mut()?.remove(key)
+}
+
+/// Lists names for a description.
+fn in_words(names: &[Value]) -> String {
+    let names: Vec<&str> = names.iter().filter_map(Value::as_str).collect();
+    format!("`{}`", names.join("`, `"))
 }
 
 /// Appends a sentence to a description.

@@ -8,6 +8,8 @@ use crate::http::requests::{Http, bank};
 
 const SIMPLE: &str = "/openapi.json?simple=true";
 
+const PHP_TYPES: [&str; 8] = ["Bool", "Float", "Int", "Mixed", "Never", "Object", "String", "Void"];
+
 /// Returns a value and all values within it.
 fn descendants(value: &Value) -> Vec<&Value> {
     let fields = value.as_object().into_iter().flat_map(|object| object.values());
@@ -52,6 +54,7 @@ async fn the_simple_document_has_nothing_that_breaks_a_generated_client() {
 
     for name in schemas.as_object().unwrap().keys() {
         assert!(schemas.get(format!("New{name}")).is_none(), "Go would declare New{name} twice");
+        assert!(!PHP_TYPES.contains(&name.as_str()), "PHP cannot declare a class {name}");
     }
     for value in descendants(&simple) {
         if let Some(reference) = value["$ref"].as_str() {
@@ -71,6 +74,7 @@ async fn the_simple_document_has_nothing_that_breaks_a_generated_client() {
 
     for body in ["PaymentRequest", "HoldRequest", "ChargeRequest", "RefundRequest"] {
         assert_eq!(schemas[body]["properties"]["amount"]["format"], "int64", "{body}");
+        assert!(schemas[body]["required"].is_null(), "C# would not send the required fields of {body}");
     }
     let payment = &schemas["PaymentRequest"]["properties"];
     assert_eq!((&payment["from"]["type"], &payment["from"]["items"]["type"]), (&json!("array"), &json!("string")));
