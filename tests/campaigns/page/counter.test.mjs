@@ -5,7 +5,7 @@ import { after, test } from 'node:test';
 
 import { close, demo, get, open, paxbank, post, says, shoot } from './bank.mjs';
 import { invitedShops, signIn } from './chain.mjs';
-import { audit, fill, press, storedOrders, TABLET, timezoneId, until, visit } from './clerk.mjs';
+import { audit, chooseMore, fill, PHONE, press, storedOrders, TABLET, timezoneId, until, visit } from './clerk.mjs';
 import { runShift } from './counter/browser.mjs';
 import { cardsFrom, Cashier, euros } from './counter/cashier.mjs';
 
@@ -40,6 +40,10 @@ async function scan(page, number) {
         return keyboard.send('Input.dispatchKeyEvent', { type: 'keyDown', key: text, text, timestamp: start + index / 500 });
     }));
     await page.keyboard.press('Enter');
+}
+
+async function tap(page, ...names) {
+    for (const name of names) await page.getByRole('button', { name, exact: true }).tap();
 }
 
 function assertHas(lines, ...wanted) {
@@ -144,7 +148,7 @@ test('the day of an invited shop', async (test) => {
     let report;
 
     for (const [seed, device, habits, options] of [
-        [1, 'a desktop', ['forgetTheTab', 'scanTwice']],
+        [1, 'a desktop', ['forgetTheTab', 'scanTwice', 'loseARefusedCustomer']],
         [2, 'a tablet', ['loadSeveralCards'], TABLET],
         [3, 'an offline till', ['takeAFrozenCard', 'takeAFrozenCard']],
     ]) {
@@ -238,6 +242,7 @@ test('cards, receipts and settings', async (test) => {
         await shows(page, /^Loaded 20\.00.*card-7777@B has 50\.00/);
 
         await show('accounts/card-1001@A', 'card-1001@A');
+        await press(page, 'More');
         await submit(page, 'Replace a lost card', { 'new card': '7777' });
         await shows(page, 'Number in use');
         await page.keyboard.type('7778\n');
@@ -276,14 +281,78 @@ test('cards, receipts and settings', async (test) => {
     await test.test('the keypad types the amount, and leaves the system’s keyboard closed', async () => {
         await visit(page, 'Counter');
         await page.getByLabel('Card').and(page.locator('input:focus')).waitFor();
-        await page.keyboard.type('1003\n');
-        for (const name of ['4', '7', 'Delete', 'Decimal point', '5']) await page.getByRole('button', { name, exact: true }).tap();
+        await page.keyboard.type('1002\n');
+        await tap(page, '9', 'Clear');
+        await page.getByPlaceholder('Scan a card').and(page.locator(':placeholder-shown:focus')).waitFor();
+        await page.locator('.has-keypad').getByPlaceholder('0.00').and(page.locator(':placeholder-shown')).waitFor();
+
+        await page.getByLabel('Card', { exact: true }).tap();
+        await says(page.locator('.has-keypad'), 'Card');
+        await tap(page, ...'1003', 'Enter', '4', '7', 'Delete', 'Decimal point', '5');
         assert.equal(await page.getByLabel('Amount').getAttribute('inputmode'), 'none');
-        await page.getByRole('button', { name: 'Charge the card' }).tap();
+        assert.equal(await page.locator('.panel button.main').textContent(), 'Charge 4.50');
+        await tap(page, 'Enter');
         await shows(page, /^Paid 4\.50/);
 
         const fit = await page.evaluate(() => [document.documentElement.scrollHeight, document.body.offsetHeight]);
         assert.deepEqual(fit, Array(2).fill(TABLET.viewport.height), 'the counter fills the screen');
+    });
+
+    await test.test('on a phone, a result moves neither the fields nor the keypad, and its headline is in sight', async (test) => {
+        const phone = await open(test, `${at}/#/counter`, { ...TABLET, viewport: { ...PHONE, height: 640 }, colorScheme: 'dark' });
+        const tops = (selector) => phone.locator(selector).evaluateAll((all) => all.map((one) => Math.round(one.getBoundingClientRect().y)));
+        const places = () => tops('.panel :is([name=card], [name=amount], .keypad, button.main)');
+        await phone.locator('.panel [name=card]:focus').waitFor();
+        const before = await places();
+        assert.equal(new Set(await tops('.drawer > .actions button')).size, 1, 'the tabs take one row');
+
+        for (const [button, keys, headline] of [
+            ['Take a payment', '1004\n999\n', 'Refused'],
+            ['Add another card', '1005\n1\n', 'Which cards pay'],
+            ['Top up', '1004\n1\n', 'Loaded'],
+        ]) {
+            await tap(phone, button);
+            await phone.keyboard.type(keys);
+            await shows(phone, headline);
+
+            assert.deepEqual(await places(), before, headline);
+            const { y, height } = await phone.locator('.said h2').boundingBox();
+            assert.ok(y >= (await tops('.output'))[0] && y + height < before[0], headline);
+        }
+        await audit(phone);
+    });
+
+    await test.test('a code with letters is one card, and is not opened with Caps Lock on', async () => {
+        await run('transfer cash@A card-GC3H@A 5.00 --open');
+        await run('transfer cash@B card-WXYZ@B 5.00 --open --wait settled');
+        await until(async () => (await get(at, '/v1/accounts?prefix=card-WXYZ')).accounts.length);
+        for (const card of ['card-GC3H@A', 'card-WXYZ@B']) {
+            await submit(page, 'New card', { 'Number or name': card.slice(5, -2), 'Amount': '20' });
+            await shows(page, `Top up ${card}`);
+        }
+
+        // No test can press the real key.
+        await page.evaluate(() => { KeyboardEvent.prototype.getModifierState = (key) => key === 'CapsLock'; });
+        await press(page, 'Sell another');
+        await page.keyboard.type('gc4k\n20\n');
+        await shows(page, 'Turn off Caps Lock and scan again');
+
+        await show('accounts/card-1004@A', 'card-1004@A');
+        await chooseMore(page, 'Replace a lost card');
+        await page.keyboard.type('gc4k\n');
+        await press(page, 'Freeze and replace');
+        await shows(page, 'Turn off Caps Lock and scan again');
+        for (const name of ['GC3H@A', 'WXYZ@A', 'gc4k@A']) assert.ok((await account(name)).error, name);
+        await page.reload();
+    });
+
+    await test.test('a balance is printed, and links to the statement', async () => {
+        await visit(page, 'Counter');
+        await submit(page, 'Check a balance', { Card: 'GC3H' });
+        assertHas(await printed(page, 'Print the balance'), 'Card balance', 'Card •••• 3H', 'Balance 5.00');
+        await page.getByRole('link', { name: 'Show the statement' }).click();
+        await says(page.locator('.statement'), '5.00');
+        await visit(page, 'Counter');
     });
 
     await test.test('a tone resumes the audio that the system has suspended', async () => {
@@ -382,7 +451,7 @@ test('cards, receipts and settings', async (test) => {
         }
 
         await show('accounts/card-8002@A', 'card-8002@A');
-        await press(page, 'Expiry');
+        await chooseMore(page, 'Expiry');
         assert.equal(await page.getByLabel('Valid through').inputValue(), '2099-03-31');
         for (const [day, answer] of [['2098-01-31', 'Expire sooner'], ['', 'Never expires']]) {
             await page.getByLabel('Valid through').fill(day);
@@ -396,6 +465,7 @@ test('cards, receipts and settings', async (test) => {
     await test.test('a changed refill or rule keeps what was not touched, and an earlier sweep asks', async () => {
         await run('refill card-8002@A --to 9.00 --from cash@A --every year --zone Asia/Tokyo --up-to');
         const { refill } = await account('card-8002@A');
+        await press(page, 'More');
         await submit(page, 'Refill', { Amount: '12' });
         await shows(page, 'The refill is set.');
         assert.deepEqual((await account('card-8002@A')).refill, { ...refill, total: 1200, total_text: '1200' });

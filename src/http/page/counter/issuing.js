@@ -103,11 +103,11 @@ function* openReplacement(card, lost) {
 function* checkNumber(card, { draft, prefixes }) {
     const [name, home] = nameAndHome(card);
     const number = name.slice(prefixes.find((prefix) => name.startsWith(prefix))?.length);
-    // Each site has its own `sales` and `cash`.
-    const isOfEachSite = number === name && !/\d/.test(name);
+    // Each site has its own `sales` and `cash`, so a name without digits counts only behind a prefix.
+    const tried = number === name && !/\d/.test(name) ? prefixes : ['', ...prefixes];
 
     const known = [];
-    for (const prefix of isOfEachSite ? prefixes : ['', ...prefixes]) known.push(...yield* call('accountsNamed', prefix + number));
+    for (const prefix of tried) known.push(...yield* call('accountsNamed', prefix + number));
     const others = known.filter((other) => nameAndHome(other)[1] !== home && unitName(other) === unitName(card));
     if (!others.length || !draft.card.includes('@')) return others;
 

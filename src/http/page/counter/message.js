@@ -11,7 +11,9 @@ export function showMessage(area, message, press) {
     const parts = [text].flat().flatMap((one) => (typeof one === 'string' ? unbroken(one) : accountLink(one.account)));
     const explanation = [el('p', {}, parts), notice(...answers.map(withoutSuccessors))];
     const buttons = Object.entries(actions).map(([label, action]) => {
-        if ('statementOf' in action) return el('a', { class: 'button', href: accountLink(action.statementOf).hash }, label);
+        if ('statementOf' in action) {
+            return el('a', { class: 'button', href: accountLink(action.statementOf).hash }, label);
+        }
 
         const click = onSingleClick(() => press(label));
         return el('button', { click, 'aria-keyshortcuts': action.key, 'data-tone': action.tone }, label);

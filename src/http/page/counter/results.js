@@ -56,7 +56,9 @@ export const isEarlier = ({ body }, { paid_before: id = body.id }) => id !== bod
  * Returns the part of a sale's price that its cards have not paid.
  * @type {(order: Counter.Order, approval: Outcome) => bigint}
  */
-export const leftToPay = ({ price, body }, approval) => BigInt(price ?? body.amount ?? 0) - BigInt(approval.kept_text ?? 0);
+export function leftToPay({ price, body }, approval) {
+    return BigInt(price ?? body.amount ?? 0) - BigInt(approval.kept_text ?? 0);
+}
 
 // Refusals
 

@@ -4,7 +4,9 @@
 import { Failed } from '../failure.js';
 import { digitsOf, isAmount, smallest, sum, typed } from '../format.js';
 import { issueCard, replaceCard } from './issuing.js';
-import { cashLabel, checkBalance, hold, payOut, previewPayOut, refundOrder, refundPayment, sell, topUp } from './tasks.js';
+import {
+    cashLabel, checkBalance, hold, payOut, previewPayOut, refundOrder, refundPayment, sell, topUp,
+} from './tasks.js';
 
 export const SALE = 'Take a payment';
 
