@@ -144,6 +144,17 @@ impl Client {
         self.attempt.forwarding_budget = self.attempt.budget.take();
     }
 
+    /// Returns the budget of a till's request, if `site` decides it, and is not the till's own site.
+    pub(super) fn forwarding_budget(&self, site: NodeId) -> Option<&Budget> {
+        self.attempt.budget_for_forwarding_to(site)?;
+        self.attempt.budget_for_forwarding_to(self.directory.serving_node(site))
+    }
+
+    /// Returns true if a till's site knows that it cannot reach the deciding one.
+    pub(super) fn is_known_unreachable(&self, site: NodeId) -> bool {
+        self.forwarding_budget(site).is_some_and(|budget| budget.signal.now().rules_out(site))
+    }
+
     /// Returns a handle for work that outlives the request.
     pub(crate) fn detached(&self) -> Self {
         self.with_attempt(|attempt| *attempt = Attempt::default())

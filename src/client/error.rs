@@ -274,6 +274,11 @@ impl NodeError {
         }
     }
 
+    /// Returns the error for a node to which a till's site has no link.
+    pub(super) fn no_link(node: NodeId) -> Arc<Self> {
+        Arc::new(Self::Unreachable { address: node.to_string(), why: "this site has no connection with it".to_owned() })
+    }
+
     /// Returns the error for a single transfer of a call that was not decided.
     pub(super) fn undecided(node: NodeId, code: FailureCode, message: &str) -> Arc<Self> {
         Arc::new(Self::Failed { node, failure: Failure { code, message: message.to_owned() } })

@@ -18,7 +18,7 @@ pub(crate) use crate::ledger::details::keys::reference_for;
 use crate::ledger::details::keys::{OrderKind, short_hash};
 use crate::ledger::{OrderKey, Price};
 use crate::types::{AccountId, Amount, Hasher, NodeId, TransferId};
-use crate::wire::client::{CallBody, Failure, ReplyBody};
+use crate::wire::client::{CallBody, Failure, FailureCode, ReplyBody};
 
 /// Number of legs at the beginning of an order that record its key. One approval among them is enough.
 pub(crate) const RECORDING_LEGS: usize = 16;
@@ -48,7 +48,7 @@ impl Client {
         }
         let keys: Vec<_> = keys.into_iter().map(|key| Details { order_key: Some(key), ..Details::default() }).collect();
 
-        match self.find_uses(&parts, &keys, within).await {
+        match self.find_uses(&parts, &keys, None, within).await {
             Ok(hashes) => hashes.iter().all(|legs| legs.units() == hash),
             Err(error) => {
                 for leg in legs {
@@ -77,9 +77,10 @@ impl Client {
         let beside = [Details { order_key: leg.details.order_key, ..Details::default() }];
         let instead = leg.uses_of_reference(key);
         let parts = leg.possible_parts().collect();
+        let deciding_site = self.only_deciding_site(leg);
         let uses = futures_util::future::join(
-            self.find_uses(&parts, &beside, within),
-            self.find_uses(&parts, &instead, within),
+            self.find_uses(&parts, &beside, deciding_site, within),
+            self.find_uses(&parts, &instead, deciding_site, within),
         );
         match Box::pin(uses).await {
             (Ok(hashes), _) if !hashes.is_empty() => hashes.iter().all(|legs| legs.units() == hash),
@@ -91,22 +92,48 @@ impl Client {
         }
     }
 
-    /// Returns the amounts of the entries for which these parts have used these keys. Passes over silent sites, so that a
-    /// till works offline (K4).
+    /// Returns the node for which a single leg would wait, unless another site could answer it (S10).
+    #[cfg(feature = "http")]
+    fn only_deciding_site(&self, leg: &OneLeg) -> Option<NodeId> {
+        use super::leg::LegKind;
+
+        let checked = leg.check(|_| TransferId::from(0)).ok()?;
+        let has_choice = match leg.kind {
+            _ if leg.manner.is_alone || leg.knows_hold => false,
+            // Any site can find the id of a retried hold in its chain.
+            LegKind::Hold => leg.id.is_some(),
+            _ => checked.has_choice_of_site(),
+        };
+
+        let site_of = |payer: AccountId| self.directory.serving_node(payer.home());
+        let site = site_of(checked.payment.from);
+        (!has_choice && checked.payers().all(|payer| site_of(payer) == site)).then_some(site)
+    }
+
+    /// Returns the amounts of the entries for which these parts have used these keys. Waits for `deciding_site`, and
+    /// passes over other silent sites, so that a till works offline (K4).
     ///
     /// # Errors
-    /// [`ClientError::NotReady`] if the index of a site has not caught up in time.
+    /// [`ClientError::NotReady`] if the index of a site has not caught up in time, or the reason why `deciding_site` has
+    /// not answered.
     async fn find_uses(
         &self,
         parts: &BTreeSet<AccountId>,
         keys: &[Details],
+        deciding_site: Option<NodeId>,
         within: Duration,
     ) -> Result<Vec<Amount>, ClientError> {
+        let ask = |account: AccountId, key: Details| async move {
+            let site = account.home();
+            let question = CallBody::Used { account, key };
+            match deciding_site == Some(self.directory.serving_node(site)) {
+                true => self.ask_deciding_site(site, &question, within).await,
+                false => self.ask_briefly(site, question, within).await,
+            }
+        };
         let mut questions = Vec::new();
         for &account in parts {
-            let ask =
-                |key: &Details| self.ask_briefly(account.home(), CallBody::Used { account, key: key.clone() }, within);
-            questions.extend(keys.iter().map(ask));
+            questions.extend(keys.iter().map(|key| ask(account, key.clone())));
         }
 
         let mut amounts = Vec::new();
@@ -117,8 +144,6 @@ impl Client {
     }
 
     /// Asks a site that may be silent, and returns `None` if it is.
-    ///
-    /// A site whose index is behind or slow is asked again. It may have the key, and would pay the order a moment later.
     async fn ask_briefly(
         &self,
         site: NodeId,
@@ -126,18 +151,73 @@ impl Client {
         within: Duration,
     ) -> Result<Option<ReplyBody>, ClientError> {
         let patience = if self.directory.was_silent(site) { SILENT_WITHIN } else { self.patience(within) };
+        match self.ask_until_indexed(site, &question, patience, within).await {
+            Ok(reply) => Ok(Some(reply)),
+            Err(error @ ClientError::NotReady(_)) => Err(error),
+            Err(_) => Ok(None),
+        }
+    }
+
+    /// Asks the only site that can decide an order, for as long as the order would wait for it. A site that is restarting
+    /// would otherwise count as one without the key, and then pay the order again.
+    ///
+    /// Returns `None` if the site answers that it cannot look up keys.
+    async fn ask_deciding_site(
+        &self,
+        site: NodeId,
+        question: &CallBody,
+        within: Duration,
+    ) -> Result<Option<ReplyBody>, ClientError> {
+        let until = moment_after(Instant::now(), within);
+        let mut delays = self.delays();
+
+        loop {
+            if self.is_known_unreachable(site) {
+                return Err(ClientError::NoNode(NodeError::no_link(site)));
+            }
+
+            // On a slow link, the question may take half of the time, because the order needs just as long.
+            let left = until.saturating_duration_since(Instant::now());
+            let patience = self.patience(left).max(left / 2);
+            let error = match self.ask_until_indexed(site, question, patience, left).await {
+                Ok(reply) => return Ok(Some(reply)),
+                Err(error @ ClientError::NotReady(_)) => return Err(error),
+                Err(error) if is_outage(&error) => error,
+                Err(_) => return Ok(None),
+            };
+
+            let resume = Instant::now() + delays.next().unwrap_or(self.options.retry_delay_max);
+            if resume >= self.attempt.limit(until) {
+                return Err(error);
+            }
+            sleep_until(resume).await;
+        }
+    }
+
+    /// Asks a site again while its index is behind or slow. It may have the key, and would pay the order a moment later.
+    ///
+    /// # Errors
+    /// [`ClientError::NotReady`] if the index has not answered after half of `within`. Any other error is that of a
+    /// single attempt.
+    async fn ask_until_indexed(
+        &self,
+        site: NodeId,
+        question: &CallBody,
+        patience: Duration,
+        within: Duration,
+    ) -> Result<ReplyBody, ClientError> {
         let until = moment_after(Instant::now(), within / 2);
 
         loop {
-            let error = match self.ask_index(site, &question, patience, until).await {
-                Ok(reply) => return Ok(Some(reply)),
-                Err(error) => error.node_error(),
+            let error = match self.ask_index(site, question, patience, until).await {
+                Ok(reply) => return Ok(reply),
+                Err(error) => error,
             };
-            let Some(error) = error.filter(|error| is_index_behind(error)) else { return Ok(None) };
+            let Some(cause) = error.node_error().filter(|cause| is_index_behind(cause)) else { return Err(error) };
 
             let resume = Instant::now() + INDEX_RETRY_DELAY;
             if resume >= until {
-                return Err(ClientError::NotReady(error));
+                return Err(ClientError::NotReady(cause));
             }
             sleep_until(resume).await;
         }
@@ -208,6 +288,11 @@ impl Client {
             Err(_) => Ok(None),
         }
     }
+}
+
+/// Returns true if a site is unreachable, starting or busy. A site without a usable index is none of these.
+fn is_outage(error: &ClientError) -> bool {
+    matches!(error, ClientError::NoNode(_) | ClientError::Late(_)) && error.code() != FailureCode::Store.name()
 }
 
 fn is_index_behind(error: &NodeError) -> bool {

@@ -203,18 +203,6 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         (budget.site == self.home || budget.site == self.client.directory.serving_node(self.home)).then_some(budget)
     }
 
-    /// Returns the budget of a till's request, if another site decides it.
-    fn forwarding_budget(&self) -> Option<&'a Budget> {
-        let attempt = &self.client.attempt;
-        attempt.budget_for_forwarding_to(self.home)?;
-        attempt.budget_for_forwarding_to(self.client.directory.serving_node(self.home))
-    }
-
-    /// Returns true if a till's site knows that it cannot reach the deciding one.
-    fn is_known_unreachable(&self) -> bool {
-        self.forwarding_budget().is_some_and(|budget| budget.signal.now().rules_out(self.home))
-    }
-
     /// Returns true if an approved request should still wait for its block.
     fn awaits_block(&self) -> bool {
         self.wait == Wait::Settled && self.budget().is_none_or(|budget| budget.allows(Awaited::Block))
@@ -227,7 +215,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
     /// Returns the time at which the client stops asking.
     fn asking_ends_at(&self) -> Instant {
         let end = if self.is_enforced { self.client.attempt.limit(self.until + GRACE) } else { self.until };
-        self.forwarding_budget().map_or(end, |budget| end.min(budget.extended_end()))
+        self.client.forwarding_budget(self.home).map_or(end, |budget| end.min(budget.extended_end()))
     }
 
     /// Returns true if the deadline had passed before anything was sent. The home is then asked to refuse the requests,
@@ -268,7 +256,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         // The newest version supports every request, so the requests are examined only for an older home.
         let is_supported = version == CLIENT_PROTOCOL_NEWEST || version >= self.required_version().0;
         let takes_all = is_supported && self.chunk_len(version) == self.orders.len();
-        (takes_all && Instant::now() < self.until && !self.is_known_unreachable()).then_some(connection)
+        (takes_all && Instant::now() < self.until && !self.client.is_known_unreachable(self.home)).then_some(connection)
     }
 
     /// Returns the protocol version that the waiting requests need, and the message for a home that lacks it.
@@ -346,9 +334,8 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
 
     /// Returns a connection with the home, or `None` if there is none now.
     async fn connection(&mut self) -> Option<Arc<NodeConnection>> {
-        if self.is_known_unreachable() {
-            let why = "this site has no connection with it".to_owned();
-            self.give_up(NodeError::Unreachable { address: self.home.to_string(), why }.into());
+        if self.client.is_known_unreachable(self.home) {
+            self.give_up(NodeError::no_link(self.home));
             return None;
         }
 

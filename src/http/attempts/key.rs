@@ -36,9 +36,14 @@ pub(in crate::http) enum Key {
 #[into_params(parameter_in = Header)]
 #[expect(dead_code, reason = "[`Key::of`] reads it")]
 pub(in crate::http) struct AnyKey {
-    /// A site executes the request only once, however often it gets the same key. Retry at the same site, because two
-    /// sites can each pay one key. A ULID or a version 7 UUID is used as the `id`, so send no other `id`. Any other
-    /// text, such as a version 4 UUID, is used as the `reference`.
+    /// A site executes the request only once, however often it gets the same key with the same body. Retry at the same
+    /// site, because two sites can each pay one key. A ULID or a version 7 UUID is used as the `id`, so send no other
+    /// `id`. Any other text, such as a version 4 UUID, is used as the `reference`, unless the body has one.
+    ///
+    /// A retry with another `reference` is normally a conflict. It can be executed again if it has other payers, if it
+    /// arrives together with the first request, or if it changes an account or is a batch of only charges and refunds by
+    /// `of`, which record no key. That can also happen while a site that has the key is unreachable, unless the request
+    /// is a single payment or hold that only this site can answer.
     #[param(rename = "Idempotency-Key", value_type = String, required = false, max_length = 64, pattern = "^[!-~]+$")]
     key: Option<String>,
 }

@@ -71,7 +71,8 @@ pub(in crate::http) struct BatchOutcomes {
 ///
 /// With the header `Idempotency-Key`, the same list can be sent to the same site again, and no payment is made twice. A
 /// ULID or a UUID of version 7 determines the ids. With any other key, each payment without a reference gets `KEY#0`,
-/// `KEY#1` and so on. The same key with more or other payments is a conflict, and pays nothing.
+/// `KEY#1` and so on. The same key with more or other payments is a conflict, and pays nothing, except in the cases
+/// that the header's description lists. For example, a batch of refunds by `of` records no key, so keep its references.
 #[utoipa::path(
     tag = "payments",
     params(WaitParams, AnyKey),
