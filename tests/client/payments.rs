@@ -271,3 +271,36 @@ async fn k4_a_key_does_not_count_as_unused_while_only_the_index_is_silent() {
     let result = send_with_key(&home, Duration::from_secs(6)).await;
     assert!(matches!(result, Err(OrderError::Client(ClientError::NotReady(_)))), "{result:?}");
 }
+
+#[tokio::test]
+async fn s10_the_retry_of_a_long_batch_goes_to_the_older_node_that_stood_in_for_the_home() {
+    let mut bank = Bank::new().await;
+    let part: AccountId = "A..A@B".parse().unwrap();
+    let [a, b] = ["A", "B"].map(|name| Welcome { newest: 6, ..bank.welcome(name) });
+    let home = bank.start_as("A", a, |call| match call.ask {
+        CallBody::Trace { .. } => vec![Act::Send(ReplyBody::Traces { height: Height(0), traces: Vec::new() })],
+        _ => vec![all(call, &approved("A", 1, None))],
+    });
+    let _stand_in = bank.start_as("B", b, move |call| match call.ask {
+        CallBody::Trace { id } => {
+            let verdict = Verdict::Approved(Approval { origin: node("B"), seq: Seq(1), height: None });
+            let trace = Trace { id, from: part, to: "C".parse().unwrap(), amount: Amount::new(1), verdict };
+            vec![Act::Send(ReplyBody::Traces { height: Height(0), traces: vec![trace.into()] })]
+        }
+        _ => vec![all(call, &approved("B", 1, None))],
+    });
+    bank.close("C");
+
+    // Another client has made these ids, so they may have been sent before.
+    let earlier = client([&home.address]);
+    let row = |number: u32| {
+        let payment = Order::pay(part.whole(), "C".parse().unwrap(), Amount::new(1));
+        payment.at(node("B")).reference(&format!("R-{number}")).id(earlier.new_id())
+    };
+    let results = client([&home.address]).send(&Order::batch((0..40).map(row)).within(LONG)).await.unwrap();
+
+    for result in results {
+        let outcome = result.unwrap().outcome;
+        assert!(matches!(outcome, Outcome::Approved(approval) if approval.origin == node("B")), "{outcome:?}");
+    }
+}

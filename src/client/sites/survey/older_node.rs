@@ -10,11 +10,15 @@ use crate::client::{Client, ClientError};
 use crate::types::{AccountId, TransferId};
 use crate::wire::client::{CallBody, Condition, Known, ReplyBody};
 
-/// Maximum number of ids for which a node without `recall` is asked. Each one may cost it a search of its chain.
-const TRACED_MAX: usize = 16;
+/// Number of ids for which a node without `recall` gets all of the time. A single order has no more.
+const TRACED_MIN: usize = 16;
 
 impl Client {
     /// Gets the facts of a survey from the status and the traces of a node.
+    ///
+    /// Each id is a call of its own, and may cost the node a search of its chain. If the time is too short for all ids,
+    /// the node counts as silent about the rest. They must not count as new, because the node may have paid them in place
+    /// of the account's home, which would then pay them again.
     pub(super) async fn recall_at_older_node(
         &self,
         connection: &NodeConnection,
@@ -29,16 +33,20 @@ impl Client {
 
         let mut by_id = BTreeMap::new();
         if matches!(condition, Condition::Ready | Condition::Drained) {
+            // The last call needs time for its answer, or the whole report would be lost.
+            let now = Instant::now();
+            let last_call = now + until.saturating_duration_since(now) / 2;
+
             for &(id, part) in ids {
-                let mut known = Known::New;
-                if ids.len() <= TRACED_MAX {
-                    let reply = connection.ask(until, |_| CallBody::Trace { id }).await.map_err(ClientError::of)?;
-                    let ReplyBody::Traces { traces, .. } = reply else {
-                        return Err(self.unexpected_response(connection.node(), "traces"));
-                    };
-                    known = traces.iter().find(|found| found.from == part).map_or(known, Known::of);
+                let reply = connection.ask(until, |_| CallBody::Trace { id }).await.map_err(ClientError::of)?;
+                let ReplyBody::Traces { traces, .. } = reply else {
+                    return Err(self.unexpected_response(connection.node(), "traces"));
+                };
+                by_id.insert((id, part), traces.iter().find(|found| found.from == part).map_or(Known::New, Known::of));
+
+                if by_id.len() >= TRACED_MIN && Instant::now() >= last_call {
+                    break;
                 }
-                by_id.insert((id, part), known);
             }
         }
 
