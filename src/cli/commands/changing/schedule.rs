@@ -182,6 +182,10 @@ impl SetRefill {
         refill.start_ms = self.start.as_ref().map(|start| zone.of(start).0);
         refill.wanted_next_ms = self.next.as_ref().map(|next| zone.of(next).0);
         refill.up_to = self.up_to;
+        if matches!(every, Period::Month | Period::Year) {
+            warn_of_other_date("start", self.start.as_ref(), &zone);
+            warn_of_other_date("next", self.next.as_ref(), &zone);
+        }
 
         let what = format!("refill {account} {}", refill_text(&refill));
         let (finished, notes) =
@@ -199,6 +203,23 @@ impl SetRefill {
             remark(format_args!("the next refill is due at {next} ({}){}", zone.name(), advice.unwrap_or_default()));
         }
         Ok(finished)
+    }
+}
+
+/// Warns if a time with its own zone or offset falls on another date in the refill's zone, whose calendar counts.
+fn warn_of_other_date(flag: &str, moment: Option<&Moment>, zone: &Zone) {
+    let Some(moment) = moment else { return };
+    let time = zone.text(zone.of(moment).0);
+    let date = time.split(' ').next().unwrap_or_default();
+
+    if !moment.text.starts_with(date) {
+        remark(format_args!(
+            "--{flag} {} is on {date} in {}, the time zone of this refill, so its periods follow that date. \
+             To use your own calendar, repeat the command with a zone, such as --zone Europe/Berlin, and without \
+             the --id or --reference of this one.",
+            moment.text,
+            zone.name()
+        ));
     }
 }
 

@@ -79,3 +79,29 @@ async fn ends_that_nobody_has_asked_for_are_named_with_the_command_that_removes_
     assert!(remarks(&bank, cut_off).await.contains("may sweep it by its old expiry date"));
     assert_eq!(succeeds(&bank, cut_off).await["may_be_swept"], json!(true));
 }
+
+#[tokio::test]
+async fn a_plan_whose_date_differs_in_its_zone_gets_a_warning() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    run_all(&bank, &["open plan@A"]).await;
+    let refill = async |flags: &str| remarks(&bank, &format!("refill plan@A --to 100 --from A {flags}")).await;
+
+    for start in ["2027-03-01T00:00+01:00", "'2027-03-01[Europe/Berlin]'"] {
+        let warning = refill(&format!("--every month --start {start}")).await;
+        assert!(warning.contains("is on 2027-02-28 in UTC") && warning.contains("--zone"), "{warning}");
+    }
+    let warning = refill(&format!("--every year --next {}T23:00-05:00", day(10))).await;
+    assert!(warning.contains("--next") && warning.contains("in UTC, the time zone"), "{warning}");
+
+    // The last command has no flag for the zone, which the refill has kept.
+    for flags in [
+        "--every week --start 2027-03-01T00:00+01:00",
+        "--every month --start 2027-03-01T12:00+01:00",
+        "--every month --start 2027-03-01",
+        "--every month --start 2027-03-01T00:00+01:00 --zone Europe/Berlin",
+        "--every month --start 2027-03-01T00:00+01:00",
+    ] {
+        let remarks = refill(flags).await;
+        assert!(!remarks.contains("the time zone of this refill"), "{flags}: {remarks}");
+    }
+}
