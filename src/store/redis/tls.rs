@@ -9,6 +9,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use ::redis::{ClientTlsConfig, ErrorKind, RedisError, TlsCertificates};
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::sign::CertifiedKey;
@@ -104,7 +106,7 @@ impl RedisTls {
         Ok(Self { authorities, identity })
     }
 
-    /// Returns the certificates in the form of the Redis client library.
+    /// Returns the certificates for a new connection, in the form of the Redis client library.
     pub(super) fn certificates(&self) -> TlsCertificates {
         let client = |identity: &ClientIdentity| ClientTlsConfig {
             client_cert: identity.certificate.text.clone(),
@@ -112,9 +114,25 @@ impl RedisTls {
         };
         TlsCertificates {
             client_tls: self.identity.as_deref().map(client),
-            root_cert: self.authorities.as_ref().map(|file| file.text.clone()),
+            root_cert: self.authorities.as_ref().map(|file| file.text.clone()).or_else(system_authorities),
         }
     }
+}
+
+/// Returns the authorities that the system trusts now, as PEM, or `None` if it has none.
+///
+/// The client library reads them only once, so a running node would ignore a new one. Its function that clears this cache
+/// is no way out, because it disappears if another crate of the program enables certain features of that library.
+fn system_authorities() -> Option<Vec<u8>> {
+    let mut pem = String::new();
+    for certificate in rustls_native_certs::load_native_certs().certs {
+        let base64 = STANDARD.encode(&certificate);
+        // The library would reject all certificates because of one that it cannot parse.
+        if RootCertStore::empty().add(certificate).is_ok() {
+            pem.extend(["-----BEGIN CERTIFICATE-----\n", base64.as_str(), "\n-----END CERTIFICATE-----\n"]);
+        }
+    }
+    (!pem.is_empty()).then(|| pem.into_bytes())
 }
 
 impl PemFile {
@@ -205,7 +223,7 @@ pub(super) fn handshake_advice(address: &RedisAddress, error: &RedisError) -> Op
 pub(super) fn setup_advice(address: &RedisAddress, error: &RedisError) -> Option<String> {
     let RedisPlace::Tls { .. } = address.place else { return None };
     let is_network_error = cause(error).is_none_or(|cause| cause.is::<std::io::Error>());
-    // The client library reads these files for each connection, even if other authorities are configured.
+    // The client library reads these files, even if other authorities are configured.
     let advice = "this system's trusted certificates are read from SSL_CERT_FILE and SSL_CERT_DIR, or else from its \
                   default directory";
     (!is_network_error).then(|| format!("{error}; {advice}"))

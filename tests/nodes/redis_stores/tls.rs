@@ -6,7 +6,7 @@ use paxos_banking::ledger::Wait;
 
 use crate::common::bank::{Bank, NAMES, Stores};
 use crate::common::certificates::Authority;
-use crate::common::process::fails_to_start;
+use crate::common::process::{NodeProcess, Place, fails_to_start};
 use crate::common::redis::RedisServer;
 use crate::load::Load;
 use crate::redis_stores::users::{PASSWORD, assert_no_password, assert_serves, password_file, paxbank, single_node};
@@ -123,6 +123,29 @@ async fn a_server_is_trusted_by_its_authority_its_name_and_its_dates() {
     // `openssl req -x509` creates such a certificate by default.
     let redis = RedisServer::start_tls(&authority.of_server("ca", "no"));
     refused(&redis.address_tls(), &["--redis-ca", &ca], "is a CA certificate").await;
+}
+
+#[tokio::test]
+async fn a_running_node_trusts_an_authority_that_was_added_to_the_system() {
+    let (old, redis) = server();
+    let system = old.file("system.pem");
+    std::fs::copy(old.file("ca.pem"), &system).unwrap();
+    let place = Place { environment: vec![("SSL_CERT_FILE".to_owned(), system.clone())], ..Place::default() };
+    let node = NodeProcess::start_in(&single_node(&redis.address_tls(), &[]), "info", &place).await;
+    node.logged("ready").await;
+
+    let new = Authority::new();
+    new.sign("server", HERE);
+    let both = [&old, &new].map(|authority| std::fs::read(authority.file("ca.pem")).unwrap()).concat();
+    std::fs::write(&system, both).unwrap();
+    redis.kill();
+    for file in ["server.pem", "server.key"] {
+        std::fs::copy(new.file(file), old.file(file)).unwrap();
+    }
+    redis.restart();
+
+    let (code, output) = paxbank(&["open", "sales@A", "--nodes", &node.client_address, "--deadline", "40s"], &[]).await;
+    assert_eq!(code, Some(0), "{output}\n{}", node.log());
 }
 
 #[tokio::test]
