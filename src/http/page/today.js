@@ -116,7 +116,10 @@ export function today(root, visit) {
         put(change, compared?.change);
     };
 
-    /** @type {(day: string, sales: Sales, nodes: Record<string, NodeStatus>) => Promise<void>} */
+    /**
+     * Returns true if all figures are complete.
+     * @type {(day: string, sales: Sales, nodes: Record<string, NodeStatus>) => Promise<boolean>}
+     */
     const draw = async (day, sales, nodes) => {
         put(states, sites(nodes, site));
         // The first sale names the account, too.
@@ -141,6 +144,7 @@ export function today(root, visit) {
         put(latest, figures.list);
         put(definition, sales.name && `Sales are the payments to each site’s account “${sales.name}”. `);
         warn(warning, ...offline, ...figures.answers, ...floats.filter((answer) => typeof answer !== 'string'));
+        return warning.hidden && !warningsOf(...floats).length;
     };
 
     let shownState = '';
@@ -157,13 +161,13 @@ export function today(root, visit) {
             if (compared?.tile.textContent !== comparison.textContent) showComparison(compared);
             return;
         }
-        await draw(day, sales, nodes);
+        const isComplete = await draw(day, sales, nodes);
 
         // The scan of all cards starts after the other figures are drawn, and nothing waits for it.
         if (!readState && root.isConnected) outstanding?.read();
 
         // The caveats of an answer can lag behind the state by a moment, so a warning stays only after a second read.
-        shownState = warning.hidden || state === readState ? state : '';
+        shownState = isComplete || state === readState ? state : '';
         readState = state;
     };
 

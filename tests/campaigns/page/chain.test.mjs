@@ -6,7 +6,7 @@ import { after, test } from 'node:test';
 
 import { close, directory, enterDirectory, get, node, open, paxbank, post, says } from './bank.mjs';
 import { chain } from './chain.mjs';
-import { csv, fill, hasRows, look, press, rows, tile, timezoneId, visit } from './clerk.mjs';
+import { attention, csv, fill, hasRows, look, press, rows, tile, timezoneId, visit } from './clerk.mjs';
 
 after(close);
 
@@ -87,6 +87,8 @@ test('head office of a chain', async (test) => {
     await test.test('a shop that has gone silent comes before one that has closed', async () => {
         await north.stop('SIGTERM');
         await south.stop('SIGKILL');
+        await visit(page, 'Today');
+        await says(attention(page), /^Needs attentionsouth is unreachableLast seen/);
         await visit(page, 'Shops');
         await says(rows(page).first(), /^southoffline.*\d:\d\d.*24\.00\sEUR500\.00/);
         await says(rows(page).last(), /^northclosedeverything settled\d+:\d\d.*12\.50\sEUR500\.00/);
@@ -178,4 +180,6 @@ test('head office sees how much of its allowance a shop has used, and what waits
     await admin('transfer north hq 20');
     await says(rows(page).first(), /^northat its limit1 entry waiting/);
     await look(page, 'allowance');
+    await visit(page, 'Today');
+    await says(attention(page), 'north is at the daily limit');
 });

@@ -44,7 +44,7 @@ async function shops(test, cards) {
 }
 
 test('the lists and the report of a bank with 3,000 cards', async (test) => {
-    const { at } = await shops(test, 3000);
+    const { at, cut } = await shops(test, 3000);
     const transfers = Array.from({ length: 60 }, (_, number) => ({
         from: card(number * 3 + 2), to: number < 40 ? 'shop@C' : 'shop@A', amount: 100 + number, reference: `order ${number}`, note: number % 10 ? 'coffee' : 'Cake',
     }));
@@ -139,11 +139,15 @@ test('the lists and the report of a bank with 3,000 cards', async (test) => {
         await page.getByText('No money moved in this period.').waitFor();
     });
 
-    await test.test('a name behind 2,000 cards that only contains their prefix does not count as outstanding', async () => {
+    await test.test('a name behind 2,000 cards that only contains their prefix is not outstanding, also at an offline site', async () => {
         await post(at, '/v1/transfers?wait=settled', { from: 'cash@B', to: 'discard-bin@B', amount: 700, open: true });
         await until(async () => (await get(at, '/v1/accounts?prefix=discard')).accounts.length === 1);
         await visit(page, 'Today');
         await says(tile(page, 'Outstanding'), /149\s920\.10\sEURon all cards/);
+
+        await cut(true);
+        await press(page, 'Refresh');
+        await says(tile(page, 'Outstanding'), /149\s920\.10\sEURincomplete/);
     });
 });
 
@@ -295,6 +299,12 @@ test('a clerk with a phone serves customers', async (test) => {
         await press(page, 'Refund all 56.00 EUR');
         await says(said, /was refunded to card-0001@B and gift-3@C/);
         assert.equal(await total('gift-3@C'), 600);
+    });
+
+    await test.test('a float that cannot cover one advance needs attention', async () => {
+        await post(at, '/v1/transfers?wait=settled', { from: 'float@C', to: 'cash@C', amount: 19_000 });
+        await visit(page, 'Today');
+        await says(attention(page), 'The float is low at C');
     });
 });
 

@@ -60,6 +60,8 @@ test('the retail demo', async (test) => {
             const [today, month] = [await reported(sites, dayAgo(0), dayAgo(0)), await reported(sites, dayAgo(29), dayAgo(0))];
             const sellers = (lines) => [...new Set(lines.join().match(/(?<=sales@)\w/g))].sort();
 
+            // A chart shows the figures of the bar below the pointer.
+            await page.mouse.move(0, 0);
             await page.goto(`${at}/#/today`);
             await page.getByRole('heading', { name: 'Today', level: 1 }).waitFor();
             await selector.selectOption(site);
