@@ -2,7 +2,7 @@ export type { AccountFilter, BatchOptions, Listing, ListOptions, Page, PagedList
 export { Client } from './client.js';
 export type { NextStep } from './errors.js';
 export { AccessError, CertificateError, PaxbankError, UnavailableError } from './errors.js';
-export type { Account, Balance, Found, Hold, Outcome, Payment, PaymentPart, ReceiptAccount, Totals, TotalsLine } from './models.js';
+export type { Account, Balance, Found, Hold, Outcome, Pack, Payment, PaymentPart, ReceiptAccount, Totals, TotalsLine } from './models.js';
 export type {
     AccountParams, AdjustHoldParams, Amount, CardParams, Change, ChargeHoldParams, HoldParams, OpenAccountParams, PayParams,
     PreparedRequest, RefillParams, RefundParams, ReleaseHoldParams, ReplaceCardParams, VoidParams,

@@ -25,6 +25,17 @@ export interface PaymentPart {
     balance?: bigint;
 }
 
+/** The credits of a pack account that expire on one date. Both dates are absent if the credits never expire. */
+export interface Pack {
+    /** The credits that are left, including held ones. */
+    left: bigint;
+    expires_ms?: number;
+    /** The last valid day, as YYYY-MM-DD in the time zone of the expiry rule. */
+    valid_through?: string;
+    /** True if the date has passed. The credits can still be spent until they are swept. */
+    expired?: boolean;
+}
+
 /** The funds of an account at all sites. */
 export interface Balance {
     account: string;
@@ -38,6 +49,8 @@ export interface Balance {
     expired?: boolean;
     valid_through?: string;
     replaced_by?: string;
+    /** The packs that have credits left, the earliest first. Absent unless this is a pack account. */
+    packs?: Pack[];
     /** True if the amounts may be outdated, because a site is unreachable. */
     incomplete: boolean;
 }
@@ -51,6 +64,8 @@ export interface Account {
     owed: bigint;
     expired?: boolean;
     expires_ms?: number;
+    /** The packs that have credits left, the earliest first. Absent unless this is a pack account. */
+    packs?: Pack[];
 }
 
 /** A payment in a list. */

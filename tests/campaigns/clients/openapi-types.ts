@@ -1,6 +1,6 @@
 // Compiles only if each field of the client's records is in the OpenAPI document, with a type that fits.
 
-import type { Account, Balance, Hold, Outcome, Payment, PaymentPart, ReceiptAccount, TotalsLine } from 'paxbank';
+import type { Account, Balance, Hold, Outcome, Pack, Payment, PaymentPart, ReceiptAccount, TotalsLine } from 'paxbank';
 
 import type { components } from './openapi.js';
 
@@ -23,6 +23,7 @@ export type Checks = [
     None<Mismatches<Omit<Balance, 'incomplete'>, Parsed<Schemas['Balance']>>>,
     None<Mismatches<Hold, Parsed<Schemas['Hold']>>>,
     None<Mismatches<Outcome, Parsed<Schemas['Outcome']>>>,
+    None<Mismatches<Pack, Parsed<Schemas['Pack']>>>,
     None<Mismatches<Payment, Parsed<Schemas['ListedPayment']>>>,
     None<Mismatches<PaymentPart, Parsed<Schemas['PaymentPart']>>>,
     None<Mismatches<ReceiptAccount, Parsed<Schemas['ReceiptAccount']>>>,

@@ -12,7 +12,7 @@ from typing import Any
 import httpx
 import pytest
 from cluster import PATIENCE, PAXBANK
-from drivers import call
+from drivers import call, like
 from paxbank import Done, Paid, PaxbankError
 from paxbank._ids import NodeClock
 from paxbank.testing import Demo
@@ -125,6 +125,34 @@ def test_a_client_in_another_process_sees_the_first_jump_and_renews_a_card(drive
         loaded = call(driver, settings, "load_card", card | {"reference": "2"})
         before, after = (result["accounts"][-1]["valid_through"] for result in (sold, loaded))
         assert before < after == call(driver, settings, "balance", {"account": "gift-1"})["valid_through"]
+
+
+def test_balances_and_lists_have_exact_packs(driver: subprocess.Popen[str]) -> None:
+    rounded_by_javascript = 2**53 + 1
+    with Demo(opening=2 * rounded_by_javascript) as demo:
+        bank = demo.client("A")
+        settings = {"url": demo.url, "site": "A", "timeout": PATIENCE, "deadline": PATIENCE}
+        rule = {"accounts": "packs-*", "rest_to": "B", "grace_ms": 10 * 86_400_000}
+        call(driver, settings, "post", {"path": "expiry", "body": rule | {"after": "30d", "packs": True}})
+        assert isinstance(bank.open_account("packs-ann", reference="1"), Done)
+        assert (bank.balance("packs-ann").packs, bank.balance("A").packs) == ((), None)
+
+        # Under a rule without a term, a load never expires.
+        assert isinstance(bank.pay("A", "packs-ann", rounded_by_javascript, reference="1"), Paid)
+        bank.post("expiry", rule)
+        assert isinstance(bank.pay("A", "packs-ann", 5, reference="2"), Paid)
+        demo.advance("35d")
+
+        dated = bank.get("accounts/packs-ann@A")["packs"][0]
+        dates = {"expires_ms": dated["expires_ms"], "valid_through": dated["valid_through"]}
+        packs = [
+            {"left": rounded_by_javascript, "expired": True, **dates},
+            {"left": 5, "expires_ms": None, "valid_through": None},
+        ]
+        balance = call(driver, settings, "balance", {"account": "packs-ann"})
+        (listed,) = call(driver, settings, "accounts", {"prefix": "packs-"})["items"]
+        assert like(packs, balance["packs"]) == like(packs, listed["packs"]) == packs
+        assert [pack.expired for pack in bank.balance("packs-ann").packs or ()] == [True, False]
 
 
 def test_the_node_helper_obeys_its_variable_in_a_webpack_bundle() -> None:

@@ -170,6 +170,7 @@ def test_the_python_types_match_openapi(demo: str) -> None:
         (paxbank.Account, "ListedAccount", set[str]()),
         (paxbank.Balance, "Balance", {"incomplete"}),
         (paxbank.Hold, "Hold", set()),
+        (paxbank.Pack, "Pack", set()),
         (paxbank.Payment, "ListedPayment", set()),
         (paxbank.PaymentPart, "PaymentPart", set()),
         (paxbank.ReceiptAccount, "ReceiptAccount", set()),
@@ -182,6 +183,7 @@ def test_the_python_types_match_openapi(demo: str) -> None:
         for field in dataclasses.fields(model):
             if field.name not in derived | own_fields:
                 kinds = [typing.get_origin(field.type), field.type, *typing.get_args(field.type)]
+                kinds += map(typing.get_origin, typing.get_args(field.type))
                 declared = next(json_types[kind] for kind in kinds if kind in json_types)
                 documented = resolve(properties[field.name.removesuffix("_")])
                 assert any(declared in leaf["type"] for leaf in documented), (model, field.name)

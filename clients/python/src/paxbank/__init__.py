@@ -4,7 +4,7 @@ from ._client import AsyncClient, Client
 from ._config import Settings
 from ._errors import AccessError, CertificateError, NextStep, PaxbankError, UnavailableError
 from ._lists import AccountFilter, AsyncListing, Listing, Page, PaymentFilter, TotalsFilter
-from ._models import Account, Balance, Found, Hold, Payment, PaymentPart, ReceiptAccount, Totals, TotalsLine
+from ._models import Account, Balance, Found, Hold, Pack, Payment, PaymentPart, ReceiptAccount, Totals, TotalsLine
 from ._operations import ChangeOptions, Options, PaymentOptions, Request, prepare
 from ._results import ChangeResult, Done, Paid, PaymentResult, Refunded, Refused, Unknown
 from ._units import Unit
@@ -26,6 +26,7 @@ __all__ = [
     "Listing",
     "NextStep",
     "Options",
+    "Pack",
     "Page",
     "Paid",
     "PaxbankError",

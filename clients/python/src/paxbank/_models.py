@@ -54,7 +54,32 @@ class PaymentPart(Model):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Balance(Model):
+class Pack(Model):
+    """The credits of a pack account that expire on one date. Both dates are None if the credits never expire."""
+
+    left: int
+    """The credits that are left, including held ones."""
+    expires_ms: int | None = None
+    valid_through: str | None = None
+    """The last valid day, as YYYY-MM-DD in the time zone of the expiry rule."""
+    expired: bool = False
+    """True if the date has passed. The credits can still be spent until they are swept."""
+
+
+@dataclass(frozen=True, kw_only=True)
+class _WithPacks(Model):
+    packs: Sequence[Pack] | None = None
+    """The packs that have credits left, the earliest first. None unless this is a pack account."""
+
+    @classmethod
+    def from_json(cls, raw: Json, **values: Any) -> Self:
+        if (packs := raw.get("packs")) is not None:
+            values.setdefault("packs", tuple(map(Pack.from_json, packs)))
+        return super().from_json(raw, **values)
+
+
+@dataclass(frozen=True, kw_only=True)
+class Balance(_WithPacks):
     """The funds of an account at all sites. `available` is the amount to show to a customer."""
 
     account: str
@@ -71,7 +96,7 @@ class Balance(Model):
 
 
 @dataclass(frozen=True, kw_only=True)
-class Account(Model):
+class Account(_WithPacks):
     """An account in a list, as of the last settlement."""
 
     account: str
