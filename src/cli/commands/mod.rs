@@ -195,7 +195,7 @@ impl BankCommand {
             Self::Adjust(command) => Box::pin(command.run()),
             Self::Release(command) => Box::pin(command.run()),
             Self::Holds(command) => Box::pin(command.run(output)),
-            Self::Open(command) => Box::pin(command.run()),
+            Self::Open(command) => Box::pin(command.run(output)),
             Self::Replace(command) => Box::pin(command.run()),
             Self::Freeze(command) => Box::pin(command.run(AccountState::Frozen)),
             Self::Close(command) => Box::pin(command.run(AccountState::Closed)),

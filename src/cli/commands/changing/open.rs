@@ -26,11 +26,12 @@ use self::schedules::Schedules;
 use self::table::{SEARCHES_IN_FLIGHT, TableOpener};
 use super::schedule::{end_of, rule_of};
 use crate::cli::commands::money::transfer::{checked_reference, finished, parse_text};
+use crate::cli::commands::shared::confirm::can_ask;
 use crate::cli::commands::shared::sending::{Typed, nothing_sent, send_change};
 use crate::cli::commands::{DeadlineArgs, NodesArgs, WaitArg};
 use crate::cli::moment::{Moment, OtherZone, moment};
 use crate::cli::signals::Signals;
-use crate::cli::{CommandFailure, Finished, remark};
+use crate::cli::{CommandFailure, Finished, Output, remark};
 use crate::client::{AccountChange, Client, Order, OrderError, Outcome, ReadLevel, Receipt, STATUS_WITHIN};
 use crate::input::table::{DateOrder, TableOptions};
 use crate::output::render::opening_text;
@@ -64,7 +65,8 @@ An existing account without such a payment is loaded too, unless it may belong t
 same in ASCII. With --update, an account that has already had money gets its dates but no balance.
 
 A file is rejected if its cards were already loaded under other names: at another home site, or with another prefix,
-letter case or separators. If they could also be new cards, the command only warns, so start with --dry-run.
+letter case or separators. If they could also be new cards, the command warns, and at a terminal asks before it sends
+anything. Scripts get only the warning, so start with --dry-run. </dev/null or --output json avoids that question.
 
 The column note becomes the note of the payment, and expires becomes the expiry date of a new account. The columns
 refill to, refill every, refill from, refill start and refill next work like the flags of paxbank refill. Existing
@@ -153,7 +155,7 @@ fn account_or_table(text: &str) -> Result<AccountOrTable, NameError> {
 }
 
 impl OpenAccount {
-    pub(in crate::cli::commands) async fn run(self) -> Result<Finished, CommandFailure> {
+    pub(in crate::cli::commands) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         let Self { target, from, home, dry_run, same_customers, table, id, reference, wait, deadline, nodes, .. } =
             self;
         let has_end = self.expires.is_some() || self.never_expires;
@@ -228,6 +230,7 @@ impl OpenAccount {
                     are_spellings_distinct: self.distinct_spellings,
                     updates: self.update,
                     loads_anyway: self.load_anyway,
+                    can_ask: can_ask(output),
                     has_unread_accounts: Cell::new(false),
                     silent_homes: RefCell::default(),
                     searches,

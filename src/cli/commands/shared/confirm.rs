@@ -1,8 +1,8 @@
 //! Asks for confirmation before a change that cannot be undone.
 
-use std::io::{IsTerminal as _, stderr, stdin};
+use std::io::{IsTerminal as _, stderr, stdin, stdout};
 
-use crate::cli::{CommandFailure, remark, say, typed_ahead};
+use crate::cli::{CommandFailure, Output, remark, say, typed_ahead};
 
 /// Shows the effect of a command, and fails unless the user confirms it by typing `yes`.
 ///
@@ -25,6 +25,18 @@ pub(in crate::cli) fn confirm_hidden_cells() -> Result<(), CommandFailure> {
     // The question is not on stdout, which may go into a file.
     remark("Continue with the hidden cells? Type yes:");
     read_yes()
+}
+
+/// Returns true if a person types the command and reads its output. A script must never wait for an answer.
+pub(in crate::cli::commands) fn can_ask(output: Output) -> bool {
+    output == Output::Human && stdin().is_terminal() && stdout().is_terminal() && stderr().is_terminal()
+}
+
+/// Asks whether to send a file that may pay something again. Fails with `advice` unless the user types `yes`.
+pub(in crate::cli::commands) fn confirm_sending(question: &str, advice: &str) -> Result<(), CommandFailure> {
+    discard_early_input();
+    remark(format_args!("{question} Type yes, or press Enter to cancel:"));
+    read_yes().map_err(|_| CommandFailure::usage(format!("Cancelled. Nothing was sent. {advice}")))
 }
 
 /// Discards the input from before a question, because its author had not read that question.

@@ -20,6 +20,19 @@ async fn bare_card_numbers_get_a_warning_and_pay_with_the_prefix_that_it_names()
 }
 
 #[tokio::test]
+async fn a_second_series_loads_beside_the_prefix_of_the_tills_unless_most_amounts_match() {
+    let office = Office::start().await;
+    let import = |rows: &str, flags: &str| format!("printf '%s\\n' {rows} | paxbank open - --from A --home A {flags}");
+    office.ok(&import("1,11 2,23 3,37", "--prefix card-")).await;
+
+    office.fails(&import("1,11 2,23 3,38", "--prefix card-south-"), "already loaded as card-1@A").await;
+    office.fails(&import("1,12 2,24 3,38", ""), "already loaded as card-1@A").await;
+
+    let said = office.ok(&import("1,11 2,24 3,38", "--prefix card-south-")).await;
+    assert!(said.contains("may be the same card") && said.contains("3 loaded with 73"), "{said}");
+}
+
+#[tokio::test]
 async fn a_client_that_may_read_only_the_payer_is_warned_and_still_finds_earlier_loads() {
     let fingerprint = Fingerprint::of(b"pxb_of_the_importer");
     let mut office = Office::with_keys().await;

@@ -2,11 +2,13 @@
 //! flags, and imports again. No card may be loaded twice, unless it could be a new card and the command has warned.
 //!
 //! `IMPORT_SEEDS=n` runs n seeds, and `IMPORT_SEED=s` replays one. All clerks share a bank, and the note of each load
-//! identifies its card under any name.
+//! identifies its card under any name. `series` has the clerks whose files are all valid.
 
 mod clerk;
+mod series;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::iter;
@@ -65,13 +67,10 @@ async fn the_importing_clerk_varies_every_flag_that_is_not_exempt() {
 
 #[tokio::test]
 async fn the_importing_clerk_loads_no_card_twice() {
-    let number = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
-    let seeds = number("IMPORT_SEED").map_or(0..number("IMPORT_SEEDS").unwrap_or(SEEDS), |seed| seed..seed + 1);
-
     let mut bank = Bank::start(Stores::Redb, 1_000_000_000).await;
     crate::common::commands::succeeds(&bank, "unit EUR --yes").await;
     bank.settled().await;
-    let mut clerks: Vec<_> = seeds.map(|seed| Clerk::new(seed, bank.client_address("A"))).collect();
+    let mut clerks: Vec<_> = seeds(SEEDS).map(|seed| Clerk::new(seed, bank.client_address("A"))).collect();
 
     let first = import_all(&mut bank, &clerks).await;
     let before = count_loads(&bank).await;
@@ -97,6 +96,12 @@ async fn the_importing_clerk_loads_no_card_twice() {
     assert!(clerks.len() < 20 || accepted.min(rejected) >= clerks.len() / 10, "too few imports were decided");
 }
 
+/// Returns the seeds that the environment selects, or else this many.
+fn seeds(count: u64) -> Range<u64> {
+    let number = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
+    number("IMPORT_SEED").map_or(0..number("IMPORT_SEEDS").unwrap_or(count), |seed| seed..seed + 1)
+}
+
 /// Runs the command of each clerk, first for those who work while C is down.
 async fn import_all(bank: &mut Bank, clerks: &[Clerk]) -> Vec<Import> {
     bank.kill("C").await;
@@ -111,23 +116,24 @@ async fn import_all(bank: &mut Bank, clerks: &[Clerk]) -> Vec<Import> {
 }
 
 async fn import_some(bank: &Bank, clerks: impl Iterator<Item = &Clerk>) -> BTreeMap<u64, Import> {
-    let import = async |clerk: &Clerk| {
-        let file = tempfile::NamedTempFile::with_suffix(".csv").unwrap();
-        std::fs::write(&file, clerk.file()).unwrap();
-        let flags = clerk.flags();
-        let mut arguments = vec!["open", file.path().to_str().unwrap(), "--output", "json"];
-        arguments.extend(flags.iter().map(String::as_str));
+    let work = async |clerk: &Clerk| (clerk.seed, import(bank, &clerk.file(), &clerk.flags()).await);
+    iter(clerks).map(work).buffer_unordered(CLERKS_AT_WORK).collect().await
+}
 
-        let output = bank.paxbank(&arguments).await;
-        let import = Import {
-            status: output.status.code().unwrap(),
-            json: serde_json::from_slice(&output.stdout).unwrap(),
-            stderr: String::from_utf8(output.stderr).unwrap(),
-            input: format!("open FILE {}\n{}", flags.join(" "), clerk.file()),
-        };
-        (clerk.seed, import)
-    };
-    iter(clerks).map(import).buffer_unordered(CLERKS_AT_WORK).collect().await
+/// Runs `open` on a file with this text.
+async fn import(bank: &Bank, text: &str, flags: &[String]) -> Import {
+    let file = tempfile::NamedTempFile::with_suffix(".csv").unwrap();
+    std::fs::write(&file, text).unwrap();
+    let mut arguments = vec!["open", file.path().to_str().unwrap(), "--output", "json"];
+    arguments.extend(flags.iter().map(String::as_str));
+
+    let output = bank.paxbank(&arguments).await;
+    Import {
+        status: output.status.code().unwrap(),
+        json: serde_json::from_slice(&output.stdout).unwrap(),
+        stderr: String::from_utf8(output.stderr).unwrap(),
+        input: format!("open FILE {}\n{text}", flags.join(" ")),
+    }
 }
 
 /// Returns the number of payments in the chain, by their note.

@@ -13,7 +13,7 @@ use tempfile::NamedTempFile;
 use crate::cli::commands::changing::open::OpenAccount;
 use crate::cli::commands::shared::sending::{TypedAmount, parse_amount};
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
-use crate::cli::{CommandFailure, Finished};
+use crate::cli::{CommandFailure, Finished, Output};
 use crate::client::{Client, ReadLevel};
 use crate::types::{AccountId, Amount, NodeId, Unit};
 
@@ -81,7 +81,8 @@ impl ShopFunding {
         open.nodes = nodes;
         open.deadline = deadline;
 
-        let mut finished = Box::pin(open.run()).await?;
+        // Only the JSON of the import is used, so it asks no questions.
+        let mut finished = Box::pin(open.run(Output::Json)).await?;
         if let Some(report) = &mut finished.report {
             let rows = report.json["accounts"].as_array().into_iter().flatten();
             let lines = self.accounts.iter().zip(rows).map(|((name, amount), row)| self.describe(name, *amount, row));

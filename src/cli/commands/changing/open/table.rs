@@ -25,6 +25,7 @@ use super::spelling::{Customer, Spelling};
 use super::summary::{Done, RowResult, summary};
 use crate::cli::commands::confirm_hidden_cells;
 use crate::cli::commands::money::run::{DoubtfulPayment, opened, progress, shown};
+use crate::cli::commands::shared::confirm::confirm_sending;
 use crate::cli::commands::shared::long_reference::fit_reference;
 use crate::cli::genesis::report_reading;
 use crate::cli::moment::OtherZone;
@@ -63,6 +64,8 @@ pub(super) struct TableOpener {
     pub(super) updates: bool,
     /// True if an update also loads accounts that have had money.
     pub(super) loads_anyway: bool,
+    /// True if a user at a terminal can be asked whether doubtful cards are new.
+    pub(super) can_ask: bool,
     /// True if an account that exists could not be compared with its row.
     pub(super) has_unread_accounts: Cell<bool>,
     /// Homes that did not answer. They get no further requests, each of which would take the whole time limit.
@@ -138,7 +141,7 @@ impl TableOpener {
         self.check_round_numbers(&table, &shown).await?;
         self.check_respelled(&table, &shown).await?;
         self.check_dotted_numbers(&table, &shown).await?;
-        self.check_twins(&table, &access, &shown).await?;
+        let may_repeat_import = self.check_twins(&table, &access, &shown).await?;
         warn_of_names(&table, &access, &kept_names);
 
         // The user sees how the file was read before being asked to confirm it.
@@ -148,6 +151,13 @@ impl TableOpener {
         }
         if table.has_read_hidden && !is_preview {
             confirm_hidden_cells()?;
+        }
+        if may_repeat_import && self.can_ask && !is_preview {
+            confirm_sending(
+                "Load these accounts as new cards?",
+                "If the cards were imported before, give them the names of that import, with the same --home, \
+                 --prefix and --column.",
+            )?;
         }
         Ok(table)
     }

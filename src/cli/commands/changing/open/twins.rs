@@ -4,13 +4,15 @@
 //! letter case, its separators and a prefix. To the ledger it is another account, so the reference of its load does not
 //! protect the row. A row without a balance is compared by its refill, which would pay the card again too.
 //!
-//! This file searches the ledger for the twins of unloaded rows. `names` compares the names, and `verdict` decides
-//! whether the twins show a repeated import. `columns` does the same for the columns that are not read.
+//! This file searches the ledger for the twins of unloaded rows. `names` and `groups` compare the names, and `verdict`
+//! decides whether the twins show a repeated import. `columns` does the same for the columns that are not read.
 
 mod columns;
+mod groups;
 mod names;
 mod verdict;
 
+use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::stream::iter;
@@ -36,23 +38,24 @@ struct TwinSearch<'a> {
     index: CardIndex<'a>,
     /// The names in the columns that are not read.
     other_index: CardIndex<'a>,
+    has_warned: Cell<bool>,
 }
 
 impl TableOpener {
-    /// Fails if the table repeats an import under other names, and warns if it may do so.
+    /// Fails if the table repeats an import under other names. If it only may do so, warns and returns true.
     pub(super) async fn check_twins(
         &self,
         table: &GenesisTable,
         access: &TillAccess,
         file: &str,
-    ) -> Result<(), CommandFailure> {
+    ) -> Result<bool, CommandFailure> {
         if self.are_spellings_distinct {
-            return Ok(());
+            return Ok(false);
         }
         let amounts: Vec<_> = cards(table).map(|card| (card.account, self.amount_to_compare(&card))).collect();
         let index = CardIndex::new(table, &amounts, &access.patterns);
         if index.is_empty() {
-            return Ok(());
+            return Ok(false);
         }
 
         let other_names = table.other_names.columns().into_iter().flatten();
@@ -60,7 +63,7 @@ impl TableOpener {
         let other_index = CardIndex::new(table, &other_amounts, &access.patterns);
 
         let guard = SpellingGuard { client: &self.client, within: self.within, file };
-        let search = TwinSearch { opener: self, guard, table, index, other_index };
+        let search = TwinSearch { opener: self, guard, table, index, other_index, has_warned: Cell::new(false) };
         let found = search.find_accounts(access).await?;
         let twins = search.twins_of_unloaded_rows(&found).await?;
 
@@ -72,15 +75,15 @@ impl TableOpener {
         };
         match judge(&twins, traits) {
             Some(finding) if finding.verdict == Verdict::Repeat => return Err(search.rejection(&finding)),
-            Some(finding) => remark(search.warning(&finding)),
+            Some(finding) => search.warn(&search.warning(&finding)),
             None => {}
         }
         search.check_other_columns(&found).await?;
 
         if let Some([one, other]) = search.index.rows_with_same_code() {
-            remark(format_args!("{file} has both {one} and {other}. If they are the same card, delete one of them"));
+            search.warn(&format!("{file} has both {one} and {other}. If they are the same card, delete one of them"));
         }
-        Ok(())
+        Ok(search.has_warned.get())
     }
 
     /// Returns the balance of a row, or else the total of its refill.
@@ -136,9 +139,14 @@ impl TwinSearch<'_> {
         Ok(found.into_iter().flatten().collect())
     }
 
+    fn warn(&self, warning: &str) {
+        remark(warning);
+        self.has_warned.set(true);
+    }
+
     fn warn_of_gap(&self, cause: &str) {
         let file = self.guard.file;
-        remark(format_args!("{cause}, so make sure that no card in {file} was already imported under another name"));
+        self.warn(&format!("{cause}, so make sure that no card in {file} was already imported under another name"));
     }
 
     /// Returns the twins of the rows that are not loaded yet, with their loads, in the order of the table.

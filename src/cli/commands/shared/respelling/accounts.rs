@@ -83,7 +83,10 @@ impl Candidates {
 
     /// Returns the account of the row that has this account as one of its spellings.
     fn row_of(&self, account: AccountId) -> Option<AccountId> {
-        let by_number = || self.by_number.get(&(number_spelled_by(account.name())?, account.home()));
+        let by_number = || {
+            let row = self.by_number.get(&(number_spelled_by(account.name())?, account.home()));
+            row.filter(|row| !are_other_pairs(row.name(), account.name()))
+        };
         self.by_former.get(&account).or_else(by_number).copied()
     }
 
@@ -112,4 +115,10 @@ impl Candidates {
         }
         prefixes
     }
+}
+
+/// Returns true for names such as `1-1100` and `11-100`, which are two pairs of numbers with the same digits.
+fn are_other_pairs(one: &str, other: &str) -> bool {
+    let second_length = |name: &str| Some(name.split_once('-').filter(|(_, second)| !second.contains('-'))?.1.len());
+    second_length(one).zip(second_length(other)).is_some_and(|(one, other)| one != other)
 }

@@ -91,6 +91,54 @@ async fn twins_reject_a_repeat_and_only_warn_of_what_may_be_new_cards() {
 }
 
 #[tokio::test]
+async fn a_separator_between_digits_counts_unless_it_groups_a_long_code() {
+    let (_bank, desk) = bank().await;
+    let first = "u1-10 customer110 1-1100 20270104-1-110 6006-4912-3456-7890 3782-822463-10005 k2q7-3hj8 2027-01-04-17 \
+                 card-4100 card-5200 customer1-20 customer12-0";
+    assert_eq!(verdict(&desk.read("open file --from A --home A", file(first, &[25])).await), "silent");
+
+    for (names, expected) in [
+        ("u11-0", "silent"),
+        ("u110", "silent"),
+        ("customer1-10 customer1-11", "silent"),
+        ("11-100", "silent"),
+        ("20270104-11-10", "silent"),
+        ("U1_10", "rejected"),
+        ("card-6006491234567890", "rejected"),
+        ("3782-8224-6310-005", "rejected"),
+        ("K2Q73HJ8", "rejected"),
+        ("20270104-17", "rejected"),
+    ] {
+        let answer = desk.read("open file --from A --home A --dry-run", file(names, &[25])).await;
+        assert_eq!(verdict(&answer), expected, "{names}: {answer:?}");
+    }
+
+    // A dash may have replaced a comma between thousands, or may follow the number of a batch.
+    for (name, expected) in [("5.200", "rejected"), ("4-100", "warned")] {
+        let answer = desk.read("open file --from A --home A --prefix card- --dry-run", file(name, &[25])).await;
+        assert_eq!(verdict(&answer), expected, "{name}: {answer:?}");
+    }
+}
+
+#[tokio::test]
+async fn a_series_with_another_prefix_is_rejected_only_if_most_amounts_match() {
+    let (_bank, desk) = bank().await;
+    desk.assert_accepts_text("open file --from A --home A --prefix card-", &file("1 2 3", &[11, 23, 37])).await;
+    desk.assert_accepts_text("open file --from A --home A", &file("7 8 9", &[11, 23, 37])).await;
+
+    for (flags, second, expected) in [
+        (" --prefix card-south-", file("1 2 3", &[12, 24, 38]), "warned"),
+        (" --prefix card-south-", file("1 2 3", &[11, 24, 38]), "warned"),
+        (" --prefix card-south-", file("1 2 3", &[11, 23, 38]), "rejected"),
+        (" --prefix card-south-", file("7 8 9", &[12, 24, 38]), "rejected"),
+        ("", file("1 2 3", &[11, 24, 38]), "rejected"),
+    ] {
+        let answer = desk.read(&format!("open file --from A --home A --dry-run{flags}"), &second).await;
+        assert_eq!(verdict(&answer), expected, "{flags}\n{second}{answer:?}");
+    }
+}
+
+#[tokio::test]
 async fn a_file_is_not_loaded_again_under_the_names_in_another_column() {
     let (_bank, desk) = bank().await;
     let by_name = "open file --from A --home A";

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use super::names::{NameKind, Prefixes, Twin};
 use super::verdict::{Finding, Verdict, judge_column};
 use super::{TwinSearch, cards, further_rows};
-use crate::cli::{CommandFailure, remark};
+use crate::cli::CommandFailure;
 use crate::input::genesis_table::OtherName;
 use crate::types::shell::option;
 use crate::types::text::printable;
@@ -34,7 +34,7 @@ impl TwinSearch<'_> {
                     option("column", format_args!("account={}", printable(&name.title)))
                 )));
             }
-            remark(format_args!("{text}. If they are the same cards, this import pays their balances a second time"));
+            self.warn(&format!("{text}. If they are the same cards, this import pays their balances a second time"));
         }
         Ok(())
     }

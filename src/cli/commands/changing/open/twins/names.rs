@@ -6,6 +6,7 @@
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
+use super::groups::{Grouping, compare_groups, digit_breaks, has_small_numbers};
 use crate::input::genesis_table::{CODE_LENGTH_MIN, GenesisTable, is_bare_number, number_after_word};
 use crate::input::table::number_spelled_by;
 use crate::types::{AccountId, AccountPattern, Amount, NodeId, Unit};
@@ -21,6 +22,9 @@ const DIGITS_MIN: usize = 4;
 
 /// The greatest length of an unknown prefix that directly precedes the letters of a code.
 const JOINED_PREFIX_MAX: usize = 6;
+
+/// The least number of letters that count as a word if several rows share them.
+const WORD_LETTERS_MIN: usize = 3;
 
 const SEPARATORS: [char; 4] = ['-', '_', ':', '.'];
 
@@ -40,6 +44,8 @@ pub(super) struct Twin {
     pub(super) has_same_number: bool,
     /// True if the row has a bare number that has got its prefix from `--prefix`, and `account` has none.
     pub(super) lacks_given_prefix: bool,
+    /// True if the row has the prefix of `--prefix`, and `account` has another one, as a second series of cards would.
+    pub(super) has_other_prefix: bool,
     /// The money that `account` has now.
     pub(super) money: Amount,
     /// The amount with which an import has loaded `account`.
@@ -91,6 +97,8 @@ struct Split<'a> {
     prefix: &'a str,
     number: &'a str,
     is_known: bool,
+    /// The last known prefix before the number, as an index into [`CardIndex::prefixes`].
+    series: Option<usize>,
 }
 
 /// A row with a balance, and a split of its name.
@@ -109,6 +117,8 @@ pub(super) struct CardIndex<'a> {
     prefixes: Vec<&'a str>,
     after_known_prefix: CardsByKey<'a>,
     after_first_word: CardsByKey<'a>,
+    /// The letters that several numbers have in common, as `seat17` and `seat18` do.
+    shared_letters: BTreeSet<String>,
 }
 
 impl<'a> CardIndex<'a> {
@@ -123,8 +133,13 @@ impl<'a> CardIndex<'a> {
         prefixes.retain(|prefix| prefix.contains(char::is_alphanumeric));
         prefixes.sort_by_key(|prefix| (Reverse(prefix.len()), *prefix));
         prefixes.dedup();
-        let mut index =
-            Self { table, prefixes, after_known_prefix: BTreeMap::new(), after_first_word: BTreeMap::new() };
+        let mut index = Self {
+            table,
+            prefixes,
+            after_known_prefix: BTreeMap::new(),
+            after_first_word: BTreeMap::new(),
+            shared_letters: BTreeSet::new(),
+        };
 
         for (account, balance) in amounts {
             if *balance == Amount::ZERO || account.is_short() || SHOP_ACCOUNTS.contains(&account.name()) {
@@ -140,6 +155,11 @@ impl<'a> CardIndex<'a> {
                 index.after_first_word.entry(key(split.number)).or_default().push(card(split));
             }
         }
+
+        let mut seen = BTreeSet::new();
+        let words = index.after_known_prefix.keys().map(|key| letters(key));
+        index.shared_letters =
+            words.filter(|word| word.len() >= WORD_LETTERS_MIN && !seen.insert(word.clone())).collect();
         index
     }
 
@@ -188,12 +208,29 @@ impl<'a> CardIndex<'a> {
         let is_bare = own.is_known && (own.prefix.is_empty() || has_given_prefix);
         let lacks_prefix = is_bare || split.prefix.is_empty();
 
-        let prefixes = match (own.is_known, split.is_known) {
+        let mut prefixes = match (own.is_known, split.is_known) {
             (true, true) if lacks_prefix || key(own.prefix) == key(split.prefix) => Prefixes::Equivalent,
             (true, false) if is_bare => Prefixes::Added,
             (false, false) => Prefixes::Unknown,
             _ => Prefixes::Different,
         };
+
+        let kind = self.kind_of(card);
+        match compare_groups(own.number, split.number, kind == NameKind::Code) {
+            Grouping::Same => {}
+            Grouping::Doubtful => prefixes = prefixes.max(Prefixes::Different),
+            Grouping::Other => return None,
+        }
+
+        // A prefix may end with a number too: `shop11-0` is not `shop1-10`.
+        let breaks_of_prefix =
+            |account: AccountId, split: Split<'_>| digit_breaks(&account.name()[..=split.prefix.len()]);
+        if kind != NameKind::Code
+            && key(own.prefix) == key(split.prefix)
+            && breaks_of_prefix(card.account, own) != breaks_of_prefix(account, split)
+        {
+            return None;
+        }
 
         // The first word of `Anna-Berg` is no prefix.
         let is_number = is_bare_number(own.number);
@@ -209,9 +246,10 @@ impl<'a> CardIndex<'a> {
             account,
             prefix: split.prefix.to_owned(),
             prefixes,
-            kind: self.kind_of(card),
+            kind,
             has_same_number: own.number == split.number || (has_same_value && lacks_prefix),
             lacks_given_prefix: is_number && !self.table.prefix.is_empty() && split.prefix.is_empty(),
+            has_other_prefix: has_given_prefix && !split.prefix.is_empty() && split.series != own.series,
             money,
             load: None,
         })
@@ -221,8 +259,15 @@ impl<'a> CardIndex<'a> {
         let number = card.split.number;
         let has_card_prefix = self.prefixes.iter().any(|prefix| card.account.name().starts_with(prefix));
 
-        // Neither a word nor padding makes a counter unique: `voucher-17` and `00000017` are short.
-        let is_long = key(number_after_word(number).unwrap_or(number)).len() >= CODE_LENGTH_MIN;
+        // Neither a word, a date nor padding makes a counter unique: `voucher-17`, `row3-seat17`, `2027-01-04-17` and
+        // `00000017` are short.
+        let has_word = number.contains(char::is_lowercase) && self.shared_letters.contains(&letters(number));
+        let code = match has_word {
+            true => number.replace(|c: char| !c.is_ascii_digit(), ""),
+            false => number_after_word(number).unwrap_or(number).to_owned(),
+        };
+        let is_long = key(&code).len() >= CODE_LENGTH_MIN && !has_small_numbers(number);
+
         match (has_digit(number) || has_card_prefix, is_long) {
             (true, true) => NameKind::Code,
             (true, false) => NameKind::Short,
@@ -233,10 +278,14 @@ impl<'a> CardIndex<'a> {
     /// Splits off all known prefixes, however they are spelled. `--prefix card-` makes `card-CARD-7` of `CARD-7`.
     fn split<'n>(&self, name: &'n str) -> Split<'n> {
         let mut number = name;
-        while let Some(rest) = self.prefixes.iter().find_map(|prefix| strip_loosely(number, prefix)) {
+        let mut series = None;
+        while let Some((index, rest)) =
+            self.prefixes.iter().enumerate().find_map(|(index, prefix)| Some((index, strip_loosely(number, prefix)?)))
+        {
             number = rest;
+            series = Some(index);
         }
-        Split { prefix: &name[..name.len() - number.len()], number, is_known: true }
+        Split { prefix: &name[..name.len() - number.len()], number, is_known: true, series }
     }
 
     fn cards(&self) -> impl Iterator<Item = &IndexedCard<'a>> {
@@ -270,12 +319,13 @@ impl<'a> CardIndex<'a> {
 
     /// Returns two rows of the table that have the same long code.
     pub(super) fn rows_with_same_code(&self) -> Option<[AccountId; 2]> {
+        let have_same_code = |one: &IndexedCard<'_>, other: &IndexedCard<'_>| {
+            self.kind_of(one) == NameKind::Code
+                && Unit::of(one.account) == Unit::of(other.account)
+                && compare_groups(one.split.number, other.split.number, true) == Grouping::Same
+        };
         self.after_known_prefix.values().find_map(|cards| match &cards[..] {
-            [one, other, ..]
-                if self.kind_of(one) == NameKind::Code && Unit::of(one.account) == Unit::of(other.account) =>
-            {
-                Some([one.account, other.account])
-            }
+            [one, other, ..] if have_same_code(one, other) => Some([one.account, other.account]),
             _ => None,
         })
     }
@@ -309,7 +359,7 @@ impl<'a> Split<'a> {
     fn advance(self, name: &'a str, length: usize) -> Option<Self> {
         let (prefix, number) = name.split_at(self.prefix.len() + length);
         let is_valid = self.number.starts_with(char::is_alphabetic) && !number.is_empty();
-        is_valid.then_some(Self { prefix, number, is_known: false })
+        is_valid.then_some(Self { prefix, number, is_known: false, series: None })
     }
 }
 
@@ -329,6 +379,10 @@ fn strip_loosely<'a>(name: &'a str, prefix: &str) -> Option<&'a str> {
         rest = rest.strip_prefix(|c: char| c.eq_ignore_ascii_case(&wanted))?.trim_start_matches(SEPARATORS);
     }
     (!rest.is_empty()).then_some(rest)
+}
+
+fn letters(text: &str) -> String {
+    text.chars().filter(char::is_ascii_alphabetic).map(|c| c.to_ascii_lowercase()).collect()
 }
 
 fn has_digit(text: &str) -> bool {

@@ -42,7 +42,8 @@ pub(super) fn judge(twins: &[Twin], table: TableTraits) -> Option<Finding<'_>> {
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for twin in twins.iter().filter(|twin| twin.load.is_some()) {
         let home = (!twin.has_same_home()).then(|| twin.account.home());
-        let series = if twin.prefixes == Prefixes::Equivalent { "" } else { &twin.prefix };
+        let is_own_series = twin.prefixes == Prefixes::Equivalent && !twin.has_other_prefix;
+        let series = if is_own_series { "" } else { &twin.prefix };
         groups.entry((home, twin.prefixes, series, twin.kind)).or_default().push(twin);
     }
 
@@ -75,23 +76,30 @@ pub(super) fn judge_column(twins: &[Twin]) -> Option<Finding<'_>> {
 
 /// Returns what a twin shows without the other rows.
 fn judge_alone(twin: &Twin) -> Verdict {
-    // An account of the genesis, or a card that a till has sold, has money but no load.
-    let has_other_money = twin.load.is_none() && twin.money > Amount::ZERO;
-
-    let has_got_balance = match twin.prefixes {
-        Prefixes::Equivalent => twin.load.is_some() || (has_other_money && twin.lacks_given_prefix),
-        // Another series may have the same numbers, so an unknown prefix also needs the same amount.
-        Prefixes::Added => has_same_amount(twin) && is_bare_number(&twin.account.name()[twin.prefix.len()..]),
-        Prefixes::Different | Prefixes::Unknown => false,
-    };
-
-    if has_got_balance && twin.has_same_home() && twin.has_same_number {
+    // Two prefixes may belong to two series with the same numbers, so only their whole group can show a repeat.
+    if is_same_card(twin) && !twin.has_other_prefix {
         Verdict::Repeat
-    } else if has_other_money && twin.is_close() {
+    } else if has_other_money(twin) && twin.is_close() {
         Verdict::Doubtful
     } else {
         Verdict::Unrelated
     }
+}
+
+/// Returns true if a twin has got its row's balance at the same site, under a name that differs only by a prefix.
+fn is_same_card(twin: &Twin) -> bool {
+    let has_got_balance = match twin.prefixes {
+        Prefixes::Equivalent => twin.load.is_some() || (has_other_money(twin) && twin.lacks_given_prefix),
+        // Another series may have the same numbers, so an unknown prefix also needs the same amount.
+        Prefixes::Added => has_same_amount(twin) && is_bare_number(&twin.account.name()[twin.prefix.len()..]),
+        Prefixes::Different | Prefixes::Unknown => false,
+    };
+    has_got_balance && twin.has_same_home() && twin.has_same_number
+}
+
+/// Returns true if a twin has money but no load, as an account of the genesis or a card that a till has sold does.
+fn has_other_money(twin: &Twin) -> bool {
+    twin.load.is_none() && twin.money > Amount::ZERO
 }
 
 fn judge_group(group: &[&Twin], table: TableTraits, are_numbers_shared: bool) -> Verdict {
@@ -103,6 +111,10 @@ fn judge_group(group: &[&Twin], table: TableTraits, are_numbers_shared: bool) ->
             || (first.kind == NameKind::Code && first.prefixes != Prefixes::Unknown)
             || (first.prefixes == Prefixes::Added && first.has_same_home());
         return if is_suspect { Verdict::Doubtful } else { Verdict::Unrelated };
+    }
+
+    if group.iter().any(|twin| is_same_card(twin)) {
+        return Verdict::Repeat;
     }
 
     // Among many shops, one may match most amounts by chance.
