@@ -80,6 +80,16 @@ fn site_advice(account: AccountId) -> String {
     if account.is_short() { format!(". An account needs its site, so write {account}@SITE") } else { String::new() }
 }
 
+impl TripletFault {
+    /// Returns true if an account was written without its site.
+    pub(crate) fn lacks_site(&self) -> bool {
+        match self {
+            Self::UnknownAccount { account, .. } => account.is_short(),
+            fault => matches!(fault, Self::Name(NameError::TooLong { max: NODE_NAME_BYTES_MAX, .. })),
+        }
+    }
+}
+
 impl From<SumError> for TripletFault {
     fn from(error: SumError) -> Self {
         match error {
@@ -143,11 +153,15 @@ fn amount_alone(unit: Unit, text: &str) -> Result<Amount, TripletFault> {
 }
 
 impl Triplet {
-    fn read([from, to, amount]: [&str; 3], read_amount: ReadAmount<'_>) -> Result<Self, TripletFault> {
+    fn read(
+        [from, to, amount]: [&str; 3],
+        options: &TableOptions,
+        read_amount: ReadAmount<'_>,
+    ) -> Result<Self, TripletFault> {
         // An apostrophe at the beginning only marks a cell as text. Names and amounts do not begin with one.
         let [from, to, amount] = [from, to, amount].map(|text| text.strip_prefix('\'').unwrap_or(text));
-        let from = from.parse()?;
-        let to = to.parse()?;
+        let from = options.read_account(from)?;
+        let to = options.read_account(to)?;
         Ok(Self { from, to, amount: read_amount(Unit::of(from), amount)? })
     }
 }
@@ -309,15 +323,19 @@ pub fn parse(text: &str, exists: impl Fn(AccountId) -> bool, known: &str) -> Res
 /// # Errors
 /// The reason why the triplet is invalid.
 pub(crate) fn parse_line(content: &str) -> Result<Triplet, TripletFault> {
-    in_brackets(content, &mut amount_alone)
+    in_brackets(content, &TableOptions::default(), &mut amount_alone)
 }
 
 /// Reads a row of a file without a header: FROM, TO, AMOUNT.
-fn read_without_header(row: &str, read_amount: ReadAmount<'_>) -> Result<Option<Triplet>, TripletFault> {
+fn read_without_header(
+    row: &str,
+    options: &TableOptions,
+    read_amount: ReadAmount<'_>,
+) -> Result<Option<Triplet>, TripletFault> {
     let margin = |c: char| c.is_whitespace() || matches!(c, ',' | ';');
     let content = row.split('#').next().unwrap_or_default().trim_matches(margin);
     if content.starts_with('(') {
-        return in_brackets(content, read_amount).map(Some);
+        return in_brackets(content, options, read_amount).map(Some);
     }
     // If a unit has decimals, the comma in 12,50 does not separate cells.
     if let [from, to, amount] = content.split_whitespace().collect::<Vec<_>>()[..]
@@ -325,33 +343,35 @@ fn read_without_header(row: &str, read_amount: ReadAmount<'_>) -> Result<Option<
         && ![from, to].iter().any(|name| name.contains([',', ';']))
         && !amount.starts_with(',')
     {
-        return Triplet::read([from, to, amount], read_amount).map(Some);
+        return Triplet::read([from, to, amount], options, read_amount).map(Some);
     }
     let cells = cells(row, Separator::of(row), |_| false).map_err(TripletFault::Form)?;
     match without_margins(&cells) {
         [] => Ok(None),
         // A single cell with a whole triplet. It is shorter than the row, which ends the recursion.
         [Cell { text, .. }] if text.len() < row.trim().len() && !text.is_empty() => {
-            read_without_header(text, read_amount)
+            read_without_header(text, options, read_amount)
         }
         // A spreadsheet may have split a triplet with its brackets, and put each part in quotes.
         [from, to, amount] => match (from.text.strip_prefix('('), amount.text.strip_suffix(')')) {
-            (Some(from), Some(amount)) => Triplet::read([from.trim(), &to.text, amount.trim()], read_amount).map(Some),
-            _ => Triplet::read([&from.text, &to.text, &amount.text], read_amount).map(Some),
+            (Some(from), Some(amount)) => {
+                Triplet::read([from.trim(), &to.text, amount.trim()], options, read_amount).map(Some)
+            }
+            _ => Triplet::read([&from.text, &to.text, &amount.text], options, read_amount).map(Some),
         },
         cells => Err(no_transfer(row.trim(), &cells.iter().map(|cell| &*cell.text).collect::<Vec<_>>())),
     }
 }
 
 /// Reads a triplet in brackets, whose parts are separated by commas or as a spreadsheet splits them.
-fn in_brackets(content: &str, read_amount: ReadAmount<'_>) -> Result<Triplet, TripletFault> {
+fn in_brackets(content: &str, options: &TableOptions, read_amount: ReadAmount<'_>) -> Result<Triplet, TripletFault> {
     let inner = content.strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
     let inner = inner.ok_or_else(|| no_transfer(content, &[]))?;
     let separator = [';', ',', '\t'].into_iter().find(|separator| inner.contains(*separator)).unwrap_or(' ');
     let parts: Vec<_> =
         inner.split(separator).map(without_quotes).filter(|part| separator != ' ' || !part.is_empty()).collect();
     match parts[..] {
-        [from, to, amount] => Triplet::read([from, to, amount], read_amount),
+        [from, to, amount] => Triplet::read([from, to, amount], options, read_amount),
         _ => Err(no_transfer(content, &parts)),
     }
 }
@@ -387,11 +407,13 @@ fn no_transfer(row: &str, parts: &[&str]) -> TripletFault {
              begin the file with a header such as from,to,amount,note, and put the note in quotes"
         ));
     }
+
+    let is_transfer = |cells| Triplet::read(cells, &TableOptions::default(), &mut amount_alone).is_ok();
     TripletFault::Form(match (split, parts) {
         (Some(amount), _) => {
             format!("{row:?} is not a transfer; is its amount {amount}? write that without anything between its digits")
         }
-        (None, [from, to, amount, ..]) if Triplet::read([from, to, amount], &mut amount_alone).is_ok() => format!(
+        (None, &[from, to, amount, ..]) if is_transfer([from, to, amount]) => format!(
             "{row:?} is not a transfer; it has more than FROM, TO and AMOUNT: begin the file with a header such as \
              from,to,amount,note, or write # before the note"
         ),

@@ -9,7 +9,7 @@ use super::columns::{is_title, is_title_among};
 use super::control::ControlTotals;
 use super::workbook::Sheet;
 use super::{Denomination, ProvenMark};
-use crate::types::NodeId;
+use crate::types::{AccountId, NameError, NodeId};
 
 /// Facts about a table that its header does not tell.
 #[derive(Args, Clone, Debug, Default, PartialEq, Eq)]
@@ -37,6 +37,9 @@ pub(crate) struct TableOptions {
     /// The nodes of the bank, which tell accounts from the words of a title. Empty if they are not known.
     #[arg(skip)]
     pub nodes: BTreeSet<NodeId>,
+    /// The home of the accounts that a table of payments names without one.
+    #[arg(skip)]
+    pub payments_home: Option<NodeId>,
     /// The decimal marks of the tables in the file, if it was read before.
     #[arg(skip)]
     pub decimal_marks: Vec<ProvenMark>,
@@ -82,6 +85,15 @@ fn parse_choice(text: &str) -> Result<ColumnChoice, &'static str> {
 }
 
 impl TableOptions {
+    /// Reads the payer or the payee of a payment. The name of a node is always that node's own account.
+    pub(crate) fn read_account(&self, text: &str) -> Result<AccountId, NameError> {
+        let is_complete = || text.contains('@') || self.nodes.iter().any(|node| node.as_str() == text);
+        match self.payments_home {
+            Some(home) if !is_complete() => AccountId::new(text, home),
+            _ => text.parse(),
+        }
+    }
+
     /// Returns true if a flag is about the columns.
     pub(crate) fn names_columns(&self) -> bool {
         !self.chosen.is_empty() || !self.ignored.is_empty()

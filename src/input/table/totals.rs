@@ -38,6 +38,8 @@ pub(crate) struct Totals {
     last_line: u64,
     /// Number of accounts that a row names.
     accounts_per_row: usize,
+    /// True if each account is written with its home, as in a table of payments without `--home`.
+    needs_homes: bool,
     nodes: BTreeSet<NodeId>,
     control: ControlTotals,
     lacks_amounts: bool,
@@ -93,6 +95,7 @@ impl Totals {
             has_worded_names: false,
             last_line: 1,
             accounts_per_row: layout.accounts_per_row(),
+            needs_homes: layout.accounts_per_row() > 1 && options.payments_home.is_none(),
             nodes: options.nodes.clone(),
             control: options.control.clone(),
             lacks_amounts: options.lacks_amounts,
@@ -319,8 +322,7 @@ impl Totals {
         if names_account(name, &self.nodes) {
             return true;
         }
-        // The accounts of a payment always have their homes.
-        if self.accounts_per_row > 1 || self.is_no_account(name) || name.ends_with(':') {
+        if self.needs_homes || self.is_no_account(name) || name.ends_with(':') {
             return false;
         }
         match SumLabel::of(name) {

@@ -19,7 +19,7 @@ use crate::input::table::{
     Amounts, ColumnUses, Header, Identifiers, Layout, SheetReader, SkippedRows, TableOptions, Totals, TotalsCandidate,
     is_empty, names_account,
 };
-use crate::types::Unit;
+use crate::types::{AccountId, Unit};
 
 /// A column without a title may have invoice numbers if all its numbers are at least this large.
 const INVOICE_NUMBER_MIN: u32 = 1_000;
@@ -91,11 +91,17 @@ impl EarlierRows {
             return Err(no_pair(row));
         }
 
-        let transfer = match self.header {
+        let mut transfer = match self.header {
             Some(_) => self.read_below_header(line, row)?,
             None => self.read_positional(line, row)?,
         };
-        if let Some(TripletLine { triplet, .. }) = &transfer {
+        if let Some(TripletLine { triplet, former, .. }) = &mut transfer {
+            // Earlier releases had no `--home`, so they cannot have paid an account that was written without its site.
+            if self.options.payments_home.is_some() {
+                let has_site = |account: AccountId| self.options.nodes.contains(&account.home());
+                former.retain(|(reading, _)| has_site(reading.from) && has_site(reading.to));
+            }
+
             self.totals.add(line, row, Unit::of(triplet.from), triplet.amount);
             self.sheet.add_row(line);
         }

@@ -1,6 +1,6 @@
 //! Converts the cells of a row to a transfer, wherever they were found.
 
-use crate::input::table::{Amounts, Cell, TableOptions};
+use crate::input::table::{Amounts, Cell, TableOptions, number_spelled_by};
 use crate::input::triplets::{Triplet, TripletFault, TripletLine};
 use crate::types::{AccountList, Amount, ListError, Unit};
 
@@ -25,12 +25,13 @@ impl TransferCells<'_> {
         let has_lists = options.allows_lists && (from.contains(',') || to.contains(','));
         let [payer, payee] = [from, to].map(|cell| if has_lists { first_of_list(cell) } else { cell });
 
-        let triplet = Triplet::read([payer, payee, &amount.text], &mut |unit, _| match options.lacks_amounts {
-            true => Ok(Amount::ZERO),
-            false => read_amount(amounts, line, unit, amount, currency),
-        })?;
+        let triplet =
+            Triplet::read([payer, payee, &amount.text], options, &mut |unit, _| match options.lacks_amounts {
+                true => Ok(Amount::ZERO),
+                false => read_amount(amounts, line, unit, amount, currency),
+            })?;
 
-        let lists = if has_lists { Some([read_list(from)?, read_list(to)?].into()) } else { None };
+        let lists = if has_lists { Some([read_list(from, options)?, read_list(to, options)?].into()) } else { None };
         Ok(TripletLine { lists, ..TripletLine::new(line, triplet) })
     }
 }
@@ -39,8 +40,25 @@ fn first_of_list(cell: &str) -> &str {
     cell.split(',').next().unwrap_or_default().trim()
 }
 
-fn read_list(cell: &str) -> Result<AccountList, TripletFault> {
-    cell.trim_start_matches('\'').parse().map_err(|error: ListError| TripletFault::Form(error.to_string()))
+fn read_list(cell: &str, options: &TableOptions) -> Result<AccountList, TripletFault> {
+    let cell = cell.trim_start_matches('\'');
+    let invalid = |error: ListError| TripletFault::Form(error.to_string());
+    let Some(home) = options.payments_home else { return cell.parse().map_err(invalid) };
+
+    // A spreadsheet may have put a comma between the thousands of one account's number.
+    if has_thousands_commas(cell) {
+        return Err(TripletFault::Form(format!(
+            "{cell:?} may be one account or a list. Write one account without commas, or each account of a list as \
+             NAME@{home}"
+        )));
+    }
+
+    let accounts: Result<Vec<_>, _> = cell.split(',').map(|name| options.read_account(name.trim())).collect();
+    AccountList::new(accounts?).map_err(invalid)
+}
+
+fn has_thousands_commas(cell: &str) -> bool {
+    cell.rsplit_once(',').is_some_and(|(_, last)| last.len() == 3) && number_spelled_by(cell).is_some()
 }
 
 /// Reads the amount of a row, whose currency may be empty.

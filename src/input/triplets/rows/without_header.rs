@@ -18,7 +18,8 @@ impl EarlierRows {
         }
 
         let amounts = &mut self.amounts;
-        match read_without_header(row, &mut |unit, text| read_amount(amounts, line, unit, &Cell::plain(text), "")) {
+        let mut amount = |unit, text: &str| read_amount(amounts, line, unit, &Cell::plain(text), "");
+        match read_without_header(row, &self.options, &mut amount) {
             Ok(triplet) => Ok(triplet.map(|triplet| TripletLine::new(line, triplet))),
             Err(fault) => self.read_other_text(line, row, || fault),
         }

@@ -11,8 +11,11 @@
 //! paxbank open plans.xlsx --from A         # the account 7 has only a refill, and is shown as plan-7
 //! ```
 
+mod advice;
+mod homes;
 mod metadata;
 mod prefixes;
+mod questions;
 mod random;
 mod resuming;
 mod spellings;

@@ -50,12 +50,13 @@ const VARIED: [Flag; 17] = [
 ];
 
 /// The other flags, each with the reason why the clerk leaves it alone.
-const EXEMPT: [(&str, &str); 8] = [
+const EXEMPT: [(&str, &str); 9] = [
     ("run-id", "she passes it with each resume"),
     ("dry-run", "it sends nothing"),
     ("output", "it only formats the results"),
     ("nodes", "all addresses lead to the same sites"),
     ("identity", "it changes a row only by making the client a till, as --till does"),
+    ("home", "her rows name their sites, so tests/nodes/payments/tables/workbooks/homes.rs varies it"),
     ("sheet", "the simulation has no workbooks, so tests/nodes/payments/tables/workbooks/resuming.rs varies it"),
     ("visible-only", "like --sheet"),
     ("decimal-mark", "it is set once for a process, so tests/nodes/payments/tables/workbooks/resuming.rs varies it"),

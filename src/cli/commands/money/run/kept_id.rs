@@ -56,18 +56,20 @@ impl KeptId {
     }
 
     /// Warns if another file in the folder has an unfinished run, because people save a correction under a new name.
-    pub(super) fn warn_of_other_files(&self) {
+    /// Returns true if it has warned.
+    pub(super) fn warn_of_other_files(&self) -> bool {
         let entries = std::fs::read_dir(directory_of(&self.path)).into_iter().flatten().flatten();
         let mut paths = entries.map(|entry| entry.path());
         let is_other_id = |path: &PathBuf| path.extension() == self.path.extension() && *path != self.path;
-        let Some(other) = paths.find(is_other_id) else { return };
+        let Some(other) = paths.find(is_other_id) else { return false };
 
         let name = printable(&other.file_stem().unwrap_or_default().to_string_lossy());
         remark(format_args!(
             "The run of {name} has not ended. If {} is a copy of that file, a new run pays its lines again. To avoid \
-             that, pass the id in {name}.run-id to --run-id.",
+             that, pass the id in {name}.run-id to --run-id, and delete {name}.run-id once that run has ended.",
             self.shown
         ));
+        true
     }
 
     /// Writes the id durably, before anything is sent. The run goes on if no file can be written there.

@@ -134,7 +134,7 @@ impl Checked {
 
         let mut reader = Reader::with_options(input, options);
         while let Some(line) = reader.next() {
-            let mut line = line.map_err(|error| CommandFailure::usage(format!("{shown}, {error}")))?;
+            let mut line = line.map_err(|error| invalid_line(&error, shown))?;
             let others = checked.flags.complete(&mut line, checked.count == 0);
             let others =
                 others.map_err(|why| CommandFailure::usage(format!("{shown}, line {}: {why}", line.number)))?;
@@ -323,6 +323,12 @@ impl Checked {
 fn read_spooled_line(spool: &mut impl Read) -> io::Result<(u64, Triplet, Details, Vec<AccountId>)> {
     let (number, from, to, amount, details, others) = rmp_serde::decode::from_read(spool).map_err(io::Error::other)?;
     Ok((number, Triplet { from, to, amount }, details, others))
+}
+
+/// Returns the error for an invalid line of the file that messages call `shown`.
+pub(super) fn invalid_line(error: &TripletError, shown: &str) -> CommandFailure {
+    let advice = if error.fault.lacks_site() { ", or pass --home SITE for all accounts without one" } else { "" };
+    CommandFailure::usage(format!("{shown}, {error}{advice}"))
 }
 
 pub(super) fn temp_file_error(error: &io::Error) -> CommandFailure {

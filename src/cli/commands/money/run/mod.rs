@@ -3,6 +3,7 @@
 //! - [`RunFile::run`] is the command: `lines` checks the file, `sender` sends it, and `results` prints the outcomes
 //! - `resuming` stops a resumed run whose flags or equal lines have changed
 //! - `kept_id` and `kept_flags` stop a new run that could repeat an unfinished one
+//! - `kept_refusals` lets a user at a terminal confirm a new run of a file that was partly refused
 //! - `preview` shows the checked lines instead, for `--dry-run`
 //! - `replay` runs the tables of `paxbank members lost` that have more than payments
 //! - `simulated` sends a file without printing, for the simulation
@@ -18,6 +19,7 @@ mod forgotten;
 mod ids;
 mod kept_flags;
 mod kept_id;
+mod kept_refusals;
 mod lines;
 mod metadata;
 mod paid;
@@ -50,6 +52,7 @@ use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use tokio::time::Instant;
 
+use crate::cli::commands::shared::confirm::{can_ask, confirm_sending};
 use crate::cli::commands::shared::respelling::SpellingGuard;
 use crate::cli::commands::{DeadlineArgs, NodesArgs, confirm_hidden_cells};
 use crate::cli::signals::Signals;
@@ -58,14 +61,15 @@ use crate::client::{Client, ClientOptions, ClockLead, State, Status};
 use crate::input::approvals;
 use crate::input::table::{TableOptions, as_text};
 use crate::ledger::LEVEL_WITH_EXTRAS;
-use crate::types::{Height, TransferId};
+use crate::types::{Height, NodeId, TransferId};
 use balancing::LineFlags;
 use book::HistoryWriter;
 use forgotten::ForgottenPayments;
 use ids::Ids;
 use kept_flags::{KeptFlags, Referenced};
 use kept_id::KeptId;
-use lines::{Checked, TransferLines};
+use kept_refusals::KeptRefusals;
+use lines::{Checked, TransferLines, invalid_line};
 use preview::Preview;
 pub(in crate::cli) use replay::repeat_approvals;
 use results::{Results, RunFiles};
@@ -80,6 +84,7 @@ const EXAMPLES: &str = "Examples:
   paxbank run transfers.txt --window 10000      faster, but does not keep the order of the file
   paxbank run transfers.txt --run-id RUN_ID     resumes an interrupted run without paying twice
   paxbank run invoices.csv --column reference=Invoice --ignore-column Date --amounts-in EUR
+  paxbank run bank.csv --home A                 reads the account 531 as 531@A
   paxbank run invoices.csv --dry-run            shows how the file is read, and sends nothing
   paxbank run wages.csv --expect-total 8250.00 --expect-rows 3      sends nothing unless both match
   paxbank run order.csv --together              an order that two cards pay: both, or none
@@ -99,6 +104,10 @@ refusal is decided again.
 
 A resumed run sends nothing and exits with status 2 if it has other flags for sites, amounts, references or columns, or
 if lines with equal accounts and amounts were moved or partly deleted. An id that you chose yourself has no such check.
+
+At a terminal, the command asks before a new run that could pay lines again: if the folder has an unfinished run of
+another file, or if a run of this file at a terminal has ended partly refused, which FILE.run-refused records. The
+default is no. </dev/null or --output json avoids these questions.
 
 In a CSV file or spreadsheet, the columns reference, note and for work like the flags of paxbank transfer. An account
 can use a reference only once, so a file with a reference in every line is safe to repeat with the same flags, even
@@ -131,6 +140,9 @@ pub(in crate::cli) struct RunFile {
     /// payment can spend what earlier ones have credited.
     #[arg(long, conflicts_with_all = ["window", "history"])]
     together: bool,
+    /// The home site of accounts for which the file gives none. The name of a site stays that site's own account.
+    #[arg(long, value_name = "SITE")]
+    home: Option<NodeId>,
     /// Validate the file and show how it is read, with its first lines and its total, but send nothing.
     #[arg(long)]
     pub(in crate::cli::commands) dry_run: bool,
@@ -194,13 +206,25 @@ impl RunFile {
         let referenced = checked.referenced();
         let (homes, mut lines) = self.begin(client, checked, records_details).await?;
         let edit = Box::pin(self.check_resume(&homes, &mut lines, id_file.as_ref(), &shown)).await?;
-        let flags_file = self.check_unfinished_runs(id_file.as_ref(), referenced, &shown)?;
+        let flags_file = self.check_kept_flags(id_file.as_ref(), referenced, &shown)?;
+        let may_be_copy = self.run_id.is_none()
+            && referenced != Referenced::All
+            && id_file.as_ref().is_some_and(KeptId::warn_of_other_files);
         if let Some(preview) = preview {
             return match self.together {
                 true => preview.show(together::all(&homes.client, &mut lines, within).await?.into_iter().map(Ok)),
                 false => preview.show(lines),
             };
         }
+
+        let is_at_terminal = can_ask(output);
+        let mut refusals_file = id_file.as_ref().map(|id_file| KeptRefusals::read(id_file, is_at_terminal));
+        let is_confirmed = match &refusals_file {
+            Some(file) if is_at_terminal && self.run_id.is_none() && total > 0 => {
+                confirm_new_run(file, referenced, may_be_copy, &shown)?
+            }
+            _ => false,
+        };
 
         let history =
             self.history.as_deref().map(|file| HistoryWriter::new(file, self.run_id.is_some())).transpose()?;
@@ -224,13 +248,19 @@ impl RunFile {
             (None, None) => {}
         }
 
+        // The record stays until now, so that the question is asked again if this run could not begin.
+        if is_confirmed && let Some(file) = &mut refusals_file {
+            file.delete();
+        }
+
         // The id is printed before anything is sent, with every output format: without it, an interrupted run could
         // only be begun anew.
         remark(format_args!("run {run}; to resume after an interruption, pass --run-id {run}"));
 
         let began = Instant::now();
-        let files = RunFiles { id_file, flags_file };
-        let mut results = Results::new(run, output, progress(total, "transfers"), history, files, referenced);
+        let files = RunFiles { id_file, flags_file, refusals_file };
+        let bar = progress(total, "transfers");
+        let mut results = Results::new(run, output, bar, history, files, referenced, self.run_id.is_some());
         if let Some(lines) = group {
             let are_paid = homes.send_group(lines, signals.next(), &mut results).await?;
             let finished = results.finish(total, began.elapsed().as_secs_f64());
@@ -245,8 +275,8 @@ impl RunFile {
         Ok(results.finish(total, began.elapsed().as_secs_f64()))
     }
 
-    /// Compares this run with unfinished ones that `FILE.run-id` does not show. Returns the file for its flags.
-    fn check_unfinished_runs(
+    /// Compares this run with an unfinished one that has kept only its flags. Returns the file for those flags.
+    fn check_kept_flags(
         &self,
         id_file: Option<&KeptId>,
         referenced: Referenced,
@@ -255,10 +285,6 @@ impl RunFile {
         let Some(id_file) = id_file else { return Ok(None) };
         let flags_file = KeptFlags::read(id_file, shown)?;
         self.warn_or_stop(flags_file.check(&self.flags.for_repeats(), referenced))?;
-
-        if self.run_id.is_none() && referenced != Referenced::All {
-            id_file.warn_of_other_files();
-        }
         Ok(Some(flags_file))
     }
 
@@ -300,11 +326,15 @@ impl RunFile {
         let mut nodes = client.nodes(within).await?;
         // Accounts keep the name of a home that has left the bank.
         nodes.extend(client.heirs().into_keys().map(|node| (node, None)));
-        let options = TableOptions { nodes: nodes.keys().copied().collect(), ..options };
+        if let Some(stranger) = self.home.filter(|home| !nodes.contains_key(home)) {
+            return Err(CommandFailure::usage(format!("the bank has no node {stranger}; correct --home")));
+        }
+
+        let options = TableOptions { nodes: nodes.keys().copied().collect(), payments_home: self.home, ..options };
         let options = self.flags.table_options(options, allows_lists);
 
         let mut checked = Checked::read(input, shown, options, self.flags.clone())?;
-        checked.check_homes(&nodes).map_err(|error| CommandFailure::usage(format!("{shown}, {error}")))?;
+        checked.check_homes(&nodes).map_err(|error| invalid_line(&error, shown))?;
         let records_details = may_hold_details(client).await?;
         checked.with_metadata.check(client, shown).await?;
         checked.check_recordable(records_details, shown)?;
@@ -343,6 +373,26 @@ impl RunFile {
         let forgotten = ForgottenPayments::new(&client, ids, within, height_before_run);
         Ok((Homes { client, within, ids, forgotten, is_new_run: self.run_id.is_none() }, lines))
     }
+}
+
+/// Asks once whether to begin a run that could pay lines again. Returns true if the user has confirmed it, and false if
+/// there is no reason to ask. `may_be_copy` is true after the warning about another file's unfinished run.
+fn confirm_new_run(
+    refusals_file: &KeptRefusals,
+    referenced: Referenced,
+    may_be_copy: bool,
+    shown: &str,
+) -> Result<bool, CommandFailure> {
+    let advice = match refusals_file.run_at_risk(referenced == Referenced::All) {
+        Some(earlier) => {
+            remark(earlier.warning(shown));
+            earlier.advice()
+        }
+        None if may_be_copy => "To continue the unfinished run instead, pass its id to --run-id.".to_owned(),
+        None => return Ok(false),
+    };
+    confirm_sending(&format!("Pay the lines of {shown} as new payments?"), &advice)?;
+    Ok(true)
 }
 
 /// Returns false if the nodes report that the chain has no room for references and notes, and will not get it when the

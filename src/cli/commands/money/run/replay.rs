@@ -65,6 +65,7 @@ impl RunFile {
         // All flags are named, so that none is ignored by mistake. The order of the rows allows no window.
         let Self {
             together,
+            home,
             dry_run,
             history,
             flags,
@@ -76,7 +77,7 @@ impl RunFile {
             distinct_spellings: _,
             nodes: _,
         } = self;
-        if *together || history.is_some() || !flags.is_empty() || table.names_columns() {
+        if *together || home.is_some() || history.is_some() || !flags.is_empty() || table.names_columns() {
             return Err(CommandFailure::usage(format!(
                 "{shown} lists lost approvals, which are repeated unchanged. Omit the flags for lines and columns."
             )));

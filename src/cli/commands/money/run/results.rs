@@ -12,20 +12,23 @@ use super::book::{CallTimes, HistoryWriter};
 use super::end::{End, HeldBackReason};
 use super::kept_flags::{KeptFlags, Referenced};
 use super::kept_id::KeptId;
+use super::kept_refusals::{EndedRun, KeptRefusals, NEW_FILE_ADVICE, UNCHANGED_LINES};
 use super::sender::ResultSink;
 use crate::cli::{Finished, Output, Printed, Report, conclude as print_line, print, remark};
 use crate::client::{CheckedLeg, Receipt, Transfer};
 use crate::ledger::Price;
 use crate::types::{Amount, TransferId, Unit};
+use crate::wire::wall_clock_ms;
 
 /// Approximate size of the pieces in which JSON is written, in bytes.
 pub(super) const BUFFER_BYTES: usize = 1 << 16;
 
-/// The files beside the transfers that show that a run has not ended.
+/// The files beside the transfers that keep a later run from paying their lines again.
 #[derive(Default)]
 pub(super) struct RunFiles {
     pub(super) id_file: Option<KeptId>,
     pub(super) flags_file: Option<KeptFlags>,
+    pub(super) refusals_file: Option<KeptRefusals>,
 }
 
 /// The printer and the counters of a run.
@@ -52,6 +55,8 @@ pub(super) struct Results {
     not_emptied: u64,
     files: RunFiles,
     referenced: Referenced,
+    /// True if the user has passed the id of the run.
+    is_resumed: bool,
 }
 
 impl Results {
@@ -62,6 +67,7 @@ impl Results {
         history: Option<HistoryWriter>,
         files: RunFiles,
         referenced: Referenced,
+        is_resumed: bool,
     ) -> Self {
         let buffer = format!("{{\"run_id\":\"{run}\",\"transfers\":[");
         Self {
@@ -81,6 +87,7 @@ impl Results {
             not_emptied: 0,
             files,
             referenced,
+            is_resumed,
         }
     }
 
@@ -131,9 +138,21 @@ impl Results {
         self.buffer.clear();
     }
 
-    /// Deletes the files that a later run does not need.
+    /// Deletes the files that a later run does not need, and records a run that has ended partly refused.
     fn end_files(&mut self, is_over: bool) {
-        let RunFiles { id_file, flags_file } = std::mem::take(&mut self.files);
+        let RunFiles { id_file, flags_file, refusals_file } = std::mem::take(&mut self.files);
+
+        // The record comes first, so that a crash cannot leave the file without any protection.
+        if is_over && let Some(refusals_file) = refusals_file {
+            refusals_file.end(EndedRun {
+                run: self.run,
+                ended_ms: wall_clock_ms(),
+                approved: self.approved,
+                refused: self.refused + self.conflicts,
+                has_references: self.referenced == Referenced::All,
+            });
+        }
+
         match flags_file {
             Some(flags_file) if is_over => flags_file.end(),
             Some(flags_file) if self.approved + self.unknown == 0 => flags_file.end_unpaid(),
@@ -143,6 +162,39 @@ impl Results {
         if is_over && let Some(id_file) = id_file {
             id_file.end();
         }
+    }
+
+    /// Returns advice on the lines that have failed. People tend to correct those, and to run everything again.
+    fn advice_on_failures(&self, is_over: bool) -> Option<String> {
+        const EARLIER_REFUSALS: &str =
+            "These refusals may be the earlier ones, because a resumed run repeats the answers to unchanged lines.";
+        const NEW_RUN: &str =
+            "A new run of the whole file would pay the approved lines again, unless they have references.";
+
+        if self.is_resumed && self.refused > 0 {
+            // A conflict may be a line that was paid before it got its reference, which then does not protect it.
+            let has_references = self.referenced == Referenced::All && self.conflicts == 0;
+            let advice = match (is_over, has_references) {
+                (false, _) => return Some(EARLIER_REFUSALS.to_owned()),
+                (true, true) => {
+                    "To try them again, run the file without --run-id. Its references protect the paid lines."
+                }
+                (true, false) => NEW_FILE_ADVICE,
+            };
+            return Some(format!("{EARLIER_REFUSALS} {advice}"));
+        }
+
+        let is_at_risk = self.referenced != Referenced::All && self.approved > self.paid_before;
+        if !is_over || !is_at_risk || self.refused + self.conflicts == 0 {
+            return None;
+        }
+        if self.is_resumed {
+            return Some(NEW_RUN.to_owned());
+        }
+
+        let advice =
+            format!("If you correct the lines that failed, run the file with --run-id {}. {NEW_RUN}", self.run);
+        Some(if self.refused > 0 { format!("{advice} {UNCHANGED_LINES} {NEW_FILE_ADVICE}") } else { advice })
     }
 
     /// Prints the summary of `total` lines. Lines without a result were not sent.
@@ -158,12 +210,8 @@ impl Results {
         let is_over = unknown == 0 && not_sent == conflicts;
         self.end_files(is_over);
 
-        // No file protects an ended run, and people tend to correct the failed lines and run everything again.
-        if is_over && self.referenced != Referenced::All && approved > paid_before && refused + conflicts > 0 {
-            remark(format_args!(
-                "If you correct the lines that failed, run the file with --run-id {run}. A new run would pay the \
-                 approved lines again, unless they have references."
-            ));
+        if let Some(advice) = self.advice_on_failures(is_over) {
+            remark(advice);
         }
 
         let status = exit_status(unknown, not_sent);

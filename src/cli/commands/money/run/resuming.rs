@@ -166,6 +166,7 @@ impl RunFile {
         let mut flags = self.flags.texts();
         flags.extend(self.together.then(|| "together".to_owned()));
         flags.extend(is_movable.then(|| "movable".to_owned()));
+        flags.extend(self.home.map(|site| format!("home {site}")));
 
         let mut reading: Vec<_> = table.ignored.iter().map(|title| format!("ignore-column {}", title.trim())).collect();
         reading.extend(table.chosen.iter().map(|choice| format!("column {}={}", choice.name, choice.title)));
@@ -195,8 +196,8 @@ async fn other_flags(homes: &Homes) -> CommandFailure {
     };
     CommandFailure::usage(format!(
         "The flags differ from those that run {run} began with, so a row could be paid twice. Nothing was sent. Resume \
-         with the original --at, --alone, --together, --up-to, --fill-to, --all and --reference, and the original \
-         flags for sheets, columns and amounts. Delete any column that you have added. {till}"
+         with the original --home, --at, --alone, --together, --up-to, --fill-to, --all and --reference, and the \
+         original flags for sheets, columns and amounts. Delete any column that you have added. {till}"
     ))
 }
 

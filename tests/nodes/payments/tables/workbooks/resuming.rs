@@ -8,7 +8,7 @@ const ROWS_DIFFER: &str = "The equal rows of";
 
 impl Desk {
     /// Runs `file` with this content, and returns the command that resumes the run.
-    async fn begin_run(&self, flags: &str, content: impl AsRef<[u8]>, status: i32) -> String {
+    pub(super) async fn begin_run(&self, flags: &str, content: impl AsRef<[u8]>, status: i32) -> String {
         let answer = self.read(format!("run file {flags}").trim(), content).await;
         assert_eq!(answer.status, status, "{answer:?}");
         format!("run file --run-id {}", answer.json["run_id"].as_str().unwrap())
@@ -24,7 +24,7 @@ impl Desk {
         (output.status.code().unwrap(), String::from_utf8([output.stderr, output.stdout].concat()).unwrap())
     }
 
-    fn files(&self) -> Vec<String> {
+    pub(super) fn files(&self) -> Vec<String> {
         let entries = std::fs::read_dir(&self.folder).unwrap();
         let mut names: Vec<_> = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
         names.sort();
@@ -72,6 +72,8 @@ async fn an_unfinished_run_with_references_is_repeated_only_with_those_and_at_th
     desk.begin_run("--deadline 2s --reference march", fees, 3).await;
     desk.assert_refuses_text(run, fees, "Pass --reference march,").await;
     desk.assert_refuses_text(&format!("{run} --reference March"), fees, "Pass exactly --reference march,").await;
+    let advised = desk.run(&format!("{run} --reference march")).await;
+    assert_eq!((advised.status, &advised.json["paid_before"]), (3, &json!(1)), "{advised:?}");
     for flags in ["--at B --alone", "--till B"] {
         desk.assert_refuses_text(&format!("{run} --reference march {flags}"), fees, "no --at and no --alone").await;
     }
@@ -106,11 +108,13 @@ async fn a_run_says_how_to_correct_its_file_without_paying_twice() {
     let longer = desk.read(&resume, format!("{group}A B 3.00\n")).await;
     let message = longer.rows()[0]["reason"]["message"].as_str().unwrap();
     assert!(longer.status == 3 && message.contains("pay only the new ones"), "{longer:?}");
+    assert_eq!(desk.read(&resume, group).await.json["approved"], 2);
+    desk.assert_accepts_text("run file", "A B 3.00\n").await;
 
     std::fs::write(desk.folder.path().join("wages.csv.run-id"), "01ARZ3NDEKTSV4RRFFQ69G5FAV").unwrap();
     let copy = desk.read("run file --dry-run", group).await;
     assert!(copy.status == 0 && copy.said.contains("The run of wages.csv has not ended"), "{copy:?}");
-    assert_eq!(desk.balance("B").await, 10_000_000 + 1_100);
+    assert_eq!(desk.balance("B").await, 10_000_000 + 1_400);
 }
 
 #[tokio::test]
