@@ -1,4 +1,5 @@
-//! The key of a whole order. It names the legs of a batch, and is valid for no other legs (K4).
+//! The *call key*, an idempotency key for everything that one call sends. It names the legs of a batch, and is valid
+//! for no other legs (K4).
 
 #[cfg(feature = "http")]
 mod known;

@@ -3,8 +3,9 @@
 //! Requests are grouped by home. A call contains many of them, and several calls are in progress at the same time. Each
 //! request is retried with the same id until it is decided, or until the deadline.
 //!
-//! An *order* is a request of any of these kinds, and a *call* is one message to a home. The home's *answer* to an
-//! order may be temporary, such as `Busy`. The *outcome* is what the caller gets in the end, in a *receipt*.
+//! An *order* is one thing that a client asks for, and that is approved or refused as a whole, and a *call* is one
+//! message to a home. The home's *answer* to an order may be temporary, such as `Busy`. The *outcome* is what the
+//! caller gets in the end, in a *receipt*.
 //!
 //! A home that *enforces* the deadline refuses the orders that it has not decided by then. The client keeps asking such
 //! a home a little longer, so that it gets a decision instead of an unknown outcome.
