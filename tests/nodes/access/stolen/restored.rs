@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use super::Office;
 use crate::common::ports::free_address;
+use crate::manual::markdown::{blocks_of, page};
 
 const ADMIN: &str = "unset PAXBANK_TOKEN; export PAXBANK_IDENTITY=keys/admin.pem";
 const RESTORE: &str = "paxbank restore bank.jsonl --into keys";
@@ -87,6 +88,46 @@ async fn b9_a_restore_can_be_interrupted_repeated_and_improved_but_never_replace
     office.until_finding("paxbank restore").await;
     office.kill_hq().await;
     office.ok(&format!("{RESTORE} | grep 'the sources end before it'")).await;
+}
+
+#[tokio::test]
+async fn b9_a_restore_names_the_shops_that_an_old_copy_of_the_keys_lacks_and_how_they_return() {
+    let mut office = Office::after_init().await;
+    for (shop, flags) in [("south", ""), ("west", "--unlimited"), ("east", ""), ("north", "--daily 99.00")] {
+        if shop == "north" {
+            // The safe copy has revoked east, and is older than north.
+            office.ok("paxbank certs withdraw keys east; cp -a keys safe; rm -r safe/store").await;
+            office.ok("sed -i '/^\\[site.east]/,/^$/d; /^\\[client.till-east]/,/^$/d' safe/access.toml").await;
+        }
+        office.as_admin(&format!("paxbank invite keys {shop} {flags} --client-listen {}", free_address())).await;
+        office.run(shop, &format!("--config {shop}.toml")).await;
+        office.as_admin(&format!("paxbank members add {shop} --deadline 50s")).await;
+    }
+    office.as_admin("paxbank transfer hq cash@north 50.00 --open --reference R-1 --wait settled").await;
+    office.as_admin("paxbank export bank.jsonl --force").await;
+    office.until("grep -q till-north north/north.access.toml").await;
+
+    office.kill_hq().await;
+    for shop in ["south", "west", "east"] {
+        office.nodes.remove(shop).unwrap().kill().await;
+    }
+    office.ok("rm -r keys; mv safe keys; rm keys/authority.pem").await;
+    let report = office.ok(RESTORE).await;
+    assert!(report.contains("lacks the limits of north. ") && report.contains("default limits"), "{report}");
+    let repeated = format!("rm keys/east.pem; {RESTORE} --output json 2> remarks | jq -c .shops_without_limits");
+    assert_eq!(office.ok(&repeated).await, "[\"north\"]\n");
+
+    // The recipe's comparison names the till.
+    let (_, compare) = blocks_of(page("docs/operations/backup.md"), "Restore head office").nth(2).unwrap();
+    let compare = compare.replace("hq# ", "").replace("/etc/paxbank", "keys").replace("north.", "north/north.");
+    std::fs::write(office.directory.path().join("compare"), compare).unwrap();
+    office.fails("bash compare", "> [client.till-north] sha256:").await;
+
+    // The shop's own file has its key, so the printed command needs no CA key.
+    office.run_hq("").await;
+    office.as_admin(report.lines().find(|line| line.contains("paxbank invite")).unwrap()).await;
+    let readmit = format!("({ADMIN}; paxbank members replace --waiting --yes --deadline 20s) || true");
+    office.until(&format!("{readmit}; till transfer cash card-1 5.00 --open --reference N-1 --wait settled")).await;
 }
 
 #[tokio::test]

@@ -3,6 +3,7 @@
 //! The new store is built in a *staging* directory inside the store's directory, and its files get their final names
 //! last. An interrupted run therefore leaves nothing that a node would serve, and the next run starts over.
 
+mod missing_shops;
 mod settings;
 mod store;
 
@@ -11,6 +12,7 @@ use std::path::Path;
 
 use serde_json::json;
 
+use self::missing_shops::MissingShops;
 use self::settings::OfficeSettings;
 use self::store::{StoreContent, StoreDirectory};
 use super::continuing::ContinuedChain;
@@ -48,7 +50,8 @@ impl Restore {
         {
             check_not_shorter(&settings, &chain, height)?;
             settings.set_owners(user)?;
-            return Ok(report_unchanged(&settings, cluster, height, &self.next_steps(&settings, user)));
+            let report = report_unchanged(&settings, cluster, height, &self.next_steps(&settings, user));
+            return Ok(MissingShops::find(&settings, &chain.ending).add_to(report));
         }
 
         create_restored_store(&RestoredFile::open(&file)?, staging.path(), settings.flags.id).await?;
@@ -72,7 +75,7 @@ impl Restore {
         if let Some(fields) = report.json.as_object_mut() {
             fields.remove("file");
         }
-        Ok(with_places(report, &settings))
+        Ok(MissingShops::find(&settings, &chain.ending).add_to(with_places(report, &settings)))
     }
 
     fn next_steps(&self, settings: &OfficeSettings, user: Option<SystemUser>) -> String {

@@ -132,8 +132,10 @@ impl Operator {
 
     /// Returns true if the check of the recipe finds a forgotten revocation, as it must if there is one.
     async fn compare_access_files(&self, recipe: &Recipe) -> bool {
-        let (status, difference) = self.machines.run("hq", command_of(recipe.compare)).await;
+        let script = recipe.compare.lines().map(command_of).collect::<Vec<_>>().join("\n");
+        let (status, difference) = self.machines.run("hq", &script).await;
         assert_eq!(status, i32::from(self.has_forgotten_copy), "{difference}");
+        assert_eq!(difference.contains("[client.manager]"), self.has_forgotten_copy, "{difference}");
         self.has_forgotten_copy
     }
 
