@@ -1,0 +1,40 @@
+// Calls the routes that the example leaves out. Its arguments are ORDER PAYEE PAYER.
+
+using Paxbank.Api;
+using Paxbank.Client;
+using Paxbank.Model;
+
+var (order, payee, payer) = (args[0], args[1], args[2]);
+var config = new Configuration
+{
+    BasePath = Environment.GetEnvironmentVariable("PAXBANK_URL"),
+    AccessToken = Environment.GetEnvironmentVariable("PAXBANK_TOKEN"),
+};
+using var payments = new PaymentsApi(config);
+using var accounts = new AccountsApi(config);
+
+var tagged = new BatchPayment(from: [payer], to: [payee], amount: 7)
+{
+    Metadata = new() { ["model"] = "a=b, c&d", ["order"] = order },
+};
+var batch = new PaymentsRequest(transfers: [tagged, new BatchPayment(from: [payer], to: [payee], amount: 9)]);
+var paid = payments.MakeTransfers(batch, wait: "settled", giveUp: false);
+
+foreach (var payment in payments.ListPayments(metadata: ["model=a=b, c&d", $"order={order}"]).Payments)
+{
+    Console.WriteLine($"filtered: {payment.Amount}");
+}
+
+var sale = paid.VarOutcomes[0].Id;
+try
+{
+    payments.RefundPayment(new RefundRequest(of: sale, reference: order, amount: 0));
+}
+catch (ApiException e)
+{
+    Console.WriteLine($"refund of 0: {e.ErrorCode}");
+}
+var refund = payments.RefundPayment(new RefundRequest(of: sale, reference: order), wait: "settled");
+Console.WriteLine($"refunded: {refund.Amount}");
+
+Console.WriteLine($"available: {accounts.GetBalance(payer).Available}");

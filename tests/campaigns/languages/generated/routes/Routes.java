@@ -1,0 +1,42 @@
+import java.util.List;
+import java.util.Map;
+import paxbank.ApiException;
+import paxbank.api.AccountsApi;
+import paxbank.api.PaymentsApi;
+import paxbank.model.BatchPayment;
+import paxbank.model.PaymentsRequest;
+import paxbank.model.RefundRequest;
+
+/** Calls the routes that the example leaves out. */
+public final class Routes {
+  private Routes() {}
+
+  /** Takes the arguments ORDER PAYEE PAYER. */
+  public static void main(String[] args) throws Exception {
+    var client = Pay.connect();
+    var payments = new PaymentsApi(client);
+
+    var tagged = new BatchPayment().from(List.of(args[2])).to(List.of(args[1])).amount(7L);
+    tagged.metadata(Map.of("model", "a=b, c&d", "order", args[0]));
+    var plain = new BatchPayment().from(List.of(args[2])).to(List.of(args[1])).amount(9L);
+    var batch = new PaymentsRequest().transfers(List.of(tagged, plain));
+    var paid = payments.makeTransfers(batch, "settled", null, null, null, false, null);
+
+    var filter = List.of("model=a=b, c&d", "order=" + args[0]);
+    var found = payments.listPayments(null, null, null, null, null, null, null, null, null, null,
+        null, null, null, null, null, null, filter);
+    found.getPayments().forEach(payment -> System.out.println("filtered: " + payment.getAmount()));
+
+    var refund = new RefundRequest().of(paid.getOutcomes().get(0).getId()).reference(args[0]);
+    try {
+      payments.refundPayment(refund.amount(0L), null, null, null, null, null, null);
+    } catch (ApiException e) {
+      System.out.println("refund of 0: " + e.getCode());
+    }
+    var rest = payments.refundPayment(refund.amount(null), "settled", null, null, null, null, null);
+    System.out.println("refunded: " + rest.getAmount());
+
+    var balance = new AccountsApi(client).getBalance(args[2], null, null, null);
+    System.out.println("available: " + balance.getAvailable());
+  }
+}
