@@ -1,21 +1,19 @@
 """A credits service for an API, to copy into your program. docs/reference/credits.md shows how to set it up.
 
 `Region` charges the calls that one region serves, even while that region is offline. `Billing` runs at head office,
-and signs customers up, sells and expires packs, and writes invoices.
+and signs customers up, sells packs, and writes invoices. The ledger itself expires the bonus and each pack.
 
 The service keeps no state outside the ledger. After a crash, `TryAgain` or the client's `UnavailableError`, call the
 method again with the same arguments, which finishes the work and pays nothing twice. Alert somebody after
 `NotDelivered` and `NeedsPerson`.
 """
 
-import fcntl
 import itertools
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
 from hashlib import sha256
-from pathlib import Path
 from typing import Protocol, TypeVar
 
 from paxbank import (
@@ -23,7 +21,6 @@ from paxbank import (
     Client,
     Done,
     Paid,
-    Payment,
     Refunded,
     Refused,
     TotalsLine,
@@ -32,7 +29,6 @@ from paxbank import (
 )
 
 BONUS = 100  # An expiry rule removes what is left of the bonus after 30 days.
-PACK_TERM = timedelta(days=365)
 LOW_BALANCE = 200  # This must cover the holds of a customer's concurrent calls.
 TOP_UP = 1000
 LONGEST_CALL = timedelta(hours=1)
@@ -40,8 +36,6 @@ FIRST_OF_A_MONTH = datetime(2000, 1, 1, tzinfo=UTC)
 
 HOME = "A"
 TREASURY = f"treasury@{HOME}"
-BREAKAGE = f"breakage@{HOME}"
-ASIDE = f"aside@{HOME}"
 LIMIT_POOL = f"limit-pool@{HOME}"
 
 # The ledger's limits.
@@ -216,7 +210,7 @@ class Region:
 
 
 class CardProcessor(Protocol):
-    """Your payment provider, which must charge each key at most once."""
+    """Your payment provider, which must charge each key at most once, even for concurrent calls."""
 
     def charge(self, key: str, customer: str, credits: int) -> bool:
         """Charges the customer's card for a pack. Returns false if the card is declined."""
@@ -225,12 +219,11 @@ class CardProcessor(Protocol):
 
 
 class Billing:
-    """Manages customers and their packs. `bank` is a client of the node `HOME`, and `locks` is a directory."""
+    """Manages customers and their packs. `bank` is a client of the node `HOME`."""
 
-    def __init__(self, bank: Client, cards: CardProcessor, locks: Path) -> None:
+    def __init__(self, bank: Client, cards: CardProcessor) -> None:
         self.bank = bank
         self.cards = cards
-        self.locks = locks
 
     def sign_up(self, customer: str, monthly_credits: int) -> None:
         """Opens a customer's accounts, pays the bonus, and starts the monthly plan."""
@@ -248,58 +241,24 @@ class Billing:
 
     def add_pack(self, customer: str, credits: int, order: str) -> None:
         """Delivers a pack that the customer has paid for. Call this from your payment provider's webhook."""
-        with self._lock(customer):
-            self._deliver(customer, credits, fit(order, "order "))
+        self._deliver(customer, credits, fit(order, "order "))
 
     def top_up_if_low(self, customer: str) -> bool:
-        """Buys one pack if the balance is low, and returns true if it did. Call this after calls, and once a day."""
-        with self._lock(customer):
-            # The key changes only when its pack is delivered, so all attempts at one top-up have the same key.
-            delivered = {pack.reference for pack in self._payments_into_packs(customer, payer=TREASURY)}
-            keys = (fit(f"{customer} {number}", "top-up ") for number in itertools.count(1))
-            key = next(key for key in keys if key not in delivered)
+        """Buys one pack if the balance is low, and returns true if it did. Call this after a customer's calls."""
+        # The key changes only when its pack is delivered, so concurrent and repeated attempts have the same key. The
+        # balance is read after this list, and therefore includes every pack that has changed the key.
+        delivered = {pack.reference for pack in self.bank.payments(payer=TREASURY, payee=packs_of(customer))}
+        keys = (fit(f"{customer} {number}", "top-up ") for number in itertools.count(1))
+        key = next(key for key in keys if key not in delivered)
 
-            # After a crash, the card may have been charged although the balance is no longer low.
-            is_paid = self.cards.has_charged(key)
-            if not is_paid and self._needs_top_up(customer):
-                is_paid = self.cards.charge(key, customer, TOP_UP)
+        # After a crash, the card may have been charged although the balance is no longer low.
+        is_paid = self.cards.has_charged(key)
+        if not is_paid and self._needs_top_up(customer):
+            is_paid = self.cards.charge(key, customer, TOP_UP)
 
-            if is_paid:
-                self._deliver(customer, TOP_UP, key)
-            return is_paid
-
-    def expire_packs(self, customer: str, now: datetime) -> None:
-        """Removes the credits of expired packs. Call this once a day.
-
-        Packs are used oldest first, so the expired credits are those that exceed the sum of the valid packs.
-        """
-        account = packs_of(customer)
-        with self._lock(customer):
-            available = self.bank.balance(account).available
-            if available <= self._valid_credits(customer, now):
-                return
-
-            # The balance can include a grant at another site, which is listed only after a fresh read has settled it.
-            fresh = self.bank.get(f"accounts/{account}", {"read": "fresh"})
-            if fresh.get("incomplete") or fresh.get("not_heard"):
-                raise TryAgain("A region is unreachable, so a pack may be missing.")
-            valid = self._valid_credits(customer, now)
-            if available <= valid:
-                return
-
-            # A call may spend credits after these reads. Setting the valid ones aside keeps them out of reach.
-            run = self.bank.new_id()
-            group = [prepare.pay(account, BREAKAGE, available - valid, up_to=True, reference=f"expire {run}")]
-            if valid:
-                group.insert(0, prepare.pay(account, ASIDE, valid, reference=f"aside {run}"))
-                group.append(prepare.pay(ASIDE, account, valid, reference=f"back {run}"))
-
-            try:
-                all_approved(self.bank.batch(group, together=True))
-            except Declined as refusal:
-                # With this code, calls have used or held all expired credits in the meantime.
-                if refusal.code != "insufficient_funds":
-                    raise
+        if is_paid:
+            self._deliver(customer, TOP_UP, key)
+        return is_paid
 
     def credits(self, customer: str) -> int:
         """Returns the customer's credits, including those that running calls have reserved."""
@@ -328,7 +287,7 @@ class Billing:
 
     def _needs_top_up(self, customer: str) -> bool:
         bonus, plan, packs = (self.bank.balance(account) for account in accounts_of(customer))
-        if packs.state != "open" or packs.expired or "frozen" in (bonus.state, plan.state):
+        if packs.state != "open" or "frozen" in (bonus.state, plan.state):
             return False
         return credits_in([bonus, plan, packs]) < LOW_BALANCE
 
@@ -348,35 +307,3 @@ class Billing:
             raise NotDelivered(refusal.code, message) from refusal
         if not pack.settled:
             raise TryAgain("The pack is delivered, but is not replicated yet.")
-
-    def _valid_credits(self, customer: str, now: datetime) -> int:
-        """Returns the sum of the packs that have not expired, whether they were bought or granted."""
-        expired_ms = (now - PACK_TERM).timestamp() * 1000
-        return sum(
-            payment.amount - payment.refunded
-            for payment in self._payments_into_packs(customer)
-            if payment.time_ms > expired_ms and payment.refund_of is None and payment.from_ != ASIDE
-        )
-
-    def _payments_into_packs(self, customer: str, payer: str | None = None) -> Iterator[Payment]:
-        """Yields the payments of one payer, or of all. The ledger does not list moves between sites."""
-        query = {"payer": payer, "payee": packs_of(customer), "unsettled": True}
-        cursor = None
-        while True:
-            page = self.bank.get("payments", query | {"before": cursor})
-            if page["node"] != HOME:
-                raise TryAgain(f"Node {page['node']} may lack a pack that was just bought. Ask {HOME}.")
-            # The treasury pays only at its home, so no region can have one of its payments.
-            if "incomplete" in page and payer != TREASURY:
-                raise TryAgain("A region is unreachable, so a pack may be missing.")
-
-            yield from map(Payment.from_json, page["payments"])
-            if (cursor := page["next"]) is None:
-                return
-
-    @contextmanager
-    def _lock(self, customer: str) -> Iterator[None]:
-        """Locks a customer against the other threads and processes of this machine, until they end or crash."""
-        with open(self.locks / f"{fit(customer.encode().hex(), bytes_max=250)}.lock", "w") as file:
-            fcntl.flock(file, fcntl.LOCK_EX)
-            yield

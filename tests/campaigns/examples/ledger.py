@@ -127,6 +127,10 @@ class Ledger(Demo):
     def advance_to(self, time):
         self.advance(f"{int((time - self.now()).total_seconds())}s")
 
+    def finish_sweeps(self):
+        """Repeats the sweeps that are due. On a busy machine, a site may not get the funds of others in time."""
+        assert any(not self.advance("0s").blocked for _ in range(20))
+
     def start_of_next_month(self):
         later = self.now().replace(day=1) + timedelta(days=31)
         return datetime(later.year, later.month, 1, 12, tzinfo=UTC)

@@ -1,5 +1,7 @@
 """Runs examples/credits.py with a fake payment provider."""
 
+from threading import Lock
+
 from credits import Billing, Call, Declined, Region
 
 from ledger import unique
@@ -9,10 +11,12 @@ class Cards:
     def __init__(self):
         self.charges = []
         self.declines = False
+        self.lock = Lock()
 
     def charge(self, key, customer, credits):
-        if not self.declines and key not in self.charges:
-            self.charges.append(key)
+        with self.lock:
+            if not self.declines and key not in self.charges:
+                self.charges.append(key)
         return key in self.charges
 
     def has_charged(self, key):
@@ -20,14 +24,13 @@ class Cards:
 
 
 class Service:
-    def __init__(self, ledger, locks):
+    def __init__(self, ledger):
         self.ledger = ledger
-        self.locks = locks
         self.cards = Cards()
         self.billing = self.billing_with(ledger.office)
 
     def billing_with(self, bank):
-        return Billing(bank, self.cards, self.locks)
+        return Billing(bank, self.cards)
 
     def new_customer(self, plan=300, limit=100_000):
         """Signs up a customer, whose team has the same name."""

@@ -1,7 +1,6 @@
 """Tests each feature of examples/credits.py, with a crash at each of its steps."""
 
 import contextlib
-import fcntl
 import itertools
 from dataclasses import replace
 from datetime import timedelta
@@ -18,18 +17,17 @@ from credits import (
     limit_of,
     packs_of,
 )
-from paxbank import Paid, Refused
+from paxbank import Paid
 
 from ledger import Crash, Ledger, blocks, patiently, unique
 from service import Service
 
 PAGE = "reference/credits.md#The example service"
-A_YEAR = timedelta(days=366)
 
 
 @pytest.fixture
-def service(ledger, tmp_path):
-    return Service(ledger, tmp_path)
+def service(ledger):
+    return Service(ledger)
 
 
 def funds(ledger, customer):
@@ -43,17 +41,15 @@ def refusal_of(region, call):
     return refusal.value.code
 
 
-def with_an_expired_pack(service, count, site="A"):
-    """Returns customers who have only an expired pack of 1,000, and a valid one of 500."""
-    customers = [service.new_customer(plan=1) for _ in range(count)]
-    for customer in customers:
-        service.billing.add_pack(customer, 1000, f"old {customer}")
+def with_two_packs(service, site="A"):
+    """Returns a customer who has only a pack of 1,000 that is swept within 10 days, and a new one of 500."""
+    customer = service.new_customer(plan=0)
+    service.billing.add_pack(customer, 1001, f"old {customer}")
 
-    service.ledger.advance("366d")
-    for customer in customers:
-        service.billing.add_pack(customer, 500, f"new {customer}")
-        assert patiently(lambda name=customer: service.use(name, 1, site)) == "served"
-    return customers
+    service.ledger.advance("360d")
+    service.billing.add_pack(customer, 500, f"new {customer}")
+    assert patiently(lambda: service.use(customer, 1, site)) == "served"
+    return customer
 
 
 def test_the_page_prints_what_it_shows(tmp_path):
@@ -226,6 +222,23 @@ def test_a_top_up_is_bought_once_after_a_crash_at_any_step(ledger, service):
     assert step >= 10
 
 
+def test_a_top_up_is_bought_once_if_another_worker_overtakes_it_at_any_step(ledger, service):
+    ann = service.new_customer()
+    for step in itertools.count():
+        assert service.use(ann, service.billing.credits(ann) - 199) == "served"
+        steps = itertools.count()
+
+        def overtake(method, step=step, steps=steps):
+            if next(steps) == step:
+                service.billing.top_up_if_low(ann)
+
+        service.billing_with(ledger.connect(on_step=overtake)).top_up_if_low(ann)
+        assert (len(service.cards.charges), service.billing.credits(ann)) == (step + 1, 199 + TOP_UP)
+        if next(steps) <= step:
+            break
+    assert step >= 10
+
+
 def test_a_paid_top_up_is_delivered_even_if_the_balance_has_recovered(ledger, service):
     ann = service.new_customer(plan=1)
     service.cards.declines = True
@@ -291,117 +304,53 @@ def test_an_unreachable_region_delays_the_invoices_but_no_top_up(ledger, service
 
 
 def test_a_grant_is_a_pack_from_its_own_date_but_refunds_and_moves_are_not(ledger, service):
-    (ann,) = with_an_expired_pack(service, 1, site="B")
+    ann = with_two_packs(service, site="B")
     packs = packs_of(ann)
     ledger.advance("200d")
     ledger.shell(f"""
         paxbank transfer {packs} used@A 30 --reference call-{ann}
         paxbank refund call-{ann} --from {packs} --reference refund-{ann}
         paxbank transfer {packs} {packs} 50 --to-at B --wait settled
-        paxbank transfer {packs} {packs} 50 --to-at B
         paxbank transfer A {packs} 7
     """)
-    # The balance includes this grant before head office can list it.
     assert isinstance(ledger.connect("B").pay("B", packs, 70, reference=f"grant {ann}"), Paid)
 
-    for days, left in (0, 577), (200, 77), (366, 0):
-        service.billing.expire_packs(ann, ledger.now() + timedelta(days=days))
+    for time, left in ("0d", 577), ("200d", 77), ("170d", 0):
+        ledger.advance(time)
+        ledger.finish_sweeps()
         assert ledger.total(packs) == left
 
 
-def test_packs_expire_once_after_a_crash_at_any_step(ledger, service):
-    customers = with_an_expired_pack(service, 13)
-
-    crashes = []
-    for step, customer in enumerate(customers):
-
-        def job(bank, customer=customer):
-            service.billing_with(bank).expire_packs(customer, ledger.now())
-
-        crashes.append(ledger.crashes_at(step, job))
-        job(ledger.connect())
-        assert ledger.total(packs_of(customer)) == 500
-    assert crashes == [True] * 12 + [False]
-    assert ledger.total("aside@A") == 0
-
-
-def test_the_job_takes_no_valid_or_held_credits_from_concurrent_calls(ledger, service):
-    ann, bob, eve = with_an_expired_pack(service, 3)
-
-    for customer, amount, left in (ann, 40, 500), (bob, 1200, 300):
-        calls = [amount]
-
-        def call_before_the_group(method, customer=customer, calls=calls):
-            if method == "batch" and calls:
-                assert service.use(customer, calls.pop()) == "served"
-
-        service.billing_with(ledger.connect(on_step=call_before_the_group)).expire_packs(customer, ledger.now())
-        assert ledger.total(packs_of(customer)) == left
-
+def test_a_call_that_outlasts_a_sweep_is_charged_from_the_expired_pack(ledger, service):
+    ann = with_two_packs(service)
     region = Region(ledger.connect("A"))
-    reservation = region.reserve(service.new_call(eve, 600))
-    service.billing.expire_packs(eve, ledger.now())
+    reservation = region.reserve(service.new_call(ann, 600, started=ledger.now() + timedelta(days=10)))
+
+    ledger.advance("10d")
+    assert service.billing.credits(ann) == 600 + 500
     region.charge(reservation, 100)
-    assert ledger.total(packs_of(eve)) == 1000
-    service.billing.expire_packs(eve, ledger.now())
-    assert ledger.total(packs_of(eve)) == 500
+    ledger.finish_sweeps()
+    assert ledger.total(packs_of(ann)) == 500
 
 
-def test_the_job_counts_more_packs_than_a_page_or_a_list_of_payers_has(ledger, service):
-    (ann,) = with_an_expired_pack(service, 1)
-    rows = "".join(f"treasury@A,{packs_of(ann)},1,pack-{number}\n" for number in range(150))
-    ledger.shell("paxbank run -", stdin="from,to,amount,reference\n" + rows)
+def test_an_offline_region_uses_only_its_own_credits_and_delays_no_expiry(ledger, service):
+    ann = with_two_packs(service)
 
-    service.billing.expire_packs(ann, ledger.now())
-    assert ledger.total(packs_of(ann)) == 650
-
-
-def test_purchases_and_the_job_lock_the_customer_for_all_their_requests(ledger, service):
-    ann = service.new_customer(plan=1)
-
-    def check_lock(method):
-        (path,) = service.locks.glob("*.lock")
-        with open(path) as file, pytest.raises(BlockingIOError):
-            fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-
-    billing = service.billing_with(ledger.connect(on_step=check_lock))
-    assert billing.top_up_if_low(ann)
-    billing.add_pack(ann, 500, unique("order"))
-    billing.expire_packs(ann, ledger.now() + A_YEAR)
-    assert ledger.total(packs_of(ann)) == 0
-
-
-def test_only_the_home_node_may_list_the_packs(ledger, service, monkeypatch):
-    ann = service.new_customer(plan=1)
-    service.billing.add_pack(ann, 50, unique("order"))
-
-    # The demo always lists at A, so the test changes the name in the answer.
-    get = ledger.office.get
-    monkeypatch.setattr(ledger.office, "get", lambda *request: get(*request) | {"node": "B"})
-    with pytest.raises(TryAgain):
-        service.billing.expire_packs(ann, ledger.now() + A_YEAR)
-    with pytest.raises(TryAgain):
-        service.billing.top_up_if_low(ann)
-    assert (ledger.total(packs_of(ann)), service.cards.charges) == (50, [])
-
-
-def test_an_offline_region_uses_only_its_own_share_and_delays_the_job(ledger, service):
-    (ann,) = with_an_expired_pack(service, 1, site="B")
+    # Credits can be moved only to a site at which the account already has a balance.
+    ledger.shell(f"""
+        paxbank transfer B {packs_of(ann)} 50 --till B --wait settled
+        paxbank transfer limit-pool@A {limit_of(ann)} 1000 --at B --to-at B --wait settled
+    """)
     ledger.shell(blocks(PAGE, "sh")[1].replace("c-17", ann))
     ledger.settle()
 
     ledger.partition("B")
-    with pytest.raises(TryAgain):
-        service.billing.expire_packs(ann, ledger.now())
-    assert service.use(ann, 400, "B") == "served"
-    assert service.use(ann, 1, "B") == "cut_off"
+    assert service.use(ann, 350, "B") == "served"
+    assert service.use(ann, 101, "B") == "cut_off"
 
-    # Unlike a hold, a plain payment gets an advance.
-    till = ledger.connect("B")
-    assert isinstance(till.pay(packs_of(ann), "used", 20, reference="lent"), Paid)
-    assert isinstance(till.pay(packs_of(ann), "used", 1, reference="too much"), Refused)
-
+    # A counts all 450 at B as spent, and sweeps the 100 that were left there when B returns.
+    ledger.advance("10d")
+    assert service.billing.credits(ann) == 550 + 450
     ledger.heal()
-    ledger.settle()
-    service.billing.expire_packs(ann, ledger.now())
-    assert 500 - 20 <= ledger.total(packs_of(ann)) <= 500
+    ledger.finish_sweeps()
+    assert ledger.total(packs_of(ann)) == 550

@@ -2,10 +2,9 @@
 
 import json
 import tomllib
-from datetime import UTC, datetime
 
 import pytest
-from credits import PACK_TERM, Billing, Call, Declined, NeedsPerson, Region
+from credits import Billing, Call, Declined, NeedsPerson, Region
 from nodes import Nodes
 from paxbank import AccessError
 
@@ -42,12 +41,12 @@ def tokens(nodes):
         tokens[client, key, pattern] = grant(SECTIONS[client] | {key: others})
 
     nodes.start_all()
-    nodes.shell(blocks(PAGE, "sh")[0] + "paxbank transfer treasury@A promo@A 1000 --open; paxbank upgrade")
+    nodes.shell(blocks(PAGE, "sh")[0])
     return tokens
 
 
 def serve_a_customer(nodes, tokens):
-    billing = Billing(nodes.client("A", tokens["billing"]), Cards(), nodes.folder)
+    billing = Billing(nodes.client("A", tokens["billing"]), Cards())
     region = Region(nodes.client("B", tokens["region-b"]))
     ann = unique("c")
     now = billing.bank.now()
@@ -69,13 +68,8 @@ def serve_a_customer(nodes, tokens):
     assert patiently(lambda: serve(1, 200, 200)) == patiently(lambda: serve(2, 10, 0)) == "served"
     assert serve(1, 200, 200) == serve(2, 10, 0) == "not_held"
 
-    # The service may not read the payer of this grant, which is then the only pack that has not expired.
-    nodes.shell(f"paxbank transfer promo@A packs-{ann}@A 7 --reference grant-{ann}; paxbank settle")
-    (grant,) = billing.bank.payments(reference=f"grant-{ann}")
-    billing.expire_packs(ann, datetime.fromtimestamp((grant.time_ms - 1) / 1000, UTC) + PACK_TERM)
     nodes.shell("paxbank settle")
-    assert billing.credits(ann) == 7
-
+    assert billing.credits(ann) == 950
     assert [line.net for line in billing.invoice(ann, now.year, now.month)] == [200]
     assert [line.net for line in billing.invoices(now.year, now.month)[ann]] == [200]
 

@@ -4,14 +4,13 @@ import random
 from collections import Counter
 from contextlib import suppress
 from dataclasses import dataclass, field
-from datetime import datetime, timedelta
+from datetime import date, timedelta
 from functools import partial
 
 import pytest
 from credits import (
     BONUS,
     LOW_BALANCE,
-    PACK_TERM,
     TOP_UP,
     Declined,
     Region,
@@ -31,7 +30,11 @@ LIMITS = {"small": 400, "large": 100_000}
 @dataclass
 class Pack:
     credits: int
-    expires: datetime
+    valid_through: date
+
+    def is_swept(self, now):
+        """The grace period is the day after the last valid one."""
+        return now.date() > self.valid_through + timedelta(days=1)
 
 
 @dataclass
@@ -49,12 +52,6 @@ class Customer:
     def credits(self):
         return self.bonus + self.plan + self.in_packs()
 
-    def expired_credits(self, now):
-        return sum(pack.credits for pack in self.packs if pack.expires < now)
-
-    def valid_credits(self, now):
-        return self.credits() - self.expired_credits(now)
-
     def use_packs(self, amount):
         for pack in self.packs:
             taken = min(amount, pack.credits)
@@ -62,14 +59,27 @@ class Customer:
             amount -= taken
         assert amount == 0
 
+    def add_pack(self, credits, now):
+        day = 28 if (now.month, now.day) == (2, 29) else now.day
+        self.packs.append(Pack(credits, date(now.year + 1, now.month, day)))
+
     def expire(self, now):
-        self.packs = [pack for pack in self.packs if pack.expires > now]
+        """Removes the packs that are swept by now, and returns their credits."""
+        before = self.in_packs()
+        self.packs = [pack for pack in self.packs if not pack.is_swept(now)]
+        return before - self.in_packs()
+
+    def credits_by_date(self):
+        dates = Counter()
+        for pack in self.packs:
+            dates[str(pack.valid_through)] += pack.credits
+        return +dates
 
 
 class Years:
-    def __init__(self, ledger, locks):
+    def __init__(self, ledger):
         self.ledger = ledger
-        self.service = Service(ledger, locks)
+        self.service = Service(ledger)
         self.random = random.Random(SEED)
         self.seen = Counter()
 
@@ -104,26 +114,26 @@ class Years:
         return self.task(lambda bank: getattr(self.service.billing_with(bank), method)(*arguments))
 
     def skip(self, days):
-        """Skips an even number of days, so that no day of business is the one on which a pack expires."""
         month = self.now.month
         self.now += timedelta(days=days)
         self.ledger.advance_to(self.now)
 
-        for customer in self.customers.values():
-            if self.now - self.start > timedelta(days=30):
-                customer.bonus = 0
-            if self.now.month != month:
-                customer.plan = PLAN
         if self.now.month != month:
             self.limits = dict(LIMITS)
+            for customer in self.customers.values():
+                customer.plan = PLAN
 
     def buy(self, name):
         credits = self.random.randrange(100, 400)
-        self.customers[name].packs.append(Pack(credits, self.now + PACK_TERM))
+        self.customers[name].add_pack(credits, self.now)
         return self.billing_task("add_pack", name, credits, f"{name} {self.now.date()}")
 
-    def jobs(self):
-        return [self.billing_task("expire_packs", name, self.now) for name in self.customers for _ in range(2)]
+    def expire(self):
+        self.ledger.finish_sweeps()
+        for customer in self.customers.values():
+            self.seen["expired"] += customer.expire(self.now)
+            if self.now - self.start > timedelta(days=30):
+                customer.bonus = 0
 
     def make_calls(self, served, declined):
         """Returns tasks that make calls in all regions, and record their results."""
@@ -147,11 +157,11 @@ class Years:
                 tasks.append(self.task(partial(serve, call, used), self.random.choice("ABC")))
         return tasks
 
-    def book(self, served):
+    def book(self, served, called):
         """Checks that the ledger has charged exactly the served calls, and books them in the model."""
         self.ledger.settle()
         charged = Counter()
-        for payment in self.ledger.office.payments(since=self.now - timedelta(hours=1), page_size=1000):
+        for payment in self.ledger.office.payments(since=called - timedelta(hours=1), page_size=1000):
             if not payment.to.startswith("used@") or (payment.id, payment.from_) in self.listed:
                 continue
             self.listed.add((payment.id, payment.from_))
@@ -175,24 +185,13 @@ class Years:
 
     def connected_day(self):
         served, declined = {}, {}
-        is_job_concurrent = self.random.random() < 0.5
-        sure_credits = {name: customer.valid_credits(self.now) for name, customer in self.customers.items()}
+        self.expire()
+        sure_credits = {name: customer.credits() for name, customer in self.customers.items()}
         sure_limits = dict(self.limits)
-        purchases = [self.buy(name) for name in self.customers if name == "rare" or self.random.random() < 0.3]
-        expired = {name: customer.expired_credits(self.now) for name, customer in self.customers.items()}
-        self.seen["expired"] += sum(map(bool, expired.values()))
 
-        if not is_job_concurrent:
-            in_parallel(purchases + self.jobs())
-            for customer in self.customers.values():
-                customer.expire(self.now)
-            in_parallel(self.make_calls(served, declined))
-            self.book(served)
-        else:
-            in_parallel(purchases + self.jobs() + self.make_calls(served, declined))
-            self.book(served)
-            in_parallel(self.jobs())
-            self.allow_either_order(expired)
+        purchases = [self.buy(name) for name in self.customers if name == "rare" or self.random.random() < 0.3]
+        in_parallel(purchases + self.make_calls(served, declined))
+        self.book(served, self.now)
 
         # A call lacks funds only if the estimates of the day's calls do not all fit.
         calls = {*served, *declined}
@@ -205,32 +204,21 @@ class Years:
         self.compare()
         self.top_up()
 
-    def allow_either_order(self, expired):
-        """The model has booked the calls before the job. Calls that came after the job have used valid packs."""
-        for name, customer in self.customers.items():
-            used_in_time = expired[name] - customer.expired_credits(self.now)
-            customer.expire(self.now)
-
-            after_the_job = customer.in_packs() - self.ledger.total(accounts_of(name)[2])
-            assert 0 <= after_the_job <= used_in_time
-            customer.use_packs(after_the_job)
-
     def outage(self):
-        """Takes C offline for the rest of this day, or longer if the month allows. Packs then expire late."""
+        """Takes C offline for the rest of this day, and for 8 more if the month allows. Packs may expire meanwhile."""
         served, declined = {}, {}
         self.ledger.partition("C")
+        in_parallel(self.make_calls(served, declined))
+        with pytest.raises(TryAgain):
+            self.service.billing.invoice("rare", self.now.year, self.now.month)
+
+        called = self.now
         if self.now.day < 20:
             self.skip(8)
-        in_parallel(self.make_calls(served, declined))
-
-        billing = self.service.billing
-        with pytest.raises(TryAgain):
-            billing.expire_packs("rare", self.now)
-        with pytest.raises(TryAgain):
-            billing.invoice("rare", self.now.year, self.now.month)
-
         self.ledger.heal()
-        self.book(served)
+        self.book(served, called)
+
+        self.expire()
         self.compare()
         self.seen["outages"] += 1
 
@@ -238,7 +226,7 @@ class Years:
         in_parallel([self.billing_task("top_up_if_low", name) for name in self.customers for _ in range(2)])
         for name, customer in self.customers.items():
             if customer.credits() < LOW_BALANCE:
-                customer.packs.append(Pack(TOP_UP, self.now + PACK_TERM))
+                customer.add_pack(TOP_UP, self.now)
                 customer.top_ups += 1
             assert self.service.billing.credits(name) == customer.credits()
             assert sum(name in key for key in self.service.cards.charges) == customer.top_ups
@@ -247,6 +235,9 @@ class Years:
         for name, customer in self.customers.items():
             _, plan, packs = accounts_of(name)
             assert (self.ledger.total(plan), self.ledger.total(packs)) == (customer.plan, customer.in_packs()), name
+
+            by_date = {pack.valid_through: pack.left for pack in self.ledger.office.balance(packs).packs}
+            assert by_date == customer.credits_by_date(), name
         assert {team: self.ledger.total(limit_of(team)) for team in LIMITS} == self.limits
 
     def compare_invoices(self):
@@ -263,13 +254,13 @@ class Years:
         assert at_once == self.usage
 
 
-def test_two_years_agree_with_the_model(ledger, tmp_path):
-    years = Years(ledger, tmp_path)
+def test_two_years_agree_with_the_model(ledger):
+    years = Years(ledger)
     while years.now - years.start < timedelta(days=731):
         years.connected_day()
         if years.random.random() < 0.2:
             years.outage()
-        years.skip(2 * years.random.randrange(9, 15))
+        years.skip(years.random.randrange(18, 29))
     years.compare_invoices()
 
     print(f"SEED={SEED}: {dict(years.seen)}, {ledger.crashes} crashes, {len(years.service.cards.charges)} top-ups")
