@@ -270,11 +270,17 @@ function summary(balance) {
         remarks.length > 0 && el('p', { class: 'remarks' }, remarks));
 }
 
+/**
+ * A pack whose date has passed is listed until it is swept.
+ * @param {Pack} pack
+ */
+const packExpiry = (pack) => (pack.expires_ms == null ? 'Never expires' : [`Valid through ${packDate(pack)}`, pack.expires_ms <= nowMs() && badge('expired', 'bad')]);
+
 /** @param {Balance} balance */
 const packList = ({ account: name, packs = [] }) => packs.length > 0 && [
     el('h2', {}, 'Packs ', el('small', {}, 'the earliest is spent first')),
     table([
-        { head: 'Valid through', role: 'title', cell: (pack) => [packDate(pack), (pack.expires_ms ?? Infinity) <= nowMs() && badge('expired', 'bad')] },
+        { head: 'Expiry', role: 'title', cell: packExpiry },
         { head: 'Left', role: 'sum', cell: (pack) => sum(pack.left_text, name) },
     ], packs),
 ];

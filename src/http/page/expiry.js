@@ -54,7 +54,7 @@ export function expiryDate({ expires_ms: end, valid_through: day }) {
 }
 
 /** @param {Pack} pack */
-export const packDate = (pack) => (pack.valid_through ? dayText(pack.valid_through) : expiryDate(pack) || 'Never expires');
+export const packDate = (pack) => (pack.valid_through ? dayText(pack.valid_through) : expiryDate(pack));
 
 /**
  * Returns a sentence with the expiry date of an account, or '' if the account never expires.

@@ -255,7 +255,7 @@ test('a rule with packs keeps them, and their dates are not those of the account
 
     await rows(page).getByRole('link').click();
     await says(page.locator('.balance'), '7.00 EUR availableStateActiveExpiryPack by pack');
-    assert.deepEqual(await linesOf(page.locator('.packs')), [`${first} | 4.00 EUR`, `${second} | 3.00 EUR`]);
+    assert.deepEqual(await linesOf(page.locator('.packs')), [`Valid through ${first} | 4.00 EUR`, `Valid through ${second} | 3.00 EUR`]);
     await press(page, 'More');
     assert.deepEqual(await page.locator('.summary .items button').allTextContents(), ['Replace a lost card', 'Place a hold']);
     await look(page, 'packs');
