@@ -2,6 +2,7 @@
 
 import contextlib
 import re
+import runpy
 import shutil
 import signal
 import socket
@@ -15,10 +16,14 @@ import httpx
 import pytest
 from cluster import PATIENCE, PAXBANK, reserve_port
 from drivers import start
-from paxbank import Client, Paid
-from test_packages import TSC, blocks, run
+from paxbank import Client, Done, Paid
+from test_packages import ROOT, TSC, blocks, run
 
 PAGE = "docs/guides/online.md"
+
+
+def samples(language: str) -> list[str]:
+    return re.findall(rf"^```{language}\n(.*?)^```", (ROOT / PAGE).read_text(), re.MULTILINE | re.DOTALL)
 
 
 class Voters:
@@ -27,7 +32,13 @@ class Voters:
         made = run("sh", "-c", '"$0" certs token 2>&1', PAXBANK)
         self.token = re.findall(r"pxb_\S+", made)[0]
         self.ca = folder / "keys/bank.pem"
-        (folder / "access.toml").write_text('[client.shop]\ndebit = ["A"]\n' + re.findall(r"tokens = .*", made)[0])
+        shop = '[client.shop]\ndebit = ["A"]\nopen = ["card-*@*"]\nfreeze = ["card-*@*"]\n'
+        shop += re.findall(r"tokens = .*", made)[0]
+
+        made = run("sh", "-c", '"$0" certs token 2>&1', PAXBANK)
+        self.reader_token = re.findall(r"pxb_\S+", made)[0]
+        reader = '[client.balances]\nread = ["card-*@*"]\n' + re.findall(r"tokens = .*", made)[0]
+        (folder / "access.toml").write_text(f"{shop}\n{reader}")
 
         peer, client, self.http = ({name: f"127.0.0.1:{reserve_port(running)}" for name in "ABC"} for _ in range(3))
         self.nodes = {}
@@ -56,7 +67,7 @@ def test_the_samples_pass_over_a_node_that_is_down_and_one_that_hangs(voters: Vo
         down.bind(("127.0.0.1", 0))
         addresses = [f"127.0.0.1:{node.getsockname()[1]}" for node in (down, hangs)] + [voters.http["C"]]
         for language, file in ("python", "online.py"), ("typescript", "app/online.ts"):
-            code, count = re.subn(r"10\.0\.0\.(\d):8080", lambda at: addresses[int(at[1]) - 1], blocks(PAGE, language))
+            code, count = re.subn(r"10\.0\.0\.(\d):8080", lambda at: addresses[int(at[1]) - 1], samples(language)[0])
             assert count == 3
             Path(file).write_text(code)
         shutil.copy(voters.ca, "bank.pem")
@@ -64,6 +75,33 @@ def test_the_samples_pass_over_a_node_that_is_down_and_one_that_hangs(voters: Vo
         python = threads.submit(run, sys.executable, "online.py", SHOP_TOKEN=voters.token)
         run(*TSC, "--exactOptionalPropertyTypes", "--types", "node", "online.ts", cwd="app")
         assert run("node", "app/online.js", SHOP_TOKEN=voters.token) == python.result() == blocks(PAGE, "text")
+
+
+def test_a_secret_link_shows_the_balance_of_its_card(voters: Voters, monkeypatch: pytest.MonkeyPatch) -> None:
+    card, url = "card-600471569954@A", f"https://{voters.http['A']}"
+    for name, value in ("URL", url), ("CA", str(voters.ca)), ("TOKEN", voters.reader_token):
+        monkeypatch.setenv(f"PAXBANK_{name}", value)
+    Path("balances.py").write_text(samples("python")[1])
+    recipe = runpy.run_path("balances.py")
+    browser = httpx.Client(transport=httpx.WSGITransport(recipe["application"]), base_url="https://shop.example")
+
+    def shown(path: str) -> tuple[int, str]:
+        response = browser.get(path)
+        assert response.headers["Cache-Control"] == "no-store"
+        return response.status_code, response.text
+
+    with recipe["bank"], Client(url, token=voters.token) as shop:
+        assert isinstance(shop.sell_card(card, 50, source="A", reference="a card", wait="settled"), Paid)
+        lost, link = recipe["new_link"](card), recipe["new_link"](card)
+        assert shown(link) == (200, "You have 50.")
+        assert link.split("/")[-1].encode() not in Path("links.db").read_bytes()
+
+        for path in lost, f"/balance/{card}", "/balance/600471569954", "/":
+            assert shown(path) == (404, "This link is not valid.")
+        assert shown(recipe["new_link"]("card-1@A")) == (503, "Please try again later.")
+
+        assert isinstance(shop.freeze(card, reference="lost"), Done)
+        assert shown(link) == (200, "This card cannot be used. Please ask at the counter.")
 
 
 @pytest.mark.parametrize(("order", "up_to"), [("ABC", False), ("BAC", False), ("CAB", True)])
