@@ -30,7 +30,7 @@ test('the retail demo opens on the sales of the day, and a card has its statemen
     const evening = Date.UTC(new Date().getUTCFullYear() + 1, 2, 15, 18, 40);
     test.env = { ...FAKETIME, TZ: 'UTC', FAKETIME: `+${Math.round((evening - Date.now()) / 1000)}` };
     const { at } = await demo(test, '--retail');
-    const page = await open(test, at, { timezoneId: 'UTC', locale: 'en-GB', viewport: { width: 1200, height: 770 } });
+    const page = await open(test, at, { timezoneId: 'UTC', locale: 'en-GB', viewport: { width: 1200, height: 843 } });
     await says(page.locator('.outstanding'), 'on all cards');
     await shoot(page, 'today', false);
 
@@ -47,7 +47,7 @@ test('the retail demo opens on the sales of the day, and a card has its statemen
     await pay({ from: 'sales@B', to: card, amount: 240, refund_of: id, note: 'The tea was cold' });
     await laterBy('1d');
 
-    await page.setViewportSize({ width: 1200, height: 630 });
+    await page.setViewportSize({ width: 1200, height: 666 });
     await page.goto(`${at}/#/accounts/${card}`);
     await page.reload();
     await says(rows(page), 'refund of B-2187');
