@@ -2,6 +2,7 @@
 
 mod answers;
 mod carry_over;
+mod packs;
 mod renewals;
 mod repair;
 mod tables;

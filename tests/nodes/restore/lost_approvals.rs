@@ -1,6 +1,7 @@
 //! Tests that `members lost` and `run` lead to the balances and states that a lost store had.
 
 mod metadata;
+mod packs;
 mod random;
 mod refills;
 mod renewals;
