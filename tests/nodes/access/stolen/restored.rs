@@ -126,7 +126,7 @@ async fn b9_a_restore_names_the_shops_that_an_old_copy_of_the_keys_lacks_and_how
     // The shop's own file has its key, so the printed command needs no CA key.
     office.run_hq("").await;
     office.as_admin(report.lines().find(|line| line.contains("paxbank invite")).unwrap()).await;
-    let readmit = format!("({ADMIN}; paxbank members replace --waiting --yes --deadline 20s) || true");
+    let readmit = format!("({ADMIN}; paxbank members replace --waiting --yes --deadline 5s) || true");
     office.until(&format!("{readmit}; till transfer cash card-1 5.00 --open --reference N-1 --wait settled")).await;
 }
 

@@ -132,7 +132,7 @@ impl Operator {
 
     /// Returns true if the check of the recipe finds a forgotten revocation, as it must if there is one.
     async fn compare_access_files(&self, recipe: &Recipe) -> bool {
-        let script = recipe.compare.lines().map(command_of).collect::<Vec<_>>().join("\n");
+        let script = recipe.compare.trim_end().lines().map(command_of).collect::<Vec<_>>().join("\n");
         let (status, difference) = self.machines.run("hq", &script).await;
         assert_eq!(status, i32::from(self.has_forgotten_copy), "{difference}");
         assert_eq!(difference.contains("[client.manager]"), self.has_forgotten_copy, "{difference}");
