@@ -338,7 +338,7 @@ def test_an_offline_region_uses_only_its_own_credits_and_delays_no_expiry(ledger
 
     # Credits can be moved only to a site at which the account already has a balance.
     ledger.shell(f"""
-        paxbank transfer B {packs_of(ann)} 50 --till B --wait settled
+        paxbank transfer treasury@A {packs_of(ann)} 50 --at B --to-at B --wait settled
         paxbank transfer limit-pool@A {limit_of(ann)} 1000 --at B --to-at B --wait settled
     """)
     ledger.shell(blocks(PAGE, "sh")[1].replace("c-17", ann))
