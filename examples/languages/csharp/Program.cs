@@ -33,23 +33,23 @@ using var holds = new HoldsApi(http, config);
 
 foreach (var (reference, amount) in new[] { ($"{order}-book", price), ($"{order}-yacht", 1_000_000_000_000) })
 {
-    await TakeAsync(reference, id => payments.MakeTransferAsync(
+    await TakeAsync(reference, id => payments.MakeTransferWithHttpInfoAsync(
         new PaymentRequest(from: payers, to: [payee], amount: amount, reference: reference, id: id, at: Site)));
 }
 
-var held = await TakeAsync($"{order}-room", id => holds.HoldMoneyAsync(
+var held = await TakeAsync($"{order}-room", id => holds.HoldMoneyWithHttpInfoAsync(
     new HoldRequest(from: payers, to: payee, amount: price, reference: $"{order}-room", id: id, at: Site)));
 
 if (held.VarOutcome == "approved")
 {
-    await TakeAsync($"{order}-bill", id => holds.ChargeHoldAsync(
+    await TakeAsync($"{order}-bill", id => holds.ChargeHoldWithHttpInfoAsync(
         held.Id, new ChargeRequest(amount: (price + 1) / 2, reference: $"{order}-bill", id: id, at: Site)));
 }
 return 0;
 
 // Sends an order for up to a minute, and returns the step that is left to you, with the last answer.
 // The step is "final" if the order is approved or refused. After "repeat" or "person", the order may be paid.
-static async Task<(string Step, Outcome Answer)> PayAsync(string key, Func<string, Task<Outcome>> send)
+static async Task<(string Step, Outcome Answer)> PayAsync(string key, Sender send)
 {
     var id = StoredId(key);
     var end = DateTime.UtcNow.AddMinutes(1);
@@ -78,11 +78,12 @@ static async Task<(string Step, Outcome Answer)> PayAsync(string key, Func<strin
 }
 
 // Returns the status and the body of one attempt. The body is empty if no node has answered.
-static async Task<(int Status, Outcome Answer)> AttemptAsync(Func<string, Task<Outcome>> send, string id)
+static async Task<(int Status, Outcome Answer)> AttemptAsync(Sender send, string id)
 {
     try
     {
-        return (200, await send(id) ?? new Outcome());
+        var response = await send(id);
+        return ((int)response.StatusCode, response.Data ?? new Outcome());
     }
     catch (ApiException e)
     {
@@ -151,7 +152,7 @@ static HttpClient Connect(string? ca)
 }
 
 // Completes an order and prints its result. Ends the program if the order is still in doubt.
-static async Task<Outcome> TakeAsync(string key, Func<string, Task<Outcome>> send)
+static async Task<Outcome> TakeAsync(string key, Sender send)
 {
     var (step, answer) = await PayAsync(key, send);
     var why = answer.Reason?.Message ?? answer.Error?.Message;
@@ -179,3 +180,6 @@ static async Task<Outcome> TakeAsync(string key, Func<string, Task<Outcome>> sen
     }
     return answer;
 }
+
+// Makes one attempt of an order, with the given id.
+internal delegate Task<ApiResponse<Outcome>> Sender(string id);

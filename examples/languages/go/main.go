@@ -162,9 +162,9 @@ func take(key string, send sender) *paxbank.Outcome {
 		log.Fatalf("%s: needs a person, and may be paid. %s", key, why)
 	case step == "final" && answer.GetOutcome() == "refused":
 		fmt.Printf("%s: declined. %s\n", key, why)
-	case step == "final" && answer.HasHold():
+	case step == "final" && answer.Hold.Get() != nil:
 		fmt.Printf("%s: held %d\n", key, answer.GetHold())
-	case step == "final" && answer.HasKept():
+	case step == "final" && answer.Kept.Get() != nil:
 		// Deliver goods only for kept, because the retry of a refunded payment is still approved.
 		fmt.Printf("%s: paid %d\n", key, answer.GetKept())
 	default:
