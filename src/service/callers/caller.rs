@@ -155,6 +155,7 @@ impl Reads {
                 let readable = balance.parts.iter().filter(|part| self.may_read(part.account));
                 *balance = balance.with_parts(readable.copied().collect());
                 balance.replaced_by.take_if(|successor| !self.may_read(*successor));
+                balance.packs.take_if(|_| !self.may_read(balance.account.whole()));
             }
             ReplyBody::ShutOut(left) => {
                 left.frozen.retain(|account| self.may_read(*account));

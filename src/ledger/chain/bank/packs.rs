@@ -96,16 +96,15 @@ impl Loads {
             Err(index) => loads.insert(index, new),
         }
 
-        // Loads that are due need no dates of their own. Their sum stays, because refunds can restore them.
-        while loads.get(1).is_some_and(|second| second.is_due(grace_ms, time_ms)) {
-            join_successor(&mut loads, 0);
-        }
-
-        // The first date never moves. Otherwise each load of a daily customer could postpone it again.
+        // The entry's time may be wrong, so it only decides which date a full list gives up. The first date moves only
+        // if the second is due too. Otherwise each load of a daily customer could postpone it again.
         if loads.len() > DATES_MAX {
             let span = |index: &usize| loads[index + 1].expires_ms - loads[index - 1].expires_ms;
             let closest = (1..loads.len() - 1).min_by_key(span).expect("a full list has inner dates");
-            join_successor(&mut loads, closest);
+            let index = if loads[1].is_due(grace_ms, time_ms) { 0 } else { closest };
+
+            let joining = loads.remove(index);
+            loads[index].amount = sum([loads[index].amount, joining.amount]);
         }
         Self(loads.into())
     }
@@ -120,11 +119,6 @@ impl Loads {
         loads.retain(|load| load.amount > Amount::ZERO);
         Self(loads.into())
     }
-}
-
-fn join_successor(loads: &mut Vec<Load>, index: usize) {
-    let joining = loads.remove(index);
-    loads[index].amount = sum([loads[index].amount, joining.amount]);
 }
 
 /// The effect of an entry on the packs of an account.

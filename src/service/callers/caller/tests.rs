@@ -7,12 +7,13 @@ use crate::wire::client::{StatementEntry, StatementPage};
 #[test]
 fn a_balance_has_only_the_parts_that_the_client_may_read() {
     let part = PartBalance::new("A".parse().unwrap(), "A".parse().unwrap(), Amount::new(5), Amount::new(1), Seq(0));
-    let balance = WholeBalance::new(part.account, Default::default(), Default::default(), vec![part]);
-    for (reads, parts, total) in [(Reads::All, 1, 5), (Reads::Nothing, 0, 0)] {
+    let mut balance = WholeBalance::new(part.account, Default::default(), Default::default(), vec![part]);
+    balance.packs = Some(Vec::new());
+    for (reads, parts, total, has_packs) in [(Reads::All, 1, 5, true), (Reads::Nothing, 0, 0, false)] {
         let mut response = ReplyBody::WholeBalance { balance: balance.clone(), peers_up: [].into() };
         reads.filter_response(&mut response, 6);
         let ReplyBody::WholeBalance { balance, .. } = response else { unreachable!() };
-        assert_eq!((balance.parts.len(), balance.total.units()), (parts, total));
+        assert_eq!((balance.parts.len(), balance.total.units(), balance.packs.is_some()), (parts, total, has_packs));
     }
 }
 

@@ -26,11 +26,15 @@ fn p3_the_balance_covers_the_latest_loads() {
 }
 
 #[test]
-fn p4_a_load_folds_only_the_dates_whose_grace_has_ended() {
-    let loads = list(&[(10, 1), (20, 2), (30, 4), (40, 8)]);
+fn p4_the_time_of_a_load_moves_no_date_unless_the_list_is_full() {
+    let loads = list(&[(10, 1), (20, 2), (30, 4)]);
+    assert_eq!(loads.with_load(load(40, 8), 5, u64::MAX), list(&[(10, 1), (20, 2), (30, 4), (40, 8)]));
 
-    assert_eq!(loads.with_load(load(40, 16), 5, 34), list(&[(20, 3), (30, 4), (40, 24)]));
-    assert_eq!(loads.with_load(load(50, 16), 5, u64::MAX), list(&[(50, 31)]), "a postdated entry only postpones");
+    let full = Loads((1..=DATES_MAX as u64).map(|position| load(10 * position, 1)).collect());
+    let first_two = |time_ms| full.with_load(load(1_000, 1), 5, time_ms).0[..2].to_vec();
+    assert_eq!(first_two(24), [load(10, 1), load(30, 2)]);
+    assert_eq!(first_two(25), [load(20, 2), load(30, 1)]);
+    assert_eq!(first_two(u64::MAX), first_two(25));
 }
 
 #[test]

@@ -40,13 +40,13 @@ pub(in crate::ledger::node::home) fn with_reversed_mark(
 ) -> Option<Details> {
     let (from, to, _) = action.parts();
     let (reversed, part) = match refunded {
+        // Another account refunds the load in place of its payee, which keeps the pack (C6).
+        PackMark::Load(_) if details.refunded_payee(from).whole() != from.whole() => return None,
         PackMark::Load(date) => (Schedule::Unload(date), from),
         PackMark::Unload(date) => (Schedule::Load(date), to),
     };
 
-    // Another account may refund the payment in place of its payee (C6).
-    let is_by_payee = details.refunded_payee(from).whole() == from.whole();
-    let changes_packs = moves_between_accounts(action) && is_by_payee && local.has_packs(part);
+    let changes_packs = moves_between_accounts(action) && local.has_packs(part);
     changes_packs.then(|| Details { schedule: Some(reversed.into()), ..details.clone() })
 }
 

@@ -1,5 +1,6 @@
 use super::*;
 use crate::ledger::chain::bank::schedules::ExpiryRuleError;
+use crate::ledger::node::home::schedules::with_reversed_mark;
 use crate::ledger::{
     Action, Block, Described, Float, LEVEL_WITH_PACKS, LEVEL_WITH_RENEWALS, LogOffer, Operation, PackMark, Paid, Supply,
 };
@@ -174,6 +175,22 @@ fn p5_the_refund_of_a_load_takes_back_that_load_and_its_refund_restores_it() {
         approve(sites, LATER, undone);
         settle(sites, &NODES);
         assert_eq!(packs_at(sites, "C"), [(FIRST, 40), (SECOND, 20)]);
+    });
+}
+
+#[test]
+fn p5_a_refund_in_place_of_the_payee_restores_a_pack_but_takes_none() {
+    run_with_packs(|sites| {
+        let paid_to = Some(account("pool@A").into());
+        let details = Details { refund_of: Some(3.into()), paid_to, ..Details::default() };
+        let mut reversed = |[from, to]: [&str; 2], refunded| {
+            let action = Action::Transfer { from: account(from), to: account(to), amount: Amount::new(1) };
+            with_reversed_mark(&sites.at("B").local, &action, &details, refunded)?.pack_mark()
+        };
+
+        let date = End::At(FIRST);
+        assert_eq!(reversed(["pool@B", ANN_AT_B], PackMark::Unload(date)), Some(PackMark::Load(date)));
+        assert_eq!(reversed([ANN_AT_B, "pool@B"], PackMark::Load(date)), None);
     });
 }
 
