@@ -106,6 +106,18 @@ async fn a_small_debit_does_not_overtake_one_that_waits_for_another_sites_credit
 }
 
 #[tokio::test]
+async fn a_later_payer_does_not_pay_in_place_of_one_that_another_site_has_just_credited() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    let accounts = write_file(&bank, "accounts.csv", ["ann@A,0", "card@A,500"].map(String::from));
+    succeeds(&bank, &format!("open {accounts} --from A")).await;
+
+    let rows = ["from,to,amount"].into_iter().chain(["B,ann@A,40", r#""ann@A,card@A",C,40"#].repeat(5));
+    let run = succeeds(&bank, &format!("run {}", write_file(&bank, "day.csv", rows.map(String::from)))).await;
+    assert_eq!(outcomes(&run), ["approved"; 10]);
+    assert_eq!(succeeds(&bank, "balance card@A").await["total"], 500);
+}
+
+#[tokio::test]
 async fn purchases_during_a_run_get_no_row_refused_that_the_row_before_it_has_funded() {
     let bank = Bank::start(Stores::Redb, 1_000_000).await;
     let customers = || (0..60).map(|number| format!("customer-{number}@A"));

@@ -64,6 +64,16 @@ impl UnsettledCredits {
         found
     }
 
+    /// Settles the credits to the lists of payers in these lines. Otherwise a later payer would pay at once, in place of
+    /// one whose money has not arrived.
+    pub(super) async fn settle_for_lists(&self, homes: &Homes, lines: impl Iterator<Item = &TransferLine>) {
+        let lists = lines.filter(|line| line.triplets().nth(1).is_some() && self.may_fund(line));
+        let payer_by_site: BTreeMap<_, _> = lists.map(|line| (site_of(line), line.triplet.from.whole())).collect();
+        for (site, payer) in payer_by_site {
+            homes.client.fresh_balance_at(site, payer, homes.within).await;
+        }
+    }
+
     /// Returns a site whose credit does not reach the site of a line, unless the line can be paid in full without it.
     pub(super) async fn missing_site(&self, homes: &Homes, line: &TransferLine) -> Option<NodeId> {
         let Homes { client, within, .. } = homes;

@@ -37,6 +37,7 @@ impl<'a> Rounds<'a> {
 
     pub(super) async fn send_next(&mut self, homes: &Homes, credits: &UnsettledCredits) {
         let count = if self.is_first_deferred { 1 } else { self.open.len().min(self.limit) };
+        credits.settle_for_lists(homes, self.open[..count].iter().map(|index| &self.slice.lines[*index])).await;
         let lines: Vec<_> = self.open.drain(..count).collect();
 
         // A line that may lack an unsettled credit is tried at once first, so that its stored decision is reported.
