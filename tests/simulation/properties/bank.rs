@@ -52,7 +52,10 @@ pub fn r1_r6_one_block_per_height(chain: &mut Chain, node: NodeId, block: &Arc<B
         Some(known) => ensure(known.hash() == block.hash(), || {
             format!("R1, R6: {node} applied {block:?} where another node has {known:?}")
         }),
-        None => chain.append(block).map_err(|fault| format!("R5: {node} applied {block:?}: {fault}")),
+        None => {
+            chain.append(block).map_err(|fault| format!("R5: {node} applied {block:?}: {fault}"))?;
+            p2_each_credit_has_a_date(chain, block)
+        }
     }
 }
 

@@ -28,12 +28,14 @@ use crate::voters::{are_a_majority, nodes};
 mod answers;
 mod bank;
 mod messages;
+mod packs;
 mod reads;
 mod stores;
 
 pub use answers::*;
 pub use bank::*;
 pub use messages::*;
+pub use packs::*;
 pub use reads::*;
 pub use stores::*;
 

@@ -3,6 +3,7 @@
 //! A run is a random sequence of episodes, between which voters crash. Each episode knows the exact balances that it
 //! must end with.
 
+mod packs;
 #[cfg(feature = "cli")]
 mod renewals;
 
