@@ -134,7 +134,7 @@ export function today(root, visit) {
 
         await released();
         const [net, ...others] = figures.tiles;
-        put(date, new Date(nowMs()).toLocaleDateString(undefined, { dateStyle: 'full' }), ` · site ${site}`);
+        put(date, new Date(nowMs()).toLocaleDateString(undefined, { dateStyle: 'full' }), ` · console of site ${site}`);
         put(headline, net, warningsOf(turnover).length > 0 && badge('incomplete', 'waits'), change);
         showComparison(compared);
         put(details, comparison, others);

@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use super::wording::AFTER_EXPIRY;
+#[cfg(feature = "cli")]
+use crate::ledger::Pack;
 use crate::ledger::{End, ExpiryRule, Refill, Schedule, ZoneName};
 use crate::output::json::time;
-use crate::types::Unit;
 #[cfg(feature = "cli")]
-use crate::{ledger::Pack, types::AccountId};
+use crate::types::AccountId;
+use crate::types::Unit;
 
 /// Returns a rule as text: `gift-* expire after 3 years; their money goes to breakage@A, 1 day after their end`.
 pub(crate) fn rule_text(rule: &ExpiryRule) -> String {

@@ -24,5 +24,5 @@ test('holds, ids and Today follow the clock of the demo', async (test) => {
     assert.ok(hold.until_ms > now_ms && Math.abs(idMs - now_ms) < 3_600_000, JSON.stringify(hold));
 
     await page.goto(`${at}/#/today`);
-    await says(page.locator('main'), new RegExp(`\\d+ \\w+ ${new Date(now_ms).getUTCFullYear()} · site A`));
+    await says(page.locator('main'), new RegExp(`\\d+ \\w+ ${new Date(now_ms).getUTCFullYear()} · console of site A`));
 });

@@ -32,7 +32,8 @@ pub(super) fn check(status: &Status, findings: &mut CheckResults) {
         );
     }
 
-    let failures = [("expired accounts that could not be swept", &due.sweeps), ("refills not paid", &due.refills)];
+    let failures =
+        [("accounts whose expired funds could not be swept", &due.sweeps), ("refills not paid", &due.refills)];
     for (what, overdue) in failures {
         // `check_bank` names the mistimed accounts, which are the example only if there is no other.
         if overdue.count > 0 && !overdue.example.is_some_and(|(_, why)| why.is_mistimed()) {
