@@ -254,7 +254,8 @@ async fn k4_a_key_is_checked_at_the_restarting_site_for_which_its_order_waits() 
             bank.run(site).await;
         }
     };
-    let (retries, ()) = tokio::join!(join_all((0..orders.len()).map(|number| send(number, "second"))), restart);
+    let (retries, ()) =
+        futures_util::future::join(join_all((0..orders.len()).map(|number| send(number, "second"))), restart).await;
 
     for (order, (status, answer)) in orders.iter().zip(retries) {
         assert_eq!((status, &answer["reason"]["code"]), (409, &json!("conflict")), "{order:?}: {answer}");
