@@ -13,7 +13,7 @@
 //! | `Hold` of 0 | `paid_to` | `Claim` | |
 //! | `Hold` of 0 | | `Release` | |
 //! | `Hold` | | `Hold` | |
-//! | `Transfer` | a `schedule` that is not derived, and no `due` | `ScheduleChange` | |
+//! | `Transfer` | a `schedule` that is no renewal or mark of a pack, and no `due` | `ScheduleChange` | |
 //! | `Transfer` | `debt` is `advance` | `Transfer` | `Advance` |
 //! | `Transfer` | `debt` is `repayment` | `Transfer` | `Repayment` |
 //! | `Transfer` | `due` is `refill` | `Transfer` | `Refill` |

@@ -73,7 +73,7 @@ fn has_marks(cell: &str, details: &Details, amount: Amount) -> bool {
         "due is refill" => details.due == Some(DueMark::Refill),
         "due is expired" => details.due == Some(DueMark::Expired),
         "due is expired, and refund_of" => details.due == Some(DueMark::Expired) && details.refund_of.is_some(),
-        "a schedule that is no renewal, and no due" => {
+        "a schedule that is no renewal or mark of a pack, and no due" => {
             !matches!(details.schedule.as_deref(), None | Some(Schedule::Renewal(_) | Schedule::Load(_)))
                 && details.due.is_none()
         }
