@@ -1,4 +1,4 @@
-//! One database that sees each approval at once, tracks each credit, and expires it exactly at its date.
+//! A single database, which sees each approval at once, tracks each credit, and expires it exactly at its date.
 //!
 //! A credit is represented by its date. It outlives that date only for a hold that was open then. The cluster lets
 //! expired credits be spent until their sweep, and this database would refuse such a payment. So it records a *debt*,

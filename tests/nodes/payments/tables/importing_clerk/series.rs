@@ -8,7 +8,7 @@ use paxos_banking::entropy::Entropy;
 use super::{CLERKS_AT_WORK, import, seeds};
 use crate::common::bank::{Bank, NAMES, Stores};
 
-/// One seed for each scheme.
+/// Each scheme gets one seed.
 const SEEDS: u64 = 8;
 
 /// The numbers of a clerk's files. With [`counters`], they make names such as `1-10` and `11-0`.
