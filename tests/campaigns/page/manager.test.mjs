@@ -43,7 +43,7 @@ test('a label is never a guess', () => {
 
     for (const [expected, ...payment] of [
         ['Sale A card-1@B', 'card-1..B@A', 'sales@A'],
-        ['Sale A card-1@A ann@A', 'card-1@A ann@A', 'sales@A'],
+        ['Sale A card-1@A card-2@A', 'card-1@A card-2@A', 'sales@A'],
         ['Load B card-1@A', 'cash@B', 'card-1@A'],
         ['Load C card-1@A', 'cash@A', 'card-1@A', { note: 'cash: at site C' }],
         ['Expired A card-1@B', 'card-1@B', 'sales@A', { due: 'expired' }],
@@ -58,6 +58,10 @@ test('a label is never a guess', () => {
         ['Payment', 'sales@A', 'cash@A', { note: 'pay-out' }],
         ['Payment', 'sales@A', 'card-1@A'],
         ['Payment', 'card-1@A', 'sales@A', { refund_of: '1' }],
+        ['Payment', 'treasury@A', 'sales@A'],
+        ['Payment', 'sales@A', 'treasury@A', { refund_of: '1' }],
+        ['Payment', 'cash@A', 'bank@A', { note: 'cash: deposit' }],
+        ['Payment', 'bank@A', 'cash@A', { note: 'pay-out' }],
         ['Payment', 'A', 'B'],
         ['Payment', 'plan-ann@A', 'used@A'],
     ]) assert.equal(words(...payment), expected, JSON.stringify(payment));
@@ -82,7 +86,7 @@ test('a manager of a gift card business', async (test) => {
     await test.test('each row says what happened, and only lists mask the number of a card', async () => {
         await says(rows(page), 'refund of •••• 9954/1');
         assert.deepEqual(await linesOf(page), [
-            'Sale | hq | member-123456789012@hq | 1.00 EUR',
+            'Payment | member-123456789012@hq → sales@hq | 1.00 EUR',
             'Payment | card-•••• 9954@hq → card-•••• 1234@hq | 9.00 EUR',
             'Pay-out reversed | hq | card-1001@hq | refund of a payment | -2.00 EUR',
             'Pay-out | hq | card-1001@hq | 2.00 EUR refunded | 5.00 EUR',

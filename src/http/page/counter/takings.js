@@ -85,8 +85,9 @@ export function activityOf({ parts, note, due, debt, refund_of: isReversal, retu
     if (!activity || others.some((other) => other !== activity)) return PLAIN;
 
     const cards = originals.map(({ from, to }) => wholeOf(activity.isToCard ? to : from));
-    // `books` lacks the accounts of other shops that the user may not read.
-    if (!mark && !cards.every((card) => isCustomer(card, ['sales', 'cash', ...books.sales, ...books.cash]))) return PLAIN;
+    // Only the prefix tells a card from an account of the business, such as its treasury or its bank.
+    const own = ['sales', 'cash', ...books.sales, ...books.cash];
+    if (!mark && !cards.every((card) => hasPrefix(card, books.prefixes) && isCustomer(card, own))) return PLAIN;
 
     const [, home] = nameAndHome(activity.isToCard ? originals[0].from : originals[0].to);
     const site = (activity === LOAD && siteInNote(note)) || home;
