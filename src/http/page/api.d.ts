@@ -158,7 +158,7 @@ interface ExpiryRule {
 }
 
 /** What is left of the loads with one expiry date. Credits that never expire have no date. */
-interface Pack { expires_ms?: number | null; valid_through?: string | null; left_text: string }
+interface Pack { expires_ms?: number | null; valid_through?: string | null; expired?: boolean; left_text: string }
 
 interface AccountSchedule {
     valid_through?: string;

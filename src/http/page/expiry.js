@@ -56,6 +56,12 @@ export function expiryDate({ expires_ms: end, valid_through: day }) {
 /** @param {Pack} pack */
 export const packDate = (pack) => (pack.valid_through ? dayText(pack.valid_through) : expiryDate(pack));
 
+/** @param {Pack} pack */
+export function packValidity(pack) {
+    if (pack.expires_ms == null) return 'Never expires';
+    return `${pack.expired ? 'Expired after' : 'Valid through'} ${packDate(pack)}`;
+}
+
 /**
  * Returns a sentence with the expiry date of an account, or '' if the account never expires.
  * @param {AccountSchedule} schedule

@@ -137,7 +137,7 @@ export class TabForm {
     }
 
     /**
-     * Offers no date that a renewing rule would override.
+     * Offers no date if the card's rule sets one with each load, by renewing the card or as a pack.
      * @param {Counter.State} state
      */
     #showDate({ draft, setup }) {
@@ -146,7 +146,8 @@ export class TabForm {
 
         const rules = this.#rules;
         const names = /^\D/.test(draft.card) ? [draft.card] : setup.prefixes.map((prefix) => prefix + draft.card);
-        labelAround(day).hidden = !draft.day && (!rules || names.every((name) => ruleFor(rules, name)?.renew));
+        const isNeedless = !rules || names.map((name) => ruleFor(rules, name)).every((one) => one?.renew || one?.packs);
+        labelAround(day).hidden = !draft.day && isNeedless;
     }
 
     /** @type {(name: Counter.Field, appends?: boolean) => void} */

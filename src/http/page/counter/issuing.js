@@ -140,6 +140,7 @@ function* checkLastDay(card, day) {
     const rule = ruleFor(yield* call('rules'), card);
     if (!rule) throw new Failed(400, `No expiry rule covers ${card}. Leave the date empty.`);
     if (rule.renew) throw new Failed(400, `Each load makes ${card} valid for ${rule.after}. Leave the date empty.`);
+    if (rule.packs) throw new Failed(400, `Each load of ${card} is a pack with its own date. Leave the date empty.`);
     return endOfDay(day, rule.zone);
 }
 

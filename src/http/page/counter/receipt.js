@@ -2,7 +2,7 @@
 // The lines of a receipt, and what they need to know about a payment.
 
 import { isApproximate } from '../answers.js';
-import { endText } from '../expiry.js';
+import { endText, packValidity } from '../expiry.js';
 import { moment, sum, wholeOf } from '../format.js';
 import { isGeneratedReference, timeOf } from '../ids.js';
 import { nameAndHome } from '../rights.js';
@@ -129,9 +129,12 @@ export const replacementReceipt = ({ moved, lost, card, balance }, prefixes) => 
 
 /** @type {(card: string, balance: Balance, now_ms: number, setup: Counter.Setup) => Counter.Slip} */
 export function balanceSlip(card, balance, now_ms, { site, prefixes }) {
-    const { available_text: available, total_text: total, expires_ms: end, state = 'open' } = balance;
+    const { available_text: available, total_text: total, expires_ms: end, state = 'open', packs = [] } = balance;
     const canPay = !isBlocked(balance);
     const about = isApproximate(balance) ? 'about ' : '';
+
+    /** @type {Line[]} */
+    const packLines = packs.map((pack) => [packValidity(pack), sum(pack.left_text, card)]);
 
     return slip('Card balance', [
         ['Site', site],
@@ -140,6 +143,7 @@ export function balanceSlip(card, balance, now_ms, { site, prefixes }) {
         ['Valid through', balance.valid_through ?? (end !== undefined && endText(end))],
         ['Balance', canPay && about + sum(available, card), 'total'],
         ['In total', canPay && total !== available && about + sum(total, card)],
+        ...packLines,
         ['', !canPay && `This card ${state === 'open' ? 'has expired' : `is ${state}`}.`, 'note'],
     ]);
 }

@@ -4,7 +4,7 @@
 // A cashier may act on the colour, the title and the advice alone. Only a sale that is paid now and in full is green.
 
 import { isApproximate } from '../answers.js';
-import { validityText } from '../expiry.js';
+import { packValidity, validityText } from '../expiry.js';
 import { list, moment, sentence, sum } from '../format.js';
 import { timeOf } from '../ids.js';
 import { refusal } from '../refusal.js';
@@ -15,6 +15,9 @@ import { accountsOn, isLoad, isPaidInCash, isPartlyPaidOut, shareOf } from './re
 
 /** @type {Partial<Record<Counter.Order['kind'], string>>} */
 const NOUNS = { load: 'load', payOut: 'pay-out', refund: 'refund', hold: 'hold', charge: 'charge of a hold' };
+
+/** The number of packs that fit below the headline of a balance. "Details" has the later ones. */
+const FIRST_PACKS = 3;
 
 const FROM_DRAWER = 'In cash, from the drawer.';
 
@@ -262,13 +265,17 @@ export function balanceResult(card, balance, setup) {
 
     const { available_text: available, total_text: total } = balance;
     const inTotal = total === available ? '' : ` It has ${sum(total, card)} in total.`;
+    const packs = (balance.packs ?? []).map((pack) => ` ${packValidity(pack)}: ${sum(pack.left_text, card)}.`);
+    const later = packs.slice(FIRST_PACKS).join('');
+    const firstPacks = packs.slice(0, FIRST_PACKS).join('') + (later && ' “Details” has the later packs.');
+
     return {
         kind: 'inquiry',
         title: `${isApproximate(balance) ? 'About ' : ''}${sum(available, card)} available`,
-        advice: validityText(balance).trim(),
+        advice: (validityText(balance) + firstPacks).trim(),
         cards: cardLines([card], setup.prefixes),
         warning: isBlocked(balance) ? `This card ${blockOf(balance)}` : undefined,
-        text: ['This is the balance of ', { account: card }, `.${inTotal}`],
+        text: ['This is the balance of ', { account: card }, `.${inTotal}${later}`],
         answers: [balance],
     };
 }
