@@ -9,14 +9,14 @@ import { takingsOf } from '../../../src/http/page/counter/takings.js';
 import { businessDay, businessDayOf } from '../../../src/http/page/days.js';
 import { isAmount, smallest, ungrouped } from '../../../src/http/page/format.js';
 import { SOURCE } from './checkout.mjs';
-import { Desk, loadCore } from './counter/model.mjs';
+import { Desk, FOREIGN, loadCore } from './counter/model.mjs';
 
 const core = await loadCore(SOURCE);
 const [ANN, BEN] = ['160047150931', '600471509302'];
 
 /** Returns a desk with two cards of 50.00, and its gestures. Each returns the screen. */
-function counter() {
-    const desk = new Desk(core, { [ANN]: 5000, [BEN]: 5000 });
+function counter(setup) {
+    const desk = new Desk(core, { [ANN]: 5000, [BEN]: 5000 }, setup);
     const keys = (pause, meant, typed = meant) => {
         desk.perform('pause', 2000);
         return desk.perform('keys', [...meant].map((one, index) => ({ meant: one, text: typed[index], pause })));
@@ -123,6 +123,78 @@ test('a load whose question is dropped closes its tab', () => {
     }
 });
 
+test('after an abandoned load or refund, the next amount asks for its task', () => {
+    for (const [tab, keys, gesture] of [
+        ['New card', `${FOREIGN}\n25\n`, ['click', `Top up card-${FOREIGN}@B`]],
+        ['New card', '8001\n'],
+        ['Top up', `${ANN}\n20`],
+        ['Top up', `${ANN}\n20`, ['escape']],
+        ['Top up', `${ANN}\n20.000\n`],
+        ['Top up', `${ANN}\n4.50${BEN}\n`],
+        ['Top up', `${ANN}\n1000\n`, ['select', 'amount']],
+        ['Refund an order', `N-1\n${ANN}\n5`],
+    ]) {
+        const { desk, type, scan, click, movements } = counter();
+        click(tab);
+        type(keys);
+        if (gesture) desk.perform(...gesture);
+
+        scan(`${BEN}\n`);
+        assert.equal(type('3.80\n').title, 'Which task?', `${tab} ${keys}`);
+        desk.perform('functionKey', 'F2');
+        assert.deepEqual(movements, [`card-${BEN}@A sales@A 380`]);
+    }
+});
+
+test('a corrected amount, a corrected number and a second preview keep their task', () => {
+    const { desk, type, scan, click } = counter();
+    click('Top up');
+    type('99');
+    desk.perform('fill', ['card', ANN]);
+    type('\n1000\n');
+    desk.perform('select', 'amount');
+    assert.equal(type('10\n').title, 'Loaded 10.00 EUR');
+
+    click('Pay out');
+    scan(`${ANN}\n`);
+    assert.equal(scan(`${BEN}\n`).tab, 'Pay out');
+    assert.equal(desk.perform('escape').tab, 'Pay out');
+});
+
+test('another tab starts in cash', () => {
+    const { desk, type, click } = counter();
+    click('Top up');
+    desk.perform('untick', 'inCash');
+    click('New card');
+    assert.match(type('8001\n25\n').text, /^Take 25\.00 EUR in cash/);
+});
+
+test('a till without sales asks only after a non-cash load, and offers no charge', () => {
+    const { desk, type, click } = counter({ tabs: ['New card', 'Top up'] });
+    desk.perform('untick', 'inCash');
+    assert.ok(type('8001\n25\n').buttons.includes('Sell another, not in cash'));
+    click('Sell another, not in cash');
+    assert.match(type('8002\n25\n').text, /^Take no cash/);
+
+    const load = 'Load 25.00 EUR onto a new card';
+    assert.deepEqual(type('8003\n25\n').buttons, [`${load}, in cash`, `${load}, not in cash`, 'Cancel']);
+    assert.match(desk.perform('functionKey', 'F4').text, /^Take no cash/);
+
+    type('8004\n25\n');
+    assert.match(desk.perform('functionKey', 'F2').text, /^Take 25\.00 EUR in cash/);
+    assert.match(type('8005\n25\n').text, /^Take 25\.00 EUR in cash/);
+});
+
+test('outside the counter, a load keeps its tab, and a corrected card keeps "Paid in cash"', () => {
+    const { desk, type, scan } = counter({ tabs: ['Top up'], presets: { cash: 'cash@A' } });
+    assert.equal(type(`${ANN}\n5\n`).tab, 'Top up');
+
+    desk.perform('fill', ['inCash', 'on']);
+    scan(`${ANN}\n`);
+    scan(`${BEN}\n`);
+    assert.match(type('5\n').text, /^Take 5\.00 EUR in cash/);
+});
+
 test('after "Add another card", a typed amount asks which cards pay, and only a button or its key answers', () => {
     const paid = (card, cents) => `card-${card}@A sales@A ${cents}`;
 
@@ -206,6 +278,28 @@ test('a balance can be printed until the next customer, unless its card is froze
 
     assert.deepEqual(type('7').buttons, []);
     assert.deepEqual(type('001\n').buttons, []);
+});
+
+test('a new card takes no date under a rule with packs', () => {
+    const { desk, type, click, movements } = counter();
+    desk.rules = [{ accounts: 'card-*', rest_to: 'cash@A', after: '1y', zone: 'UTC', packs: true }];
+    click('New card');
+    desk.perform('fill', ['day', '2099-03-31']);
+
+    assert.match(type('8001\n25\n').text, /is a pack with its own date\. Leave the date empty/);
+    assert.deepEqual(movements, []);
+});
+
+test('a balance and its slip list the packs, and call no expired one valid', () => {
+    const { desk, scan, click } = counter();
+    const pack = (year, more) => ({ expires_ms: Date.UTC(year, 5, 2), valid_through: `${year}-06-01`, left_text: '1000', ...more });
+    const forever = { expires_ms: null, valid_through: null, left_text: '2000' };
+    desk.ledger.packs.set(`card-${ANN}@A`, [pack(2029, { expired: true }), pack(2030), pack(2031), forever]);
+    click('Check a balance');
+
+    for (const text of [scan(`${ANN}\n`).text, click('Print the balance').receipt]) {
+        assert.match(text, /Expired after .*2029:? 10\.00\sEUR\.? Valid through .*2030:? 10\.00.*2031.*Never expires:? 20\.00/);
+    }
 });
 
 test('a second scan of the refused card does not add it to its own order', () => {

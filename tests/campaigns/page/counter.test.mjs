@@ -298,6 +298,21 @@ test('cards, receipts and settings', async (test) => {
         assert.deepEqual(fit, Array(2).fill(TABLET.viewport.height), 'the counter fills the screen');
     });
 
+    await test.test('a second scan keeps a top-up, and another card closes it', async () => {
+        await press(page, 'Top up');
+        await page.getByLabel('Paid in cash').uncheck();
+        await page.keyboard.type('1002\n20');
+        await page.locator('.panel [name=card]').selectText();
+        await page.keyboard.type('1002\n');
+        assert.equal(await page.getByLabel('Amount').inputValue(), '20');
+        assert.equal(await page.getByLabel('Paid in cash').isChecked(), false);
+
+        await page.locator('.panel [name=card]').selectText();
+        await page.keyboard.type('1003\n3.80\n');
+        await shows(page, /^Which task.*Load 3\.80\sEUR, not in cash/);
+        await page.keyboard.press('Escape');
+    });
+
     await test.test('on a phone, a result moves neither the fields nor the keypad, and its headline is in sight', async (test) => {
         const phone = await open(test, `${at}/#/counter`, { ...TABLET, viewport: { ...PHONE, height: 640 }, colorScheme: 'dark' });
         const tops = (selector) => phone.locator(selector).evaluateAll((all) => all.map((one) => Math.round(one.getBoundingClientRect().y)));
@@ -486,9 +501,11 @@ test('cards, receipts and settings', async (test) => {
         assert.deepEqual((await get(at, '/v1/expiry')).rules, [{ ...rule, renew: true }]);
     });
 
-    await test.test('a renewing rule offers no date', async () => {
+    await test.test('a renewing rule offers no date, and neither does a rule with packs', async () => {
+        await run('expiry --for packs-* --after 1y --packs --rest-to cash@B');
+        await until(async () => (await get(at, '/v1/expiry')).rules.some((rule) => rule.packs));
         await press(page, 'New card');
-        for (const [name, state] of [['gift-1', 'visible'], ['8003', 'hidden']]) {
+        for (const [name, state] of [['gift-1', 'visible'], ['8003', 'hidden'], ['gift-2', 'visible'], ['packs-1', 'hidden']]) {
             await fill(page, { 'Number or name': name });
             await page.getByLabel('Valid through').waitFor({ state });
         }

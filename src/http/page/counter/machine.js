@@ -8,10 +8,10 @@
 // 4. An empty field never means everything (tasks.js).
 // 5. An order is stored before it is sent, and until its result is shown (delivery.js).
 // 6. An edit form starts from the stored values (../schedule.js).
-// 7. A tab that was left open after its result or its question never decides which way money moves.
+// 7. A tab that was left open after its result, its question or its card never decides which way money moves.
 
 import { ungrouped } from '../format.js';
-import { draftBeforeRescan, isCardLike, isPlusOrDigit, scanIn, SILENCE_MS, typedPlusIn } from './scanner.js';
+import { firstKeyOfRescan, isCardLike, isPlusOrDigit, scanIn, SILENCE_MS, typedPlusIn } from './scanner.js';
 import { replay } from './script.js';
 import { BLANK, buttonOf, fieldsOf, mistakeIn, repetitionOf, SALE, TABS, UNDECIDED } from './tabs.js';
 
@@ -81,7 +81,8 @@ function onInput(state, field, value, stroke) {
     if (stroke?.text === '+' && !isPlusOrDigit(stroke) && takesPlus(state, field)) return addCard(state);
 
     const startsEdit = state.edited !== field;
-    const key = stroke && { stroke, startsEdit, draftBefore: state.draft };
+    // A second scan does not reopen a task whose question it has dropped.
+    const key = stroke && { stroke, startsEdit, draftBefore: state.draft, tabBefore: state.job ? '' : state.tab };
     if (startsEdit && field === 'card') startCard(state, value);
     resumeEditing(state);
 
@@ -163,14 +164,15 @@ function onSilence(state) {
 }
 
 /**
- * If a card of the form was scanned again, restores all fields, and returns true.
+ * If a card of the form was scanned again, restores the tab and all fields, and returns true.
  * @param {State} state
  */
 function undoRescan(state) {
-    const draft = draftBeforeRescan(state.keys, state.edited, state.setup.prefixes);
-    if (!draft) return false;
+    const key = firstKeyOfRescan(state.keys, state.edited, state.setup.prefixes);
+    if (!key) return false;
 
-    state.draft = draft;
+    state.tab = key.tabBefore || state.tab;
+    state.draft = key.draftBefore;
     state.alert = '';
     endEdit(state);
     leaveCard(state);
@@ -212,7 +214,6 @@ function startCard(state, value) {
     if (isSameCustomer && state.phase !== 'question') return;
 
     const { tab } = state;
-    closeUnansweredTask(state);
     abandon(state);
     if (state.tab !== tab) state.focus = { on: 'card', appends: true };
 }
@@ -309,7 +310,6 @@ function onEscape(state) {
     if (state.phase === 'sending' || state.phase === 'unknown') return;
 
     endEdit(state);
-    closeUnansweredTask(state);
     clearDraft(state);
     state.alert = '';
 }
@@ -319,7 +319,10 @@ function openTab(state, tab) {
     if (isLocked(state)) return;
 
     const entered = state.tab === UNDECIDED ? state.draft : undefined;
-    if (tab !== state.tab) onEscape(state);
+    if (tab !== state.tab) {
+        onEscape(state);
+        state.draft = newDraft(state);
+    }
     state.tab = tab;
     endEdit(state);
     resumeEditing(state);
@@ -422,19 +425,26 @@ function advance(state, job) {
  */
 function closeTask(state) {
     const { tab, draft, setup } = state;
-    if (!TABS[tab]?.choice || !setup.tabs.includes(SALE)) return false;
+    const isNonCash = hasField(state, 'inCash') && !draft.inCash;
+    // Without sales, the next amount is in doubt only after a non-cash load at a counter whose default is cash.
+    const isInDoubt = setup.tabs.includes(SALE) || (isNonCash && setup.presets?.inCash);
+    if (!TABS[tab]?.choice || !isInDoubt) return false;
 
-    state.lastTask = { tab, isNonCash: hasField(state, 'inCash') && !draft.inCash };
+    state.lastTask = { tab, isNonCash };
     state.tab = UNDECIDED;
     return true;
 }
 
 /**
- * Closes a task whose question or check is dropped, as if the cashier had pressed "Cancel".
+ * Empties the form. A task that has got as far as a card or a question closes, unless it has only shown a preview.
  * @param {State} state
  */
-function closeUnansweredTask(state) {
-    if (state.job && !state.job.isPreview) closeTask(state);
+function dropTask(state) {
+    const { job, tab, draft: { card, inCash } } = state;
+    const hasBegun = job ? !job.isPreview : card && !TABS[tab]?.preview;
+    if (hasBegun) closeTask(state);
+
+    state.draft = { ...newDraft(state), ...hasField(state, 'inCash') && { inCash } };
 }
 
 /** @type {(state: State, result: Counter.Message) => void} */
@@ -473,8 +483,8 @@ function newDraft({ setup, draft: { sales, cash, to, until, opening } }) {
 
 /** @param {State} state */
 function clearDraft(state) {
+    dropTask(state);
     resumeEditing(state);
-    state.draft = newDraft(state);
     awaitScan(state);
 }
 
@@ -483,7 +493,8 @@ function abandon(state) {
     if (state.draft.amount) {
         state.alert = `Not paid: the amount ${state.draft.amount} was cleared, because the card has changed.`;
     }
-    state.draft = { ...newDraft(state), amount: '' };
+    dropTask(state);
+    state.draft = { ...state.draft, amount: '' };
 }
 
 /**

@@ -56,10 +56,10 @@ export function scanIn(keys, field, prefixes) {
 }
 
 /**
- * If an edit ends with a card that its form already had, at any speed, returns the draft before that second scan.
- * @type {(keys: Counter.Key[], field: Counter.Field | undefined, prefixes: string[]) => Counter.Draft | undefined}
+ * If an edit ends with a card that its form already had, at any speed, returns the first key of that second scan.
+ * @type {(keys: Counter.Key[], field: Counter.Field | undefined, prefixes: string[]) => Counter.Key | undefined}
  */
-export function draftBeforeRescan(keys, field, prefixes) {
+export function firstKeyOfRescan(keys, field, prefixes) {
     const cards = namesIn(ungrouped(keys[0]?.draftBefore.card ?? '')).filter((card) => isCardLike(card, prefixes));
 
     for (const card of cards.filter(({ length }) => length <= keys.length)) {
@@ -70,7 +70,7 @@ export function draftBeforeRescan(keys, field, prefixes) {
         // A short number may be the end of another card, whose scan has stalled. In Card, it may be typed in groups.
         const pause = card.length < LONG_NUMBER ? STALL_MS : SILENCE_MS;
         const isWhole = start === 0 || (field !== 'card' && strokes[0].at - keys[start - 1].stroke.at >= pause);
-        if (readings.includes(card) && isWhole) return keys[start].draftBefore;
+        if (readings.includes(card) && isWhole) return keys[start];
     }
     return undefined;
 }

@@ -102,19 +102,23 @@ export const TABS = {
 };
 
 /**
- * Asks whether an amount is a sale, or one more of the last task. Scanners send no function keys.
+ * Asks whether an amount is a sale, or one more of the last task. A till without sales asks whether the load is paid
+ * in cash. Scanners send no function keys.
  * @type {Counter.Tab['run']}
  */
-function* askForTask({ draft, lastTask = { tab: SALE } }) {
+function* askForTask({ draft, tabs, lastTask = { tab: SALE } }) {
     const { amount } = draft;
     const { choice, tone, fields } = TABS[lastTask.tab];
     /** @param {string} account */
     const amountIn = (account) => (isAmount(amount, account) ? sum(smallest(amount, account), account) : amount);
     const other = choice?.(amountIn(fields.includes('cash') ? draft.cash : draft.sales)) ?? lastTask.tab;
+    const [tab, usual] = tabs.includes(SALE)
+        ? [SALE, `Charge ${amountIn(draft.sales)}`]
+        : [lastTask.tab, `${other}, in cash`];
 
     /** @type {Record<string, Counter.Action>} */
     const actions = {
-        [`Charge ${amountIn(draft.sales)}`]: { tab: SALE, submits: true, key: 'F2', tone: 'question' },
+        [usual]: { tab, submits: true, key: 'F2', tone: 'question' },
         ...repetitionOf(lastTask, other, { submits: fields.includes('amount'), key: 'F4', tone }),
         Cancel: { answer: false },
     };

@@ -88,7 +88,7 @@ declare namespace Counter {
     /** A character, its time, and its position on the keyboard if the browser reports one. */
     interface Keystroke { text: string; at: number; code?: string; isShifted?: boolean }
 
-    interface Key { stroke: Keystroke; draftBefore: Draft; startsEdit: boolean }
+    interface Key { stroke: Keystroke; draftBefore: Draft; tabBefore: string; startsEdit: boolean }
 
     /** `values` has the present content of the inputs, which autofill can set without an event. */
     type Event = { values?: Partial<Draft> } & (

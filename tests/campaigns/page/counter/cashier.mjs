@@ -47,10 +47,10 @@ export class Cashier {
 
     /**
      * `frozen` has the numbers of a `stolen` card, a `lost` one and its `successor`. With `isModel`, she also meets the
-     * accidents that only the model can stage.
+     * accidents that only the model can stage, and `foreign`, which is the number of a card of site B.
      */
-    constructor({ seed, site, cards, frozen, isModel }) {
-        Object.assign(this, { seed, site, frozen, isModel, funds: { ...cards }, state: seed });
+    constructor({ seed, site, cards, frozen, foreign, isModel }) {
+        Object.assign(this, { seed, site, frozen, foreign, isModel, funds: { ...cards }, state: seed });
         // With an even seed, no scan is fast enough to be detected.
         this.speeds = seed % 2 ? [FAST, FAST, FAST, SLOW] : [SLOW];
     }
@@ -59,8 +59,8 @@ export class Cashier {
     * shift(gestures, first = []) {
         const tasks = [this.sell, this.sell, this.sell, this.sellToTwoCards, this.topUp, this.payOut, this.refund,
             this.issueCard, this.forgetTheTab, this.loadSeveralCards, this.scanTwice, this.repeatAnOrderNumber,
-            this.takeAFrozenCard, this.loseARefusedCustomer,
-            ...this.isModel ? [this.changeHerMind, this.sellWithFullStorage] : []];
+            this.takeAFrozenCard, this.loseARefusedCustomer, this.loseACustomerMidway, this.correctANonCashLoad,
+            ...this.isModel ? [this.changeHerMind, this.sellWithFullStorage, this.offerATopUp] : []];
 
         for (const name of first) {
             yield* this[name]();
@@ -249,6 +249,49 @@ export class Cashier {
         yield* this.type(`${card}\n70.00\n`);
         yield* this.do('click', 'Add another card');
         yield* this.serveWithoutLooking();
+    }
+
+    /** Begins a load or a refund for a customer who leaves before it is sent. */
+    * loseACustomerMidway() {
+        const sale = this.#sales.at(-1);
+        const tab = this.pick(['Top up', 'New card', ...sale ? ['Refund an order'] : []]);
+        const isRefund = tab === 'Refund an order';
+        yield* this.open(tab);
+        if (isRefund) yield* this.type(`${sale.order}\n`);
+        // The same card again would be the same customer, so this one is none of the rich cards.
+        yield* this.scan(this.frozen.stolen, { isGerman: false });
+        yield* this.type(this.pick(['', '20', '20.000\n', '1000\n']));
+
+        const gesture = this.pick([undefined, ['escape'], ['select', 'amount'], ['select', 'card']]);
+        if (gesture) yield* this.do(...gesture);
+        yield* this.serveWithoutLooking();
+        // She tries again if a slow scan has landed in Amount.
+        yield* this.serveWithoutLooking();
+    }
+
+    /** Takes the offer to top up another site's card, for a customer who then leaves. */
+    * offerATopUp() {
+        yield* this.open('New card');
+        yield* this.type(`${this.foreign}\n25\n`);
+        yield* this.do('click', `Top up card-${this.foreign}@B`);
+        yield* this.serveWithoutLooking();
+    }
+
+    /** Makes a slip during a non-cash load, which costs her at most one question. */
+    * correctANonCashLoad() {
+        const card = this.richCard();
+        const slip = this.pick(['clear', 'wrong card', 'wrong amount', 'second scan']);
+        yield* this.open('Top up');
+        yield* this.do('untick', 'inCash');
+
+        if (slip !== 'clear') yield* this.type(`${slip === 'wrong card' ? this.frozen.stolen : card}\n52`);
+        if (slip === 'clear' || slip === 'wrong amount') yield* this.do('escape');
+        else yield* this.do('select', 'card');
+        yield* this.scan(card, { isGerman: false, code: card });
+        yield* this.type('25\n');
+
+        if (slip.startsWith('wrong')) yield* this.do('functionKey', 'F4');
+        this.intend('cash', card, 2500, false);
     }
 
     /** Sells a coffee after another task, without looking at the tabs. */
@@ -494,7 +537,7 @@ export class Cashier {
             assert.ok(!screen.kind || screen.isPast, 'the last result is greyed out');
             assert.ok(!screen.buttons.some((label) => label.includes('another')), 'its offers are withdrawn');
             if (before.amount) assert.match(screen.alert, /^Not paid/);
-            // An unanswered question has closed its tab.
+            // The card of another customer has closed the tab.
             return yield* this.open(before.tab);
         }
 

@@ -17,6 +17,9 @@ const TEXT_FIELDS = ['card', 'amount', 'order', 'of', 'reason'];
 /** The second card was replaced. */
 const FROZEN = { stolen: '7001', lost: '7002', successor: '700388' };
 
+/** The number of a card of site B. */
+export const FOREIGN = '777000111222';
+
 /** Imports the counter's core from a directory with the console's files. */
 export async function loadCore(directory) {
     const files = ['counter/machine', 'counter/tabs', 'counter/orders', 'failure', 'format', 'ids'];
@@ -29,7 +32,7 @@ export function runShift(core, seed, gestures) {
     // A rich card can pay a card's number as an amount.
     const cards = cardsFrom(1001, 300_000);
     const desk = new Desk(core, cards);
-    const cashier = new Cashier({ seed, site: 'A', cards, frozen: FROZEN, isModel: true });
+    const cashier = new Cashier({ seed, site: 'A', cards, frozen: FROZEN, foreign: FOREIGN, isModel: true });
     const shift = cashier.shift(gestures);
     const trace = [];
 
@@ -48,11 +51,13 @@ export function runShift(core, seed, gestures) {
 class Ledger {
     movements = [];
     outcomes = new Map();
+    packs = new Map();
     frozen = new Set([FROZEN.stolen, FROZEN.lost].map(fullName));
 
     constructor(cards) {
         const funds = Object.entries(cards).map(([number, cents]) => [`card-${number}@A`, cents]);
         this.funds = new Map([['sales@A', 0], ['cash@A', 1e12], ...[...this.frozen].map((card) => [card, 5000]), ...funds]);
+        this.funds.set(`card-${FOREIGN}@B`, 5000);
     }
 
     decide({ body, isGivenUp }) {
@@ -108,7 +113,7 @@ class Ledger {
     balance(account) {
         const funds = String(this.funds.get(account));
         const frozen = this.frozen.has(account) && { state: 'frozen', available_text: '0' };
-        return { account, available_text: funds, total_text: funds, ...frozen };
+        return { account, available_text: funds, total_text: funds, packs: this.packs.get(account), ...frozen };
     }
 }
 
@@ -116,7 +121,9 @@ const refused = (code, spendable_text) => ({ outcome: 'refused', reason: { code,
 
 export class Desk {
     storage = new Map();
+    rules = [];
 
+    #setup;
     #now = Date.UTC(2030, 0, 1);
     #owner = OWNER;
     #network = 'up';
@@ -134,8 +141,9 @@ export class Desk {
     #focus = '';
     #isSelected = false;
 
-    constructor(core, cards) {
+    constructor(core, cards, setup) {
         this.core = core;
+        this.#setup = { ...SETUP, ...setup };
         this.ledger = new Ledger(cards);
         this.reopen();
     }
@@ -203,6 +211,10 @@ export class Desk {
         this.#dispatch({ type: 'input', field, value: '' });
     }
 
+    fill([field, value]) {
+        this.#dispatch({ type: 'input', field, value });
+    }
+
     select(field) {
         this.#dispatch({ type: 'touch' });
         this.#focus = field;
@@ -230,8 +242,8 @@ export class Desk {
     reopen() {
         const { initialState, recover } = this.core;
         this.#calls = [];
-        this.#machines = [{ state: initialState(SETUP) }];
-        this.click(SETUP.tabs[0]);
+        this.#machines = [{ state: initialState(this.#setup) }];
+        this.click(this.#setup.tabs[0]);
 
         for (const [id, text] of this.storage) {
             const setup = { ...SETUP, tabs: [] };
@@ -320,7 +332,8 @@ export class Desk {
     #ports = {
         account: (text) => (this.ledger.funds.has(fullName(text)) ? fullName(text) : new this.core.Failed(404)),
         newAccount: (text) => (/[ß"]/.test(text) ? new this.core.Failed(400) : fullName(text)),
-        accountsNamed: () => [],
+        accountsNamed: (name) => [...this.ledger.funds.keys()].filter((account) => account.startsWith(`${name}@`)),
+        rules: () => this.rules,
         balance: (account) => this.ledger.balance(account),
         isFrozen: (account) => this.ledger.frozen.has(account),
         payments: (reference) => [...this.ledger.outcomes.values()].filter((one) => one.reference === reference && !one.paid_before),
