@@ -528,6 +528,7 @@ impl Node {
             allowances: self.ledger.clone().recipient(),
             schedules: self.ledger.clone().recipient(),
             expiry_rule: self.ledger.clone().recipient(),
+            check_expiry_rule: self.ledger.clone().recipient(),
             left_behind: self.ledger.clone().recipient(),
             floats: Default::default(),
             peer_floats: None,

@@ -9,8 +9,8 @@ use actix::Recipient;
 use super::{ChainSearches, GivenUpOrders, OwnClient, SlowOrders};
 use crate::actors::board::{ReadPeerFloats, ReadSiteNews, ReadStatus};
 use crate::actors::ledger::{
-    AddUnit, ProposeChange, ReadAllowances, ReadDebts, ReadLeftBehind, ReadSchedules, SetExpiryRule, SubmitChecked,
-    TurnsAway, UseLevel,
+    AddUnit, CheckExpiryRule, ProposeChange, ReadAllowances, ReadDebts, ReadLeftBehind, ReadSchedules, SetExpiryRule,
+    SubmitChecked, TurnsAway, UseLevel,
 };
 use crate::actors::message::{
     AddConditions, ChangeBank, Collect, FindUse, HaveOtherSites, IsHindered, ReadAccount, ReadBlocks, ReadHead,
@@ -39,6 +39,7 @@ pub struct ClientPorts {
     pub(crate) schedules: Recipient<ReadSchedules>,
     pub(crate) conditions: Recipient<AddConditions>,
     pub(crate) expiry_rule: Recipient<SetExpiryRule>,
+    pub(crate) check_expiry_rule: Recipient<CheckExpiryRule>,
     pub stop_waiting: Recipient<StopWaiting>,
     pub account: Recipient<ReadAccount>,
     pub whole_balance: Recipient<ReadWholeBalance>,

@@ -221,6 +221,9 @@ pub struct Levels {
     /// The sweeps and refills that the node has to make. Version 9.
     #[serde(default, skip_serializing_if = "DueWork::is_empty")]
     pub due: DueWork,
+    /// True if the bank has a rule for packs, or a pack account.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) has_packs: bool,
     /// Version 10.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) conditions: Option<Conditions>,
@@ -245,6 +248,7 @@ impl Levels {
             voters: BTreeSet::new(),
             expiry_rules: Vec::new(),
             due: DueWork::default(),
+            has_packs: false,
             conditions: None,
         }
     }

@@ -42,10 +42,23 @@ pub(crate) struct SetExpiryRule {
     pub(crate) reply_to: oneshot::Sender<Collected>,
 }
 
+/// Asks whether the bank could get an expiry rule, and changes nothing.
+#[derive(Debug, ActixMessage)]
+#[rtype(result = "Result<(), ExpiryRuleError>")]
+pub(crate) struct CheckExpiryRule(pub(crate) ExpiryRule);
+
 /// Reads the expiry rules of the bank, and the sweeps and refills that are due at this home.
 #[derive(Debug, ActixMessage)]
-#[rtype(result = "(Vec<ExpiryRule>, DueWork)")]
+#[rtype(result = "KnownSchedules")]
 pub(crate) struct ReadSchedules;
+
+/// The answer to [`ReadSchedules`].
+#[derive(Debug, Default)]
+pub(crate) struct KnownSchedules {
+    pub(crate) rules: Vec<ExpiryRule>,
+    pub(crate) due: DueWork,
+    pub(crate) has_packs: bool,
+}
 
 impl Handler<ChangeBank> for LedgerActor {
     type Result = ();
@@ -102,12 +115,22 @@ impl Handler<SetExpiryRule> for LedgerActor {
     }
 }
 
+impl Handler<CheckExpiryRule> for LedgerActor {
+    type Result = Result<(), ExpiryRuleError>;
+
+    fn handle(&mut self, CheckExpiryRule(rule): CheckExpiryRule, _: &mut Context<Self>) -> Self::Result {
+        self.core.bank().check_expiry_rule(&rule)
+    }
+}
+
 impl Handler<ReadSchedules> for LedgerActor {
     type Result = MessageResult<ReadSchedules>;
 
     fn handle(&mut self, _: ReadSchedules, _: &mut Context<Self>) -> Self::Result {
         self.update_time();
-        MessageResult((self.core.bank().expiry_rules().to_vec(), self.core.due_work()))
+        let bank = self.core.bank();
+        let rules = bank.expiry_rules().to_vec();
+        MessageResult(KnownSchedules { rules, due: self.core.due_work(), has_packs: bank.has_packs() })
     }
 }
 

@@ -216,10 +216,13 @@ impl Client {
     /// # Errors
     /// [`ClientError`].
     pub async fn expiry_rules(&self, deadline: Duration) -> Result<Vec<ExpiryRule>, ClientError> {
+        Ok(self.ready_levels(deadline).await?.map(|levels| levels.expiry_rules).unwrap_or_default())
+    }
+
+    /// Returns the levels of a node that is ready, or `None` if its release reports none.
+    pub(crate) async fn ready_levels(&self, deadline: Duration) -> Result<Option<Levels>, ClientError> {
         match self.ask(self.able_node(deadline).await, true, deadline, |_| CallBody::Status).await? {
-            (_, ReplyBody::Status(Status { state: State::Ready, levels, .. })) => {
-                Ok(levels.map(|levels| levels.expiry_rules).unwrap_or_default())
-            }
+            (_, ReplyBody::Status(Status { state: State::Ready, levels, .. })) => Ok(levels),
             (node, ReplyBody::Status(_)) => Err(self.not_ready(node).await),
             (node, _) => Err(self.unexpected_response(node, "its status")),
         }

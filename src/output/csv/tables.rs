@@ -55,7 +55,7 @@ impl PeriodReport {
 pub(crate) struct ExpiryColumns {
     pub(crate) before_ms: u64,
     pub(crate) zone: TimeZone,
-    /// True if a rule has packs. Only then does the list have columns for them.
+    /// True if the bank has packs. Only then does the list have columns for them.
     pub(crate) has_packs: bool,
 }
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::actors::ledger::{ReadSchedules, SetExpiryRule};
+use crate::actors::ledger::{CheckExpiryRule, KnownSchedules, ReadSchedules, SetExpiryRule};
 use crate::actors::message::Collected;
 use crate::ledger::{AccountOrder, Action, ExpiryRule, LEVEL_WITH_SCHEDULES, Schedule};
 use crate::service::patience::await_reply;
@@ -34,6 +34,11 @@ impl Service {
                 return Err(self.unknown_account(rule.rest_to, None).await);
             }
         }
+
+        // The level never falls again, so a rule that the ledger refuses must not raise it.
+        let checked = self.ports.check_expiry_rule.send(CheckExpiryRule(rule.clone())).await;
+        checked.map_err(|_| stopped())?.map_err(|error| bad_call(error.to_string()))?;
+
         let what = match rule {
             ExpiryRule { packs: true, .. } => "packs",
             ExpiryRule { renew: true, .. } => "cards that a top-up renews",
@@ -49,7 +54,7 @@ impl Service {
             requested.map_err(|_| stopped())?.map_err(|error| bad_call(error.to_string()))?;
             let Collected { height, not_heard } = self.explain_timeout(await_reply(changed, within).await).await?;
 
-            let (rules, _) = self.ports.schedules.send(ReadSchedules).await.map_err(|_| stopped())?;
+            let KnownSchedules { rules, .. } = self.ports.schedules.send(ReadSchedules).await.map_err(|_| stopped())?;
             if rules.contains(&rule) {
                 return Ok(ReplyBody::Settled { height, not_heard });
             }
@@ -62,7 +67,10 @@ impl Service {
     /// Adds the expiry rules and the due work to a status. A node that has stopped knows none.
     pub(in crate::service) async fn with_schedules(&self, mut status: Status) -> Status {
         if let Some(levels) = status.levels.as_mut().filter(|levels| levels.chain >= LEVEL_WITH_SCHEDULES) {
-            (levels.expiry_rules, levels.due) = self.ports.schedules.send(ReadSchedules).await.unwrap_or_default();
+            let known = self.ports.schedules.send(ReadSchedules).await.unwrap_or_default();
+            levels.expiry_rules = known.rules;
+            levels.due = known.due;
+            levels.has_packs = known.has_packs;
         }
         status
     }

@@ -98,11 +98,15 @@ impl ListAccounts {
         let client = self.nodes.client()?;
         let mut expiry = None;
         if let Some(before_ms) = all.expires_before_ms {
-            let rules = client.expiry_rules(self.deadline.deadline).await.unwrap_or_default();
+            // A table cannot do without the levels, because they decide its columns.
+            let levels = client.ready_levels(self.deadline.deadline).await;
+            let levels = if csv.is_some() { levels? } else { levels.unwrap_or_default() };
+
+            let (rules, has_packs) = levels.map(|levels| (levels.expiry_rules, levels.has_packs)).unwrap_or_default();
             self.warn_of_other_zone(&rules, prefix);
-            let has_packs = rules.iter().any(|rule| rule.packs);
             expiry = Some(ExpiryColumns { before_ms, zone: self.zone.rules().clone(), has_packs });
         }
+
         let fetch = async |next: Option<AccountId>, count| {
             // A later page must not come from a node that is behind the node of the page before.
             let seen = if next.is_some() { client.seen() } else { all.seen };

@@ -232,6 +232,11 @@ impl Bank {
         if self.schedules.packs.is_empty() { None } else { self.schedules.packs.get(&part.whole()) }
     }
 
+    /// Returns true if a rule opens pack accounts, or if an earlier rule has opened any.
+    pub(crate) fn has_packs(&self) -> bool {
+        !self.schedules.packs.is_empty() || self.expiry_rules().iter().any(|rule| rule.packs)
+    }
+
     /// Returns the time between the date of an account's pack and its sweep, in milliseconds.
     pub(in crate::ledger) fn grace_ms_of(&self, part: AccountId) -> u64 {
         self.expiry_rule_for(part.whole()).map_or(0, |rule| rule.grace_ms)

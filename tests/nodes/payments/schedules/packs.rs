@@ -87,11 +87,16 @@ async fn each_entrance_shows_the_packs_and_only_the_expired_one_becomes_breakage
     assert_eq!((&listed[0]["packs"], &listed[0]["expires_ms"], &listed[1]), (&packs, &Value::Null, &Value::Null));
     let text = demo.text(&format!("paxbank {reminders}")).await;
     assert!(text.contains("packs: 350 through 2101-01-31, 300 through") && !text.contains("expires"), "{text}");
-    let csv = demo.text(&format!("paxbank {reminders} --csv")).await;
-    let download = http.get(&format!("/v1/accounts.csv?expires_before_ms={first_ms}")).await.1;
-    for table in [&csv, download.as_str().unwrap()] {
-        let rows: Vec<_> = table.lines().skip(1).collect();
-        assert_eq!(rows, ["packs-ann@A,open,650,0,,0,,350,2101-01-31 23:59:59"]);
+
+    // Pack accounts outlast the rule that has opened them.
+    for term in ["--after 30d --packs", ""] {
+        demo.text(&format!("paxbank expiry --for 'packs-*' --rest-to C {term}")).await;
+        let csv = demo.text(&format!("paxbank {reminders} --csv")).await;
+        let download = http.get(&format!("/v1/accounts.csv?expires_before_ms={first_ms}")).await.1;
+        for table in [&csv, download.as_str().unwrap()] {
+            let rows: Vec<_> = table.lines().skip(1).collect();
+            assert_eq!(rows, ["packs-ann@A,open,650,0,,0,,350,2101-01-31 23:59:59"]);
+        }
     }
 
     demo.prompt("advance 21d").await;
@@ -165,6 +170,22 @@ async fn p10_bad_combinations_are_rejected_and_change_nothing() {
 
     bank.settled().await;
     assert_eq!(state().await, before);
+}
+
+#[tokio::test]
+async fn p12_a_rejected_rule_leaves_the_format_level_as_it_is() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    run_all(&bank, &["expiry --for gift-* --rest-to C --after 5y --renew"]).await;
+    bank.settled().await;
+    let level = async || succeeds(&bank, "status").await["nodes"]["A"]["level"].as_u64().unwrap();
+    let before = level().await;
+    assert!(before < 10, "{before}");
+
+    let rejected = bank.shell("paxbank expiry --for 'gift-*' --rest-to C --after 1y --packs").await;
+    assert_eq!(rejected.status.code(), Some(2));
+
+    bank.settled().await;
+    assert_eq!(level().await, before);
 }
 
 #[tokio::test]
