@@ -206,13 +206,17 @@ impl SetRefill {
     }
 }
 
-/// Warns if a time with its own zone or offset falls on another date in the refill's zone, whose calendar counts.
-fn warn_of_other_date(flag: &str, moment: Option<&Moment>, zone: &Zone) {
-    let Some(moment) = moment else { return };
+/// Returns the date in `zone` of a time with its own zone or offset, if that is not the date which the user has written.
+pub(super) fn other_date(moment: &Moment, zone: &Zone) -> Option<String> {
     let time = zone.text(zone.of(moment).0);
-    let date = time.split(' ').next().unwrap_or_default();
+    time.split(' ').next().filter(|date| !moment.text.starts_with(date)).map(str::to_owned)
+}
 
-    if !moment.text.starts_with(date) {
+/// Warns if a time falls on another date in the refill's zone, whose calendar counts.
+fn warn_of_other_date(flag: &str, moment: Option<&Moment>, zone: &Zone) {
+    if let Some(moment) = moment
+        && let Some(date) = other_date(moment, zone)
+    {
         remark(format_args!(
             "--{flag} {} is on {date} in {}, the time zone of this refill, so its periods follow that date. \
              To use your own calendar, repeat the command with a zone, such as --zone Europe/Berlin, and without \

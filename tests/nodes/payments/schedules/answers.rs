@@ -105,3 +105,23 @@ async fn a_plan_whose_date_differs_in_its_zone_gets_a_warning() {
         assert!(!remarks.contains("the time zone of this refill"), "{flags}: {remarks}");
     }
 }
+
+#[tokio::test]
+async fn a_file_with_a_plan_whose_date_differs_in_utc_gets_a_warning() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("plans.csv");
+    let open = async |cells: &str, flags: &str| {
+        std::fs::write(&file, format!("account,refill to,refill every,refill start\nplan@A,100,{cells}\n")).unwrap();
+        remarks(&bank, &format!("open '{}' --from A {flags}", file.display())).await.contains("another date in UTC")
+    };
+
+    assert!(open("month,2027-01-01T00:00:00+01:00", "").await);
+    assert!(!open("month,2027-01-01T00:00:00+01:00", "--zone Europe/Berlin --update").await);
+    let refill = succeeds(&bank, "balance plan@A").await["refill"].take();
+    assert_eq!(refill["zone"], "Europe/Berlin");
+
+    assert!(!open("week,2027-01-01T00:00:00+01:00", "--dry-run").await);
+    assert!(!open("month,2027-01-01", "--dry-run").await);
+    assert!(!open("month,2026-12-31T23:00:00Z", "--zone Europe/Berlin --dry-run").await);
+}

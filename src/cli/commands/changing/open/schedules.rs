@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use super::super::schedule::rule_of;
+use super::super::schedule::{other_date, rule_of};
 use super::plan::cards;
 use crate::cli::moment::OtherZone;
 use crate::cli::remark;
 use crate::input::genesis_table::{GenesisTable, ScheduleCells, TableError};
 use crate::input::table::{DateOrder, Dates};
 use crate::ledger::calendar::DAY_MS;
-use crate::ledger::{End, ExpiryRule, Refill, WholeBalance, ZoneName};
+use crate::ledger::{End, ExpiryRule, Period, Refill, WholeBalance, ZoneName};
 use crate::types::{AccountId, Amount};
 
 /// The end and the refill that a row gives its account.
@@ -28,6 +28,8 @@ pub(super) struct RowSchedule {
     pub(super) names_refill: bool,
     /// The refill in the row. Its `wanted_next_ms` is set only if that time is still to come.
     pub(super) refill: Option<Refill>,
+    /// True if a monthly or yearly refill gets another date than its row shows, because it has no zone.
+    pub(super) has_other_date: bool,
 }
 
 pub(super) type Schedules = BTreeMap<AccountId, RowSchedule>;
@@ -171,8 +173,9 @@ impl ScheduleReader<'_> {
     }
 
     fn read_row(&self, row: &ScheduleCells, dates: &mut Dates) -> Result<RowSchedule, String> {
-        let refill = self.read_refill(row, dates)?;
-        let mut schedule = RowSchedule { refill, names_refill: row.names_refill, ..RowSchedule::default() };
+        let mut schedule = RowSchedule { names_refill: row.names_refill, ..RowSchedule::default() };
+        self.read_refill(row, dates, &mut schedule)?;
+
         if let Some((text, rule)) = row.expires.as_ref().zip(rule_of(self.rules, row.account)) {
             let zone = row.expires_zone.as_ref().unwrap_or(&rule.zone);
             let end = End::from(dates.read(text)?.map(|moment| self.zone.or(zone).end(&moment)));
@@ -183,19 +186,26 @@ impl ScheduleReader<'_> {
         Ok(schedule)
     }
 
-    fn read_refill(&self, row: &ScheduleCells, dates: &mut Dates) -> Result<Option<Refill>, String> {
-        let Some(total) = row.refill_to.filter(|total| *total > Amount::ZERO) else { return Ok(None) };
+    fn read_refill(&self, row: &ScheduleCells, dates: &mut Dates, schedule: &mut RowSchedule) -> Result<(), String> {
+        let Some(total) = row.refill_to.filter(|total| *total > Amount::ZERO) else { return Ok(()) };
         let every = row.refill_every.as_ref().ok_or("a refill needs its period in the column refill every")?.parse()?;
         let source = match &row.refill_from {
             Some(text) => text.parse().map_err(|error| format!("refill from: {error}"))?,
             None => self.from.ok_or("a refill needs its payer, in the column refill from or in --from")?,
         };
+
         let zone = self.zone.or(&ZoneName::default());
-        let mut read = |cell: &Option<String>| {
-            dates.read(cell.as_deref().unwrap_or_default()).map(|moment| moment.map(|moment| zone.of(&moment).0))
-        };
         let mut refill = Refill::new(source, total, every);
         refill.zone = zone.bank_name().map_err(|failure| failure.message)?;
+
+        // With a zone, a time in UTC is the usual export of a local midnight, so its other date is intended.
+        let may_slip = matches!(every, Period::Month | Period::Year) && refill.zone == ZoneName::default();
+        let mut read = |cell: &Option<String>| -> Result<Option<u64>, String> {
+            let Some(moment) = dates.read(cell.as_deref().unwrap_or_default())? else { return Ok(None) };
+            schedule.has_other_date |= may_slip && other_date(&moment, &zone).is_some();
+            Ok(Some(zone.of(&moment).0))
+        };
+
         refill.start_ms = read(&row.refill_start)?;
         match read(&row.refill_next)? {
             // A day that has passed only tells when the periods begin.
@@ -205,7 +215,9 @@ impl ScheduleReader<'_> {
         if refill.wants_too_late(self.now_ms) {
             return Err(format!("the date in the column refill next can be at most one {} ahead", refill.every.name()));
         }
-        Ok(Some(refill))
+
+        schedule.refill = Some(refill);
+        Ok(())
     }
 }
 
@@ -222,6 +234,13 @@ fn warn_of_cells(rows: &[ScheduleCells], schedules: &Schedules) {
     }
     if let Some(account) = first(|row, _| row.refill_every.is_some() && row.refill_to.is_none()) {
         remark(format_args!("accounts such as {account} get no refill: give their total in the column refill to"));
+    }
+    if let Some((account, _)) = schedules.iter().find(|(_, schedule)| schedule.has_other_date) {
+        remark(format_args!(
+            "refills such as that of {account} have another date in UTC than in their rows, and their periods follow \
+             that date. To use your own calendar, add a zone, such as --zone Europe/Berlin, and --update if the \
+             accounts exist."
+        ));
     }
     if let Some(account) = first(|_, end| end.and_then(End::ms).is_some_and(|end_ms| end_ms < 2 * DAY_MS)) {
         remark(format_args!(
