@@ -94,7 +94,7 @@ async fn twins_reject_a_repeat_and_only_warn_of_what_may_be_new_cards() {
 async fn a_separator_between_digits_counts_unless_it_groups_a_long_code() {
     let (_bank, desk) = bank().await;
     let first = "u1-10 customer110 1-1100 20270104-1-110 6006-4912-3456-7890 3782-822463-10005 k2q7-3hj8 2027-01-04-17 \
-                 card-4100 card-5200 customer1-20 customer12-0";
+                 card-4100 card-5200 customer1-20 customer12-0 20270105-101-10 20270106-110 20270107-1234-5678";
     assert_eq!(verdict(&desk.read("open file --from A --home A", file(first, &[25])).await), "silent");
 
     for (names, expected) in [
@@ -103,6 +103,10 @@ async fn a_separator_between_digits_counts_unless_it_groups_a_long_code() {
         ("customer1-10 customer1-11", "silent"),
         ("11-100", "silent"),
         ("20270104-11-10", "silent"),
+        ("20270105-1011-0", "silent"),
+        ("20270106-1-10", "silent"),
+        ("20270105_101_10", "rejected"),
+        ("20270107-12345678", "rejected"),
         ("U1_10", "rejected"),
         ("card-6006491234567890", "rejected"),
         ("3782-8224-6310-005", "rejected"),

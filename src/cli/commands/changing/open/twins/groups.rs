@@ -5,6 +5,8 @@
 
 use std::collections::BTreeSet;
 
+use jiff::civil::Date;
+
 use crate::input::genesis_table::CODE_LENGTH_MIN;
 use crate::input::table::number_spelled_by;
 
@@ -13,6 +15,9 @@ const CARD_DIGITS_MIN: usize = 12;
 
 /// The least length of a group in a card number, apart from the last group.
 const GROUP_DIGITS_MIN: usize = 3;
+
+/// The length of a date without separators.
+const DATE_DIGITS: usize = 8;
 
 /// The relation between two names that are equal without their separators.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -27,6 +32,14 @@ pub(super) enum Grouping {
 
 /// Compares the separators of two names. `is_code` is true if the first name is a long code.
 pub(super) fn compare_groups(one: &str, other: &str, is_code: bool) -> Grouping {
+    // A date makes a name long, but does not make it a card number.
+    if let Some((own_date, own_rest)) = split_date(one)
+        && let Some((other_date, other_rest)) = split_date(other)
+        && own_date == other_date
+    {
+        return compare_groups(own_rest, other_rest, false);
+    }
+
     let own_breaks = digit_breaks(one);
     let other_breaks = digit_breaks(other);
     if own_breaks == other_breaks || (may_be_card_number(one) && may_be_card_number(other)) {
@@ -70,6 +83,13 @@ pub(super) fn digit_breaks(name: &str) -> BTreeSet<usize> {
 pub(super) fn has_small_numbers(name: &str) -> bool {
     let is_small = |group: &&str| group.len() < GROUP_DIGITS_MIN && digit_count(group) == group.len();
     groups(name).filter(is_small).count() > 1
+}
+
+/// Returns the date with which a name such as `20270104-17` begins, and the text after its separator.
+fn split_date(name: &str) -> Option<(Date, &str)> {
+    let (first, rest) = name.split_once(|c: char| !c.is_ascii_alphanumeric())?;
+    let date = first.parse().ok().filter(|_| first.len() == DATE_DIGITS && first.starts_with("20"))?;
+    Some((date, rest))
 }
 
 fn may_be_card_number(name: &str) -> bool {
