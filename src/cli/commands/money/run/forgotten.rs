@@ -24,7 +24,7 @@
 //!
 //! A *probe* asks whether an id has expired, without moving money: it is a payment to an account that cannot exist.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
@@ -75,6 +75,8 @@ pub(super) struct ForgottenPayments {
     read_homes: RefCell<BTreeSet<NodeId>>,
     /// Held by the call of `learn` that asks the homes for all waiting calls. Reading what is known needs no lock.
     learning: Mutex<()>,
+    /// True if a line with a reference has turned out to be paid without it, so that a new run would pay it again.
+    pub(super) has_unprotected_line: Cell<bool>,
 }
 
 /// The next action for an order.
@@ -100,6 +102,7 @@ impl ForgottenPayments {
             not_heard: RefCell::default(),
             read_homes: RefCell::default(),
             learning: Mutex::default(),
+            has_unprotected_line: Cell::default(),
         }
     }
 
@@ -128,8 +131,10 @@ impl ForgottenPayments {
 
         // A line that was paid without a reference matches with any, because early releases ignored that column.
         let mut leg = line.leg(id);
-        if entries[0].details.as_ref().is_none_or(|details| details.reference.is_none()) {
-            leg.payment.details.reference = None;
+        if entries[0].details.as_ref().is_none_or(|details| details.reference.is_none())
+            && leg.payment.details.reference.take().is_some()
+        {
+            self.has_unprotected_line.set(true);
         }
 
         let has_heard_payee = !self.not_heard.borrow().values().any(|sites| sites.contains(&line.triplet.to.home()));

@@ -272,6 +272,9 @@ impl RunFile {
         if let Err(error) = Sender::new(&homes, lines, self.window.get()).send(signals.next(), &mut results).await {
             remark(format_args!("the rest of the lines cannot be read back from the temporary files: {error}"));
         }
+        if homes.forgotten.has_unprotected_line.get() {
+            results.distrust_references();
+        }
         Ok(results.finish(total, began.elapsed().as_secs_f64()))
     }
 

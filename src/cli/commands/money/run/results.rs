@@ -91,6 +91,11 @@ impl Results {
         }
     }
 
+    /// Records that the references of the file do not protect all paid lines, because some were added later.
+    pub(super) fn distrust_references(&mut self) {
+        self.referenced = Referenced::Some;
+    }
+
     fn count(&mut self, end: &End) {
         match end {
             End::Approved(_) => self.approved += 1,

@@ -87,6 +87,23 @@ async fn references_that_a_resume_has_added_do_not_make_a_new_run_safe() {
 }
 
 #[tokio::test]
+async fn added_references_do_not_make_a_new_run_safe_after_the_ids_are_forgotten() {
+    let (bank, desk) = bank().await;
+    let table = |references: [&str; 2]| {
+        format!("from,to,amount,reference\nC,B,3.00,{}\nA,B,900000.00,{}\n", references[0], references[1])
+    };
+    let first = desk.read("run file", table(["", "R-2"])).await;
+
+    // A successor does not remember the ids of the node that it replaces.
+    succeeds(&bank, "members remove C --heir B --yes --deadline 50s").await;
+
+    let resume = format!("run file {}", first.flag_after("run the file with"));
+    let resumed = desk.read(&resume, table(["R-1", "R-2"])).await;
+    resumed.assert_repeats_refusal(NEW_FILE);
+    assert_eq!(desk.balance("B").await, 10_000_300);
+}
+
+#[tokio::test]
 async fn a_run_is_resumed_until_it_has_ended_and_only_then_are_its_refused_lines_tried_again() {
     let (mut bank, desk) = bank().await;
     desk.fund_budget(" --open").await;
