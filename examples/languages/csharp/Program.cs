@@ -142,9 +142,11 @@ static HttpClient Connect(string? ca)
         handler.SslOptions.CertificateChainPolicy = new X509ChainPolicy
         {
             TrustMode = X509ChainTrustMode.CustomRootTrust,
-            CustomTrustStore = { X509CertificateLoader.LoadCertificateFromFile(ca) },
             RevocationMode = X509RevocationMode.NoCheck,
         };
+
+        // The file has two certificates while the CA is being replaced.
+        handler.SslOptions.CertificateChainPolicy.CustomTrustStore.ImportFromPemFile(ca);
     }
 
     // The node decides within 10 seconds, and its answer can take 5 more.

@@ -163,8 +163,10 @@ public final class Pay {
     var roots = KeyStore.getInstance(KeyStore.getDefaultType());
     roots.load(null, null);
     try (InputStream pem = Files.newInputStream(ca)) {
-      var certificate = CertificateFactory.getInstance("X.509").generateCertificate(pem);
-      roots.setCertificateEntry("bank", certificate);
+      // The file has two certificates while the CA is being replaced.
+      for (var certificate : CertificateFactory.getInstance("X.509").generateCertificates(pem)) {
+        roots.setCertificateEntry("bank-" + roots.size(), certificate);
+      }
     }
 
     var trust = TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm());

@@ -214,6 +214,14 @@ def test_https_needs_the_token_and_the_ca(order: Order, cluster: Cluster) -> Non
     order.completes()
 
 
+def test_https_works_while_the_ca_is_being_replaced(order: Order, cluster: Cluster) -> None:
+    both = cluster.folder / "both.pem"
+    both.write_text("".join((cluster.folder / keys / "bank.pem").read_text() for keys in ("other-keys", "keys")))
+
+    order.settings |= {"PAXBANK_URL": cluster.url, "PAXBANK_CA": str(both), "PAXBANK_TOKEN": cluster.token}
+    order.completes()
+
+
 def test_the_client_also_sends_batches_filters_refunds_and_reads(order: Order, example: Example) -> None:
     """Each program in `routes` pays 7 with metadata and 9 without, refunds the first payment, and reads the results."""
     command = f"{example.language.routes} {order.number} {order.payee} {order.payers[0]}"
