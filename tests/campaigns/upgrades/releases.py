@@ -21,6 +21,7 @@ FEATURES = {
     ],
     8: ["transfer bob@B ann@A 2 --reference order-3 --metadata cashier=7"],
     9: ["expiry --for card-* --rest-to A --after 5y --renew", "open card-1@A", "transfer B card-1@A 10"],
+    10: ["expiry --for packs-* --rest-to A --after 1y --packs", "open packs-1@A", "transfer B packs-1@A 10"],
 }
 """The commands for each level, which build on those of the lower levels. The first of each needs that level."""
 

@@ -40,6 +40,7 @@ class RollingUpgrade:
             self.repeat_old_orders()
             assert self.read_balances() == old_balances, (self.read_balances(), old_balances)
             self.enable_new_features()
+            self.use_packs_with_old_client()
 
         self.check_ledger(old_blocks)
         for name in NAMES:
@@ -92,6 +93,11 @@ class RollingUpgrade:
         self.nodes.settle(self.new)
         self.run_in_order(self.new, self.new_commands)
         self.load.expect_progress()
+
+    def use_packs_with_old_client(self) -> None:
+        self.run_in_order(self.old, ["transfer B packs-1@A 5", "transfer packs-1@A B 3"])
+        assert self.nodes.run(self.old, "balance packs-1@A --read fresh")["settled"] == 12
+        assert sum(pack["left"] for pack in self.nodes.run(self.new, "balance packs-1@A")["packs"]) == 12
 
     def check_ledger(self, old_blocks: list[Json]) -> None:
         self.nodes.settle(self.new)
