@@ -516,6 +516,7 @@ impl Node {
             change: self.ledger.clone().recipient(),
             propose: self.ledger.clone().recipient(),
             add_unit: self.ledger.clone().recipient(),
+            account_of_unit: self.ledger.clone().recipient(),
             use_level: self.ledger.clone().recipient(),
             ordinary: Default::default(),
             members: self.ledger.clone().recipient(),

@@ -9,8 +9,8 @@ use actix::Recipient;
 use super::{ChainSearches, GivenUpOrders, OwnClient, SlowOrders};
 use crate::actors::board::{ReadPeerFloats, ReadSiteNews, ReadStatus};
 use crate::actors::ledger::{
-    AddUnit, CheckExpiryRule, ProposeChange, ReadAllowances, ReadDebts, ReadLeftBehind, ReadSchedules, SetExpiryRule,
-    SubmitChecked, TurnsAway, UseLevel,
+    AddUnit, CheckExpiryRule, FindAccountOf, ProposeChange, ReadAllowances, ReadDebts, ReadLeftBehind, ReadSchedules,
+    SetExpiryRule, SubmitChecked, TurnsAway, UseLevel,
 };
 use crate::actors::message::{
     AddConditions, ChangeBank, Collect, FindUse, HaveOtherSites, IsHindered, ReadAccount, ReadBlocks, ReadHead,
@@ -60,6 +60,7 @@ pub struct ClientPorts {
     pub change: Recipient<ChangeBank>,
     pub(crate) propose: Recipient<ProposeChange>,
     pub add_unit: Recipient<AddUnit>,
+    pub(crate) account_of_unit: Recipient<FindAccountOf>,
     pub use_level: Recipient<UseLevel>,
     /// The facts about the bank, under their released name.
     pub ordinary: BankFacts,

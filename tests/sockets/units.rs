@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use std::time::Duration;
 
 use paxos_banking::client::{Client, ClientOptions, Outcome, Payment};
-use paxos_banking::ledger::{AccountState, Answer, Details, Opening, Wait};
+use paxos_banking::ledger::{AccountState, Answer, Details, LEVEL_WITH_EXTENDED_UNITS, Opening, Wait};
 use paxos_banking::types::{Amount, FurtherUnit, Height, Seq, Unit};
 use paxos_banking::wire::client::{
     CALL_LIMITS, CallBody, CallFrame, FailureCode, ReadLevel, ReplyBody, ReplyFrame, StatementQuery, Transfer,
@@ -145,6 +145,25 @@ async fn u5_u7_a_question_that_waits_while_its_unit_arrives_is_checked_again() {
         }
         assert_eq!(operator.status().await.levels.unwrap().total_for(account), Some(Amount::ZERO));
     }
+}
+
+#[actix_rt::test]
+async fn l12_an_impossible_unit_leaves_the_format_level_as_it_is() {
+    let server = bank::alone().await;
+    let client = Client::new([server.client_address().to_string()], ClientOptions::default()).unwrap();
+    client.add_unit(further("pts", "PTS:0"), WITHIN).await.unwrap();
+    open(&client, "card-1@A").await;
+
+    let mut operator = client_of_version(server.client_address(), 6).await;
+    let before = operator.status().await.levels.unwrap().chain;
+    assert!(before < LEVEL_WITH_EXTENDED_UNITS, "{before}");
+
+    // Three decimals would need the next level.
+    client.add_unit(further("pts", "miles:3"), WITHIN).await.expect_err("the word is taken");
+    client.add_unit(further("card", "cards:3"), WITHIN).await.expect_err("an account has the prefix");
+    client.name_unit("PTS:3".parse().unwrap(), WITHIN).await.expect_err("the name is taken");
+
+    assert_eq!(operator.status().await.levels.unwrap().chain, before);
 }
 
 #[actix_rt::test]

@@ -27,6 +27,11 @@ pub struct AddUnit {
     pub reply_to: oneshot::Sender<Collected>,
 }
 
+/// Finds an existing account that would count in a further unit.
+#[derive(Debug, ActixMessage)]
+#[rtype(result = "Option<AccountId>")]
+pub(crate) struct FindAccountOf(pub(crate) FurtherUnit);
+
 /// Submits an order that a connection has checked.
 #[derive(Clone, ActixMessage)]
 #[rtype(result = "()")]
@@ -49,6 +54,14 @@ impl Handler<AddUnit> for LedgerActor {
             });
         }
         existing
+    }
+}
+
+impl Handler<FindAccountOf> for LedgerActor {
+    type Result = Option<AccountId>;
+
+    fn handle(&mut self, FindAccountOf(further): FindAccountOf, _: &mut Context<Self>) -> Self::Result {
+        self.core.bank().first_account_of(further)
     }
 }
 

@@ -11,7 +11,7 @@ use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 
-use crate::actors::ledger::{AddUnit, UseLevel};
+use crate::actors::ledger::{AddUnit, FindAccountOf, UseLevel};
 use crate::actors::message::{AccountView, AdminCommand, Collected};
 use crate::ledger::block::level_of;
 use crate::ledger::level::program_for;
@@ -216,10 +216,13 @@ impl Service {
     pub(in crate::service) async fn name_unit(&self, unit: Unit, within: Duration) -> Result<ReplyBody, Failure> {
         self.check_ready().await?;
         // A bank that has a unit keeps it, and so needs no higher level.
-        if self.ports.facts().units().own().is_none() {
+        let units = levels(&self.status().await?)?.units();
+        if units.own().is_none() {
+            units.with_own(unit).map_err(|error| impossible_unit(&error))?;
             self.ensure_room_for_decimals(unit).await?;
         }
         self.ensure_level(LEVEL_WITH_UNIT, "a unit").await?;
+
         let Collected { height, not_heard } = self.change_or_drain(AdminCommand::Unit(unit), within).await?;
         let units = self.levels_at(height).await?.units();
         match units.own() {
@@ -243,8 +246,6 @@ impl Service {
         within: Duration,
     ) -> Result<ReplyBody, Failure> {
         self.check_ready().await?;
-        self.ensure_room_for_decimals(further.unit).await?;
-        self.ensure_level(LEVEL_WITH_FURTHER_UNITS, "further units").await?;
 
         let until = Instant::now() + within;
         let mut collected = Collected { height: self.status().await?.height, not_heard: BTreeSet::new() };
@@ -258,7 +259,14 @@ impl Service {
                 return Ok(ReplyBody::Settled { height, not_heard });
             }
 
+            // The level never falls again, so an impossible unit must not raise it.
             units.with([further]).map_err(|error| impossible_unit(&error))?;
+            let existing = self.ports.account_of_unit.send(FindAccountOf(further)).await;
+            check_prefix_is_unused(existing.map_err(|_| stopped())?)?;
+
+            self.ensure_room_for_decimals(further.unit).await?;
+            self.ensure_level(LEVEL_WITH_FURTHER_UNITS, "further units").await?;
+
             let within = until.saturating_duration_since(Instant::now());
             if within.is_zero() {
                 return Err(self.settlement_timeout().await?);
@@ -266,11 +274,7 @@ impl Service {
 
             let (reply_to, changed) = oneshot::channel();
             let existing = self.ports.add_unit.send(AddUnit { further, within, reply_to }).await;
-            if let Some(account) = existing.map_err(|_| stopped())? {
-                let message =
-                    format!("{account} already exists, and an account cannot change its unit. Choose another prefix.");
-                return Err(failure(FailureCode::BadCall, message));
-            }
+            check_prefix_is_unused(existing.map_err(|_| stopped())?)?;
             collected = self.explain_timeout(await_reply(changed, within).await).await?;
         }
     }
@@ -399,6 +403,13 @@ fn check_client_reads(what: &str, level: u8, client_version: u32) -> Result<(), 
 
 fn impossible_unit(error: &UnitTableError) -> Failure {
     failure(FailureCode::BadCall, error.to_string())
+}
+
+/// Fails if an existing account would count in a new unit.
+fn check_prefix_is_unused(existing: Option<AccountId>) -> Result<(), Failure> {
+    let Some(account) = existing else { return Ok(()) };
+    let message = format!("{account} already exists, and an account cannot change its unit. Choose another prefix.");
+    Err(failure(FailureCode::BadCall, message))
 }
 
 /// Returns the levels in a status. They are missing if the node has stopped, or if its store does not respond.
