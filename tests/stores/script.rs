@@ -13,7 +13,9 @@ use paxos_banking::store::{RecoverOptions, Recovered, Store, StoreError, recover
 use paxos_banking::types::{AccountId, Amount, Ballot, Height, Incarnation, NodeId, Seq, TransferId};
 
 pub const INCARNATION: Incarnation = Incarnation(0xabcd);
-pub const IDS_MAX: usize = 1_000;
+
+/// The model forgets no id by itself, so no test may fill the memory, however many writes it makes before a kill.
+pub const IDS_MAX: usize = 1_000_000;
 
 pub fn node(name: &str) -> NodeId {
     name.parse().unwrap()
