@@ -216,7 +216,7 @@ test('a clerk with a phone serves customers', async (test) => {
         await post(at, '/v1/settlements', {});
         await cut(true);
         await visit(page, 'Today');
-        await page.getByText('This site is offline.').waitFor();
+        await says(page.locator('.notice'), 'This site is offline.');
         await visit(page, 'Counter');
         await sell(card(0), '12', 'order 1');
         await says(said, /card-0000@A has paid 12\.00/);
