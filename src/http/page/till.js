@@ -18,9 +18,19 @@ let known = { site: '', existing: { sales: [], cash: [] } };
  */
 export async function configureTill(rights, site) {
     if (known.of === JSON.stringify(rights)) return;
-    const [sales, cash] = await Promise.all(['sales', 'cash'].map(accountsNamed));
-    const existing = { sales: sales.accounts, cash: cash.accounts.filter((account) => mayDebit(rights, account)) };
+    const [sales, cash] = await Promise.all([accountsFor('sales', site), accountsFor('cash', site)]);
+    const existing = { sales, cash: cash.filter((account) => mayDebit(rights, account)) };
     known = { of: JSON.stringify(rights), rights, site, existing };
+}
+
+/**
+ * Returns the accounts that are named after a role, including one of this site whose opening is not settled yet.
+ * @type {(role: Role, site: string) => Promise<string[]>}
+ */
+async function accountsFor(role, site) {
+    const { accounts } = await accountsNamed(role);
+    const own = `${role}@${site}`;
+    return accounts.includes(own) ? accounts : [...accounts, ...await ifOpen(own).catch(() => [])];
 }
 
 /** @param {string[]} patterns */

@@ -381,3 +381,16 @@ test('a clerk sets a rule, the end of a card, and a refill', async (test) => {
     await page.goto(`${page.url().split('#')[0]}#/accounts?before=2099-04-01`);
     await says(page.locator('.rows'), `${card(2)}Mar 31, 2099`);
 });
+
+test('the counter knows a sales account whose opening is not settled', async (test) => {
+    const { at, cut } = await shops(test, 3);
+    await cut(true);
+    await post(at, '/v1/accounts?wait=local', { account: 'sales@C' });
+
+    const page = await open(test, `${at}/#/counter`);
+    await fill(page.locator('.panel'), { Card: card(2), Amount: '3' });
+    await press(page, /^Charge \d/);
+
+    await says(page.locator('.said'), /has paid 3\.00/);
+    assert.equal((await get(at, '/v1/accounts/sales@C')).total, 300);
+});
