@@ -88,8 +88,11 @@ pub(super) fn has_small_numbers(name: &str) -> bool {
 /// Returns the date with which a name such as `20270104-17` begins, and the text after its separator.
 fn split_date(name: &str) -> Option<(Date, &str)> {
     let (first, rest) = name.split_once(|c: char| !c.is_ascii_alphanumeric())?;
-    let date = first.parse().ok().filter(|_| first.len() == DATE_DIGITS && first.starts_with("20"))?;
-    Some((date, rest))
+    if first.len() != DATE_DIGITS || !first.starts_with("20") {
+        return None;
+    }
+
+    Some((first.parse().ok()?, rest))
 }
 
 fn may_be_card_number(name: &str) -> bool {
