@@ -19,10 +19,12 @@ use crate::wire::client::{
     client_protocol_for,
 };
 
-/// Returns true if a client of this version can use the accounts of the bank's own unit. Releases before 0.3.0 know no
-/// units, and count in the smallest part of any.
+/// Returns true if a client of this version can use the accounts of the bank's own unit.
 pub(super) fn uses_own_unit(client_version: u32, unit: Unit) -> bool {
-    !unit.is_extended() || !(client_protocol_for(LEVEL_WITH_UNIT)..READS_EXTENDED).contains(&client_version)
+    // Releases before 0.3.0 show every amount as an integer, so the number of decimals does not matter to them.
+    let ignores_units = client_version < client_protocol_for(LEVEL_WITH_UNIT);
+
+    if unit.is_extended() { ignores_units || client_version >= READS_EXTENDED } else { true }
 }
 
 /// Returns true if a client of this version can use the accounts of a further unit.
@@ -39,7 +41,7 @@ pub(super) fn uses_unit_of(client_version: u32, units: &UnitTable, account: Acco
     }
 }
 
-/// Returns the further units that a client of this version is told.
+/// Returns the further units that the node reports to a client of this version.
 pub(super) fn further_units_for(client_version: u32, units: &UnitTable) -> impl Iterator<Item = &FurtherUnit> {
     units.further().iter().filter(move |further| uses_further_unit(client_version, further.unit))
 }
@@ -75,8 +77,11 @@ impl CallerUnits {
         if known == units.further().len() && uses_own_unit(self.client_version, units.own()) {
             return Ok(());
         }
-        let unknown = ask.find_account(|account| self.check(units, *account).is_err());
-        unknown.map_or(Ok(()), |account| self.check(units, account))
+
+        match ask.find_account(|account| self.check(units, *account).is_err()) {
+            Some(account) => self.check(units, account),
+            None => Ok(()),
+        }
     }
 
     /// Checks that the client knows the unit of an account. The result is final only if the account exists (U1).
@@ -84,8 +89,11 @@ impl CallerUnits {
         if !uses_unit_of(self.client_version, units, account) {
             return Err(unusable_unit(account, units.of(account)));
         }
-        let mut newer = further_units_for(self.client_version, units).skip(self.further);
-        let Some(FurtherUnit { unit, .. }) = newer.find(|further| further.covers(account)) else { return Ok(()) };
+
+        let mut added_since_parsing = further_units_for(self.client_version, units).skip(self.further);
+        let Some(FurtherUnit { unit, .. }) = added_since_parsing.find(|further| further.covers(account)) else {
+            return Ok(());
+        };
         let message = format!(
             "{account} uses the unit {unit}, but the amount was read in another unit. Nothing was executed. Check the \
              amount, and try again."
@@ -116,13 +124,13 @@ impl ReplyEncoder {
 
     pub(in crate::service) fn reply(&mut self, tag: u64, told: ReplyBody, client_version: u32) -> ReplyFrame {
         let units = self.facts.units();
-        let further = || further_units_for(client_version, &units);
-        let has_new_units = further().count() > self.units_sent;
-        if has_new_units {
-            self.units_sent = further().count();
+        let mut further_units = Vec::new();
+        if further_units_for(client_version, &units).count() > self.units_sent {
+            further_units.extend(further_units_for(client_version, &units).copied());
+            self.units_sent = further_units.len();
         }
-        let mut frame =
-            ReplyFrame::new(tag, told, if has_new_units { further().copied().collect() } else { Vec::new() });
+
+        let mut frame = ReplyFrame::new(tag, told, further_units);
         if let ReplyBody::Welcome(_) = &frame.told {
             frame.earlier = self.earlier.as_deref().unwrap_or_default().to_vec();
             frame.voters.clone_from(&self.voters);

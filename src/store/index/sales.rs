@@ -31,25 +31,36 @@ impl SaleQuery {
 #[derive(Clone, Copy)]
 pub(crate) struct PossiblePayer {
     pub(crate) account: AccountId,
-    /// The account that it has paid under the payment's id, or `None` if it has paid nothing.
+    /// The account that `account` has paid under the payment's id, or `None` if it has paid nothing.
     pub(crate) payee: Option<AccountId>,
 }
 
 impl ChainIndex {
-    /// Returns the accounts whose payment a refund may give back, beginning with the one that it names.
+    /// Returns the accounts whose payment a refund may give back, beginning with the refund's own payee.
     pub(super) fn find_payers(&self, query: &SaleQuery, unsettled: &Replacements) -> io::Result<Vec<PossiblePayer>> {
         let payers = once(query.to).chain(self.replacements.replaced_by(query.to, unsettled));
         let mut payers: Vec<_> = payers.map(|account| PossiblePayer { account, payee: None }).collect();
-        let others = once(query.from).flat_map(|own| self.accounts_of_shops(own));
-        for payee in once(query.from).chain(others).filter(|payee| query.fits_payee(*payee)) {
-            for payer in &mut payers {
-                payer.payee = (self.amount_paid(payer.account, payee, query.payment)? > Amount::ZERO).then_some(payee);
-            }
-            if payers.iter().any(|payer| payer.payee.is_some()) {
+
+        // The fast path: the refund comes from the account that was paid, so the other shops need not be listed.
+        if self.mark_payers_of(query.from, query.payment, &mut payers)? {
+            return Ok(payers);
+        }
+
+        for payee in self.accounts_of_shops(query.from).filter(|payee| query.fits_payee(*payee)) {
+            if self.mark_payers_of(payee, query.payment, &mut payers)? {
                 break;
             }
         }
         Ok(payers)
+    }
+
+    /// Records `payee` in each of `payers` that has paid it under this id. Returns true if any of them has.
+    fn mark_payers_of(&self, payee: AccountId, id: TransferId, payers: &mut [PossiblePayer]) -> io::Result<bool> {
+        for payer in payers.iter_mut() {
+            let has_paid = self.amount_paid(payer.account, payee, id)? > Amount::ZERO;
+            payer.payee = has_paid.then_some(payee);
+        }
+        Ok(payers.iter().any(|payer| payer.payee.is_some()))
     }
 
     /// Returns the other parts of an account, and the accounts of its name at other homes.
@@ -62,9 +73,9 @@ impl ChainIndex {
     /// Returns the account that `to` has replaced, and that has paid `payee` under this id. Refunds of release 0.5.0
     /// need this search, because their rows do not name that account.
     pub(super) fn first_replaced_payer(&self, to: u32, payee: u32, id: TransferId) -> io::Result<Option<u32>> {
-        let [Some((to, _)), Some((payee, _))] = [to, payee].map(|number| self.accounts.nth(number as usize)) else {
-            return Ok(None);
-        };
+        let Some((to, _)) = self.accounts.nth(to as usize) else { return Ok(None) };
+        let Some((payee, _)) = self.accounts.nth(payee as usize) else { return Ok(None) };
+
         for payer in self.replacements.replaced_by(to, &Replacements::default()) {
             if self.amount_paid(payer, payee, id)? > Amount::ZERO {
                 return Ok(self.accounts.number(payer));
