@@ -95,7 +95,8 @@ impl EndedRun {
 }
 
 /// The reason why a resume does not help every refused line.
-pub(super) const UNCHANGED_LINES: &str = "An unchanged line stays refused in that run, even after a top-up.";
+pub(super) const UNCHANGED_LINES: &str =
+    "With --run-id, a refused line that you have not changed is refused again, even after a top-up.";
 
 /// The way to retry refused lines without references. A later resume could pay them too, because a site decides a
 /// refused id again once it has forgotten it.

@@ -147,7 +147,7 @@ impl Results {
     fn end_files(&mut self, is_over: bool) {
         let RunFiles { id_file, flags_file, refusals_file } = std::mem::take(&mut self.files);
 
-        // The record comes first, so that a crash cannot leave the file without any protection.
+        // The refusals are recorded before the other files are deleted, so that a crash leaves at least one of them.
         if is_over && let Some(refusals_file) = refusals_file {
             refusals_file.end(EndedRun {
                 run: self.run,
@@ -177,7 +177,7 @@ impl Results {
             "A new run of the whole file would pay the approved lines again, unless they have references.";
 
         if self.is_resumed && self.refused > 0 {
-            // A conflict may be a line that was paid before it got its reference, which then does not protect it.
+            // A line with a conflict may have been paid before it had a reference, so its reference is no protection.
             let has_references = self.referenced == Referenced::All && self.conflicts == 0;
             let advice = match (is_over, has_references) {
                 (false, _) => return Some(EARLIER_REFUSALS.to_owned()),
@@ -223,7 +223,7 @@ impl Results {
         if self.not_emptied > 0 {
             remark(format_args!(
                 "money may be left on the payers of {} of the lines, and repeating a line pays nothing more. When all \
-                 sites are reachable, start a new run, with a new reference if this one had any",
+                 sites are reachable, start a new run, and give the lines new references if they had any",
                 self.not_emptied
             ));
         }
@@ -236,7 +236,7 @@ impl Results {
             if self.not_emptied > 0 {
                 summary["not_emptied"] = json!(self.not_emptied);
             }
-            // The fields of the summary continue the open object, and its closing brace ends that.
+            // The summary's fields are appended to the object that `new` has opened, so its first brace is dropped.
             self.buffer.push_str("],");
             self.buffer.push_str(summary.to_string().trim_start_matches('{'));
             self.buffer.push('\n');
@@ -287,7 +287,7 @@ impl ResultSink for Results {
                     self.flush_buffer();
                 }
             }
-            // People only see the number of these lines.
+            // After an interrupt, the summary counts the unsent lines, which are not printed one by one.
             Output::Human if *end == End::HeldBack(HeldBackReason::Interrupt) => {}
             Output::Human if self.printed == Printed::Yes => {
                 self.printed = self.bar.suspend(|| print_line(&end.text(transfer, leg)));
