@@ -6,13 +6,14 @@ import tomllib
 import pytest
 from credits import Billing, Call, Declined, NeedsPerson, Region
 from nodes import Nodes
-from paxbank import AccessError
+from paxbank import AccessError, Done, Paid
 
 from ledger import blocks, patiently, unique
 from service import Cards
 
 PAGE = "reference/credits.md#The example service"
 SECTIONS = tomllib.loads(blocks(PAGE, "toml")[0])["client"]
+REFUNDS = tomllib.loads("".join(blocks(PAGE, "toml")))["client"]["refunds"]
 PERMISSIONS = [
     (client, key, pattern)
     for client, section in SECTIONS.items()
@@ -36,6 +37,7 @@ def tokens(nodes):
         return nodes.grant(unique("client"), "\n".join(f"{key} = {json.dumps(section[key])}" for key in section))
 
     tokens = {client: grant(section) for client, section in SECTIONS.items()}
+    tokens["refunds"] = grant(REFUNDS)
     for client, key, pattern in PERMISSIONS:
         others = [other for other in SECTIONS[client][key] if other != pattern]
         tokens[client, key, pattern] = grant(SECTIONS[client] | {key: others})
@@ -76,6 +78,26 @@ def serve_a_customer(nodes, tokens):
 
 def test_the_listed_permissions_are_enough(nodes, tokens):
     serve_a_customer(nodes, tokens)
+
+
+def test_only_the_token_for_refunds_takes_a_pack_back_and_it_can_spend_packs_too(nodes: Nodes, tokens: dict) -> None:
+    billing = Billing(nodes.client("A", tokens["billing"]), Cards())
+    support = nodes.client("A", tokens["refunds"])
+    ann = unique("c")
+    packs, order = f"packs-{ann}@A", f"order {ann}"
+    billing.sign_up(ann, 30)
+    billing.add_pack(ann, 500, ann)
+
+    with pytest.raises(AccessError):
+        billing.bank.refund(order, 200, payer="treasury@A", reference=f"refund of {order}")
+    assert isinstance(support.refund(order, 200, payer="treasury@A", reference=f"refund of {order}"), Paid)
+
+    assert isinstance(support.pay(packs, "B", 10, reference="elsewhere"), Paid)
+    assert isinstance(support.hold(packs, "B", 20, reference="held"), Done)
+    assert support.balance(packs).available == 270
+    for account in "treasury@A", f"plan-{ann}@A":
+        with pytest.raises(AccessError):
+            support.pay(account, packs, 1, reference="more")
 
 
 @pytest.mark.parametrize("permission", PERMISSIONS, ids=" ".join)
