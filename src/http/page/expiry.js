@@ -75,13 +75,14 @@ function daysOf(term) {
 }
 
 /**
- * Returns a sentence for each way in which a changed rule makes cards expire or be swept sooner.
+ * Returns a sentence for each way in which a changed rule makes cards expire or be swept sooner, or packs never expire.
  * @type {(old: ExpiryRule, rule: ExpiryRule) => string[]}
  */
 export function shortenings(old, rule) {
     const before = old.after ? `after ${old.after}` : 'never';
     return [
         daysOf(rule.after) < daysOf(old.after) && `New ${rule.packs ? 'packs' : 'cards'} will expire after ${rule.after} instead of ${before}.`,
+        old.packs && !rule.after && 'New loads will never expire, and new accounts will get no packs. A later rule cannot undo that.',
         old.renew && !rule.renew && 'Top-ups will no longer renew cards.',
         rule.zone !== old.zone && `Days will end in ${rule.zone} instead of ${old.zone}, which may be earlier.`,
         rule.grace_ms < old.grace_ms && `The grace period shrinks from ${graceText(old)} to ${graceText(rule)}, `

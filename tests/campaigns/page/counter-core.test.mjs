@@ -10,7 +10,7 @@ import { fileURLToPath } from 'node:url';
 
 import { receiptOf } from '../../../src/http/page/counter/receipt.js';
 import { scanIn } from '../../../src/http/page/counter/scanner.js';
-import { endOfDay } from '../../../src/http/page/expiry.js';
+import { endOfDay, shortenings } from '../../../src/http/page/expiry.js';
 import { Cashier, positionOf } from './counter/cashier.mjs';
 import { loadCore, runShift } from './counter/model.mjs';
 
@@ -158,4 +158,10 @@ test('a day ends in the zone of its rule, even if the clocks change at midnight'
         ['2025-04-05', 'America/Santiago', '2025-04-06T04:00Z'],
         ['2025-09-06', 'America/Santiago', '2025-09-07T04:00Z'],
     ]) assert.equal(endOfDay(day, zone), Date.parse(end), zone);
+});
+
+test('a rule for packs loses its term only after a question', () => {
+    const old = { after: '1 year', packs: true, zone: 'UTC', grace_ms: 0 };
+    assert.match(shortenings(old, { ...old, after: null, packs: false }).join(), /New loads will never expire/);
+    assert.deepEqual(shortenings(old, { ...old, after: '2 years' }), []);
 });
