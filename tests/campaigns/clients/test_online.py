@@ -88,7 +88,10 @@ def test_a_secret_link_shows_the_balance_of_its_card(voters: Voters, monkeypatch
     def shown(path: str) -> tuple[int, str]:
         response = browser.get(path)
         assert response.headers["Cache-Control"] == "no-store"
-        return response.status_code, response.text
+        assert response.headers["Content-Type"] == "text/html; charset=utf-8"
+        assert '<meta name="viewport" content="width=device-width' in response.text
+        assert "card-" not in response.text
+        return response.status_code, re.findall(r"<p>(.*)</p>", response.text)[0]
 
     with recipe["bank"], Client(url, token=voters.token) as shop:
         assert isinstance(shop.sell_card(card, 50, source="A", reference="a card", wait="settled"), Paid)
@@ -98,7 +101,17 @@ def test_a_secret_link_shows_the_balance_of_its_card(voters: Voters, monkeypatch
 
         for path in lost, f"/balance/{card}", "/balance/600471569954", "/":
             assert shown(path) == (404, "This link is not valid.")
-        assert shown(recipe["new_link"]("card-1@A")) == (503, "Please try again later.")
+
+        unknown = 404, "This card is unknown. Please ask at the counter."
+        assert shown(recipe["new_link"]("card-1@C")) == unknown
+
+        # The other nodes report an unknown account too, although its home may have sold the card.
+        voters.nodes["C"].send_signal(signal.SIGSTOP)
+        try:
+            assert shown(recipe["new_link"]("card-1@C")) == (503, "Please try again later.")
+            assert shown(recipe["new_link"]("card-1@A")) == unknown
+        finally:
+            voters.nodes["C"].send_signal(signal.SIGCONT)
 
         assert isinstance(shop.freeze(card, reference="lost"), Done)
         assert shown(link) == (200, "This card cannot be used. Please ask at the counter.")
