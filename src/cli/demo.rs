@@ -21,9 +21,10 @@ use super::node::http::serve_demo;
 use super::session::{ClientCommands, SessionArgs};
 use super::signals::Signals;
 use super::{CommandFailure, Finished, Output, Report, conclude, log};
+use crate::cli::node::flags::{advance_also, union_of};
 use crate::cli::shell::Command;
 use crate::client::{Client, ClientOptions};
-use crate::ledger::{Float, Genesis};
+use crate::ledger::{AdvanceAlso, Float, Genesis};
 use crate::node::abort_on_panic;
 use crate::node::demo::{Demo, DemoError, DemoOrder, Orders, cut_into, kept_offset_ms};
 use crate::platform::process::{export_command, raise_files_limit};
@@ -69,6 +70,9 @@ pub(super) struct RunDemo {
     /// Keep the stores in this directory, and continue with stores that are there [default: a temporary one].
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
+    /// Let the floats also lend to holds, to pack accounts, or to both, as with paxbank node.
+    #[arg(long, value_name = "holds,packs", value_delimiter = ',', value_parser = advance_also)]
+    advance_also: Vec<AdvanceAlso>,
     #[command(flatten)]
     session: SessionArgs,
     /// True if the demo was started for its page, which needs no input.
@@ -103,7 +107,7 @@ pub fn show_page(opening: Amount, session: SessionArgs, output: Output) -> Resul
     if cfg!(not(feature = "http")) {
         return Err(CommandFailure::usage("--page needs a build with HTTP support. Add --features http to cargo run."));
     }
-    RunDemo { opening, retail: false, keep: None, session, is_for_page: true }
+    RunDemo { opening, retail: false, keep: None, advance_also: Vec::new(), session, is_for_page: true }
         .run(output)
         .map(|finished| finished.status)
 }
@@ -160,16 +164,17 @@ impl RunDemo {
     async fn start(&mut self, directory: &Path) -> Result<Demo, CommandFailure> {
         let nodes: Vec<NodeId> = NODES.iter().filter_map(|name| name.parse().ok()).collect();
         set_test_clock_offset(kept_offset_ms(directory).map_err(|error| failure(&error))?);
+        let also = union_of(&self.advance_also);
         if self.retail {
-            return start_retail(&nodes, directory).await;
+            return start_retail(&nodes, also, directory).await;
         }
 
         let genesis = Genesis::with_equal_openings(nodes.iter().copied(), self.opening);
         let genesis = genesis.map_err(|error| CommandFailure::usage(error.to_string()))?;
-        match start_with_floats(genesis, directory).await {
+        match start_with_floats(genesis, also, directory).await {
             Err(error @ DemoError::Store(StoreError::OtherBank { .. })) => {
                 self.retail = true;
-                start_retail(&nodes, directory).await.map_err(|_| failure(&error))
+                start_retail(&nodes, also, directory).await.map_err(|_| failure(&error))
             }
             started => started.map_err(|error| failure(&error)),
         }
@@ -237,34 +242,34 @@ fn addresses_of(demo: &Demo) -> Vec<String> {
 }
 
 /// Starts the retail chain, and adds the samples if it is new.
-async fn start_retail(sites: &[NodeId], directory: &Path) -> Result<Demo, CommandFailure> {
+async fn start_retail(sites: &[NodeId], also: AdvanceAlso, directory: &Path) -> Result<Demo, CommandFailure> {
     let (genesis, floats) = retail::bank(sites).expect("its names and amounts are valid");
     let is_new = !sites.iter().any(|site| directory.join(format!("{site}.redb")).exists());
     if !is_new {
-        return Demo::start(genesis, floats, directory).await.map_err(|error| failure(&error));
+        return Demo::start(genesis, floats, also, directory).await.map_err(|error| failure(&error));
     }
 
     set_test_clock_offset(retail::FIRST_OFFSET_MS);
-    let demo = Demo::start(genesis, floats, directory).await.map_err(|error| failure(&error))?;
+    let demo = Demo::start(genesis, floats, also, directory).await.map_err(|error| failure(&error))?;
     retail::add_samples(&Client::new(addresses_of(&demo), ClientOptions::default())?, sites).await?;
     Ok(demo)
 }
 
 /// Starts the bank of `plain` with a float at each site, and a card. Kept stores of a demo without these continue as they
 /// are.
-async fn start_with_floats(plain: Genesis, directory: &Path) -> Result<Demo, DemoError> {
+async fn start_with_floats(plain: Genesis, also: AdvanceAlso, directory: &Path) -> Result<Demo, DemoError> {
     let floats: Vec<_> = plain.nodes().iter().filter_map(|node| AccountId::new("float", *node).ok()).collect();
     let mut opening = plain.opening().clone();
     opening.extend(floats.iter().map(|float| (*float, FLOAT_OPENING)));
     opening.extend(CARD.parse().map(|card| (card, CARD_OPENING)));
     if let Ok(genesis) = Genesis::new(plain.nodes().iter().copied(), opening) {
         let floats = floats.into_iter().map(|float| Float::new(float, FLOAT_LIMIT)).collect();
-        match Demo::start(genesis, floats, directory).await {
+        match Demo::start(genesis, floats, also, directory).await {
             Err(DemoError::Store(StoreError::OtherBank { .. })) => {}
             started => return started,
         }
     }
-    Demo::start(plain, Vec::new(), directory).await
+    Demo::start(plain, Vec::new(), also, directory).await
 }
 
 /// Runs the commands that only a demo has: kill, revive, partition and heal.

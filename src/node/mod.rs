@@ -45,7 +45,7 @@ use tracing::info;
 
 use crate::actors::board::{BankSummary, Board, ReadStatus};
 use crate::actors::ledger::{
-    ProposeChange, ReadAllowances, ShareBacklogs, UseClock, UseFloats, UseSiteLimits, UseSteadyClock,
+    ProposeChange, ReadAllowances, ShareBacklogs, UseAdvanceAlso, UseClock, UseFloats, UseSiteLimits, UseSteadyClock,
 };
 use crate::actors::liaison::{IncomingShop, ToShopNetwork};
 use crate::actors::message::{
@@ -62,8 +62,8 @@ use crate::actors::shared::steady::SteadyClock;
 use crate::actors::shared::store_health::StoreHealth;
 use crate::actors::{LedgerActor, PersistenceActor, ProposerActor};
 use crate::ledger::{
-    Answer, Answers, Backlogs, Change, Deadline, Described, Float, Fork, Genesis, HomeLimits, Opening, Order, Request,
-    SiteAllowance, SiteLimits,
+    AdvanceAlso, Answer, Answers, Backlogs, Change, Deadline, Described, Float, Fork, Genesis, HomeLimits, Opening,
+    Order, Request, SiteAllowance, SiteLimits,
 };
 use crate::paxos::BlocksRequest;
 use crate::service::{ClientPorts, SlowOrders};
@@ -445,6 +445,11 @@ impl Node {
     /// level 5 for advances; a [`server::Server`] raises it by itself.
     pub fn use_floats(&self, floats: Vec<Float>) {
         self.ledger.do_send(UseFloats(floats));
+    }
+
+    /// Lets the floats also lend to holds or to pack accounts (A5, P8).
+    pub fn advance_also(&self, also: AdvanceAlso) {
+        self.ledger.do_send(UseAdvanceAlso(also));
     }
 
     /// Sets the limits of the limited sites (T3). A [`server::Server`] takes them from its access file.

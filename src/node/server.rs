@@ -31,7 +31,7 @@ use crate::actors::shared::steady::SteadyClock;
 use crate::actors::shared::task::Task;
 use crate::actors::{Board, TcpNetwork};
 use crate::ledger::effect::HaltReason;
-use crate::ledger::{Float, Genesis};
+use crate::ledger::{AdvanceAlso, Float, Genesis};
 use crate::service::listener::{Drain, ListenerActor};
 use crate::service::{ChainSearches, OwnClient, Service};
 use crate::store::redb::beside;
@@ -91,6 +91,8 @@ pub struct MoreListeners {
     pub(crate) disk_use: DiskUse,
     /// The floats out of which the node advances money while it is cut off, one for each unit (A5).
     pub floats: Vec<Float>,
+    /// The orders that get advances besides the sales of ordinary accounts.
+    pub advance_also: AdvanceAlso,
     /// The names of the accounts whose money stays at a site without a vote when it is drained, such as `cash` (V8).
     pub kept_names: BTreeSet<String>,
     /// The addresses that the voters have told an earlier process (D4).
@@ -186,6 +188,7 @@ impl Server {
             events: board.clone().recipient(),
         };
         let mut node = Node::start_with_shops(node, seams, more.others, Some(network.clone().recipient())).await?;
+        node.advance_also(more.advance_also);
         let facts = more.access.as_ref().map(Access::facts).cloned().unwrap_or_default();
         prepare_for_clients(&mut node, &facts, more.kept_names).await;
         node.ledger.do_send(ShareTime { saved: saved_time, board: board.clone().recipient() });

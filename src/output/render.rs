@@ -23,7 +23,8 @@ pub(crate) use values::{chain_ends_json, set_totals, set_unit};
 
 use self::wording::{RESPONDED, UNREACHABLE};
 use crate::ledger::{
-    AccountState, Accounts, Action, Block, Change, Details, Entry, Genesis, Metadata, Removal, Replay, Totals,
+    AccountState, Accounts, Action, Block, Change, Details, End, Entry, Genesis, Metadata, Removal, Replay, Schedule,
+    Totals,
 };
 use crate::output::json::{self, HeldMoney, OutcomeCode};
 pub use crate::types::nodes_text;
@@ -46,7 +47,8 @@ pub fn details_text(details: Option<&Details>) -> String {
     let successor = details.successor.as_ref().map(|new| format!(" [replaced by {new}]"));
     let paid_to = details.paid_to.as_ref().map(|payee| format!(" [paid to {payee}]"));
     let due = details.due.map(|mark| format!(" [{}]", mark.name()));
-    let schedule = details.schedule.as_ref().map(|schedule| format!(" [{}]", schedules::schedule_text(schedule)));
+    let schedule = details.schedule.as_deref().filter(|schedule| **schedule != Schedule::Load(End::OF_ADVANCES));
+    let schedule = schedule.map(|schedule| format!(" [{}]", schedules::schedule_text(schedule)));
     let marks = [debt, due, schedule, replaces, successor, paid_to];
     [reference, refund, until, hold].into_iter().chain(marks).chain([note, metadata]).flatten().collect()
 }

@@ -9,7 +9,7 @@ use tracing::{info, warn};
 
 use super::LedgerActor;
 use crate::actors::shared::advice::join_reasons;
-use crate::ledger::{DebtsPage, Float, Home};
+use crate::ledger::{AdvanceAlso, DebtsPage, Float, Home};
 use crate::types::AccountId;
 
 /// Interval at which the Ledger checks that its floats can advance.
@@ -19,6 +19,11 @@ const CHECK_EVERY: Duration = Duration::from_secs(5);
 #[derive(Debug, ActixMessage)]
 #[rtype(result = "()")]
 pub(crate) struct UseFloats(pub(crate) Vec<Float>);
+
+/// Tells the Ledger which orders get advances besides the sales of ordinary accounts.
+#[derive(Debug, ActixMessage)]
+#[rtype(result = "()")]
+pub(crate) struct UseAdvanceAlso(pub(crate) AdvanceAlso);
 
 /// Reads a page of the debts to an account. The answer is `None` if the account does not exist.
 #[derive(Debug, ActixMessage)]
@@ -59,6 +64,14 @@ impl Handler<UseFloats> for LedgerActor {
             }
             logged = trouble;
         });
+    }
+}
+
+impl Handler<UseAdvanceAlso> for LedgerActor {
+    type Result = ();
+
+    fn handle(&mut self, UseAdvanceAlso(also): UseAdvanceAlso, _: &mut Context<Self>) {
+        self.core.set_advance_also(also);
     }
 }
 

@@ -186,7 +186,7 @@ impl Handler<ReadListed> for LedgerActor {
                 expires_ms: self.core.expires_ms(account),
                 is_expired: self.core.has_expired(account),
                 refill: self.core.refill_of(account),
-                packs: self.core.settled_packs(account, total),
+                packs: self.core.settled_packs(account, total.saturating_sub(owed)),
                 zone: self.core.zone_of_packs(account),
             }
         };

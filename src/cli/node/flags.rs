@@ -11,7 +11,7 @@ use crate::cli::CommandFailure;
 use crate::cli::redis_login::RedisLogin;
 pub(in crate::cli) use crate::input::address::{address, peer};
 use crate::input::genesis_file;
-use crate::ledger::{Float, Genesis};
+use crate::ledger::{AdvanceAlso, Float, Genesis};
 use crate::store::StoreAddress;
 use crate::types::{AccountId, Amount, Hash, NodeId, Unit, UnitWord};
 
@@ -106,6 +106,11 @@ pub(in crate::cli) struct NodeFlags {
     #[arg(long = "advance", id = "advance", value_name = "FLOAT=LIMIT", env = "PAXBANK_NODE_ADVANCE",
           value_delimiter = ',', value_parser = float)]
     pub floats: Vec<Float>,
+    /// Let the floats also lend to holds, to pack accounts, or to both, so that customers can pay here while their own
+    /// site is down. An order whose funds are all at unreachable sites then gets its advance without waiting.
+    #[arg(long, value_name = "holds,packs", env = "PAXBANK_NODE_ADVANCE_ALSO", value_delimiter = ',',
+          value_parser = advance_also)]
+    pub advance_also: Vec<AdvanceAlso>,
     /// Accounts, besides its floats, whose funds stay at a site without a vote when it stops. All other funds move to a
     /// voter, so that customers can spend them elsewhere.
     #[arg(long = "keep", id = "keep", value_name = "NAME", env = "PAXBANK_NODE_KEEP", value_delimiter = ',',
@@ -197,6 +202,20 @@ pub(in crate::cli) fn float(text: &str) -> Result<Float, String> {
         return Err("a float is ACCOUNT=LIMIT, with a point before the decimals, such as float@C=20.00".to_owned());
     }
     text.parse().map_err(|error| format!("{error}"))
+}
+
+/// Parses one word of `--advance-also`.
+pub(in crate::cli) fn advance_also(word: &str) -> Result<AdvanceAlso, String> {
+    match word.trim() {
+        "holds" => Ok(AdvanceAlso { holds: true, packs: false }),
+        "packs" => Ok(AdvanceAlso { holds: false, packs: true }),
+        _ => Err("write holds, packs, or holds,packs".to_owned()),
+    }
+}
+
+/// Joins the words of `--advance-also`.
+pub(in crate::cli) fn union_of(words: &[AdvanceAlso]) -> AdvanceAlso {
+    words.iter().copied().fold(AdvanceAlso::default(), AdvanceAlso::union)
 }
 
 impl NodeFlags {

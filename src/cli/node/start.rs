@@ -106,6 +106,7 @@ pub(super) async fn start(
         room: Some(disk.free),
         disk_use,
         floats: flags.floats,
+        advance_also: super::flags::union_of(&flags.advance_also),
         kept_names: flags.kept_names.into_iter().collect(),
         voter_addresses,
         voter_aliases: kept.as_ref().map(KeptSettings::aliases).unwrap_or_default(),

@@ -9,7 +9,8 @@ use crate::client::Refusal;
 use crate::client::error::{Outcome, Unknown, Why};
 use crate::client::short::Till;
 use crate::ledger::{
-    AccountState, Cause, HoldState, LeftBehind, Obstacle, PayerBalance, PaymentPart, Reason, ReceiptAccount, Split,
+    AccountState, AdvanceAdvice, Cause, HoldState, LeftBehind, Obstacle, PayerBalance, PaymentPart, Reason,
+    ReceiptAccount, Split,
 };
 use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
 
@@ -132,6 +133,8 @@ pub struct Receipt {
     pub left_behind: Option<LeftBehind>,
     /// Further detail on a refusal by a site that is offline, such as why it made no advance.
     pub obstacle: Option<Obstacle>,
+    /// The way to an advance, if `obstacle` alone would suggest a wrong one.
+    pub(crate) advice: Option<AdvanceAdvice>,
     /// The shops whose payments are held back by their daily limits, if that may have caused the refusal.
     pub waiting: BTreeSet<NodeId>,
     /// The connected sites among those that a refusal has not heard.
@@ -230,6 +233,7 @@ impl Receipt {
             state: None,
             left_behind: None,
             obstacle: None,
+            advice: None,
             waiting: BTreeSet::new(),
             slow: BTreeSet::new(),
             swept: Vec::new(),
@@ -271,6 +275,7 @@ impl Receipt {
         self.left_behind = facts.left_behind;
         self.not_heard = facts.not_heard;
         self.obstacle = facts.obstacle;
+        self.advice = facts.advice;
         self.waiting = facts.waiting;
         self.slow = facts.slow;
     }

@@ -9,7 +9,8 @@ const NO_ADVANCE = {
     advance_limit: ' An advance of the rest would exceed the limit for one card.',
     float_empty: ' The float has insufficient funds to advance the rest.',
     float_unusable: ' The float cannot be used to advance the rest.',
-    packs: ' An account with packs gets no advance.',
+    packs: ' This site makes no advance to an account with packs.',
+    packs_expired: ' Too many of the credits have expired for an advance of the rest.',
 };
 
 /**

@@ -235,6 +235,11 @@ impl Details {
     pub(crate) fn is_ordinary_payment(&self) -> bool {
         !self.is_refund() && !self.has_terms()
     }
+
+    /// Returns true for a new hold that reserves the money for an ordinary payment.
+    pub(crate) fn is_ordinary_hold(&self) -> bool {
+        self.begins_hold() && Self { until_ms: None, ..self.clone() }.is_ordinary_payment()
+    }
 }
 
 #[cfg(test)]

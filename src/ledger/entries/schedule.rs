@@ -114,6 +114,9 @@ pub enum End {
 }
 
 impl End {
+    /// The date of an advance to a pack account. It is always due, so the advance adds no valid credits (P8).
+    pub(crate) const OF_ADVANCES: Self = Self::At(0);
+
     /// Returns the time of the end, if there is one.
     pub fn ms(self) -> Option<u64> {
         if let Self::At(ms) = self { Some(ms) } else { None }

@@ -99,6 +99,38 @@ impl fmt::Display for Float {
     }
 }
 
+/// The orders that get advances besides the sales of ordinary accounts. By default, none do.
+///
+/// It is written `holds,packs`.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub struct AdvanceAlso {
+    /// True if a new hold gets an advance like a sale.
+    pub holds: bool,
+    /// True if a pack account gets advances against its valid credits.
+    pub packs: bool,
+}
+
+impl AdvanceAlso {
+    pub(crate) const ALL: Self = Self { holds: true, packs: true };
+
+    pub(crate) fn is_empty(self) -> bool {
+        self == Self::default()
+    }
+
+    /// Returns the orders that are in either set.
+    pub(crate) fn union(self, other: Self) -> Self {
+        Self { holds: self.holds || other.holds, packs: self.packs || other.packs }
+    }
+}
+
+impl fmt::Display for AdvanceAlso {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let words = [self.holds.then_some("holds"), self.packs.then_some("packs")];
+        f.write_str(&words.into_iter().flatten().collect::<Vec<_>>().join(","))
+    }
+}
+
 /// A float, and a page of the debts to it, as one node knows them.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]

@@ -2,6 +2,8 @@
 
 use serde::{Deserialize, Serialize};
 
+use super::float::AdvanceAlso;
+
 /// The reason why a site could not approve a payment without the other sites.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
@@ -9,7 +11,7 @@ use serde::{Deserialize, Serialize};
 pub enum Obstacle {
     /// The site has no float for the unit of the payer.
     NoFloat,
-    /// Orders of this kind get no advance.
+    /// Orders of this kind get no advance at this site.
     NotASale,
     /// The client lacks the right `advance`.
     AdvanceRight,
@@ -29,10 +31,23 @@ pub enum Obstacle {
     MayBeInUse = 10,
     /// The unknown account is opened, but is the first with its prefix, so it can be used only once that is settled.
     NewPrefix = 11,
-    /// The payer has packs, and such an account gets no advance.
+    /// The payer has packs, and the site does not lend to such accounts.
     Packs = 12,
+    /// The payer would owe more than its packs that have not expired.
+    PacksExpired = 13,
     /// An obstacle of a later version.
     // serde needs this variant last, and programs may rely on its released number.
     #[serde(other)]
     Other = 9,
+}
+
+/// The changes that an order would need for an advance. An [`Obstacle`] is only the first thing in its way, so advice
+/// that followed from it could name a setting that cannot help.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub struct AdvanceAdvice {
+    /// The setting that the order needs. It is empty if the site has that setting, or if no setting can help.
+    pub also: AdvanceAlso,
+    /// The obstacle that would remain with that setting.
+    pub remaining: Option<Obstacle>,
 }

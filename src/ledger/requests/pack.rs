@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use crate::ledger::entries::calendar::ZoneName;
+use crate::ledger::entries::schedule::End;
 use crate::types::{Amount, sum};
 
 /// The credits of a pack account that expire on one date.
@@ -11,7 +12,7 @@ use crate::types::{Amount, sum};
 pub struct Pack {
     /// The first moment at which the credits have expired, in milliseconds since 1970. `None` if they never expire.
     pub expires_ms: Option<u64>,
-    /// The credits that are left, including held ones.
+    /// The credits that are left, including held ones. Credits that will repay a debt count as spent.
     pub left: Amount,
     /// True if that moment has come, by the time of the node. The credits can be spent until they are swept.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
@@ -41,7 +42,8 @@ impl Pack {
         let mut uncovered = total;
         let mut packs = Vec::new();
         for pack in earliest_first.rev() {
-            if uncovered == Amount::ZERO {
+            // Advances are no credits of the customer.
+            if uncovered == Amount::ZERO || End::from(pack.expires_ms) == End::OF_ADVANCES {
                 break;
             }
             packs.push(Self { left: pack.left.min(uncovered), ..pack });

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use crate::ledger::{Obstacle, ReceiptAccount};
+use crate::ledger::{AdvanceAdvice, Obstacle, ReceiptAccount};
 use crate::types::{AccountId, Amount, Hasher, NodeId, TransferId};
 
 /// The meaning of a payment's amount.
@@ -140,6 +140,9 @@ pub struct Split {
     /// retry gets this fact only while the home remembers that nobody has given the order up (R22).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub came_late: bool,
+    /// The way to an advance, if `obstacle` alone would suggest a wrong one (A8).
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub advice: Option<AdvanceAdvice>,
 }
 
 /// Returns the id of an entry of a refund to several payers. The first entry has the id of the request.

@@ -60,7 +60,7 @@ pub struct WholeBalance {
     pub replaced_by: Option<AccountId>,
     /// The packs that have credits left, the earliest first. `None` unless this is a pack account.
     ///
-    /// They add up to `total`, unless several sites have loads that are not settled yet.
+    /// They add up to `total` less `owed`, unless several sites have loads that are not settled yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub packs: Option<Vec<Pack>>,
 }
@@ -154,6 +154,11 @@ impl WholeBalance {
         total.saturating_sub(self.held).saturating_sub(self.owed)
     }
 
+    /// Returns the money that will remain when the debts are repaid, including held money.
+    pub(crate) fn total_less_debts(&self) -> Amount {
+        self.total.saturating_sub(self.owed)
+    }
+
     /// Returns the last day on which the account is valid, as `YYYY-MM-DD`, or `None` if it has no end.
     pub fn valid_through(&self) -> Option<String> {
         self.zone.as_ref()?.last_day_before(self.expires_ms?)
@@ -185,17 +190,18 @@ impl WholeBalance {
             .with_schedule_of(self)
     }
 
-    /// Returns the packs of the answer that is closest to this total, cut to that total (P3).
+    /// Returns the packs of the answer that is closest to this total less the debts, cut to that amount (P3).
     ///
     /// Each answer has the loads of one log. An answer that covers the total comes first, because payments at other
     /// sites only use up its earliest packs, whereas the dates of their loads are unknown to it.
     fn packs_of_closest<'a>(&self, answers: impl IntoIterator<Item = &'a Self>) -> Option<Vec<Pack>> {
+        let wanted = self.total_less_debts();
         let distance = |packs: &&Vec<Pack>| {
             let total = Pack::total(*packs);
-            (total < self.total, total.units().abs_diff(self.total.units()))
+            (total < wanted, total.units().abs_diff(wanted.units()))
         };
         let closest = answers.into_iter().filter_map(|answer| answer.packs.as_ref()).min_by_key(distance)?;
-        Some(Pack::cut_to(closest.iter().copied(), self.total))
+        Some(Pack::cut_to(closest.iter().copied(), wanted))
     }
 
     fn with_schedule_of(self, other: &Self) -> Self {

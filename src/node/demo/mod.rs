@@ -29,7 +29,7 @@ pub(crate) use self::clock::{Advanced, Jump, kept_offset_ms};
 use self::stable::is_stable;
 pub(crate) use self::wire::TcpProxy;
 use crate::actors::network::NetworkTiming;
-use crate::ledger::{Float, Genesis};
+use crate::ledger::{AdvanceAlso, Float, Genesis};
 use crate::node::NodeConfig;
 use crate::node::cluster::Apart;
 use crate::node::monitor::Monitor;
@@ -189,6 +189,7 @@ pub(crate) struct Backend {
 pub(crate) struct Demo {
     genesis: Genesis,
     floats: Vec<Float>,
+    advance_also: AdvanceAlso,
     store: StoreAddress,
     directory: PathBuf,
     ports: BTreeMap<NodeId, NodePorts>,
@@ -206,7 +207,12 @@ pub(crate) struct Demo {
 impl Demo {
     /// Starts the nodes with their stores in a directory. Waits until each of them serves clients and is connected to
     /// the others.
-    pub(crate) async fn start(genesis: Genesis, floats: Vec<Float>, directory: &Path) -> Result<Self, DemoError> {
+    pub(crate) async fn start(
+        genesis: Genesis,
+        floats: Vec<Float>,
+        advance_also: AdvanceAlso,
+        directory: &Path,
+    ) -> Result<Self, DemoError> {
         let store = StoreAddress::Redb(directory.to_owned());
         // Check all stores first, so that the stores of another bank stay unchanged.
         for node in genesis.nodes() {
@@ -234,6 +240,7 @@ impl Demo {
         let mut demo = Self {
             genesis,
             floats,
+            advance_also,
             store,
             directory: directory.to_owned(),
             ports,
@@ -384,7 +391,7 @@ impl Demo {
             network: NetworkTiming::default(),
         };
         let floats = self.floats.iter().filter(|float| float.account().home() == node).cloned().collect();
-        let more = MoreListeners { floats, ..MoreListeners::default() };
+        let more = MoreListeners { floats, advance_also: self.advance_also, ..MoreListeners::default() };
         let (server, runtime) = Apart::start(Server::start_at(config, more, Entropy::from_os())).await?;
         let monitor = server.monitor();
         *self.monitors.entry(node).or_default().lock().unwrap_or_else(PoisonError::into_inner) = Some(monitor.clone());

@@ -77,7 +77,7 @@ pub(crate) struct ReasonJson {
     #[cfg_attr(feature = "http", schema(required = false))]
     pub(crate) id_ahead: bool,
     /// With `cut_off`, why no advance was made: `advance_right`, `advance_limit`, `float_empty`, `float_unusable`,
-    /// `no_float`, `not_a_sale` or `packs`. With `unknown_account`: `may_be_new`, `new_prefix` or `payee_site`. With
+    /// `no_float`, `not_a_sale`, `packs` or `packs_expired`. With `unknown_account`: `may_be_new`, `new_prefix` or `payee_site`. With
     /// `unknown_payment`: `may_be_elsewhere`. With `account_exists`: `may_be_in_use`.
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "http", schema(value_type = Option<String>))]

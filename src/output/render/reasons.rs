@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use std::time::{Duration, UNIX_EPOCH};
 
 use crate::client::{Outcome, Receipt, Refusal};
-use crate::ledger::{AccountState, Cause, Obstacle, Reason, ReceiptAccount};
+use crate::ledger::{AccountState, AdvanceAdvice, Cause, Obstacle, Reason, ReceiptAccount};
 use crate::types::{AccountId, Amount, NodeId, Unit, unreachable_text, unresponsive_text};
 use crate::wire::remarks::waiting_text;
 
@@ -208,11 +208,11 @@ impl Explanation<'_> {
     fn obstacle(&self) -> Option<String> {
         let text = match self.receipt.obstacle? {
             _ if self.could_not_pay_anyway() => return None,
-            Obstacle::MayBeNew if !self.receipt.waiting.is_empty() => "Its opening may not be settled yet.",
-            obstacle => obstacle_text(obstacle),
+            Obstacle::MayBeNew if !self.receipt.waiting.is_empty() => "Its opening may not be settled yet.".into(),
+            obstacle => self.receipt.advice.map_or_else(|| obstacle_text(obstacle).into(), advice_text),
         };
         let sites = &self.receipt.not_heard - &self.receipt.waiting;
-        Some(if sites.is_empty() { text.to_owned() } else { format!("{}. {text}", unreachable_text(&sites)) })
+        Some(if sites.is_empty() { text } else { format!("{}. {text}", unreachable_text(&sites)) })
     }
 
     fn waiting_sites(&self) -> Option<String> {
@@ -245,16 +245,28 @@ impl Explanation<'_> {
     }
 }
 
+/// Returns why no advance was made, with all settings that the order needs for one.
+fn advice_text(AdvanceAdvice { also, remaining }: AdvanceAdvice) -> String {
+    match remaining.map(obstacle_text) {
+        Some(obstacle) if also.is_empty() => obstacle.to_owned(),
+        Some(obstacle) => format!("{obstacle} This order also needs --advance-also {also}."),
+        None => {
+            format!("No advance was made, because this site lends to such an order only with --advance-also {also}.")
+        }
+    }
+}
+
 /// Returns the circumstance of a refusal as text.
 pub(crate) fn obstacle_text(obstacle: Obstacle) -> &'static str {
     match obstacle {
         Obstacle::NoFloat => "No advance was made, because this site has no float in this unit (--advance).",
-        Obstacle::NotASale => "No advance was made, because only a single sale can get one.",
+        Obstacle::NotASale => "No advance was made, because orders of this kind get none.",
         Obstacle::AdvanceRight => "No advance was made, because this client lacks the `advance` permission.",
         Obstacle::AdvanceLimit => "No advance was made, because the account would exceed this site's advance limit.",
         Obstacle::FloatEmpty => "No advance was made, because the site's float is too low. Top up the float.",
         Obstacle::FloatUnusable => "No advance was made, because the site's float is unusable. See paxbank status.",
-        Obstacle::Packs => "No advance was made, because the account has packs, which may expire meanwhile.",
+        Obstacle::Packs => "No advance was made, because this site does not lend to accounts with packs.",
+        Obstacle::PacksExpired => "No advance was made, because too many of the account's credits have expired.",
         Obstacle::MayBeNew => "The account may be new, and not yet known here. Try again when its site is reachable.",
         Obstacle::MayBeElsewhere => {
             "If the sale was made there and is not settled yet, refund it there. If the card was replaced there, \

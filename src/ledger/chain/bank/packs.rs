@@ -223,7 +223,9 @@ impl Bank {
     /// account. Those that have expired by `now_ms` are marked.
     pub fn packs_of(&self, account: AccountId, now_ms: u64) -> Option<Vec<Pack>> {
         let loads = self.loads_of(account)?;
-        Some(loads.packs(sum(self.parts_of(account).map(|(_, at)| *self.balances.at(at))), now_ms))
+        let total = sum(self.parts_of(account).map(|(_, at)| *self.balances.at(at)));
+        let owed = sum(self.parts_of(account).map(|(part, _)| self.marks().debts().owed_by(part)));
+        Some(loads.packs(total.saturating_sub(owed), now_ms))
     }
 
     /// Returns the settled loads of the account that a part belongs to, or `None` if it is no pack account.

@@ -1,10 +1,12 @@
 //! Advances: small loans that let an offline site approve a sale (A5). If the site's chain shows that the customer has
 //! the money at another site, the site pays the missing amount out of its *float*, an account that it keeps for this
-//! purpose. The customer then owes that amount to the float, and `repay.rs` collects the debt.
+//! purpose. The customer then owes that amount to the float, and `repay.rs` collects the debt. A site can choose to
+//! lend to holds and to pack accounts too. `obstacles.rs` explains why an order gets no advance.
 //!
 //! A *part* is the money of an account at one site, and the *whole* is the account that it belongs to. A *leg* is one
 //! payment, hold, charge, release or refund, and its *bill* lists the accounts that may pay it. A *unit* is a currency.
 
+mod obstacles;
 mod repay;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -12,7 +14,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::LocalBank;
 use super::own_entry::OwnEntry;
 use super::paying::bill::{Bill, Division, divide};
-use crate::ledger::{DebtMark, DebtsPage, Described, Details, Float, LEVEL_WITH_ADVANCES, Leg, Obstacle};
+use super::schedules::valid_credits;
+use crate::ledger::{AdvanceAlso, DebtMark, DebtsPage, Details, Float, LEVEL_WITH_ADVANCES, Leg, Obstacle};
 use crate::types::{AccountId, Amount, SumError, TransferId, sum};
 pub(super) use repay::{DebtCover, Repayments};
 
@@ -55,6 +58,7 @@ pub(crate) enum FloatFault {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Floats {
     configured: Vec<Float>,
+    pub(super) also: AdvanceAlso,
     advanced: BTreeMap<AccountId, Amount>,
     repaid: BTreeMap<AccountId, Amount>,
 }
@@ -93,7 +97,7 @@ impl Floats {
         // Divide the price as if the payers, in their order, had already borrowed the rest.
         let mut to_lend = local.spendable(float)?.min(missing);
         let division = divide(local, bills, |payer| {
-            let credit = credit_of(local, payer, float, limit).min(to_lend);
+            let credit = self.credit_of(local, payer, float, limit).min(to_lend);
             to_lend = to_lend.saturating_sub(credit);
             sum([here(payer), credit])
         });
@@ -116,15 +120,10 @@ impl Floats {
         leg: &Leg,
         payers: impl Iterator<Item = AccountId>,
     ) -> Result<(AccountId, Amount), Obstacle> {
-        let Described { request, details, .. } = &leg.payment;
-        let setting = self.float_of(local, request.from).ok_or(Obstacle::NoFloat)?;
+        let setting = self.float_of(local, leg.payment.request.from).ok_or(Obstacle::NoFloat)?;
         let float = setting.account();
 
-        // Holds, refunds and payments without a fixed price are no sales. Neither is a payment out of the float itself,
-        // or between two parts of one account.
-        let mut wholes = payers.map(|payer| local.bank.whole_of(payer));
-        let is_sale = leg.price.is_fixed() && details.is_ordinary_payment();
-        if !is_sale || wholes.any(|whole| whole == float || whole == local.bank.whole_of(request.to)) {
+        if !self.is_eligible(local, leg, payers, Some(float)) {
             return Err(Obstacle::NotASale);
         }
         if !leg.allowance.may_borrow {
@@ -134,31 +133,34 @@ impl Floats {
         Ok((float, self.check_float(local, setting).map_err(|_| Obstacle::FloatUnusable)?))
     }
 
-    /// Returns why a leg gets no advance (A8). Returns `None` if no advance could help, because the payers' `total` at
-    /// all sites is too small.
-    pub(super) fn obstacle_to_advance(
+    /// Returns true if a leg is of a kind that gets advances at this site.
+    fn is_eligible(
         &self,
         local: &LocalBank,
         leg: &Leg,
-        is_in_group: bool,
-        total: Amount,
-    ) -> Option<Obstacle> {
-        let least = if leg.may_pay_less() { Amount::new(1) } else { leg.payment.request.amount };
-        let payers = || usable_payers(local, leg);
-        let (float, limit) = match self.lender_for(local, leg, payers()) {
-            _ if total < least => return None,
-            Ok(_) if is_in_group => return Some(Obstacle::NotASale),
-            Ok(lender) => lender,
-            Err(obstacle) => return Some(obstacle),
-        };
+        payers: impl Iterator<Item = AccountId>,
+        float: Option<AccountId>,
+    ) -> bool {
+        let details = &leg.payment.details;
+        let is_wanted_kind = details.is_ordinary_payment() || self.also.holds && details.is_ordinary_hold();
 
-        let missing = least.checked_sub(sum(payers().filter_map(|payer| local.spendable(payer))))?;
-        if sum(payers().map(|payer| credit_of(local, payer, float, limit))) < missing {
-            let has_packs_elsewhere =
-                |payer| local.has_packs(payer) && local.other_sites_with_money(payer).next().is_some();
-            return Some(if payers().any(has_packs_elsewhere) { Obstacle::Packs } else { Obstacle::AdvanceLimit });
+        // A payment out of the float itself, or between two parts of one account, is no sale.
+        let mut wholes = payers.map(|payer| local.bank.whole_of(payer));
+        let payee = local.bank.whole_of(leg.payment.request.to);
+        leg.price.is_fixed() && is_wanted_kind && !wholes.any(|whole| Some(whole) == float || whole == payee)
+    }
+
+    /// Returns how much a payer may borrow: the funds that back a loan, within the limit.
+    fn credit_of(&self, local: &LocalBank, payer: AccountId, float: AccountId, limit: Amount) -> Amount {
+        // The credits at other sites may expire during the outage, and valid ones would then repay the advance (P8).
+        if !self.also.packs && local.has_packs(payer) {
+            return Amount::ZERO;
         }
-        (local.spendable(float) < Some(missing)).then_some(Obstacle::FloatEmpty)
+
+        // A node that has taken over another node's accounts can have several parts of one account (R18).
+        let parts = local.usable_parts(local.bank.whole_of(payer));
+        let owed = sum(parts.map(|(part, _)| local.own_debts().between(part, float)));
+        backing_of(local, payer).min(limit.saturating_sub(owed))
     }
 
     /// Returns the most that the payers of a leg can pay without other sites: their money here, and what they may still
@@ -168,7 +170,7 @@ impl Floats {
         let here = sum(payers().filter_map(|payer| local.spendable(payer)));
         let Ok((float, limit)) = self.lender_for(local, leg, payers()) else { return here };
 
-        let credit = sum(payers().map(|payer| credit_of(local, payer, float, limit)));
+        let credit = sum(payers().map(|payer| self.credit_of(local, payer, float, limit)));
         sum([here, credit.min(local.spendable(float).unwrap_or_default())])
     }
 
@@ -241,22 +243,21 @@ impl Floats {
     }
 }
 
-/// Returns how much a payer may borrow: what it has at other sites by this site's chain, within the limit.
-fn credit_of(local: &LocalBank, payer: AccountId, float: AccountId, limit: Amount) -> Amount {
-    // The credits at other sites may expire during the outage, and valid ones would then repay the advance (P8).
-    if local.has_packs(payer) {
+/// Returns the funds that back a loan to a payer. For a pack account, these are at most its valid credits, because the
+/// others are about to be swept (P8).
+fn backing_of(local: &LocalBank, payer: AccountId) -> Amount {
+    let elsewhere = funds_elsewhere(local, payer);
+    valid_credits(local, payer).map_or(elsewhere, |valid| elsewhere.min(valid.saturating_sub(local.known_debts(payer))))
+}
+
+/// Returns what a payer has at other sites by this site's chain, less its debts. An account that is in no block yet has
+/// nothing there.
+fn funds_elsewhere(local: &LocalBank, payer: AccountId) -> Amount {
+    let whole = local.bank.whole_of(payer);
+    if local.bank.balance(whole).is_none() {
         return Amount::ZERO;
     }
-
-    let whole = local.bank.whole_of(payer);
-    // A node that has taken over another node's accounts can have several parts of one account (R18).
-    let owed = sum(local.usable_parts(whole).map(|(part, _)| local.own_debts().between(part, float)));
-    let here = local.spendable(payer).unwrap_or_default();
-    let elsewhere = local.whole_spendable(whole, &BTreeSet::new()).checked_sub(here);
-
-    // `None` is less than any `Some`, so there is no credit if the account is in no block yet, has no money elsewhere,
-    // or already owes more than the limit.
-    local.bank.balance(whole).and(elsewhere).min(limit.checked_sub(owed)).unwrap_or_default()
+    local.whole_spendable(whole, &BTreeSet::new()).saturating_sub(local.spendable(payer).unwrap_or_default())
 }
 
 /// Returns the payers of a leg that are neither frozen, closed nor expired.

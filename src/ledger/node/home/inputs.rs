@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::clock::SavedTime;
 use super::{Home, Lack, Untimely};
-use crate::ledger::{AllowanceNotice, Backlogs, Block, Deadline, Float, SiteLimits};
+use crate::ledger::{AdvanceAlso, AllowanceNotice, Backlogs, Block, Deadline, Float, SiteLimits};
 use crate::types::NodeId;
 
 /// The time.
@@ -52,6 +52,11 @@ impl Home {
     /// Sets the floats out of which this node advances money, one for each unit.
     pub fn set_floats(&mut self, floats: Vec<Float>) {
         self.floats.configure(floats);
+    }
+
+    /// Sets the orders that get advances besides the sales of ordinary accounts.
+    pub(crate) fn set_advance_also(&mut self, also: AdvanceAlso) {
+        self.floats.also = also;
     }
 
     /// Sets the names of the accounts whose money stays at this shop, besides its floats.

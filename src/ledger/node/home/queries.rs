@@ -43,11 +43,11 @@ impl Home {
         let loads = if knows_log { self.local.loads_of(account) } else { self.local.bank.loads_of(account) };
         let Some(loads) = loads else { return balance };
 
-        let packs = Some(loads.packs(balance.total, self.local.wall_ms));
+        let packs = Some(loads.packs(balance.total_less_debts(), self.local.wall_ms));
         WholeBalance { packs, zone: self.zone_of_packs(account), ..balance }
     }
 
-    /// Returns the packs of an account by the chain, in which the account has this `total`.
+    /// Returns the packs of an account by the chain, in which the account has this `total` after its debts.
     pub(crate) fn settled_packs(&self, account: AccountId, total: Amount) -> Option<Vec<Pack>> {
         Some(self.local.bank.loads_of(account)?.packs(total, self.local.wall_ms))
     }

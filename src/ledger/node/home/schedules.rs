@@ -30,7 +30,7 @@ pub(super) use agenda::{Agenda, Chore, LoadsEnd};
 pub(super) use chores::{ChoreJudge, NextStep};
 pub(super) use early_sales::EarlySales;
 pub(super) use mistimed::Timing;
-pub(super) use packs::{with_load_date, with_reversed_mark};
+pub(super) use packs::{valid_credits, with_load_date, with_reversed_mark};
 pub(super) use renewals::{is_possible_renewal, with_renewal};
 pub(super) use stopped_renewals::StoppedRenewals;
 

@@ -64,10 +64,10 @@ impl Home {
         if !self.repayments.is_due(&self.local) || !self.is_deciding() {
             return;
         }
-        while let Some(repayment) = self.repayments.next_repayment(&self.local) {
+        while let Some(repayment) = self.repayments.next_repayment(&self.local, &self.limited) {
             let part = repayment.action.account();
             self.append_own(step, repayment);
-            // The part may owe several floats.
+            // The part may owe several floats, or more than one entry of a limited site may pay.
             self.repayments.note_credit(&self.local, part);
         }
     }
@@ -89,7 +89,7 @@ impl Home {
 
     /// Sends money to the indebted parts of an account, so that their sites can repay.
     pub(super) fn cover_debts(&mut self, step: &mut Step, mut cover: DebtCover) {
-        while let Some(payment) = cover.next_payment(&self.local) {
+        while let Some(payment) = cover.next_payment(&self.local, &self.limited) {
             self.append_own(step, payment);
             step.settle = true;
         }

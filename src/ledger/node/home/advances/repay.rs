@@ -11,6 +11,7 @@
 use std::collections::BTreeSet;
 
 use crate::ledger::chain::accounts::Place;
+use crate::ledger::node::home::limited::LimitedSites;
 use crate::ledger::node::home::own_entry::OwnEntry;
 use crate::ledger::node::home::{LACKS_MAX, LocalBank};
 use crate::ledger::{Deadline, DebtMark, Details};
@@ -60,7 +61,11 @@ impl Repayments {
     /// Returns the next payment of a part's free money to a float that it owes, if the log has room.
     ///
     /// The state of an account does not matter: the debt of a stolen card is written off by paying into it.
-    pub(in crate::ledger::node::home) fn next_repayment(&mut self, local: &LocalBank) -> Option<OwnEntry> {
+    pub(in crate::ledger::node::home) fn next_repayment(
+        &mut self,
+        local: &LocalBank,
+        limited: &LimitedSites,
+    ) -> Option<OwnEntry> {
         while local.has_room()
             && let Some(part) = self.due.pop_first()
         {
@@ -70,8 +75,9 @@ impl Repayments {
             }
             let Some(debt) = local.own_debts().of(part).next() else { continue };
 
+            let amount = limited.portion_of(local, part, free.min(debt.amount));
             let mark = Details { debt: Some(DebtMark::Repayment), ..Details::default() };
-            return Some(OwnEntry::transfer(part, debt.float, free.min(debt.amount)).with_details(mark));
+            return Some(OwnEntry::transfer(part, debt.float, amount).with_details(mark));
         }
         None
     }
@@ -129,14 +135,26 @@ impl DebtCover {
     }
 
     /// Returns the next payment. The caller must have appended the previous one, because the amount depends on it.
-    pub(in crate::ledger::node::home) fn next_payment(&mut self, local: &LocalBank) -> Option<OwnEntry> {
-        for (part, at) in self.owing.by_ref() {
+    pub(in crate::ledger::node::home) fn next_payment(
+        &mut self,
+        local: &LocalBank,
+        limited: &LimitedSites,
+    ) -> Option<OwnEntry> {
+        while local.has_room()
+            && let Some(&(part, at)) = self.owing.as_slice().first()
+        {
             let covered = sum([local.part_spendable(part, at), local.in_transit_to(part)]);
             let open = local.owed_by(part).saturating_sub(covered);
-            let amount = open.saturating_sub(self.by_others).min(local.spendable(self.from).unwrap_or_default());
-            self.by_others = self.by_others.saturating_sub(open);
+            let due = open.saturating_sub(self.by_others).min(local.spendable(self.from).unwrap_or_default());
 
-            if amount > Amount::ZERO && local.has_room() {
+            // Only a payment from another account counts towards a site's limit, and may need several entries (T3).
+            let amount = if self.is_paid_by_successor { limited.portion_of(local, self.from, due) } else { due };
+            if amount == due {
+                self.owing.next();
+                self.by_others = self.by_others.saturating_sub(open);
+            }
+
+            if amount > Amount::ZERO {
                 let payment = OwnEntry::transfer(self.from, part, amount);
                 let note = || Details { note: Some(SUCCESSOR_NOTE.into()), ..Details::default() };
                 return Some(if self.is_paid_by_successor { payment.with_details(note()) } else { payment });

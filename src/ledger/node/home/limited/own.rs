@@ -8,7 +8,7 @@
 
 use super::LimitedSites;
 use super::budget::{Budget, cost};
-use crate::ledger::node::home::paying::attempt::Plan;
+use crate::ledger::node::home::paying::attempt::{Plan, PlannedEntry};
 use crate::ledger::node::home::{Links, LocalBank};
 use crate::ledger::{AccountOrder, Action, AllowanceNotice, Details, Request, Schedule};
 use crate::types::{AccountId, Amount, sum};
@@ -98,9 +98,26 @@ impl LimitedSites {
 
     /// Like [`Self::fits_daily_limits`], for a group.
     pub(in crate::ledger::node::home) fn plan_fits_daily_limits(&self, local: &LocalBank, plan: &Plan) -> bool {
-        let entries = plan.legs.iter().flat_map(|leg| &leg.entries);
-        let costs = entries.map(|entry| (entry.request.from, cost(&local.bank, &entry.action, Some(&entry.details))));
+        // Voters count any hold of an indebted part, and an earlier advance may be settled before this one.
+        let cost_of = |entry: &PlannedEntry| match plan.advances.is_empty() {
+            true => cost(&local.bank, &entry.action, Some(&entry.details)),
+            false => entry.request.amount,
+        };
+
+        let costs = plan.legs.iter().flat_map(|leg| &leg.entries).map(|entry| (entry.request.from, cost_of(entry)));
         self.are_within_limits(local, costs.chain(plan.advances.iter().map(|advance| (advance.payer, advance.amount))))
+    }
+
+    /// Returns the portion of a debt's payment that one entry may pay, so that the entry cannot block the log.
+    pub(in crate::ledger::node::home) fn portion_of(
+        &self,
+        local: &LocalBank,
+        payer: AccountId,
+        amount: Amount,
+    ) -> Amount {
+        // Without an allowance in this unit, every portion would have to wait.
+        let daily = self.own_budget().map(|budget| budget.daily_for(&local.bank, payer));
+        daily.filter(|daily| *daily > Amount::ZERO).map_or(amount, |daily| amount.min(daily))
     }
 
     /// Returns true if entries with these payers and costs together fit into a full day's allowance.

@@ -77,12 +77,13 @@ impl LocalBank {
         WholeBalance::new(account, self.bank.height(), self.state_of(account), parts)
     }
 
-    /// Returns the money of an account at all sites, including this home's unsettled payments to its parts elsewhere.
-    /// Without these payments, two refills in a row would both pay the same shortfall (L17).
+    /// Returns the money of an account at all sites, less its debts. It includes this home's unsettled payments to its
+    /// parts elsewhere, or two refills in a row would both pay the same shortfall (L17).
     pub(in crate::ledger::node::home) fn total_with_credits(&self, account: AccountId) -> Amount {
         let entries = self.entries_with(&LogKey::Account(account.whole())).map(|(operation, _)| operation);
         let credits = self.credits_elsewhere_in(entries, |_| true).remove(&self.bank.whole_of(account));
-        sum(credits.into_iter().chain([self.whole_balance(account).total]))
+        let balance = self.whole_balance(account);
+        sum([balance.total, credits.unwrap_or_default()]).saturating_sub(balance.owed)
     }
 
     /// Returns the unsettled payments to those parts at other sites that `is_wanted` selects, summed by account. Moves
@@ -181,6 +182,11 @@ impl LocalBank {
     /// Returns how much a part owes, as far as this node knows.
     pub(in crate::ledger::node::home) fn owed_by(&self, part: AccountId) -> Amount {
         self.debts_at(part).owed_by(part)
+    }
+
+    /// Returns how much all parts of an account owe, as far as this node knows.
+    pub(in crate::ledger::node::home) fn known_debts(&self, account: AccountId) -> Amount {
+        sum(self.usable_parts(account).map(|(part, _)| self.owed_by(part)))
     }
 
     /// Returns true if a part of an account owes money, or if the account is owed some.

@@ -13,6 +13,8 @@
 //! states of accounts can still refuse them. A *leg* is one payment, hold, charge, release or refund, and the *bill* of
 //! a leg lists the accounts that may pay it.
 
+mod failover;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::bill::{Bill, BillPart, Division, Need, ZeroTransfers, divide};
@@ -134,6 +136,7 @@ impl Judge<'_> {
 
         match self.attempt_with_money(order, waited) {
             Attempt::Passes(_) | Attempt::Approved(_) if !is_clear => Attempt::Waits(Vec::new()),
+            waits @ Attempt::Waits(_) => self.plan_without_collection(order).map_or(waits, Attempt::Approved),
             attempt => attempt,
         }
     }
@@ -156,18 +159,7 @@ impl Judge<'_> {
             return Attempt::Waits(Vec::new());
         }
 
-        let silent = waited.last_not_heard.unwrap_or(self.links.unheard());
-        let here = |payer| {
-            pay_out::cap_after_debts(self.local, &bills, payer, self.local.spendable(payer).unwrap_or_default(), silent)
-        };
-        let divided = DividedOrder {
-            here: divide(self.local, &bills, here),
-            anywhere: divide(self.local, &bills, |payer| self.reachable(&bills, payer, &BTreeSet::new())),
-            missing: bills.iter().enumerate().find_map(|(at, bill)| Some((at, self.find_missing(bill)?))),
-            last_not_heard: waited.last_not_heard,
-            bills,
-        };
-
+        let divided = self.divide_order(bills, waited.last_not_heard);
         if let Some(leg) = find_over_limit(&divided) {
             let grounds = self.local.grounds(order.legs[leg].payment.request.from, Refusal::OverLimit);
             return Objection::Refused(grounds).against(leg);
@@ -181,6 +173,21 @@ impl Judge<'_> {
             return Attempt::NotNow(Answer::NotReady);
         }
         self.attempt_without_all_money(&divided, order.is_alone(), waited)
+    }
+
+    fn divide_order<'a>(&self, bills: Vec<Bill<'a>>, last_not_heard: Option<&'a BTreeSet<NodeId>>) -> DividedOrder<'a> {
+        let silent = last_not_heard.unwrap_or(self.links.unheard());
+        let here = |payer| {
+            pay_out::cap_after_debts(self.local, &bills, payer, self.local.spendable(payer).unwrap_or_default(), silent)
+        };
+
+        DividedOrder {
+            here: divide(self.local, &bills, here),
+            anywhere: divide(self.local, &bills, |payer| self.reachable(&bills, payer, &BTreeSet::new())),
+            missing: bills.iter().enumerate().find_map(|(at, bill)| Some((at, self.find_missing(bill)?))),
+            last_not_heard,
+            bills,
+        }
     }
 
     /// Judges an order with one entry of a known amount. Returns `None` if the order lacks money and may have to stop
@@ -271,12 +278,13 @@ impl Judge<'_> {
         };
         let grounds = self.local.grounds(bills[leg].leg.payment.request.from, refusal);
 
-        let obstacle = match missing {
-            Some((_, account)) => self.obstacle_to_account(&grounds, !is_heard(account.whole())),
+        let facts = match missing {
+            Some((_, account)) => {
+                Split { obstacle: self.obstacle_to_account(&grounds, !is_heard(account.whole())), ..Split::default() }
+            }
             None => self.obstacle_to(bills[leg].leg, bills.len() > 1, &grounds),
         };
-        let out_of_reach = self.left_out_of_reach(divided, here, leg, silent);
-        let facts = Split { out_of_reach, obstacle, ..Split::default() };
+        let facts = Split { out_of_reach: self.left_out_of_reach(divided, here, leg, silent), ..facts };
         Attempt::Refused { leg, grounds: grounds.into(), facts: facts.into() }
     }
 

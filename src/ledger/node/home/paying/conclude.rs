@@ -244,6 +244,12 @@ impl Home {
     ) {
         let firsts = self.append_plan(step, order, plan, wants_reserve);
 
+        // Connected sites must learn of a debt quickly, because they lend against the same funds without asking (A11).
+        if !plan.advances.is_empty() && !self.floats.also.is_empty() {
+            self.pending.note_urgent_entry();
+            step.settle = true;
+        }
+
         // A pay-out leaves money for the account's debts. Send it to the indebted parts now, because their sites do not
         // request money of a frozen account (A6).
         for payer in order.legs.iter().flat_map(Leg::emptied) {

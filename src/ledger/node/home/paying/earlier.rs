@@ -188,9 +188,9 @@ impl Home {
                 Some(Facts { repeated, ..facts.unwrap_or_default() })
             }
             Earlier::Refused(ref grounds) => {
-                let obstacle = self.judge().obstacle_to(leg, legs.len() > 1, grounds);
+                let facts = self.judge().obstacle_to(leg, legs.len() > 1, grounds);
                 let came_late = grounds.refusal() == Refusal::TooLate && self.late_orders.is_marked(legs);
-                self.facts_of_refused_leg(leg, waiter, grounds, Split { obstacle, came_late, ..Split::default() })
+                self.facts_of_refused_leg(leg, waiter, grounds, Split { came_late, ..facts })
             }
             Earlier::Undecided(_) => None,
         };

@@ -87,6 +87,8 @@ pub(in crate::ledger::node::home) struct PendingOrders {
     is_settling: bool,
     /// True if the last block was too small for this node's log, and no settlement has started since.
     has_overflow: bool,
+    /// True if an entry must be settled at once, and no settlement has started since it was appended.
+    has_urgent_entry: bool,
 }
 
 impl PendingOrders {
@@ -434,6 +436,7 @@ impl PendingOrders {
             return None;
         }
         self.has_overflow = false;
+        self.has_urgent_entry = false;
         let all_nodes = all_nodes || !self.orders.is_empty() || !self.collection_waiters.is_empty();
         Some(HomeAction::Settle(all_nodes.then_some(self.last_number)))
     }
@@ -450,9 +453,15 @@ impl PendingOrders {
         self.has_overflow = has_overflow;
     }
 
-    /// Returns true if a request, a client or the rest of a long log waits for another settlement.
+    /// Makes another settlement follow the one in progress, which may lack the entry that was just appended.
+    pub(super) fn note_urgent_entry(&mut self) {
+        self.has_urgent_entry = true;
+    }
+
+    /// Returns true if a request, a client, an urgent entry or the rest of a long log waits for another settlement.
     pub(super) fn needs_settlement(&self) -> bool {
         self.has_overflow
+            || self.has_urgent_entry
             || !self.orders.is_empty()
             || self.settlement_waiters_len() > 0
             || !self.collection_waiters.is_empty()

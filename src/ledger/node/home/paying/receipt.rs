@@ -81,7 +81,7 @@ impl Home {
         let mut is_incomplete = false;
         for account in accounts.into_iter().filter(|account| !self.local.has_expired(*account)) {
             let balance = self.local.whole_balance(account);
-            left = sum([left, balance.total.saturating_sub(balance.owed)]);
+            left = sum([left, balance.total_less_debts()]);
             is_incomplete |= self.misses_site_of(&balance);
         }
         PayerBalance::new(left, is_incomplete)

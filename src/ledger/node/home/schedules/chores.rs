@@ -254,15 +254,19 @@ impl ChoreJudge<'_> {
     /// Returns the amount that an account lacks of the total of its refill.
     fn shortfall(&self, account: AccountId, at: Place, refill: &Refill) -> Amount {
         let local = self.local;
-        let has = match local.book.is_shared(at) {
-            true => sum(self.credits.get(&account).copied().into_iter().chain([local.whole_balance(account).total])),
-            false => sum([local.book.spendable(at), local.encumbrances.held_of(account)]),
+        let (has, owed) = if local.book.is_shared(at) {
+            let balance = local.whole_balance(account);
+            (sum([balance.total, self.credits.get(&account).copied().unwrap_or_default()]), balance.owed)
+        } else {
+            (sum([local.book.spendable(at), local.encumbrances.held_of(account)]), local.owed_by(account))
         };
 
         // Sales that have overtaken the refill belong to the new period, and must not be refilled in it (F2).
         let spent: i128 = self.early_sales.iter().map(|sales| sales.spent(at, refill, self.voters_ms)).sum();
         let spent = Amount::new(u64::try_from(spent.max(0)).unwrap_or(u64::MAX));
-        refill.total.saturating_sub(has).saturating_sub(spent)
+
+        // Only the whole sum is clamped, because the debts may stem from those sales, and exceed the balance.
+        refill.total.saturating_sub(sum([has, spent]).saturating_sub(owed))
     }
 
     /// Returns true if the source of a refill is due for a refill itself, which gets one attempt first (F2). Otherwise

@@ -28,7 +28,7 @@ pub(in crate::ledger::node::home) struct EarlySales {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Hash)]
 struct PeriodSales {
     period_end_ms: u64,
-    /// The debits, less refunds and advances.
+    /// The debits, less refunds.
     spent: i128,
 }
 
@@ -60,7 +60,7 @@ impl EarlySales {
         sales.map_or(0, |sales| sales.spent)
     }
 
-    /// Counts one entry. Moves within an account, sweeps and forwarded money are not sales.
+    /// Counts one entry. Moves within an account, sweeps, forwarded money, advances and repayments are not sales.
     fn count(&mut self, local: &LocalBank, operation: &Operation, time_ms: u64, details: Option<&Details>) {
         let Action::Transfer { from, to, amount } = operation.action else { return };
         let is_refund = details.is_some_and(Details::is_refund);
@@ -68,10 +68,14 @@ impl EarlySales {
         if local.bank.is_within_an_account(&operation.action) || !is_refund && details.is_some_and(empties) {
             return;
         }
+        // A sale on loan counts when it is made, and not when the loan is repaid.
+        if TransferKind::of(details).changes_debt() {
+            return;
+        }
 
         self.add(local, from, time_ms, amount.units().into());
-        // A refund cancels a sale. An advance does too, because its repayment is counted instead.
-        if is_refund || TransferKind::of(details).changes_debt() {
+        // A refund cancels a sale.
+        if is_refund {
             self.add(local, to, time_ms, -i128::from(amount.units()));
         }
     }

@@ -6,7 +6,8 @@
 use std::collections::BTreeSet;
 
 use crate::ledger::chain::accounts::Place;
-use crate::ledger::chain::bank::packs::{moves_between_accounts, payee_needing_date};
+use crate::ledger::chain::bank::packs::{Loads, moves_between_accounts, payee_needing_date};
+use crate::ledger::kind::TransferKind;
 use crate::ledger::node::home::LocalBank;
 use crate::ledger::{Action, Details, End, PackMark, Schedule};
 use crate::types::{AccountId, Amount, NodeId};
@@ -26,7 +27,11 @@ pub(in crate::ledger::node::home) fn with_load_date(
     }
 
     let account = payee_needing_date(action, details)?.whole();
-    let date = local.bank.expiry_rule_for(account).and_then(|rule| rule.end_of_term(now_ms()));
+    let date = match TransferKind::of(details) {
+        // Any later date would renew credits, because the repayment counts as spending the earliest ones (P8).
+        TransferKind::Advance => Some(End::OF_ADVANCES),
+        _ => local.bank.expiry_rule_for(account).and_then(|rule| rule.end_of_term(now_ms())),
+    };
     let load = Schedule::Load(date.unwrap_or(End::Never));
     Some(Details { schedule: Some(load.into()), ..details.cloned().unwrap_or_default() })
 }
@@ -48,6 +53,14 @@ pub(in crate::ledger::node::home) fn with_reversed_mark(
 
     let changes_packs = moves_between_accounts(action) && local.has_packs(part);
     changes_packs.then(|| Details { schedule: Some(reversed.into()), ..details.clone() })
+}
+
+/// Returns the sum of a pack account's settled loads that have not reached their date, or `None` for any other account.
+pub(in crate::ledger::node::home) fn valid_credits(local: &LocalBank, part: AccountId) -> Option<Amount> {
+    let valid = |loads: &Loads| loads.not_due(0, local.wall_ms);
+    // The log may have refunded a settled load.
+    let with_log = valid(local.loads_of(part)?);
+    Some(local.bank.loads_of(part).map_or(Amount::ZERO, valid).min(with_log))
 }
 
 /// Returns the money of this home's account that is not held, at all sites except `not_heard`.

@@ -209,7 +209,8 @@ impl RowSender {
             Ok(balance) => balance.told,
             Err(error) => return RowEnd::Failed(error),
         };
-        let lacks = balance.refill.map_or(lost.amount(), |refill| refill.total.saturating_sub(balance.total));
+        let has = balance.total_less_debts();
+        let lacks = balance.refill.map_or(lost.amount(), |refill| refill.total.saturating_sub(has));
         let amount = lost.amount().saturating_sub(refilled).min(lacks);
         let mut reduced = row.clone();
         reduced.approval.parts = vec![PaymentPart::new(lost.from(), lost.to(), amount)];
