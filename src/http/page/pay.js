@@ -45,7 +45,7 @@ export function payForm(names, sites, { demo, ...user }) {
     el('datalist', { id: 'accounts' }, names.map((value) => el('option', { value }))), el('button', {}, 'Pay'));
     const kept = JSON.parse(sessionStorage.getItem(KEPT));
     if (kept) follow(kept.payment, way, kept.told);
-    return el('section', { class: 'try' }, el('h2', {}, 'Pay'), form, way);
+    return el('section', { class: 'try' }, el('h2', {}, 'Pay'), form, el('div', { class: 'progress' }, way));
 }
 
 const tell = ({ from, to, amount, at }, way, ...lines) => put(way, el('li', {}, `${from} → ${to} ${sum(amount, from)}${at ? ` at ${at}` : ''}`), lines);

@@ -4,6 +4,10 @@
 import { count, entryText, list } from './dom.js';
 
 const PAXOS = ['PREPARE', 'PROMISE', 'ACCEPT', 'ACCEPTED', 'COMMIT'];
+
+/** The names that textbooks give to the steps of Paxos. */
+export const TEXTBOOK_STEPS = { PREPARE: 'Paxos phase 1a', PROMISE: 'Paxos phase 1b', ACCEPT: 'Paxos phase 2a', ACCEPTED: 'Paxos phase 2b', COMMIT: 'the decision' };
+
 const RECOVERY = ['RECONCILE_REQUEST', 'R_ACK', 'R_BLOCKS_REQ', 'R_BLOCKS_RESP'];
 
 const ballotOf = ({ ballot }) => {
@@ -57,13 +61,14 @@ export function meaning(phase, begin) {
     const many = from !== first.from;
     switch (name) {
         case 'PREPARE': if (phase !== begin) return `${from} began as well. Its ballot, ${first.ballot}, is higher, and wins.`;
-            return `${from} asks the others to follow it, and to show what they have paid.`;
+            return `${from} asks the others to follow its ballot, ${first.ballot}, and to show their logs.`;
         case 'PROMISE': if (phase === begin) return `${from} ${many ? 'show their logs' : 'shows its log'} to ${first.to}, which led the round before and leads this one.`;
-            return `${from} ${many ? 'promise' : 'promises'} that, and ${many ? 'show their logs' : 'shows its log'}.`;
+            return `${from} ${many ? 'promise' : 'promises'} to accept no lower ballot, and ${many ? 'show their logs' : 'shows its log'}.`;
         case 'PULL': return `${from} needs funds that other sites keep for the same customers.`;
-        case 'ACCEPT': return `${from} puts all logs into one block, and asks for votes.`;
+        case 'ACCEPT': if (phase === begin) return `${from} still leads, so it skips phase 1. It puts the payments into one block, and asks for votes.`;
+            return `${from} puts all logs into one block, and asks for votes.`;
         case 'ACCEPTED': return `${from} ${many ? 'vote' : 'votes'} for the block.`;
-        case 'COMMIT': return `Most voters have voted for it: the block counts, for good. ${from} tells the others.`;
+        case 'COMMIT': return `A majority has voted for the block, so it is final. ${from} tells the others.`;
         case 'RECONCILE_REQUEST': return `${from} may lack blocks. It asks which ones the others have.`;
         case 'R_ACK': return `${from} ${many ? 'tell' : 'tells'} how long the chain is.`;
         case 'R_BLOCKS_REQ': return `${from} asks for the blocks that it lacks.`;

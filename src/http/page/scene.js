@@ -1,7 +1,7 @@
 // Draws the nodes and their links, the messages between them, the log of each home, and the chain.
 
 import { count, el, entryText, put, sleep, svg } from './dom.js';
-import { contents, meaning } from './rounds.js';
+import { contents, meaning, TEXTBOOK_STEPS } from './rounds.js';
 
 /** On a phone, all is as large as elsewhere, and nearer to each other. */
 const [WIDTH, HEIGHT] = matchMedia('(max-width: 48rem)').matches ? [380, 300] : [640, 320];
@@ -13,6 +13,13 @@ export const SHOWN_MAX = 6;
 
 /** A link is labelled with its state. A label with the action of a click would be read as the opposite state. */
 const LINK_STATES = { up: 'connected', down: 'down', cut: 'partitioned' };
+
+/** The outline that is shown until the first replay. */
+const OUTLINE = [
+    ['Phase 1', 'One node picks a number, its ballot. A majority promises to accept no lower ballot.'],
+    ['Phase 2', 'That node proposes a block with all payments, and a majority votes for it.'],
+    ['Decision', 'The block is final, and every node adds it to its chain.'],
+];
 
 const isCalm = () => matchMedia('(prefers-reduced-motion: reduce)').matches;
 
@@ -64,8 +71,9 @@ export class Scene {
     #caption = svg('text', { class: 'replay', x: 4, y: 14 });
     #homes = el('div', { class: 'homes' });
     #chain = el('ol', { class: 'chain', 'aria-label': 'The chain, the newest block first' });
-    #round = el('ol', { class: 'round' }, el('li', { class: 'hint' }, 'Nothing yet. After a payment, they make a block of it.'));
-    #title = el('h2', {}, 'What the nodes say to each other');
+    #round = el('ol', { class: 'round' }, OUTLINE.map(([step, text]) => el('li', {}, el('strong', {}, step), el('div', {}, text))),
+        el('li', { class: 'hint' }, 'After the next payment, the real messages are replayed here.'));
+    #title = el('h2', {}, 'How Paxos makes a block');
     #opened = el('div', { class: 'block', id: 'block', 'aria-live': 'polite' });
 
     constructor() {
@@ -156,9 +164,12 @@ export class Scene {
         put(this.#round);
         for (const phase of phases) {
             const line = el('li', { class: 'now' },
-                el('details', {}, el('summary', {}, el('span', { class: 'name' }, phase.name), ' ', meaning(phase, phases[0])),
-                    el('ul', {}, phase.messages.map((one) => el('li', {}, `${one.from} → ${one.to}: ${contents(one, entries)}`)))));
+                el('details', {}, el('summary', {}, el('span', { class: 'name' }, phase.name), ' ',
+                    el('small', {}, TEXTBOOK_STEPS[phase.name]), ' ', el('div', {}, meaning(phase, phases[0]))),
+                el('ul', {}, phase.messages.map((one) => el('li', {}, `${one.from} → ${one.to}: ${contents(one, entries)}`)))));
             this.#round.append(line);
+            // Competing ballots make more steps than the list has room for. Only the list scrolls, never the page.
+            this.#round.scrollTop = this.#round.scrollHeight;
             await Promise.all(phase.messages.map((message) => this.#fly(message)));
             await pace.beat(REST_MS);
             line.className = '';

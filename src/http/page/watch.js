@@ -24,6 +24,11 @@ function doing(name, node, nodes) {
     return node.reason ? `${node.reason}.` : '';
 }
 
+/** @type {(demo: boolean) => HTMLElement} */
+const intro = (demo) => el('p', { class: 'intro' },
+    'Each circle is a node, which approves its site’s payments locally. The nodes then use Paxos to agree on a block that settles them. ',
+    el('a', { href: '#/tour' }, 'Take the tour'), demo ? ', or pay, kill a node, and click a link to cut or heal it. No money is lost.' : '.');
+
 /** Opens the page in `root`, and returns what closes it. */
 export function watch(root, { rights, demo, site }) {
     const [bank, scene, pace] = [new Bank(), new Scene(), new Pace()];
@@ -109,12 +114,12 @@ export function watch(root, { rights, demo, site }) {
         if (!open) return;
         scene.stage.append(el('p', { class: 'actions' }, pace.buttons(), ...(demo ? [letThemPay(bank, again)] : [])), sampled);
         root.classList.add('first');
-        root.append(
-            el('h1', {}, 'The cluster, live'), el('p', { class: 'intro' }, 'Each circle is a node, the server of one site, which approves the payments of its own accounts locally. ',
-                'From time to time, or when an account needs more funds, the nodes agree on a block that settles all payments. ',
-                el('a', { href: '#/tour' }, 'Take the tour'), demo ? ', or pay, kill a node, and click a link to disconnect or reconnect it. No money is lost.' : '.'),
+        const mayPay = rights.debit.length > 0 && !isCashier(rights);
+        put(root,
+            el('h1', {}, 'Paxos, live'), intro(demo),
+            mayPay && payForm(payers(rights, bank.names), bank.names, { rights, site, demo }),
             el('div', { class: 'watch' }, scene.stage, scene.talk),
-            ...(demo ? [outage()] : []), scene.homes, others, ...(rights.debit.length && !isCashier(rights) ? [payForm(payers(rights, bank.names), bank.names, { rights, site, demo })] : []), ...(readsAll(rights) ? [scene.chain] : []));
+            demo && outage(), scene.homes, others, readsAll(rights) && scene.chain);
         again(LOOK_MS, look);
         again(100, explain);
     })();

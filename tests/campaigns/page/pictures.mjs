@@ -18,11 +18,25 @@ test('two sites settle a block while the third is offline', async (test) => {
     for (const other of ['A', 'B']) await fetch(`${at}/demo/links/${other}/C/cut`, { method: 'POST' });
     // The replay of the first block would include ballots from before the partition.
     await post(at, '/v1/transfers?wait=settled', { from: 'B', to: 'A', amount: 1 });
-    const page = await open(test, `${at}/#/watch`, { timezoneId: 'UTC', locale: 'en-GB', viewport: { width: 1200, height: 595 } });
+    const page = await open(test, `${at}/#/watch`, { timezoneId: 'UTC', locale: 'en-GB', viewport: { width: 1200, height: 708 } });
     await page.getByRole('button', { name: 'Pause' }).waitFor();
     await post(at, '/v1/transfers', { from: 'card-1001@A', to: 'sales@C', amount: 500, at: 'C', alone: true, reference: 'order-1' });
-    const { height } = await post(at, '/v1/transfers?wait=settled', { from: 'card-1002@A', to: 'sales@A', amount: 380, reference: 'order-2' });
-    await says(page.locator('.talk'), new RegExp(`block ${height} was made.*COMMIT`));
+    await says(page.locator('.round .now'), 'COMMIT');
+    for (const [label, value] of Object.entries({ From: 'card-1002@A', To: 'sales@A', Amount: '3.80' })) await page.getByLabel(label).fill(value);
+    await press(page, 'Pay');
+    const [, height] = /settled in block (\d+)/.exec(await page.getByText('It is settled in block').textContent());
+    await says(page.locator('.talk'), new RegExp(`block ${height} was made.*ACCEPTED`));
+
+    // The last message stops between its sender and the label of the link.
+    await page.waitForFunction(() => {
+        const flight = document.querySelector('.flight');
+        if (flight?.textContent !== 'COMMIT') return false;
+        const [way] = flight.getAnimations();
+        way.pause();
+        way.currentTime = 200;
+        return true;
+    });
+    await page.mouse.move(0, 0);
     await shoot(page, 'watch', false);
 });
 
