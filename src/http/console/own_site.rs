@@ -6,9 +6,10 @@ use std::collections::BTreeMap;
 use actix_web::web;
 use serde::Serialize;
 
-use crate::client::StatusReport;
+use crate::client::{Concern, StatusReport};
 use crate::http::callers::clients::HttpCaller;
 use crate::http::requests::answer::Problem;
+use crate::ledger::SiteAllowance;
 use crate::output::json::{SiteOffJson, StatusJson};
 use crate::types::{Hash, NodeId};
 
@@ -21,6 +22,27 @@ pub(in crate::http) struct OwnSite {
     ledger: Option<Hash>,
     status: StatusJson,
     sites_off: BTreeMap<String, SiteOffJson>,
+    /// The shops that have reported to this node. Only a voter has any.
+    shops: BTreeMap<String, ShopSummary>,
+    /// The warnings about shops, as in `GET /v1/status`. Only a voter has any.
+    concerns: Vec<Concern>,
+}
+
+/// The facts about a shop that can need attention without being a [`Concern`].
+#[derive(Serialize)]
+struct ShopSummary {
+    /// The state in the shop's last report.
+    state: &'static str,
+    /// The use of the daily limit that is closest to being reached, or 0 without limits.
+    used_percent: u8,
+}
+
+impl ShopSummary {
+    fn new(report: &StatusReport, site: NodeId) -> Option<Self> {
+        let state = report.report_of(site)?.state.name();
+        let used_percent = report.allowance_of(site).map_or(0, SiteAllowance::percent);
+        Some(Self { state, used_percent })
+    }
 }
 
 /// Reads the status with the caller's token. Callers share nothing, because the node filters it by their permissions.
@@ -30,11 +52,18 @@ pub(in crate::http) async fn get(caller: HttpCaller) -> Result<web::Json<OwnSite
     let node = status.node;
     let sites_off = status.unlinked_sites().into_iter().map(|site| (site, status.last_heard(site))).collect();
 
-    let report = StatusReport { nodes: [(node, Some(status))].into(), ..StatusReport::default() };
+    // No other site is asked, so the last report of each shop stands in for its status.
+    let mut report = StatusReport::default();
+    report.nodes.extend(status.unlinked_sites().iter().chain(&status.peers_up).map(|site| (*site, None)));
+    report.nodes.insert(node, Some(status));
+    let shops = report.nodes.keys().filter_map(|site| Some((site.to_string(), ShopSummary::new(&report, *site)?)));
+
     Ok(web::Json(OwnSite {
         node,
         ledger: client.cluster(),
         status: StatusJson::new(&report, node),
         sites_off: SiteOffJson::of_sites(&sites_off),
+        shops: shops.collect(),
+        concerns: report.concerns(),
     }))
 }
