@@ -1,7 +1,8 @@
 """A credits service for an API, to copy into your program. docs/reference/credits.md shows how to set it up.
 
-`Region` charges the calls that one region serves, even while that region is offline. `Billing` runs at head office,
-and signs customers up, sells packs, and writes invoices. The ledger itself expires the bonus and each pack.
+`Region` charges the calls that one region serves, even while that region is cut off or any other one is down. It then
+borrows the credits that it cannot reach from its floats. `Billing` runs at head office, and signs customers up, sells
+packs, and writes invoices, which all wait while `HOME` is down. The ledger itself expires the bonus and each pack.
 
 The service keeps no state outside the ledger. After a crash, `TryAgain` or the client's `UnavailableError`, call the
 method again with the same arguments, which finishes the work and pays nothing twice. Alert somebody after
@@ -134,7 +135,10 @@ class Reservation:
 
 
 class Region:
-    """Charges calls. `bank` is a till of the region's site, and a call must be retried in the same region."""
+    """Charges calls. `bank` is a till of the region's site.
+
+    Retry a call in the same region. If that region is down, give the call a new id before you send it to another one.
+    """
 
     def __init__(self, bank: Client) -> None:
         self.bank = bank
@@ -169,6 +173,10 @@ class Region:
             # Another worker releases the limit if it got the same call, and was declined just before a top-up.
             with self._limit(call) as (limit_hold, _):
                 self._charge_both(replace(reservation, limit_hold=limit_hold), amount)
+
+    def credits(self, customer: str) -> int:
+        """Returns the customer's credits as far as this region knows them, without waiting for a region that is down."""
+        return credits_in([self.bank.balance(account) for account in accounts_of(customer)])
 
     def _charge_both(self, reservation: Reservation, amount: int) -> None:
         """Charges the limit and the credits in one atomic group."""

@@ -28,6 +28,7 @@ class Nodes(contextlib.ExitStack):
         self.ca = str(folder / "keys/bank.pem")
         self.peer, self.binary, self.http = ({site: self.reserve_address() for site in SITES} for _ in range(3))
         self.processes = {}
+        self.flags = dict.fromkeys(SITES, "")
 
         (folder / "paxbank").symlink_to(os.environ["PAXBANK_BINARY"])
         self.shell("paxbank certs new keys {A,B,C}=127.0.0.1 --client admin")
@@ -60,6 +61,7 @@ class Nodes(contextlib.ExitStack):
         flags = f"--id {site} --store redb:{site} --identity keys/{site}.pem --access keys/access.toml"
         flags += f" --peer-listen {self.peer[site]} --client-listen {self.binary[site]} --http-listen {self.http[site]}"
         flags += "".join(f" --peer {peer}={self.peer[peer]}" for peer in SITES if peer != site)
+        flags += f" {self.flags[site]}"
         with open(self.folder / f"{site}.log", "a") as log:
             self.processes[site] = subprocess.Popen(["./paxbank", "node", *flags.split()], cwd=self.folder, stderr=log)
         self.callback(self.kill, site)

@@ -13,12 +13,13 @@ from service import Cards
 
 PAGE = "reference/credits.md#The example service"
 SECTIONS = tomllib.loads(blocks(PAGE, "toml")[0])["client"]
-REFUNDS = tomllib.loads("".join(blocks(PAGE, "toml")))["client"]["refunds"]
+REFUNDS = tomllib.loads(blocks(PAGE, "toml")[1])["client"]["refunds"]
 PERMISSIONS = [
     (client, key, pattern)
     for client, section in SECTIONS.items()
     for key, patterns in section.items()
-    if isinstance(patterns, list)
+    # Only an outage needs `may`, so test_credits_failover.py covers it.
+    if isinstance(patterns, list) and key != "may"
     for pattern in patterns
 ]
 
