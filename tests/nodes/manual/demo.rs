@@ -1,5 +1,6 @@
 //! Tests of `paxbank demo`, a bank in one process. Other processes can use it, and it leaves no files behind.
 
+use std::ops::RangeInclusive;
 use std::path::Path;
 use std::process::{Output, Stdio};
 use std::time::Duration;
@@ -7,6 +8,7 @@ use std::time::Duration;
 use paxos_banking::client::{Client, ClientOptions, Outcome};
 use paxos_banking::ledger::{Request, Wait};
 use paxos_banking::types::Amount;
+use paxos_banking::wire::wall_clock_ms;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdin, ChildStdout, Command};
@@ -182,6 +184,70 @@ async fn a_retail_demo_has_two_weeks_of_samples_and_never_adds_them_again() {
     }
     for flags in [&retail[..], &keep] {
         assert_eq!(results_with(flags, "payments").await[0]["payments"], first[1]["payments"]);
+    }
+}
+
+/// Returns the net sales of the accounts whose names begin with `sales`, in a period.
+fn net_sales(payments: &[Value], sales: &str, period_ms: RangeInclusive<i64>) -> i64 {
+    let in_period = payments.iter().filter(|payment| period_ms.contains(&payment["time_ms"].as_i64().unwrap()));
+    let signed = in_period.map(|payment| {
+        let is_sales = |side: &str| i64::from(payment[side].as_str().unwrap().starts_with(sales));
+        payment["amount"].as_i64().unwrap() * (is_sales("to") - is_sales("from"))
+    });
+    signed.sum()
+}
+
+#[tokio::test]
+async fn a_retail_demo_sells_about_as_much_as_a_week_ago_at_any_hour_and_its_cards_have_fixed_balances() {
+    const MINUTE_MS: i64 = 60_000;
+    const DAY_MS: i64 = 24 * 60 * MINUTE_MS;
+    const WEEK_MS: i64 = 7 * DAY_MS;
+    const BALANCES: [[u64; 10]; 3] = [
+        [5000, 5820, 4480, 5510, 5570, 3400, 3190, 4710, 1960, 20430],
+        [5000, 4200, 2400, 3390, 4460, 4340, 4620, 1190, 4810, 22030],
+        [5000, 3340, 3690, 3940, 3570, 4840, 2880, 2170, 5400, 22460],
+    ];
+
+    for minute_of_day in [2, 9 * 60, 23 * 60 + 30] {
+        // The demo gets a time zone in which it is that time of day.
+        let utc_ms = wall_clock_ms().cast_signed();
+        let ahead = (minute_of_day - utc_ms / MINUTE_MS).rem_euclid(24 * 60);
+        let temporary = tempfile::tempdir().unwrap();
+        let script = "advance 0s; payments; accounts card-";
+        let mut demo = command(temporary.path(), &["--retail", "--output", "json", "-c", script]);
+        let output = demo.env("TZ", format!("DEMO-{}:{:02}", ahead / 60, ahead % 60)).output().await.unwrap();
+        assert!(output.status.success(), "{output:?}");
+
+        let stdout = String::from_utf8(output.stdout).unwrap();
+        let results: Vec<Value> = stdout.lines().skip(1).map(|line| serde_json::from_str(line).unwrap()).collect();
+        let cards = results[2]["accounts"].as_array().unwrap();
+        assert_eq!(cards.iter().map(|card| card["total"].as_u64().unwrap()).collect::<Vec<_>>(), BALANCES.concat());
+
+        let now_ms = results[0]["now_ms"].as_i64().unwrap();
+        let payments = results[1]["payments"].as_array().unwrap();
+        let compare = |sales: &str, from_ms: i64, to_ms: i64| {
+            let today = net_sales(payments, sales, from_ms..=to_ms);
+            let last_week = net_sales(payments, sales, from_ms - WEEK_MS..=to_ms - WEEK_MS);
+            let hours = (now_ms - from_ms) / (60 * MINUTE_MS);
+            let case = format!("{sales} at minute {minute_of_day}, since {hours} hours: {today} and {last_week}");
+            assert!((today - last_week).abs() <= last_week / 4, "{case}");
+            today
+        };
+
+        let mut times_ms: Vec<_> = payments.iter().map(|payment| payment["time_ms"].as_i64().unwrap()).collect();
+        times_ms.retain(|time_ms| now_ms - time_ms < 2 * DAY_MS);
+        times_ms.sort_unstable();
+
+        let midnight_ms = now_ms - (now_ms + ahead * MINUTE_MS) % DAY_MS;
+        for sales in ["sales@", "sales@A", "sales@B", "sales@C"] {
+            assert!(compare(sales, midnight_ms, now_ms) > 0);
+            // The demo keeps running until the end of the day.
+            compare(sales, midnight_ms, midnight_ms + DAY_MS - 1);
+            // The browser is in another time zone, in which the day began between any two batches.
+            for pause in times_ms.windows(2).filter(|pair| pair[1] - pair[0] > 5 * MINUTE_MS) {
+                compare(sales, i64::midpoint(pause[0], pause[1]), now_ms);
+            }
+        }
     }
 }
 
