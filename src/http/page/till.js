@@ -6,6 +6,7 @@ import { unitName } from './dom.js';
 import { Question } from './failure.js';
 import { accountsNamed, ifOpen } from './lookup.js';
 import { mayDebit, mayOpen, nameAndHome } from './rights.js';
+import { uuidIn } from './uuid.js';
 
 /** @typedef {'sales' | 'cash'} Role `sales` receives payments, and `cash` loads and pays out cards. */
 
@@ -74,8 +75,15 @@ export const till = {
     isCard: (account) => till.prefixes().some((prefix) => account.startsWith(prefix)),
 
     /**
+     * Returns true for a text that may be printed on a card: capitals and digits, with at least one digit.
+     * @param {string} text
+     */
+    isCode: (text) => /^(?=.*\d)[\dA-Z-]+$/.test(text) && !uuidIn(text),
+
+    /**
      * Returns the account for a new card. A number gets the prefix that tills accept, so 1004 becomes `card-1004@north`
-     * whoever types it. A name gets that prefix only if such a card exists, or the user may not open it as it is.
+     * whoever types it. So does a code such as KX7Q, unless an account has that very name. Any other name gets the
+     * prefix only if such a card exists, or the user may not open it as it is.
      * @param {string} text
      */
     async newAccount(text) {
@@ -88,7 +96,8 @@ export const till = {
         const fits = (prefix) => mayOpen(rights, prefix + account) && unitName(prefix) === unitName('');
         const ofTills = prefixesIn(rights.cards ?? []).filter(fits);
         const possible = (ofTills.length ? ofTills : till.prefixes().filter(fits)).map((prefix) => prefix + account);
-        const isName = mayOpen(rights, account) && !/^\d/.test(text);
+        const isNewCode = async () => till.isCode(text) && unitName(text) === unitName('') && !(await ifOpen(account)).length;
+        const isName = mayOpen(rights, account) && !/^\d/.test(text) && !await isNewCode();
         const cards = isName ? (await Promise.all(possible.map(ifOpen))).flat() : possible;
         if (cards.length > 1) throw new Question(`Which kind of card is ${text}?`, cards);
         return cards[0] ?? account;

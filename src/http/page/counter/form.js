@@ -7,6 +7,7 @@ import { el, onSingleClick } from '../dom.js';
 import { ruleFor } from '../expiry.js';
 import { digitsOf, unitName } from '../format.js';
 import { accountField, checkbox, field } from '../forms.js';
+import { till } from '../till.js';
 import { amountInputMode, keypad } from './keypad.js';
 import { isLocked } from './machine.js';
 import { buttonOf, fieldsOf, labelOf, TABS, unitAccount } from './tabs.js';
@@ -16,6 +17,9 @@ const valueOf = (input) => (input.type === 'checkbox' && !input.checked ? '' : i
 
 /** @param {HTMLInputElement} input */
 const labelAround = (input) => /** @type {HTMLLabelElement} */ (input.parentElement);
+
+/** @type {Counter.Field[]} The fields that a small phone folds away while they are empty, to make room for the result. */
+const EXTRAS = ['order', 'available'];
 
 export class TabForm {
     /** @type {Map<Counter.Field, HTMLInputElement>} */
@@ -28,6 +32,18 @@ export class TabForm {
     #keypad;
 
     #button;
+    #wasLocked = false;
+
+    /** Shows the extra fields until the next order is sent. */
+    #more = el('button', {
+        type: 'button',
+        class: 'more',
+        tabindex: -1,
+        'aria-expanded': 'false',
+        // The focus stays in its field, so that the Enter of a scan presses no button.
+        mousedown: (/** @type {Event} */ event) => event.preventDefault(),
+        click: () => this.#showExtras(this.#more.ariaExpanded === 'false'),
+    }, 'More');
 
     /** @param {import('./driver.js').Driver} driver */
     constructor(driver) {
@@ -56,6 +72,13 @@ export class TabForm {
         // Folded fields are rarely needed, so they follow the button.
         this.element.append(...this.element.querySelectorAll('details'));
 
+        const extras = EXTRAS.flatMap((name) => this.#inputs.get(name) ?? []);
+        if (extras.length) labelAround(extras[0]).before(this.#more);
+        for (const input of extras) {
+            labelAround(input).classList.add('extra');
+            input.addEventListener('focus', () => this.#showExtras(true));
+        }
+
         const card = this.#inputs.get('card');
         card?.addEventListener('pointerdown', () => card.removeAttribute('inputmode'));
         for (const type of ['pointerdown', 'focusin', 'focusout']) {
@@ -79,6 +102,16 @@ export class TabForm {
 
         const isFolded = input.name === 'shop' && draft[name];
         return isFolded ? [el('details', { class: 'own' }, el('summary'), parts)] : parts;
+    }
+
+    /**
+     * A value is never hidden, because it would be sent unseen.
+     * @param {boolean} isWanted
+     */
+    #showExtras(isWanted) {
+        const values = this.values();
+        const isInUse = EXTRAS.some((name) => values[name] || this.#inputs.get(name) === document.activeElement);
+        this.#more.ariaExpanded = String(isWanted || isInUse);
     }
 
     /** Returns Amount, unless the cashier is entering another number. Card only awaits a scan until it is tapped. */
@@ -121,6 +154,8 @@ export class TabForm {
         }
 
         setText(this.#button, buttonOf(state));
+        this.#showExtras(this.#more.ariaExpanded === 'true' && !isLocked(state) && !this.#wasLocked);
+        this.#wasLocked = isLocked(state);
         this.#showUnit(unitAccount(state));
         this.#showDate(state);
         this.#showKeypadTarget();
@@ -145,7 +180,8 @@ export class TabForm {
         if (!day) return;
 
         const rules = this.#rules;
-        const names = /^\D/.test(draft.card) ? [draft.card] : setup.prefixes.map((prefix) => prefix + draft.card);
+        const isName = /^\D/.test(draft.card) && !till.isCode(draft.card);
+        const names = isName ? [draft.card] : setup.prefixes.map((prefix) => prefix + draft.card);
         const isNeedless = !rules || names.map((name) => ruleFor(rules, name)).every((one) => one?.renew || one?.packs);
         labelAround(day).hidden = !draft.day && isNeedless;
     }
