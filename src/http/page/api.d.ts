@@ -43,8 +43,20 @@ interface NodeStatus {
     reason?: string;
     off?: { last_heard_ms: number; settled: boolean };
     allowance?: { used_percent: number; waiting: number; text: string };
-    access?: { trouble?: string };
+    access?: { trouble?: string; waiting?: string[] };
+    /** What the console's own node knows of a shop, if it is a voter. */
+    shop?: { state: string; used_percent: number };
+    concerns?: Concern[];
     report?: { state: string; program: string; free_bytes: number | null; certificate_end_s: number | null; clock_ms: number; received_ms: number };
+}
+
+interface OwnSite {
+    node: string;
+    ledger: string;
+    status: NodeStatus;
+    sites_off: Record<string, NodeStatus['off']>;
+    shops?: Record<string, NodeStatus['shop']>;
+    concerns?: Concern[];
 }
 
 interface Concern {

@@ -5,12 +5,11 @@
 
 import { ask, Failed } from './ask.js';
 import { dayOf, nowMs, period } from './days.js';
-import { el, list, put, released } from './dom.js';
+import { el, list, put, released, sum, unitName } from './dom.js';
 import { badge, readPage } from './list.js';
 import { coverCards, nameAndHome, readsAll } from './rights.js';
 import { byNumber } from './sites.js';
 import { till } from './till.js';
-import { sumByUnit } from './turnover.js';
 import { warningsOf } from './warnings.js';
 
 /** Number of accounts whose names are checked in the first request. */
@@ -19,8 +18,14 @@ const FIRST_PAGE = 1000;
 /** With more sites, their shares are left to the report. */
 const SITES_SHOWN = 5;
 
+/**
+ * Returns true for the main unit. The prefix of any other unit also covers the business's own pool of points or stock.
+ * @param {string | ReportLine} counted
+ */
+const isMoney = (counted) => unitName(counted) === unitName();
+
 /** A token may name the accounts of its shop by a pattern, too. */
-const cardPrefixes = () => till.prefixes().filter((prefix) => coverCards([prefix.replace(/[\W_]+$/, '')]));
+const cardPrefixes = () => till.prefixes().filter((prefix) => isMoney(prefix) && coverCards([prefix.replace(/[\W_]+$/, '')]));
 
 /** @param {string} account */
 const prefixOf = (account) => cardPrefixes().find((prefix) => account.startsWith(prefix));
@@ -78,18 +83,18 @@ async function readCards(sites) {
         const answer = await ask(`/v1/report?${query}`, undefined, 120_000);
         answers.push({ ...answer, notice: undefined });
 
-        for (const line of answer.lines) {
-            const { account, site = '', unit } = line;
+        for (const line of answer.lines.filter(isMoney)) {
+            const { account, site = '' } = line;
             if (account && prefixOf(account)) lines.set(account, { ...line, site: nameAndHome(account)[1] });
             // The line of new money is in brackets, and is no site.
-            if (!account && !site.startsWith('(')) lines.set([contains, site, unit?.name].join(), line);
+            if (!account && !site.startsWith('(')) lines.set([contains, site].join(), line);
         }
     }
     return { lines: [...lines.values()], answers, hasCards: lines.size > 0 || matches.includes('cards') };
 }
 
 /** @param {ReportLine[]} lines */
-const totalOf = (lines) => sumByUnit(lines.map(({ after_text: amount, unit }) => ({ amount: BigInt(amount), unit })), cardPrefixes()[0]);
+const totalOf = (lines) => sum(lines.reduce((total, line) => total + BigInt(line.after_text), 0n));
 
 /** @param {ReportLine[]} lines */
 function shares(lines) {

@@ -32,7 +32,7 @@ export const addressOf = ({ id, from, at }) => `#/payments/${id}?${new URLSearch
 export function cardNumber(account) {
     const [name] = nameAndHome(account);
     const numbers = till.prefixes().filter((prefix) => name.startsWith(prefix)).map((prefix) => name.slice(prefix.length));
-    return (!uuidIn(name) && numbers.find((number) => /^(?=.*\d)[\dA-Z-]+$/.test(number))) || '';
+    return (!uuidIn(name) && numbers.find(till.isCode)) || '';
 }
 
 /** @param {string} account */

@@ -3,7 +3,7 @@
 
 import { debtsTo, findFloats } from './advances.js';
 import { ask, Failed } from './ask.js';
-import { isOverdue, NEARLY_USED } from './attention.js';
+import { forUser, isOverdue, NEARLY_USED } from './attention.js';
 import { dayOf, nowMs, period, when } from './days.js';
 import { count, el, isolated, put, released, sleep, sum } from './dom.js';
 import { field } from './forms.js';
@@ -58,15 +58,6 @@ function shopsOf(nodes, lines, debts, allConcerns) {
         return { name, votes, heard, floats, allowance, report, concerns, turnover: lines.filter(({ site }) => site === name), ...condition(name, withNewcomers, linked.has(name), floats, concerns) };
     }).sort((one, other) => KINDS.indexOf(one.kind) - KINDS.indexOf(other.kind) || byNumber(one.name, other.name));
 }
-
-/**
- * Removes what only an operator can act on, such as warnings about keys and certificates.
- * @type {(nodes: Record<string, NodeStatus>, concerns: Concern[]) => { nodes: Record<string, NodeStatus>, concerns: Concern[] }}
- */
-const forCashier = (nodes, concerns) => ({
-    nodes: Object.fromEntries(Object.entries(nodes).map(([name, node]) => [name, { ...node, access: undefined }])),
-    concerns: concerns.filter((one) => one.is_problem),
-});
 
 /**
  * Returns the first column, with a link to the report of each site whose sales the user may read.
@@ -132,7 +123,7 @@ export function shops(root, visit) {
         put(hint, name && canSum ? `Sales are today’s payments to the account “${name}” ${where}. ` : 'Enter the name of the sales account to count only sales. ');
         try {
             const { nodes, concerns = [] } = await ask('/v1/status');
-            Object.assign(known, isCashier(rights) ? forCashier(nodes, concerns) : { nodes, concerns });
+            Object.assign(known, forUser(rights, nodes, concerns));
             known.turnover = canSum ? await readTurnover(period(today, today), 'site', name) : undefined;
             warn(warning, known.turnover);
         } catch (error) {

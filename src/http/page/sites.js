@@ -23,16 +23,17 @@ export async function readLedgerId(isFresh) {
 
 /**
  * Returns all sites as this console's node knows them. No other site is asked, so one with a link is only `connected`.
+ * The node's own status has its `concerns` about shops.
  * @returns {Promise<Nodes>}
  */
 export async function readOwnSite() {
-    /** @type {{ node: string, ledger: string, status: NodeStatus, sites_off: Record<string, NodeStatus['off']> }} */
-    const { node, ledger, status, sites_off: unlinked } = await ask('/page/site.json');
+    /** @type {OwnSite} */
+    const { node, ledger, status, sites_off: unlinked, shops = {}, concerns } = await ask('/page/site.json');
     if (!status) throw new Failed(0, 'The node is not responding.');
     ledgerId = ledger;
     return Object.fromEntries([
-        [node, status],
-        ...(status.peers_up ?? []).map((name) => [name, { state: 'connected' }]),
+        [node, { ...status, concerns }],
+        ...(status.peers_up ?? []).map((name) => [name, { state: 'connected', shop: shops[name] }]),
         ...Object.entries(unlinked).map(([name, off]) => [name, { state: 'unreachable', off }]),
     ]);
 }
@@ -59,7 +60,7 @@ export function isCutOff(name, nodes) {
  * Returns the warnings for the staff of a site that is offline.
  * @type {(site: string, nodes: Nodes) => string[]}
  */
-export const offlineWarnings = (site, nodes) => (isCutOff(site, nodes) ? ['This site is offline.', 'It keeps selling, and its sales are settled when it reconnects.'] : []);
+export const offlineWarnings = (site, nodes) => (isCutOff(site, nodes) ? ['This site is offline.', 'It keeps selling, and settles later.'] : []);
 
 /** @type {(name: string, nodes: Nodes) => { text: string, kind: string }} */
 function condition(name, nodes) {

@@ -110,6 +110,15 @@ export function today(root, visit) {
     /** @type {Turnover | undefined} */
     let turnover;
 
+    /** @type {(Debts | string)[]} */
+    let floats = [];
+
+    /** @param {Record<string, NodeStatus>} nodes */
+    const showAttention = (nodes) => {
+        const list = attentionList(visit, { nodes, floats, limited: turnover?.incomplete?.waiting ?? [] });
+        if (list.outerHTML !== attention.innerHTML) put(attention, list);
+    };
+
     /** @param {Awaited<ReturnType<LastWeek['compare']>> | undefined} compared */
     const showComparison = (compared) => {
         put(comparison, compared?.tile);
@@ -126,7 +135,8 @@ export function today(root, visit) {
         if (document.activeElement !== whose.shop) whose.shop.value = sales.name;
         whose.site.value = sales.site;
 
-        const [floats, figures] = await Promise.all([openAdvances.read(sales.site, nodes), readFigures(day, sales, rights)]);
+        const [debts, figures] = await Promise.all([openAdvances.read(sales.site, nodes), readFigures(day, sales, rights)]);
+        floats = debts;
         const offline = offlineWarnings(site, nodes);
         turnover = figures.turnover && { ...figures.turnover, is_outdated: figures.turnover.is_outdated || offline.length > 0 };
         lastWeek.retryIfIncomplete();
@@ -139,7 +149,7 @@ export function today(root, visit) {
         showComparison(compared);
         put(details, comparison, others);
         put(hours, figures.hours);
-        put(attention, attentionList({ nodes, site, floats, limited: turnover?.incomplete?.waiting ?? [] }));
+        showAttention(nodes);
         put(days, el('h2', {}, 'Trend'), figures.days, monthLinks());
         put(latest, figures.list);
         put(definition, sales.name && `Sales are the payments to each site’s account “${sales.name}”. `);
@@ -159,6 +169,10 @@ export function today(root, visit) {
         if (state === shownState) {
             const compared = turnover && await lastWeek.compare(sales, turnover);
             if (compared?.tile.textContent !== comparison.textContent) showComparison(compared);
+
+            // A warning about a shop comes and goes without any payment.
+            await released();
+            showAttention(nodes);
             return;
         }
         const isComplete = await draw(day, sales, nodes);
