@@ -14,7 +14,7 @@ import { readBalance } from './lookup.js';
 import { menu } from './menu.js';
 import { paymentsCsv } from './payments.js';
 import { resultArea } from './result.js';
-import { isCashier, mayDebit, mayFreeze, maySchedule, nameAndHome } from './rights.js';
+import { isCashier, mayDebit, mayFreeze, maySchedule, nameAndHome, worksAtCounter } from './rights.js';
 import { cardNumber } from './rows.js';
 import { endForm, refillForm, refillText } from './schedule.js';
 import { isOwnDebt, statementTable } from './statement.js';
@@ -59,8 +59,8 @@ function heading(account) {
 function actionsOf(name, visit, freeze) {
     const { rights } = visit;
     const tabs = {
-        'Top up': till.mayPayFrom('cash'),
-        'Pay out': mayDebit(rights, name),
+        'Top up': !worksAtCounter(visit) && till.mayPayFrom('cash'),
+        'Pay out': !worksAtCounter(visit) && mayDebit(rights, name),
         'Replace a lost card': mayDebit(rights, name) && mayFreeze(rights, name) && rights.open.length > 0,
         'Place a hold': mayDebit(rights, name),
         'Expiry': maySchedule(rights, name) && (() => endForm(name)),

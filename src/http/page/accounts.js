@@ -8,6 +8,7 @@ import { endText, packDate } from './expiry.js';
 import { choice, field, valuesOf } from './forms.js';
 import { badge, pagedList, readPage, table } from './list.js';
 import { findAccounts } from './lookup.js';
+import { worksAtCounter } from './rights.js';
 import { listedLink } from './rows.js';
 import { rulesPanel } from './schedule.js';
 import { till } from './till.js';
@@ -84,8 +85,8 @@ export function accounts(root, visit) {
     });
 
     const counter = new CounterView(visit, {
-        'New card': rights.open.length > 0,
-        'Top up': till.mayPayFrom('cash'),
+        'New card': !worksAtCounter(visit) && rights.open.length > 0,
+        'Top up': !worksAtCounter(visit) && till.mayPayFrom('cash'),
         'Expiry rules': () => rulesPanel(visit),
     });
     root.append(el('h1', {}, 'Accounts'), counter.element, element);

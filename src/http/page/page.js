@@ -15,8 +15,8 @@ import './menu.js';
 import { payment } from './payment.js';
 import { payments } from './payments.js';
 import { report } from './report.js';
-import { isCashier, mayRead, readsAny } from './rights.js';
-import { search } from './search.js';
+import { isCashier, mayRead, readsAny, worksAtCounter } from './rights.js';
+import { openScannedCards, search } from './search.js';
 import { shops } from './shops.js';
 import { readOwnSite } from './sites.js';
 import { configureTill, till } from './till.js';
@@ -63,7 +63,12 @@ async function show() {
     for (const link of document.querySelectorAll('nav a')) link.ariaCurrent = link.hash === `#/${name}` ? 'page' : null;
     const page = (name === 'accounts' && isUuid(rest) && customer) || (rest && DETAILS.get(name)) || PAGES.get(name);
     document.title = `${document.querySelector('nav [aria-current]')?.textContent ?? 'Search'} · PAXOS-Banking`;
-    close = page(root, { rights, demo, site, sites, rest: decoded(rest), query: new URLSearchParams(query) }) ?? close;
+
+    const visit = { rights, demo, site, sites, rest: decoded(rest), query: new URLSearchParams(query) };
+    if (rest && rights && worksAtCounter(visit)) {
+        root.before(el('a', { class: 'button back', href: '#/counter' }, 'Back to the counter'));
+    }
+    close = page(root, visit) ?? close;
 }
 
 /** Returns the view for an address that names none. A demo without a shop has nothing to show on Today. */
@@ -173,6 +178,8 @@ addEventListener('keydown', (event) => {
     if (isCharacter(event) && document.activeElement.matches('button, [type=checkbox]')) document.activeElement.blur();
 });
 
+openScannedCards(searchForm);
+
 addEventListener('click', ({ target }) => {
     menu.ariaExpanded = String(target === menu && menu.ariaExpanded === 'false');
 });
@@ -191,7 +198,7 @@ addEventListener('hashchange', async () => {
     // Users of a keyboard or a screen reader continue at the heading, and at the counter in its first field.
     const title = document.querySelector('main h1');
     scrollTo(0, 0);
-    if (document.activeElement.matches('.counter input')) return;
+    if (document.activeElement.matches('.counter input, #search input:not(:placeholder-shown)')) return;
     if (title) title.tabIndex = -1;
     title?.focus({ preventScroll: true });
 });

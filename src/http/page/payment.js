@@ -4,11 +4,12 @@ import { classify } from './answers.js';
 import { ask, Failed, keepTrying } from './ask.js';
 import { printSlip } from './counter/printer.js';
 import { copyOf } from './counter/receipt.js';
-import { accountLink, accountText, count, el, isolated, lineUp, moment, put, released, sentence, sum, unbroken } from './dom.js';
+import { accountLink, count, el, isolated, lineUp, moment, put, released, sentence, sum, unbroken } from './dom.js';
 import { isId, timeOf } from './ids.js';
+import { badge } from './list.js';
 import { lookUpPayment } from './lookup.js';
 import { wholePayments } from './payments.js';
-import { refundForm, refundList, refundsOf } from './refund.js';
+import { refundActions, refundList, refundsOf } from './refund.js';
 import { metadataOf, refundedOrder, rowOf } from './rows.js';
 import { till } from './till.js';
 import { notice } from './warnings.js';
@@ -17,8 +18,10 @@ import { notice } from './warnings.js';
 const readingOf = (outcome) => classify(200, outcome, true);
 
 export function payment(root, { rest: name, query, rights, site }) {
-    const [found, said] = [el('div', { role: 'status' }, el('p', {}, 'Searching…')), el('div')];
-    root.append(el('h1', {}, 'Payment'), found, said);
+    const title = el('h1', {}, 'Payment');
+    const found = el('div', { role: 'status' }, el('p', {}, 'Searching…'));
+    root.append(title, found);
+
     const search = async () => {
         if (!isId(name)) {
             const told = await ask(`/v1/transfers?reference=${encodeURIComponent(name)}`);
@@ -29,28 +32,51 @@ export function payment(root, { rest: name, query, rights, site }) {
         }
         const one = await ask(`/v1/transfers/${name}?${query}`);
         // The site that knows the outcome may come back.
-        if (readingOf(one).verdict === 'open' && readingOf(one).nextStep === 'repeat' && one.reason?.code !== 'not_seen') throw new Failed(504, outcome(one));
+        if (readingOf(one).verdict === 'open' && readingOf(one).nextStep === 'repeat' && one.reason?.code !== 'not_seen') throw new Failed(504, remarkOn(one));
         return { payments: [one, ...(one.others ?? [])] };
     };
-    const withRefund = (one, made = []) => {
-        const shown = card(one, rights);
-        refundsOf(one, made).then(async ({ refunds, answer }) => {
-            await released();
-            const listed = refunds.reduce((all, refund) => all + BigInt(refund.amount_text), 0n);
-            // The outcome counts only settled refunds.
-            const back = listed > BigInt(one.refunded_text ?? 0) ? listed : BigInt(one.refunded_text ?? 0);
-            const now = { ...one, refunded_text: back ? String(back) : undefined };
-            const done = (refund) => shown.replaceWith(withRefund({ ...one, refunded_text: String(back + BigInt(refund.amount_text)) }, [refund, ...made]));
-            put(shown, [...card(now, rights).children], back > 0n && refundList(one, refunds, back - listed), notice(answer),
-                copyButton(now), refundForm(now, { rights, site }, said, done));
-        });
-        return shown;
-    };
+
     keepTrying(found, async () => {
         const told = await search();
+        const { length } = told.payments;
         const more = told.cut_short && 'There may be more payments with this order number. Use the list of payments to see them.';
-        put(found, notice(told, more), told.payments.length ? told.payments.map((one) => withRefund(one)) : el('p', {}, 'No payment with the order number ', isolated(name), ' was found.'));
+        const articles = told.payments.map((one) => article(one, { rights, site }, length === 1 ? 1 : 2));
+        put(found, notice(told, more), length ? articles : el('p', {}, 'No payment with the order number ', isolated(name), ' was found.'));
+
+        // A single payment has the page's heading in its own header.
+        if (length === 1) put(root, found);
+        else if (length) put(title, count(length, 'payment'), ' ', el('small', {}, isolated(name)));
     });
+}
+
+/** Returns a payment with its actions, its refunds and its details. `level` is that of its heading. */
+function article(one, user, level) {
+    const subheading = (text) => el(`h${level + 1}`, {}, text);
+    const head = el('div', {}, header(one, user.rights, level));
+    const [actions, said, refundSection] = [el('div'), el('div'), el('section')];
+
+    const showRefunds = async (known, made) => {
+        const { refunds, answer } = await refundsOf(known, made);
+        await released();
+        const listed = refunds.reduce((all, refund) => all + BigInt(refund.amount_text), 0n);
+        // The outcome counts only settled refunds.
+        const back = listed > BigInt(known.refunded_text ?? 0) ? listed : BigInt(known.refunded_text ?? 0);
+        const now = { ...known, refunded_text: back ? String(back) : undefined };
+
+        const done = (refund) => {
+            put(actions);
+            showRefunds({ ...known, refunded_text: String(back + BigInt(refund.amount_text)) }, [refund, ...made]);
+        };
+        const drawer = refundActions(now, user, said, done);
+        drawer.querySelector('.actions').append(copyButton(now) || '');
+        put(head, header(now, user.rights, level), notice(answer));
+        put(actions, drawer);
+        put(refundSection, back > 0n && [subheading('Refunds'), refundList(one, refunds, back - listed)]);
+    };
+    showRefunds(one, []);
+
+    return el('article', { class: 'payment' }, el('section', { class: 'summary' }, head, actions, said), refundSection,
+        el('section', {}, subheading('Details'), details(one)));
 }
 
 /** Returns the button that prints the receipt of a payment again. */
@@ -61,7 +87,7 @@ function copyButton(one) {
         printSlip(copyOf(one, original, till.prefixes(), till.account('cash')));
     };
     const hasMovedMoney = (one.outcome ?? 'approved') === 'approved' && BigInt(one.amount_text ?? 0) > 0n;
-    return hasMovedMoney && el('p', {}, el('button', { click }, 'Print a copy'));
+    return hasMovedMoney && el('button', { click }, 'Print a copy');
 }
 
 /** Returns the outcome of a payment that was found by its reference. Only that has its payers in their order. */
@@ -71,24 +97,72 @@ async function lookUp(found) {
     return told?.outcome === 'approved' ? { ...told, duplicate_of: found.duplicate_of } : found;
 }
 
-/** Returns the words that lists have for a payment. An outcome does not say if a refund returns a sweep, so a refund gets none. */
-function typeOf(one, rights) {
-    if (!one.amount_text || one.refund_of || (one.outcome ?? 'approved') !== 'approved') return null;
+/** A row of a list has no outcome, because only approved payments are listed. */
+const verdictOf = ({ outcome = 'approved' }) => readingOf({ outcome }).verdict;
+
+/** Returns the label and the site that lists have for a payment, or only a label for any other entry. */
+function activityOf(one, rights) {
+    if (one.open) return { label: `Opening of ${one.open}` };
+    if (one.state) return { label: `${one.account} is to be ${one.state}` };
+    if (one.hold !== undefined) return { label: one.hold ? 'Hold' : 'End of a hold' };
+    if (!one.amount_text || verdictOf(one) !== 'paid') return { label: 'Payment' };
+
     const { label, site } = rowOf({ ...one, parts: one.parts ?? [one] }, rights);
-    return site ? `${label} at ${site}` : null;
+    // An outcome does not say if a refund returns a sweep or a pay-out.
+    return { label: one.refund_of && label !== 'Load reversed' ? 'Refund' : label, site };
 }
 
-function card(one, rights) {
-    const fact = (name, value) => value != null && [el('dt', {}, name), el('dd', {}, value)];
-    return el('article', { class: 'payment' }, el('h2', {}, unbroken(what(one))), el('p', {}, el('strong', {}, outcome(one))), one.outcome && notice({ ...one, hold_state: undefined }),
+function stateBadge(one, label) {
+    if (verdictOf(one) === 'not_paid') return badge('Refused', 'bad');
+    if (verdictOf(one) === 'open') return badge('Unknown', 'waits');
+    if (one.hold) return { open: badge('Held', 'waits'), charged: badge('Charged', 'good'), ended: badge('Ended') }[one.hold_state] ?? badge('Placed');
+    if (one.refunded_text) return badge(BigInt(one.refunded_text) < BigInt(one.amount_text) ? 'Partly refunded' : 'Refunded');
+    return badge(['Sale', 'Payment'].includes(label) ? 'Paid' : 'Completed', 'good');
+}
+
+/** Returns a sentence about whatever is unusual about a payment. */
+function remarkOn(one) {
+    const { from, reason, refunded_text: back, charged_text: charged } = one;
+    if (verdictOf(one) === 'not_paid') return `Not ${one.open || one.state || one.hold !== undefined ? 'made' : 'paid'}. ${sentence(reason?.message)}`;
+    if (reason?.code === 'not_seen') return 'No payment with this id has arrived so far.';
+    if (verdictOf(one) === 'open') return `The outcome is not known yet. ${sentence(reason?.message)}`;
+    if (one.hold_state === 'charged' && charged) return `${sum(charged, from)} of it was paid.`;
+    return back && `${sum(back, from)} of it was refunded.`;
+}
+
+/** Returns the kind, the amount and the state of a payment, in the layout of an account's page. */
+function header(one, rights, level) {
+    const { label, site } = activityOf(one, rights);
+    const amount = one.hold ? one.hold_text : one.amount_text;
+    const isUnsettled = verdictOf(one) === 'paid' && !one.height;
+    const remark = remarkOn(one);
+
+    const fact = (name, value) => value && el('div', {}, el('dt', {}, name), el('dd', {}, value));
+    return el('div', { class: 'balance' },
+        el(`h${level}`, {}, unbroken(label), amount && [' ', el('strong', {}, sum(amount, one))]),
         el('dl', {},
-            fact('Type', typeOf(one, rights)), fact('From', accountsOf(one, 'from')), fact('To', accountsOf(one, 'to')),
-            fact('Time', (one.amount_text || one.hold_text || one.state) && moment(one.time_ms ?? timeOf(one.id))), fact('Held until', one.until_ms && moment(one.until_ms)),
-            fact('Out of the hold', one.from_hold && el('a', { href: `#/payments/${one.from_hold}` }, one.from_hold)),
-            fact('Made together with', one.parts ? null : one.together && count(one.together - 1, 'more payment')), fact(one.refund_of ? 'Reference' : 'Order number', isolated(one.reference)), fact('Note', isolated(one.note)),
-            fact('Metadata', one.metadata && metadataOf(one)),
-            fact('Refund of', one.refund_of && refundedOrder(one)), fact('Id', el('code', {}, one.id)),
-            fact('Paid twice', one.duplicate_of && el('a', { href: `#/payments/${one.duplicate_of}` }, 'Another site was first'))));
+            fact('State', [stateBadge(one, label), isUnsettled && badge('unsettled', 'waits')]),
+            fact('Site', site),
+            fact('Time', (amount || one.state) && moment(one.time_ms ?? timeOf(one.id)))),
+        remark && el('p', { class: 'remarks' }, unbroken(remark)),
+        one.duplicate_of && el('p', { class: 'remarks' }, 'This order was paid twice. ', el('a', { href: `#/payments/${one.duplicate_of}` }, 'Another site was first'), '.'),
+        one.outcome && notice({ ...one, hold_state: undefined }));
+}
+
+function details(one) {
+    const fact = (name, value) => value != null && [el('dt', {}, name), el('dd', {}, value)];
+    const facts = el('dl', {},
+        fact('From', accountsOf(one, 'from')), fact('To', accountsOf(one, 'to')),
+        fact(one.refund_of ? 'Reference' : 'Order number', isolated(one.reference)), fact('Note', isolated(one.note)),
+        fact('Metadata', one.metadata && metadataOf(one)), fact('Refund of', one.refund_of && refundedOrder(one)),
+        fact('Held until', one.until_ms && moment(one.until_ms)),
+        fact('Out of the hold', one.from_hold && el('a', { href: `#/payments/${one.from_hold}` }, 'Show the hold')),
+        fact('Made together with', one.parts ? null : one.together && count(one.together - 1, 'more payment')));
+
+    const settlement = one.height ? `Settled in block ${one.height}` : `Approved by ${one.origin ?? 'its home site'}, and not settled yet`;
+    return el('div', { class: 'facts' }, facts.childElementCount > 0 && facts,
+        el('details', {}, el('summary', {}, 'Block and id'),
+            el('dl', {}, fact('Block', verdictOf(one) === 'paid' ? settlement : null), fact('Id', el('code', {}, one.id)))));
 }
 
 /** Returns the different accounts on one side of a payment. */
@@ -98,26 +172,4 @@ const namesOf = (one, side) => [...new Set((one.parts ?? [one]).map((part) => pa
 function accountsOf(one, side) {
     if (namesOf(one, side).length < 2) return one[side] && accountLink(one[side]);
     return lineUp(el('table', { class: 'parts' }, one.parts.map((part) => el('tr', {}, el('td', {}, accountLink(part[side])), el('td', { class: 'sum' }, sum(part.amount_text, one))))));
-}
-
-function what(one) {
-    const [payers, payees] = ['from', 'to'].map((side) => one[side] && (namesOf(one, side).length > 1 ? count(namesOf(one, side).length, 'account') : accountText(one[side])));
-    if (one.open) return `Opening of ${one.open}`;
-    if (one.state) return `${one.account} is to be ${one.state}`;
-    if (one.hold === 0) return `End of a hold of ${one.from} for ${one.to}`;
-    if (one.hold) return `${sum(one.hold_text, one)} of ${namesOf(one, 'from').join(', ')} held for ${one.to}`;
-    return one.amount_text ? `${sum(one.amount_text, one)} from ${payers} to ${payees}` : `Payment ${one.id}`;
-}
-
-function outcome({ from, outcome: told, height, origin, reason, open, hold, state, refunded_text: back, hold_state, charged_text }) {
-    const verb = open ? 'opened' : hold ? 'held' : hold === 0 || state ? 'done' : 'paid';
-    const held = { open: 'The money is held', charged: `${charged_text && sum(charged_text, from)} of it was paid`, ended: 'The hold has ended' };
-    const done = open ? 'It is open' : hold ? held[hold_state] ?? 'The hold was made' : `It is ${verb}`;
-    // A row of a list has no outcome, because only approved payments are listed.
-    const { verdict } = readingOf({ outcome: told ?? 'approved' });
-    if (verdict === 'not_paid') return `Not ${verb}. ${sentence(reason?.message)}`;
-    if (reason?.code === 'not_seen') return 'No payment with this id has arrived so far.';
-    if (verdict === 'open') return `The outcome is not known yet. ${sentence(reason?.message)}`;
-    const where = height ? `, and settled in block ${height}.` : `. It was approved by ${origin ?? 'its home site'}, and is not settled yet.`;
-    return `${done}${where}${back ? ` ${sum(back, from)} of it was refunded.` : ''}`;
 }

@@ -34,34 +34,26 @@ export const refundList = (payment, refunds, rest) => table([
 ], rest ? [...refunds, { amount_text: String(rest) }] : refunds);
 
 /**
- * The form for a payment, if the reader may pay out of its payee's account, or out of this shop's account of that name.
- * `done` gets each refund that is made, and `said` its result, which outlives the form.
+ * Returns the row of a payment's actions. It begins with the refund and its form, if the reader may pay out of the
+ * payee's account, or out of this shop's account of that name. `done` gets each refund that is made, and `said` its
+ * result, which outlives the form.
  */
-export function refundForm(payment, { rights, site: here }, said, done) {
+export function refundActions(payment, { rights, site: here }, said, done) {
+    const row = (...children) => el('div', { class: 'drawer' }, el('p', { class: 'actions' }, children));
     const left = refundable(payment);
     const from = left > 0n && [payment.to, `${nameAndHome(payment.to)[0]}@${here}`].find((account) => mayDebit(rights, account));
-    if (!from) return null;
-    if (till.isLoadedElsewhere(payment)) return el('p', { class: 'hint' }, `Only ${nameAndHome(payment.from)[1]} can refund this, because that site took the money.`);
+    if (!from) return row();
+    if (till.isLoadedElsewhere(payment)) return row(el('span', { class: 'hint' }, `Only ${nameAndHome(payment.from)[1]} can refund this, because that site took the money.`));
     // A search by reference does not report the order of the payers. The payment's own page does.
-    if (!payment.outcome) return el('p', {}, el('a', { class: 'button', href: `#/payments/${payment.id}` }, 'Refund…'));
+    if (!payment.outcome) return row(el('a', { class: 'button', href: `#/payments/${payment.id}` }, 'Refund…'));
 
-    const tab = 'Refund this payment';
     const setup = { refund: { payment, from }, presets: { amount: amountToEdit(left, from) } };
-    const view = new CounterView({ rights, site: here }, { [tab]: true }, setup);
+    const view = new CounterView({ rights, site: here }, { 'Refund this payment': true }, setup);
     view.driver.onResult = ({ approval, order }) => {
         if (!approval) return;
         said.replaceChildren(view.output);
         done({ ...order.body, amount_text: approval.amount_text, time_ms: nowMs() });
     };
-
-    const click = (event) => {
-        event.preventDefault();
-        said.replaceChildren();
-        // The form must be visible before it gets the focus, and it stays open while its result is unknown.
-        details.open = true;
-        view.open(view.driver.state.tab ? '' : tab);
-        details.open = Boolean(view.driver.state.tab);
-    };
-    const details = el('details', {}, el('summary', { click }, tab), view.panel);
-    return details;
+    view.element.querySelector('button').addEventListener('click', () => said.replaceChildren());
+    return view.element;
 }

@@ -3,12 +3,13 @@
 
 import { ask, download, keepTrying } from './ask.js';
 import { dayOf, monthOf, nowMs, period, periodName, when } from './days.js';
-import { count, digitsOf, el, list, put, sum } from './dom.js';
+import { count, digitsOf, el, list, put, sum, unitName } from './dom.js';
 import { choice, field, taskForm, valuesOf } from './forms.js';
 import { csvDialect, pagedList, periodButtons, slice, table, tile } from './list.js';
-import { readsAll } from './rights.js';
+import { nameAndHome, readsAll } from './rights.js';
 import { listedLink } from './rows.js';
-import { SalesChoice } from './sales.js';
+import { SalesChoice, salesName } from './sales.js';
+import { till } from './till.js';
 import { charts, daysOf, hoursOf, readTurnover, turnoverTiles } from './turnover.js';
 import { warningsOf } from './warnings.js';
 
@@ -19,6 +20,30 @@ const parameters = ({ first, last, by, site, search }) => ({
 
 /** @param {ReportLine} line */
 const hasMoved = (line) => [line.credits_text, line.debits_text, line.advances_text, line.refills_text, line.breakage_text, line.new_money_text].some((figure = '0') => figure !== '0');
+
+/**
+ * Returns the role of an account in a shop, or '' for any other account.
+ * @param {string} account
+ */
+function roleOf(account) {
+    const [name] = nameAndHome(account);
+    if ([salesName(), 'sales', 'cash', nameAndHome(till.account('cash'))[0], 'float'].includes(name)) return name;
+    return till.isCard(account) ? 'card' : '';
+}
+
+/**
+ * Returns the sums of each unit whose rows have one role, because a sum of cards, cash and sales answers no question.
+ * @type {(report: PeriodReport, search: string) => HTMLElement[]}
+ */
+const totalTiles = ({ lines: all, totals }, search) => totals.flatMap((total) => {
+    const lines = all.filter((line) => line.unit?.name === total.unit?.name);
+    // The row of a site sums its accounts of all roles, and the rows of points include the business's own pool.
+    const mayBeMixed = lines.some((line) => !line.account) || (unitName(total) !== unitName() && !search);
+    if (mayBeMixed || new Set(lines.map(({ account = '' }) => roleOf(account))).size !== 1) return [];
+
+    return [tile('All credits', sum(total.credits_text, total), count(lines.filter(hasMoved).length, 'account')),
+        tile('Balances', sum(total.after_text, total), 'of these rows, at the end of the period')];
+});
 
 /** @param {ReportLine[]} lines */
 function lineTable(lines) {
@@ -124,9 +149,7 @@ export function report(root, visit) {
             });
             if (path === last?.path) {
                 put(off, sitesOff(told));
-                put(totals, told.totals.flatMap((total) => [
-                    tile('All credits', sum(total.credits_text, total), count(told.lines.filter((line) => line.unit?.name === total.unit?.name && hasMoved(line)).length, values.by === 'site' ? 'site' : 'account')),
-                    tile('Balances', sum(total.after_text, total), 'of these rows, at the end of the period')]));
+                put(totals, totalTiles(told, values.search));
             }
             return { ...slice(told.lines, position), warnings: warningsOf(told) };
         },

@@ -50,3 +50,10 @@ export const readsAll = (rights) => rights.read.includes('*@*') && !rights.excep
  * @param {Rights} rights
  */
 export const isCashier = (rights) => Boolean(rights.till) || (rights.debit.some((pattern) => /^[^@]+\*@/.test(pattern)) && !readsAll(rights));
+
+/**
+ * Returns true for a cashier, and for anybody whom the counter has sent to this page. Only the counter presets loads as
+ * cash, so no other page lets such a user load or pay out a card.
+ * @param {Visit} visit
+ */
+export const worksAtCounter = ({ rights, query }) => rights.debit.length > 0 && (isCashier(rights) || query.has('counter'));

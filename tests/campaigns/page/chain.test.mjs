@@ -30,7 +30,7 @@ test('head office of a chain', async (test) => {
         assert.ok(await page.getByRole('button', { name: 'Next' }).isHidden());
         await page.goto(`${at}/#/payments/order 1`);
         await page.getByText('Refund this payment').click();
-        await says(page.locator('.payment h2'), /12\.50\sEUR from 2 accounts/);
+        await says(page.locator('.payment'), /^Payment 12\.50\sEUR.*Frompromo:.*5\.00\sEURcard:.*7\.50\sEUR/);
         await fill(page, { Amount: '9', Reason: '<b>stale</b> bread' });
         await press(page, 'Refund');
         await says(rows(page), /<b>stale<\/b> bread-9\.00/);
@@ -177,6 +177,9 @@ test('head office sees how much of its allowance a shop has used, and what waits
     await press(page, 'Sign in');
     await visit(page, 'Shops');
     await says(rows(page), /^northonlinenear its limit.*85 %/);
+    await visit(page, 'Today');
+    await says(attention(page), 'north is near the daily limit');
+    await visit(page, 'Shops');
     await admin('transfer north hq 20');
     await says(rows(page).first(), /^northat its limit1 entry waiting/);
     await look(page, 'allowance');

@@ -272,7 +272,7 @@ test('cards, receipts and settings', async (test) => {
         const refund = await printed(page, 'Print receipt');
         assertHas(refund, ...common, 'Balance 50.00', 'Refunded 2.00');
 
-        await show(`payments/${refund.at(-1).slice(3)}`, 'Payment');
+        await show(`payments/${refund.at(-1).slice(3)}`, 'Refund 2.00');
         const copy = await printed(page, 'Print a copy');
         assertHas(copy, ...common, 'Refund (Copy)', 'Refunded 2.00');
         assert.doesNotMatch(copy.join(), /Balance/);
@@ -367,7 +367,30 @@ test('cards, receipts and settings', async (test) => {
         assertHas(await printed(page, 'Print the balance'), 'Card balance', 'Card •••• 3H', 'Balance 5.00');
         await page.getByRole('link', { name: 'Show the statement' }).click();
         await says(page.locator('.statement'), '5.00');
-        await visit(page, 'Counter');
+
+        // Without access control the user may do everything, but has come as a cashier.
+        await scan(page, '1003');
+        await page.getByRole('heading', { name: 'Card 1003' }).waitFor();
+        await page.getByRole('button', { name: 'Freeze' }).waitFor();
+        assert.equal(await page.getByRole('button', { name: /Top up|Pay out/ }).count(), 0);
+        await page.getByRole('link', { name: 'Back to the counter' }).click();
+    });
+
+    await test.test('a new code of capitals with a digit gets the prefix, unless its bare account exists', async () => {
+        await run('transfer cash@A OLD7@A 5.00 --open');
+        for (const [typed, result] of [
+            ['KX7Q2M9W5R', 'card-KX7Q2M9W5R@A is open'],
+            ['KX7Q-2M', 'card-KX7Q-2M@A is open'],
+            ['OLD7', 'The account OLD7@A already exists'],
+            ['ANN', 'DetailsANN@A is open'],
+            ['gift7', 'Detailsgift7@A is open'],
+            ['VAN2@A', 'DetailsVAN2@A is open'],
+        ]) {
+            await submit(page, 'New card', { 'Number or name': typed, 'Amount': '2' });
+            await shows(page, result);
+        }
+        await submit(page, 'Take a payment', { Card: 'KX7Q2M9W5R', Amount: '2' });
+        await shows(page, 'card-KX7Q2M9W5R@A has paid');
     });
 
     await test.test('a tone resumes the audio that the system has suspended', async () => {
@@ -505,7 +528,7 @@ test('cards, receipts and settings', async (test) => {
         await run('expiry --for packs-* --after 1y --packs --rest-to cash@B');
         await until(async () => (await get(at, '/v1/expiry')).rules.some((rule) => rule.packs));
         await press(page, 'New card');
-        for (const [name, state] of [['gift-1', 'visible'], ['8003', 'hidden'], ['gift-2', 'visible'], ['packs-1', 'hidden']]) {
+        for (const [name, state] of [['gift-1', 'visible'], ['8003', 'hidden'], ['gift-2', 'visible'], ['packs-1', 'hidden'], ['gift-3', 'visible'], ['KX7', 'hidden']]) {
             await fill(page, { 'Number or name': name });
             await page.getByLabel('Valid through').waitFor({ state });
         }

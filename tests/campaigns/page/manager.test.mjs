@@ -113,8 +113,32 @@ test('a manager of a gift card business', async (test) => {
         ]);
 
         await rows(page).filter({ hasText: 'Lunch' }).locator('.time').click();
-        await says(page.locator('.payment'), `TypeSale at hqFrom${CARD}`);
+        await says(page.locator('.payment'), `From${CARD}`);
         await page.goBack();
+    });
+
+    await test.test('the page of a payment leads with its kind, amount, state and refund, and folds its block and id', async (test) => {
+        const other = await open(test, `${at}/#/payments/${sale}`, { timezoneId, locale: 'en-GB' });
+        await says(other.locator('.summary'), /^Sale 13\.90\sEURStatePartly refundedSitehqTime.*3\.90\sEUR of it was refunded\.Refund this paymentPrint a copy$/);
+        assert.deepEqual(await other.locator('h1').allTextContents(), ['Sale 13.90\u00a0EUR']);
+        assert.doesNotMatch(await other.locator('main').innerText(), new RegExp(`block \\d|${sale}`));
+        await look(other, 'sale');
+
+        await other.getByText('Block and id').click();
+        await press(other, 'Refund this payment');
+        assert.match(await other.locator('main').innerText(), new RegExp(`Settled in block \\d+\\s+Id\\s+${sale}`));
+        await audit(other);
+
+        await other.goto(`${at}/#/payments/${load}`);
+        await says(other.locator('h1'), 'Load 50.00');
+        await rows(other).getByRole('link').click();
+        await says(other.locator('.summary'), /^Load reversed 1\.00\sEURStateCompleted/);
+
+        const { id } = await post(at, '/v1/transfers', { from: CARD, to: 'sales@hq', amount: 99_900 });
+        await other.goto(`${at}/#/payments/${id}?from=${CARD}`);
+        await says(other.locator('.summary'), /^Payment.*StateRefused.*Not paid\. Insufficient funds/);
+        assert.equal(await other.locator('.summary button').count(), 0);
+        await look(other, 'refused');
     });
 
     await test.test('the rarer actions are in one menu, which works with a keyboard and fits a phone', async () => {
@@ -174,20 +198,20 @@ test('a manager of a gift card business', async (test) => {
         await says(outstanding, '54.00 EUR');
     });
 
-    await test.test('it keeps units apart, counts each card once, and leaves out accounts that only contain a prefix', async () => {
-        for (const command of ['unit PTS:0 --for pts-* --yes', 'open pts-1@hq', 'supply 1200 --at pts-1@hq']) await run(command);
+    await test.test('it leaves out points and their pool, counts each card once, and leaves out accounts that only contain a prefix', async () => {
+        for (const command of ['unit PTS:0 --for pts-* --yes', 'open pts-pool@hq', 'supply 1000000 --at pts-pool@hq']) await run(command);
         await pay('cash@hq', 'ecard-1@hq', 1000, { open: true });
 
         // An access file with these patterns for its tills would give the same answer.
         const rights = { ...await get(at, '/v1/rights'), cards: ['card-*@*', 'ecard-*@*', 'pts-*@*'] };
         await page.route('**/v1/rights', (route) => route.fulfill({ json: rights }));
         await page.reload();
-        await says(outstanding, /64\.00 EUR \+ 1\s200 PTS/);
+        await says(outstanding, /Refresh64\.00 EURon all/);
 
         await pay('cash@hq', 'discard-bin@hq', 700, { open: true });
         await pay(CARD, 'sales@hq', 100);
         await press(page, 'Refresh');
-        await says(outstanding, /63\.00 EUR \+ 1\s200 PTS/);
+        await says(outstanding, /Refresh63\.00 EURon all/);
 
         const today = new Date().toLocaleDateString('sv', { timeZone: timezoneId });
         const { lines } = JSON.parse(await run(`report --from ${today} --to ${today} --zone ${timezoneId} --output json`));

@@ -113,7 +113,7 @@ test('the lists and the report of a bank with 3,000 cards', async (test) => {
         await fill(page, { 'Last day': '', 'Order number, id': 'order 20' });
         await hasRows(page, 1);
         await rows(page).getByRole('link', { name: 'Sale' }).click();
-        await page.getByText(/It is paid, and settled in block \d+/).waitFor();
+        await says(page.locator('.payment'), /^Sale 1\.20\sEURStatePaid.*Settled in block \d+/);
         await page.goBack();
         await hasRows(page, 1);
     });
@@ -123,16 +123,20 @@ test('the lists and the report of a bank with 3,000 cards', async (test) => {
         await says(tile(page, 'Net sales'), '50.00 EURat C');
         await page.getByLabel('Site', { exact: true }).selectOption('');
         await says(tile(page, 'Net sales'), '79.90 EURat all sites');
-        await says(tile(page, 'All credits'), /79\.90\sEUR62 accounts/);
+        await hasRows(page, 25);
+        const sums = tile(page, /All credits|Balances/);
+        assert.equal(await sums.count(), 0, 'cards and sales are not added up');
         await look(page, 'report');
         assert.equal((await csv(page)).length, 1 + 62);
         await fill(page, { Search: 'shop' });
         await hasRows(page, 2);
+        await says(tile(page, 'All credits'), /79\.90\sEUR2 accounts/);
         assert.deepEqual(await rows(page).last().getByRole('cell').allTextContents(), ['shop@C', '0.00', '50.00', '', '50.00\u00a0EUR']);
         assert.equal((await csv(page)).length, 1 + 2);
         await fill(page, { Search: '' });
         await page.getByLabel('Rows').selectOption('site');
         await hasRows(page, 3);
+        assert.equal(await sums.count(), 0);
         assert.equal((await csv(page)).filter((text) => /^"?[ABC]\W/.test(text)).length, 3);
         await page.getByLabel('Rows').selectOption('');
         await page.getByLabel('Day', { exact: true }).fill('2020-01-01');
@@ -281,7 +285,7 @@ test('a clerk with a phone serves customers', async (test) => {
     await test.test('the debt is collected when the site reconnects', async () => {
         await cut(false);
         await visit(page, 'Today');
-        await says(attention(page), 'no open advances');
+        await says(attention(page), /^Needs attention3 of 3 sites onlineNo open advances/);
         await says(tile(page, 'Sales'), /37\.00\sEUR3 payments$/);
         await says(tile(page, 'Refunds'), /6\.00\sEUR1 refund$/);
         assert.deepEqual(await Promise.all([card(0), card(1), 'gift-3@C', 'shop@C', 'float@C'].map(total)), [3800, 5000, 600, 3100, 20_000]);

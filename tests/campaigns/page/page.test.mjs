@@ -3,7 +3,7 @@ import { appendFileSync, readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 
 import { close, demo, directory, get, node, open, paxbank, post, says, shoot } from './bank.mjs';
-import { chooseMore, freeze, press, until } from './clerk.mjs';
+import { audit, chooseMore, freeze, press, until } from './clerk.mjs';
 
 after(close);
 
@@ -34,12 +34,58 @@ test('a payment is followed from the click to its block, and a reload in the mid
     await shoot(page, 'paid');
     await page.getByRole('button', { name: /^Block 1/ }).click();
     await page.getByRole('link', { name: 'A → B 30' }).click();
-    await page.getByText('It is paid, and settled in block 1.').waitFor();
+    await says(page.locator('.payment'), /StatePaid.*Settled in block 1Id/);
     await shoot(page, 'payment');
     await page.getByRole('link', { name: 'B', exact: true }).click();
     await page.getByRole('cell', { name: '130' }).waitFor();
     await shoot(page, 'account');
     assert.equal((await get(at, '/v1/accounts/A')).settled, 70);
+});
+
+/** Asserts that the page has not scrolled, and that nothing clips or covers these elements. */
+async function assertOnScreen(page, selectors) {
+    const hidden = await page.evaluate((all) => all.filter((selector) => {
+        const element = document.querySelector(selector);
+        const { left, width, top, bottom } = element.getBoundingClientRect();
+        return scrollY > 0 || ![top + 2, bottom - 2].every((y) => element.contains(document.elementFromPoint(left + width / 2, y)));
+    }), selectors);
+    assert.deepEqual(hidden, []);
+}
+
+test('on a laptop the form, the diagram and each step of Paxos are on the screen together', async (test) => {
+    const { at } = await demo(test);
+    const page = await open(test, at, { viewport: { width: 1366, height: 800 } });
+    const parts = ['form.pay', '.stage svg', '.stage .actions'];
+    await says(page.locator('h1'), 'Paxos');
+    await assertOnScreen(page, [...parts, '.round']);
+    const diagram = await page.locator('.stage svg').boundingBox();
+    await shoot(page, 'laptop-start', false);
+    await audit(page);
+
+    await press(page, 'Pause');
+    await press(page, 'Pay');
+    for (const step of ['PREPARE Paxos phase 1a', 'PROMISE Paxos phase 1b', 'ACCEPT Paxos phase 2a', 'ACCEPTED Paxos phase 2b', 'COMMIT']) {
+        if (!step.startsWith('PREPARE')) await press(page, 'Next step');
+        await says(page.locator('.round .now'), step);
+        await assertOnScreen(page, [...parts, '.way', '.round .now']);
+    }
+    await page.getByText(/It is settled in block 1/).waitFor();
+    assert.deepEqual(await page.locator('.stage svg').boundingBox(), diagram, 'neither the outcome nor the replay moves the diagram');
+    await shoot(page, 'laptop-replay', false);
+    await audit(page);
+
+    // The second block gets the steps of two earlier ballots too, which are more than the list has room for.
+    await page.route('**/page/now.json*', async (route) => {
+        const json = await (await route.fetch()).json();
+        const earlier = (one) => ['0.B', '0.C'].map((ballot, place) => ({ ...one, ballot, number: one.number - 0.5 + place / 4 }));
+        const messages = json.messages.flatMap((one) => (one.height === 2 && one.ballot ? [...earlier(one), one] : [one]));
+        await route.fulfill({ json: { ...json, messages } });
+    });
+    await post(at, '/v1/transfers?wait=settled', { from: 'B', to: 'C', amount: 1 });
+    await press(page, 'Go on');
+    await page.locator('.round > li:nth-child(9)').waitFor();
+    await assertOnScreen(page, [...parts, '.round .now']);
+    await page.unrouteAll({ behavior: 'ignoreErrors' });
 });
 
 test('a double click pays once, and so does a payment whose answer was lost', async (test) => {
@@ -255,7 +301,7 @@ test('neither a replay nor the refunds of a payment replace what is being clicke
     await page.goto(`${at}/#/payments/${paid.id}`);
     const refunds = await refundsAsked;
 
-    await slowClick(page.locator('.payment a[href*="accounts/B"]').first(), () => refunds.continue(), page.locator('.payment summary'));
+    await slowClick(page.locator('.payment a[href*="accounts/B"]').first(), () => refunds.continue(), page.getByText('Refund this payment'));
     await page.getByRole('heading', { name: 'Account B' }).waitFor();
 });
 
@@ -328,7 +374,7 @@ test('a payment is refunded in parts, once for each click, and not beyond its am
     const { at } = await demo(test);
     await post(at, '/v1/transfers?wait=settled', { from: 'A', to: 'B', amount: 30, reference: 'R-7' });
     const page = await open(test, `${at}/#/payments/R-7`);
-    const [amount, refund] = [page.getByLabel('Amount'), page.getByRole('button', { name: 'Refund' })];
+    const [amount, refund] = [page.getByLabel('Amount'), page.getByRole('button', { name: 'Refund', exact: true })];
     await page.getByText('Refund this payment').click();
     assert.equal(await amount.inputValue(), '30');
     await amount.fill('10');

@@ -149,7 +149,7 @@ test('the retail demo', async (test) => {
 
     await test.test('axe-core finds nothing in any view, on a desktop by day and on a phone at night', async () => {
         const views = {
-            'counter': 'form.task', 'today': '.chart', 'accounts': '.list', 'accounts/card-1004@A': '.statement', 'payments': '.list', 'payments/N-77': '.payment summary',
+            'counter': 'form.task', 'today': '.chart', 'accounts': '.list', 'accounts/card-1004@A': '.statement', 'payments': '.list', 'payments/N-77': '.payment .drawer',
             'search/none': '.empty', 'shops': '.list', 'report': '.list', 'advances': '.tile', 'watch': '.home', 'tour': '.home',
         };
         // A text that is just fading out has too little contrast.

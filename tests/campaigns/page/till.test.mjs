@@ -145,7 +145,7 @@ test('the console of invited shops', async (test) => {
         await says(tile(page, 'Net sales'), /39\.00\sEUR/);
         await says(tile(page, 'Refunds'), /-1\.00\sEUR/);
         await search(page, 'N-1');
-        await says(page.locator('.payment'), /4\.00\sEUR from card-1004@north.*Order numberN-1/);
+        await says(page.locator('.payment'), /^Sale 4\.00\sEUR.*Fromcard-1004@north.*Order numberN-1/);
         const id = await page.locator('.payment code').textContent();
         await showCard('1004', 'card-1004@north');
         await says(page.locator('.statement'), 'refund of N-1');
@@ -160,6 +160,46 @@ test('the console of invited shops', async (test) => {
         await look(page, 'search');
         await search(page, '<b>no such/thing?</b>');
         await says(page.locator('.results'), 'No card or order with this number was found.');
+    });
+
+    await test.test('a cashier loads and pays out only at the counter, and a scan elsewhere opens its card', async () => {
+        const loads = page.getByRole('button', { name: /Top up|Pay out|New card/, includeHidden: true });
+        const changes = [];
+        const record = (request) => request.method() === 'POST' && changes.push(request.url());
+        page.on('request', record);
+
+        await visit(page, 'Counter');
+        await press(page, 'Check a balance');
+        await page.keyboard.type('1004\n');
+        await page.getByRole('link', { name: 'Show the statement' }).click();
+        await says(page.locator('.statement'), 'N-1');
+        assert.equal(await loads.count(), 0);
+        await look(page, 'till-statement');
+        await audit(page);
+
+        // The Enter of the scan must not answer the question.
+        await press(page, 'Freeze');
+        await page.getByRole('button', { name: 'Freeze it' }).focus();
+        await page.keyboard.type('2001\n');
+        await says(page.locator('h1'), 'card-2001@south');
+        await page.keyboard.type('9999\n');
+        await says(page.locator('.results'), 'No card or order');
+        await page.keyboard.type('1004');
+        await page.keyboard.press('Tab');
+        await says(page.locator('h1'), 'card-1004@north');
+
+        await rows(page).getByRole('link', { name: 'Sale' }).first().click();
+        await page.getByRole('button', { name: 'Refund this payment' }).focus();
+        await page.keyboard.type('2001\n');
+        await says(page.locator('h1'), 'card-2001@south');
+        assert.equal(await loads.count(), 0);
+
+        await page.getByRole('link', { name: 'Back to the counter' }).click();
+        await page.getByRole('button', { name: 'Charge the card' }).waitFor();
+        await visit(page, 'Accounts');
+        await says(rows(page), 'card-1004@north');
+        assert.deepEqual([await loads.count(), changes], [0, []]);
+        page.off('request', record);
     });
 
     await test.test('a till is not offered the journal, and cannot request it', async () => {
@@ -219,6 +259,36 @@ test('the console of invited shops', async (test) => {
         assert.doesNotMatch(await office.locator('.round').textContent(), /(north|south) votes? /);
     });
 
+    await test.test('Today has the warnings of Shops from its own node, and a shop says only what it has checked', async () => {
+        const office = await signIn(test, hq);
+        const polls = [];
+        office.on('request', (request) => request.url().includes('/v1/status') && polls.push(request.url()));
+        await says(attention(office), 'authority.pem');
+
+        await admin('transfer cash@south hq 5001.00 --wait settled');
+        await says(attention(office), /south has 2 warningscash@south has only 0\.00\sEUR left for new cards/);
+        assert.deepEqual(polls, []);
+        await look(office, 'warnings');
+        await audit(office);
+        await visit(office, 'Shops');
+        await says(rows(office), 'cash@south has only 0.00');
+
+        await visit(page, 'Today');
+        await says(attention(page), /^Needs attention3 of 3 sites online.*Shops has the health of each site\.$/);
+
+        await visit(office, 'Today');
+        await says(attention(office), 'cash@south');
+        await admin('transfer hq cash@south 5001.00 --wait settled');
+        await attention(office).getByText('cash@south').waitFor({ state: 'detached' });
+
+        // A shop's report changes neither the chain nor the connections.
+        const concerns = ['s1', 's2', 's3', 's4', 's5'].map((site) => ({ site, is_problem: site === 's5', text: 'reports: "<b>full</b>"' }));
+        const own = await (await office.request.get(`${hq.at}/page/site.json`, { headers: { Authorization: `Bearer ${hq.token}` } })).json();
+        await office.route('**/page/site.json', (route) => route.fulfill({ json: { ...own, concerns } }));
+        await says(attention(office), /^Needs attentions5 cannot sellIt reports: "<b>full<\/b>".*s2 has a warning.*2 more shops have warningss3 and s4/);
+        await office.close();
+    });
+
     await test.test('every view recovers when the node responds again', async () => {
         const views = {
             'today': '.tile', 'accounts': '.list', 'accounts/card-1004@north': '.balance', 'payments': '.list', 'payments/N-1': '.payment',
@@ -246,8 +316,9 @@ test('the console of invited shops', async (test) => {
         await freeze(page);
         await says(said, /card-1001@south is frozen\.south is unreachable or slow, and may still accept card-1001@south\. Up to .* can still be spent there\./);
         await look(page, 'till-freeze');
+        await page.getByRole('link', { name: 'Back to the counter' }).click();
         await press(page, 'Top up');
-        await fill(page, { Amount: '5' });
+        await fill(page.locator('.panel'), { Card: 'card-1001@south', Amount: '5' });
         await press(page, 'Load the card');
         await says(said, /^This card is frozenAsk a manager\./);
         for (const view of ['Today', 'Accounts', 'Payments', 'Shops', 'Report']) {

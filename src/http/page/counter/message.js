@@ -8,11 +8,11 @@ import { notice } from '../warnings.js';
 /** @type {(area: HTMLElement, message: Counter.Message, press: (label: string) => void) => void} */
 export function showMessage(area, message, press) {
     const { kind, title, advice, cards, warning, text, actions = {}, answers = [], isPast } = message;
-    const parts = [text].flat().flatMap((one) => (typeof one === 'string' ? unbroken(one) : accountLink(one.account)));
+    const parts = [text].flat().flatMap((one) => (typeof one === 'string' ? unbroken(one) : cardLink(one.account)));
     const explanation = [el('p', {}, parts), notice(...answers.map(withoutSuccessors))];
     const buttons = Object.entries(actions).map(([label, action]) => {
         if ('statementOf' in action) {
-            return el('a', { class: 'button', href: accountLink(action.statementOf).hash }, label);
+            return el('a', { class: 'button', href: cardLink(action.statementOf).hash }, label);
         }
 
         const click = onSingleClick(() => press(label));
@@ -28,6 +28,16 @@ export function showMessage(area, message, press) {
         buttons.length > 0 && el('p', { class: 'actions' }, buttons),
         cards && el('details', {}, el('summary', {}, 'Details'), explanation));
     if (!isPast) reveal(area);
+}
+
+/**
+ * Returns the link to a card's page. From the counter, it leads to the cashier's version, whatever the user's token.
+ * @param {string} card
+ */
+function cardLink(card) {
+    const link = accountLink(card);
+    if (document.querySelector('.counter')) link.hash += '?counter';
+    return link;
 }
 
 /** @param {Counter.CardLine} card */
