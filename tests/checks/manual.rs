@@ -11,6 +11,7 @@ const PAGE_BYTES_MAX: usize = 20_000;
 const README_BYTES_MAX: usize = 12_000;
 const PROTOCOL_PAGE_BYTES_MAX: usize = 32_000;
 const CONTENTS: &str = "docs/SUMMARY.md";
+const PAGES_THAT_NAME_RELEASES: [&str; 2] = ["docs/operations/upgrading.md", "docs/operations/past-bugs.md"];
 const PAGES_OUTSIDE_DOCS: [&str; 5] =
     ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md", "tests/README.md"];
 /// The pages in `docs` that the help and the messages of released binaries name.
@@ -180,10 +181,10 @@ fn the_readme_lists_the_pages_in_the_order_of_the_book() {
     let listed: Vec<_> = table.split("](docs/").skip(1).map(|rest| rest.split_once(')').unwrap().0).collect();
     let listed: Vec<_> = listed.into_iter().filter(|page| !page.starts_with("SUMMARY.md")).collect();
 
-    // The README has only the main pages of the reference and the internals.
-    let is_required = |page: &str| ["start/", "guides/", "operations/"].iter().any(|part| page.starts_with(part));
+    // The README has only the main pages, and links to the contents for the others.
+    assert!(table.contains("](docs/SUMMARY.md"));
     let mut book = links(CONTENTS);
-    book.retain(|page| is_required(page) || listed.contains(&page.as_str()));
+    book.retain(|page| page.starts_with("start/") || listed.contains(&page.as_str()));
     assert_eq!(listed, book);
 }
 
@@ -193,6 +194,18 @@ fn each_old_address_of_the_book_leads_to_a_page() {
         let (address, anchor) = new.split_once('#').unwrap_or((&new, ""));
         let page = page_at(&old, address);
         assert!(page.exists() && (anchor.is_empty() || anchors(&page).contains(anchor)), "{old} leads to {new}");
+    }
+}
+
+#[test]
+fn the_old_anchors_of_the_past_bugs_lead_to_their_page() {
+    let old_page = Path::new("docs/internals/older-releases.md");
+    let new_page = Path::new("docs/operations/past-bugs.md");
+
+    assert!(anchors(old_page).contains("check-your-books-for-earlier-bugs"));
+    for anchor in ["payments-and-refunds", "files-imports-and-feeds", "backups-recovery-and-keys"] {
+        assert!(anchors(old_page).contains(anchor) && anchors(new_page).contains(anchor), "{anchor}");
+        assert!(links(old_page).contains(&format!("../operations/past-bugs.md#{anchor}")), "{anchor}");
     }
 }
 
@@ -236,7 +249,7 @@ fn each_rule_has_an_anchor_and_a_number_of_its_own() {
 }
 
 #[test]
-fn users_pages_name_no_internal_term_and_only_one_names_releases() {
+fn users_pages_name_no_internal_term_and_only_two_name_releases() {
     let changelog = read("CHANGELOG.md");
     let releases = changelog.lines().filter_map(|line| line.strip_prefix("## ")).filter(|name| name.contains('.'));
     let mut found = Vec::new();
@@ -245,7 +258,7 @@ fn users_pages_name_no_internal_term_and_only_one_names_releases() {
         let words = text.split(|c: char| !c.is_alphanumeric() && !"._".contains(c)).map(|word| word.trim_matches('.'));
         let text = words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ");
         let mut forbidden = INTERNAL_TERMS.to_vec();
-        if !page.ends_with("upgrading.md") {
+        if !PAGES_THAT_NAME_RELEASES.iter().any(|allowed| page == Path::new(allowed)) {
             forbidden.extend(releases.clone());
         }
         let terms = forbidden.iter().filter(|term| text.contains(&format!(" {term} ")));
