@@ -6,18 +6,24 @@ type Passage = (&'static str, &'static str);
 const README: &str = "README.md";
 const PERFORMANCE: &str = "docs/reference/performance.md";
 const MEASUREMENTS: &str = "docs/internals/measurements.md";
+const LIMITS: &str = "docs/reference/limits.md";
+const BUILD_TIMES: Passage = (MEASUREMENTS, "Build | Processor time |");
 
-/// Each passage that repeats figures, with its source.
-const REPEATED: [(Passage, Passage); 9] = [
-    ((README, "| 1 caller"), (MEASUREMENTS, "| 1 × 1 ")),
-    ((README, "| 16 callers |"), (MEASUREMENTS, "| 1 × 16 ")),
-    ((README, "| 64 callers"), (MEASUREMENTS, "| 1 × 64 ")),
-    ((README, "| 8 callers"), (MEASUREMENTS, "| 100 × 8 ")),
-    ((README, "| 16 callers, a hold"), (MEASUREMENTS, "| a hold and its charge")),
-    ((README, "**All balances are in memory"), (PERFORMANCE, "Accounts | Payments |")),
-    ((README, "**A cluster can have"), ("docs/reference/limits.md", "nodes in a new cluster")),
-    ((PERFORMANCE, "Customers who visit another site"), (MEASUREMENTS, "who decides, of three sites")),
-    (("docs/reference/limits.md", "Check this page"), ("docs/reference/limits.md", "connected clients")),
+/// Each passage that repeats figures, with its sources.
+const REPEATED: [(Passage, &[Passage]); 10] = [
+    ((README, "| 1 caller |"), &[(PERFORMANCE, "| 1 caller |")]),
+    ((README, "| 16 callers |"), &[(PERFORMANCE, "| 16 callers |")]),
+    ((README, "| 64 callers |"), &[(PERFORMANCE, "| 64 callers |")]),
+    ((README, "| 8 callers"), &[(PERFORMANCE, "| 8 callers")]),
+    ((README, "| 16 callers, a hold"), &[(PERFORMANCE, "| 16 callers, a hold")]),
+    (
+        (README, "**All balances are in memory"),
+        &[(PERFORMANCE, "Accounts | Payments |"), (MEASUREMENTS, "A million pack accounts")],
+    ),
+    ((README, "**A cluster can have"), &[(LIMITS, "nodes in a new cluster")]),
+    ((README, "the demo builds in"), &[BUILD_TIMES]),
+    (("docs/start/install.md", "Building is expensive"), &[BUILD_TIMES]),
+    ((LIMITS, "Check this page"), &[(LIMITS, "connected clients")]),
 ];
 
 /// Returns the text of a passage. A passage that starts inside a table row extends to the end of the table.
@@ -36,13 +42,13 @@ fn figures(text: &str) -> Vec<&str> {
 
 #[test]
 fn repeated_figures_agree_with_their_source() {
-    for (copy, source) in REPEATED {
+    for (copy, sources) in REPEATED {
         let copied_text = text(copy);
-        let source_text = text(source);
+        let source_text = sources.iter().map(|source| text(*source)).collect::<Vec<_>>().join("\n");
         let copied = figures(&copied_text);
         let original = figures(&source_text);
         assert!(!copied.is_empty(), "{copy:?} has no figures");
         let stale: Vec<_> = copied.iter().filter(|figure| !original.contains(figure)).collect();
-        assert!(stale.is_empty(), "{copy:?} has {stale:?}, but {} says:\n{source_text}", source.0);
+        assert!(stale.is_empty(), "{copy:?} has {stale:?}, but {sources:?} say:\n{source_text}");
     }
 }
