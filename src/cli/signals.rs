@@ -1,6 +1,6 @@
 //! Catches the signals that end a command. Once they are caught, they no longer end the process by themselves.
 
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, LazyLock, Once};
 
 use super::CommandFailure;
@@ -9,6 +9,9 @@ use crate::platform::signals::StopSignals;
 /// Set by the handler of a caught signal itself, so also while no task runs.
 static HAS_ARRIVED: LazyLock<Arc<AtomicBool>> = LazyLock::new(Arc::default);
 
+/// Number of calls of [`forget`].
+static TIMES_FORGOTTEN: AtomicU64 = AtomicU64::new(0);
+
 /// Returns true if a caught signal has arrived.
 pub(super) fn has_arrived() -> bool {
     HAS_ARRIVED.load(Ordering::Relaxed)
@@ -16,7 +19,16 @@ pub(super) fn has_arrived() -> bool {
 
 /// Forgets the signals so far, because the process goes on.
 pub(super) fn forget() {
-    HAS_ARRIVED.store(false, Ordering::Relaxed);
+    TIMES_FORGOTTEN.fetch_add(1, Ordering::SeqCst);
+    HAS_ARRIVED.store(false, Ordering::SeqCst);
+}
+
+/// Returns a function that tells a blocked thread whether its command is interrupted.
+///
+/// After a second signal, a session goes on without its command, and may forget both before that thread has looked.
+pub(super) fn watch() -> impl Fn() -> bool {
+    let times_forgotten = TIMES_FORGOTTEN.load(Ordering::SeqCst);
+    move || HAS_ARRIVED.load(Ordering::SeqCst) || TIMES_FORGOTTEN.load(Ordering::SeqCst) != times_forgotten
 }
 
 /// Waits for a call that a node continues without its client. After a signal, fails with `consequence`, which says what

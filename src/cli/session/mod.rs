@@ -121,10 +121,10 @@ async fn wait_for(
 ) -> (Result<Finished, CommandFailure>, Option<&'static str>) {
     let mut command = pin!(command);
     let mut signal = None;
-    loop {
+    let result = loop {
         tokio::select! {
             biased;
-            result = &mut command => return (result, signal),
+            result = &mut command => break result,
             name = signals.next() => {
                 // A second signal ends the command without a report.
                 if signal.replace(name).is_some() {
@@ -133,7 +133,14 @@ async fn wait_for(
                 stop.notify_one();
             }
         }
+    };
+
+    // A signal may end a question before this runtime has received it. The next prompt would then end the session.
+    if signal.is_none() && signals::has_arrived() {
+        tokio::task::yield_now().await;
+        signal = signals.next().now_or_never();
     }
+    (result, signal)
 }
 
 impl Session {
@@ -355,7 +362,10 @@ impl Session {
         match signal {
             // At a prompt, Ctrl-C only ends the command.
             None => then,
-            Some("Ctrl-C") if position.prompt => then,
+            Some("Ctrl-C") if position.prompt => {
+                signals::forget();
+                then
+            }
             Some(_) => Flow::End,
         }
     }

@@ -7,8 +7,10 @@ use std::path::PathBuf;
 
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
+use nix::sys::select::{FdSet, select};
 use nix::sys::termios::{LocalFlags, SetArg, SpecialCharacterIndices, Termios, tcgetattr, tcsetattr};
-use nix::unistd::dup2_stdout;
+use nix::sys::time::TimeVal;
+use nix::unistd::{dup2_stdout, getpgrp, tcgetpgrp};
 use rustix::fs::{FileType, fstat};
 
 /// Number of bytes that a pipe with any room takes at once.
@@ -61,6 +63,50 @@ fn unlocked(stream: impl OutputStream + Write + Send + 'static) -> Box<dyn Write
     match stream.as_fd().try_clone_to_owned() {
         Ok(copy) => Box::new(File::from(copy)),
         Err(_) => Box::new(stream),
+    }
+}
+
+/// Returns true if another process group has the terminal of stdin, so that reading it would stop this process.
+///
+/// The call fails for a terminal that does not control this process, and such a terminal can always be read.
+pub(crate) fn is_in_background() -> bool {
+    tcgetpgrp(io::stdin()).is_ok_and(|foreground| foreground != getpgrp())
+}
+
+/// Reads one line from the terminal of stdin. Returns `None` as soon as `is_cancelled`, and leaves later input unread.
+///
+/// This bypasses the lock of stdin, which the thread that reads a session's commands may hold.
+pub(crate) fn read_typed_line(is_cancelled: impl Fn() -> bool) -> Option<String> {
+    let mut line = Vec::new();
+    loop {
+        let has_input = wait_for_input().ok()?;
+        if is_cancelled() {
+            return None;
+        }
+        if !has_input {
+            continue;
+        }
+
+        let mut byte = [0];
+        let length = rustix::io::retry_on_intr(|| rustix::io::read(io::stdin(), &mut byte[..])).ok()?;
+        if length == 0 || byte == *b"\n" {
+            return String::from_utf8(line).ok();
+        }
+        line.extend(byte);
+    }
+}
+
+/// Waits briefly for input at stdin. Unlike `poll`, `select` works for all terminals of macOS.
+fn wait_for_input() -> nix::Result<bool> {
+    let stdin = io::stdin();
+    let mut readable = FdSet::new();
+    readable.insert(stdin.as_fd());
+
+    // Any thread may get a signal, so a signal does not always end this wait.
+    let mut timeout = TimeVal::new(0, 50_000);
+    match select(None, &mut readable, None, None, &mut timeout) {
+        Err(Errno::EINTR) => Ok(false),
+        ready => Ok(ready? > 0),
     }
 }
 

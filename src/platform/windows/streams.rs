@@ -2,7 +2,7 @@
 //! full or closed.
 
 use std::fs::File;
-use std::io::{self, Write};
+use std::io::{self, BufRead as _, BufReader, Write};
 pub(crate) use std::os::windows::io::AsHandle as OutputStream;
 use std::path::PathBuf;
 
@@ -12,6 +12,19 @@ pub(crate) const PIPE_WRITE_BYTES: usize = usize::MAX;
 
 pub(crate) fn stays_full(_stream: &impl OutputStream, _timeout_ms: u8) -> bool {
     false
+}
+
+/// A console has no job control.
+pub(crate) fn is_in_background() -> bool {
+    false
+}
+
+/// Reads the console as a file, because Ctrl-C ends such a read, whereas the standard library's stdin tries again.
+pub(crate) fn read_typed_line(is_cancelled: impl Fn() -> bool) -> Option<String> {
+    let console = File::from(io::stdin().as_handle().try_clone_to_owned().ok()?);
+    let mut line = String::new();
+    BufReader::new(console).read_line(&mut line).ok()?;
+    (!is_cancelled()).then_some(line)
 }
 
 /// A console cannot be polled for whole lines, so its input stays there for the next prompt.

@@ -379,7 +379,7 @@ impl RunFile {
 }
 
 /// Asks once whether to begin a run that could pay lines again. Returns true if the user has confirmed it, and false if
-/// there is no reason to ask. `may_be_copy` is true after the warning about another file's unfinished run.
+/// nobody was asked. `may_be_copy` is true after the warning about another file's unfinished run.
 fn confirm_new_run(
     refusals_file: &KeptRefusals,
     referenced: Referenced,
@@ -394,8 +394,7 @@ fn confirm_new_run(
         None if may_be_copy => "To continue the unfinished run instead, pass its id to --run-id.".to_owned(),
         None => return Ok(false),
     };
-    confirm_sending(&format!("Pay the lines of {shown} as new payments?"), &advice)?;
-    Ok(true)
+    confirm_sending(&format!("Pay the lines of {shown} as new payments?"), &advice)
 }
 
 /// Returns false if the nodes report that the chain has no room for references and notes, and will not get it when the
