@@ -115,6 +115,8 @@ pub struct GenesisTable {
     lacks_balances: bool,
     /// Sentences about lines and amounts that could be read in another way.
     reading_warnings: Vec<String>,
+    /// A sentence about unused columns that may have expiry dates.
+    pub(crate) expiry_hint: Option<String>,
 }
 
 impl GenesisTable {
@@ -162,7 +164,7 @@ impl GenesisTable {
     pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
         let address = self.renamed().into_iter().find(|renamed| is_email_address(&renamed.name));
         let address = address.map(|renamed| format!("line {}: {EMAIL_ADVICE}", renamed.line));
-        let reading = self.reading_warnings.iter().cloned();
+        let reading = self.reading_warnings.iter().chain(&self.expiry_hint).cloned();
         let no_balances = "there is no column balance, so nothing is loaded; to name one, add --column balance=TITLE";
         let reading = reading.chain(self.lacks_balances.then(|| no_balances.to_owned()));
         let skipped = self.skipped.sentences().into_iter();

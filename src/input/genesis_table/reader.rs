@@ -125,9 +125,9 @@ impl<'a> TableReader<'a> {
             }
         }
 
-        let warnings =
-            [self.sheet.warning(), rows.warning(), self.balances.warning(), self.dates.warning(&self.options.ignored)];
+        let warnings = [self.sheet.warning(), rows.warning(), self.balances.warning()];
         self.table.reading_warnings.extend(warnings.into_iter().flatten());
+        self.table.expiry_hint = self.dates.warning(&self.options.ignored);
         Ok(())
     }
 

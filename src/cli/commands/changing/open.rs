@@ -5,6 +5,7 @@ mod customers;
 mod earlier_money;
 mod funds;
 mod outlook;
+mod packs;
 mod plan;
 mod prefixes;
 mod respelled;
@@ -71,6 +72,10 @@ anything. Scripts get only the warning, so start with --dry-run. </dev/null or -
 The column note becomes the note of the payment, and expires becomes the expiry date of a new account. The columns
 refill to, refill every, refill from, refill start and refill next work like the flags of paxbank refill. Existing
 accounts with another expiry date or refill are listed on stderr. The exit status is the highest of all rows.
+
+Under an expiry rule with --packs, each balance becomes a pack with the rule's term. A column expires would open
+ordinary accounts that never get packs, so the command warns, and at a terminal asks first. To keep the dates of old
+balances, follow the recipe for packs in docs/reference/schedules.md, or use another prefix with a rule without --packs.
 
 Exit status: 0 opened, 1 refused (the account exists), 2 usage error, 3 no node reachable and nothing sent, 4 outcome
 unknown (also after Ctrl-C) or not settled in time: retry with the same id, or use paxbank outcome.";
@@ -206,9 +211,9 @@ impl OpenAccount {
                 }
                 Ok(finished)
             }
-            AccountOrTable::Table(_) if has_end => {
-                Err(CommandFailure::usage("A FILE sets expiry dates in its column expires, not with flags."))
-            }
+            AccountOrTable::Table(_) if has_end => Err(CommandFailure::usage(
+                "--expires and --never-expires apply only to one account. For the dates of a FILE, see paxbank open --help.",
+            )),
             AccountOrTable::Table(_) if id.is_some() => {
                 Err(CommandFailure::usage("--id applies only to one account. A FILE is safe to repeat without it."))
             }

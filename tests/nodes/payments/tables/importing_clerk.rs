@@ -2,9 +2,11 @@
 //! flags, and imports again. No card may be loaded twice, unless it could be a new card and the command has warned.
 //!
 //! `IMPORT_SEEDS=n` runs n seeds, and `IMPORT_SEED=s` replays one. All clerks share a bank, and the note of each load
-//! identifies its card under any name. `series` has the clerks whose files are all valid.
+//! identifies its card under any name. `series` has the clerks whose files are all valid, and `lookalikes` those whose
+//! names lose separators or gain zeros.
 
 mod clerk;
+mod lookalikes;
 mod series;
 
 use std::collections::{BTreeMap, BTreeSet};

@@ -32,8 +32,13 @@ impl TableOpener {
                 None if card.balance > Amount::ZERO => &RowSchedule::default(),
                 None => return RowEffects::default(),
             };
-            let new =
-                RowEffects { is_new: true, first_refill: schedule.first_refill(card.balance), ..Default::default() };
+            let new = RowEffects {
+                is_new: true,
+                has_packs: schedule.pack.is_some() && schedule.end.is_none(),
+                will_be_loaded: card.balance > Amount::ZERO,
+                first_refill: schedule.first_refill(card.balance),
+                ..RowEffects::default()
+            };
 
             // After one failure no further account is read, because each read could take the whole deadline.
             if !is_readable.get() {
@@ -70,7 +75,8 @@ impl TableOpener {
 
         let effect = if self.protects_balances() { EarlierMoney::NotLoaded } else { EarlierMoney::LoadedOnTop };
         let has_had_money = self.find_money(card.account).await.unwrap_or(false);
-        RowEffects { earlier_money: has_had_money.then_some(effect), ..effects }
+        let earlier_money = has_had_money.then_some(effect);
+        RowEffects { earlier_money, will_be_loaded: earlier_money != Some(EarlierMoney::NotLoaded), ..effects }
     }
 
     /// Returns the old and the new values of an account that `--update` changes.
@@ -104,7 +110,7 @@ impl TableOpener {
 
     fn effects_on(&self, schedule: &RowSchedule, present: &WholeBalance) -> RowEffects {
         let mut differences = schedule.compare(present);
-        let mut effects = RowEffects::default();
+        let mut effects = RowEffects { has_packs: present.packs.is_some(), ..RowEffects::default() };
         // An account without a refill gets that of its row, even without `--update`.
         if present.refill.is_none() {
             differences.refill &= self.updates;
@@ -152,6 +158,7 @@ impl TableOpener {
         let schedule = self.schedules.get(&account).filter(|schedule| schedule.compare(present).end);
         let Some(end) = schedule.and_then(|schedule| schedule.end) else { return Ok(()) };
         effects.kept.end = true;
+        effects.has_packs = present.packs.is_some();
         if self.updates {
             let receipt = self.change(card, &Order::expire(account, end), Wait::Settled).await?;
             for sweep in &receipt.swept {

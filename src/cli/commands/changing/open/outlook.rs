@@ -4,7 +4,8 @@ use std::collections::BTreeMap;
 
 use serde_json::{Value, json};
 
-use super::schedules::{Differences, RowSchedule};
+use super::packs::WAYS_TO_KEEP_DATES;
+use super::schedules::{Differences, PackEnd, RowSchedule};
 use crate::cli::remark;
 use crate::output::render::set_amount;
 use crate::types::{AccountId, Amount, Unit, sum};
@@ -46,9 +47,18 @@ pub(super) struct RowEffects {
     pub(super) earlier_money: Option<EarlierMoney>,
     /// True if the account was loaded with another amount. Only a preview sets it, because a real run fails the row.
     pub(super) has_other_load: bool,
+    /// True if the balance is still to be paid. Only a preview sets it.
+    pub(super) will_be_loaded: bool,
+    /// True if the account is known to be a pack account.
+    pub(super) has_packs: bool,
 }
 
 impl RowEffects {
+    /// Returns the date of the pack that the row's balance will become.
+    pub(super) fn new_pack<'a>(&self, schedule: &'a RowSchedule) -> Option<&'a PackEnd> {
+        schedule.pack.as_ref().filter(|_| self.has_packs && self.will_be_loaded)
+    }
+
     /// Adds the effects to the JSON of their row.
     pub(super) fn add_to(&self, row: &mut Value) {
         for (field, differences) in [("differs", self.kept), ("updated", self.updated)] {
@@ -73,6 +83,10 @@ impl RowEffects {
 pub(super) struct Outlook<'a> {
     /// The new accounts that get the end of their rule, by the text of that end.
     rule_ends: BTreeMap<&'a str, Vec<AccountId>>,
+    /// The accounts whose balances become packs, by the text of their end.
+    pack_ends: BTreeMap<&'a str, Vec<AccountId>>,
+    /// The pack accounts whose rows have a date, which they cannot get. They are also in `differing`.
+    dated_pack_accounts: Vec<AccountId>,
     /// The sums of the first refills, by the name of their unit.
     first_refills: BTreeMap<String, (Unit, Amount)>,
     /// The new accounts that have expired, with their balances.
@@ -103,6 +117,12 @@ impl<'a> Outlook<'a> {
         if effects.is_new && schedule.rule_end.is_some() {
             self.rule_ends.entry(&schedule.end_text).or_default().push(account);
         }
+        if let Some(pack) = effects.new_pack(schedule) {
+            self.pack_ends.entry(&pack.text).or_default().push(account);
+        }
+        if effects.has_packs && effects.kept.end {
+            self.dated_pack_accounts.push(account);
+        }
         if effects.is_new && schedule.unloaded > Amount::ZERO {
             self.unloaded.push((account, schedule.unloaded));
         }
@@ -123,6 +143,12 @@ impl<'a> Outlook<'a> {
             others => format!("By its rule, {} {end}, and so do {others} more.", accounts[0]),
         };
         let mut lines: Vec<_> = self.rule_ends.iter().map(rule_end).collect();
+        for (end, accounts) in &self.pack_ends {
+            lines.push(match accounts.len() {
+                1 => format!("By its rule, {} gets a pack that {end}.", accounts[0]),
+                count => format!("By their rule, {count} accounts such as {} get a pack that {end}.", accounts[0]),
+            });
+        }
         for (unit, total) in self.first_refills.values() {
             lines.push(format!(
                 "The first refills pay {} more at once. A plan with a day in the column refill next waits for that day.",
@@ -167,8 +193,15 @@ impl<'a> Outlook<'a> {
             let values = differences.text();
             remark(format_args!("{account} already exists with a different {values} than its row, and is not changed"));
         }
-        if !self.differing.is_empty() {
-            let count = count_text(self.differing.len());
+        if let Some(account) = self.dated_pack_accounts.first() {
+            remark(format_args!(
+                "pack accounts such as {account} cannot get the dates in their rows, because each load gets the term of \
+                 their rule. {WAYS_TO_KEEP_DATES}"
+            ));
+        }
+        let updatable = self.differing.len() - self.dated_pack_accounts.len();
+        if updatable > 0 {
+            let count = count_text(updatable);
             remark(format_args!("the rows of {count} differ from the bank. To apply these rows, add --update"));
         }
         self.warn_of_updates();

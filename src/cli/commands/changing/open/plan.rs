@@ -105,6 +105,7 @@ pub(super) fn preview(
 
     let row = |(Card { account, balance, note, .. }, effects): (Card<'_>, &RowEffects)| {
         let schedule = schedules.get(&account).cloned().unwrap_or_default();
+        let pack_end_ms = effects.new_pack(&schedule).and_then(|pack| pack.end.ms());
         let end = if effects.is_new { schedule.end.or(schedule.rule_end) } else { schedule.end };
         let end_ms = end.and_then(|end| end.ms());
         let refill =
@@ -112,6 +113,9 @@ pub(super) fn preview(
         let mut json = json::value(&AccountScheduleJson::new(end_ms, false, refill.as_ref()));
         json["account"] = json!(account);
         json["note"] = json!(note);
+        if let Some(end_ms) = pack_end_ms {
+            json["pack_expires_ms"] = json!(end_ms);
+        }
         set_amount(&mut json, "balance", balance);
         set_unit(&mut json, account);
         effects.add_to(&mut json);
@@ -135,9 +139,13 @@ pub(super) fn preview(
 fn first_rows(table: &GenesisTable, schedules: &Schedules, effects: &[RowEffects]) -> Vec<String> {
     let cells = |(Card { account, balance, note, .. }, effects): (Card<'_>, &RowEffects)| {
         let schedule = schedules.get(&account).cloned().unwrap_or_default();
-        let refill = schedule.refill.map(|refill| format!("refilled {}", refill_text(&refill)));
-        // A rule gives no end to an account that exists.
-        let end = if schedule.end.is_some() || effects.is_new { schedule.end_text } else { String::new() };
+        let refill = schedule.refill.as_ref().map(|refill| format!("refilled {}", refill_text(refill)));
+        let end = match effects.new_pack(&schedule) {
+            Some(pack) => format!("a pack that {}", pack.text),
+            None if schedule.end.is_some() || effects.is_new => schedule.end_text,
+            // A rule gives no end to an account that exists.
+            None => String::new(),
+        };
         let mut texts = vec![end, refill.unwrap_or_default(), printable(&note.unwrap_or_default())];
         texts.retain(|text| !text.is_empty());
         [account.to_string(), Unit::of(account).show(balance).to_string(), texts.join("; ")]

@@ -21,6 +21,8 @@ pub(super) struct RowSchedule {
     pub(super) rule_end: Option<End>,
     /// Either end, for people.
     pub(super) end_text: String,
+    /// The date that the balance gets if the account has packs.
+    pub(super) pack: Option<PackEnd>,
     pub(super) has_expired: bool,
     /// The balance in the row, if that has expired. An expired account takes no money.
     pub(super) unloaded: Amount,
@@ -30,6 +32,13 @@ pub(super) struct RowSchedule {
     pub(super) refill: Option<Refill>,
     /// True if a monthly or yearly refill gets another date than its row shows, because it has no zone.
     pub(super) has_other_date: bool,
+}
+
+#[derive(Clone, Debug)]
+pub(super) struct PackEnd {
+    pub(super) end: End,
+    /// The end, for people.
+    pub(super) text: String,
 }
 
 pub(super) type Schedules = BTreeMap<AccountId, RowSchedule>;
@@ -121,7 +130,7 @@ impl ScheduleReader<'_> {
             schedules.entry(account).or_default().unloaded = balance;
         }
         self.warn_of_renewals(table, &schedules);
-        self.warn_of_missing_packs(&schedules);
+        self.add_pack_ends(table, &mut schedules);
         self.add_rule_ends(table, &mut schedules);
         Ok(schedules)
     }
@@ -142,14 +151,14 @@ impl ScheduleReader<'_> {
         }
     }
 
-    /// Warns if the date in a row keeps its account from getting the packs of its rule (P1).
-    fn warn_of_missing_packs(&self, schedules: &Schedules) {
-        let mut dated = schedules.iter().filter(|(_, schedule)| schedule.end.is_some()).map(|(account, _)| *account);
-        if let Some(account) = dated.find(|account| rule_of(self.rules, *account).is_some_and(|rule| rule.packs)) {
-            remark(format_args!(
-                "accounts such as {account} get no packs, because the file has a column for the expiry date of the whole \
-                 account. To open pack accounts, remove that column."
-            ));
+    /// Adds the date that each balance gets if it is loaded into a pack account now.
+    fn add_pack_ends(&self, table: &GenesisTable, schedules: &mut Schedules) {
+        let mut by_prefix = BTreeMap::new();
+        for (account, _) in table.accounts().iter().filter(|(_, balance)| *balance > Amount::ZERO) {
+            let Some(rule) = rule_of(self.rules, *account).filter(|rule| rule.packs) else { continue };
+            let with_text = |end: End| PackEnd { end, text: self.end_text(end, &rule.zone) };
+            let pack = by_prefix.entry(&rule.prefix).or_insert_with(|| rule.end_of_term(self.now_ms).map(with_text));
+            schedules.entry(*account).or_default().pack.clone_from(pack);
         }
     }
 

@@ -18,6 +18,7 @@ use tokio::sync::Semaphore;
 
 use super::earlier_money::not_loaded;
 use super::outlook::{EarlierMoney, RowEffects};
+use super::packs::{WAYS_TO_KEEP_DATES, replace_expiry_hint};
 use super::plan::{Card, cards, note_warnings};
 use super::prefixes::warn_of_names;
 use super::schedules::{ScheduleReader, Schedules};
@@ -64,7 +65,7 @@ pub(super) struct TableOpener {
     pub(super) updates: bool,
     /// True if an update also loads accounts that have had money.
     pub(super) loads_anyway: bool,
-    /// True if a user at a terminal can be asked whether doubtful cards are new.
+    /// True if a user at a terminal can be asked whether to import the table despite a warning.
     pub(super) can_ask: bool,
     /// True if an account that exists could not be compared with its row.
     pub(super) has_unread_accounts: Cell<bool>,
@@ -134,6 +135,7 @@ impl TableOpener {
         let reader =
             ScheduleReader { rules: &rules, zone: &self.zone, date_order: self.date_order, from: self.from, now_ms };
         self.schedules = reader.read(&mut table).map_err(invalid)?;
+        replace_expiry_hint(&mut table, &rules);
 
         if self.from.is_some() || !is_preview {
             self.check_payer(&table, &shown)?;
@@ -142,6 +144,7 @@ impl TableOpener {
         self.check_respelled(&table, &shown).await?;
         self.check_dotted_numbers(&table, &shown).await?;
         let may_repeat_import = self.check_twins(&table, &access, &shown).await?;
+        let missing_packs = self.missing_packs_warning(&table, &rules).await;
         warn_of_names(&table, &access, &kept_names);
 
         // The user sees how the file was read before being asked to confirm it.
@@ -152,12 +155,11 @@ impl TableOpener {
         if table.has_read_hidden && !is_preview {
             confirm_hidden_cells()?;
         }
-        if may_repeat_import && self.can_ask && !is_preview {
-            confirm_sending(
-                "Load these accounts as new cards?",
-                "If the cards were imported before, give them the names of that import, with the same --home, \
-                 --prefix and --column.",
-            )?;
+        if let Some(warning) = &missing_packs {
+            remark(warning);
+        }
+        if self.can_ask && !is_preview {
+            confirm_import(may_repeat_import, missing_packs.is_some())?;
         }
         Ok(table)
     }
@@ -417,6 +419,23 @@ impl TableOpener {
         }
         result
     }
+}
+
+/// Asks one question about all warnings that need an answer.
+fn confirm_import(may_repeat_import: bool, lacks_packs: bool) -> Result<(), CommandFailure> {
+    let without_packs = "without packs, instead of using the recipe for packs or another prefix";
+    let question = match (may_repeat_import, lacks_packs) {
+        (false, false) => return Ok(()),
+        (true, false) => "Load these accounts as new cards?".to_owned(),
+        (false, true) => format!("Open these accounts {without_packs}?"),
+        (true, true) => format!("Load these accounts as new cards, and open them {without_packs}?"),
+    };
+
+    let same_names = "If the cards were imported before, give them the names of that import, with the same --home, \
+                      --prefix and --column.";
+    let advice = [may_repeat_import.then_some(same_names), lacks_packs.then_some(WAYS_TO_KEEP_DATES)];
+    let advice: Vec<_> = advice.into_iter().flatten().collect();
+    confirm_sending(&question, &advice.join(" ")).map(drop)
 }
 
 pub(super) fn load_reference(account: impl Display) -> String {

@@ -5,10 +5,12 @@
 //! protect the row. A row without a balance is compared by its refill, which would pay the card again too.
 //!
 //! This file searches the ledger for the twins of unloaded rows. `names` and `groups` compare the names, and `verdict`
-//! decides whether the twins show a repeated import. `columns` does the same for the columns that are not read.
+//! decides whether the twins show a repeated import. `columns` does the same for the columns that are not read, and
+//! `lookalikes` for names that are too different to be twins.
 
 mod columns;
 mod groups;
+mod lookalikes;
 mod names;
 mod verdict;
 
@@ -18,6 +20,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use futures_util::stream::iter;
 use futures_util::{StreamExt as _, TryStreamExt as _};
 
+use self::lookalikes::LookalikeIndex;
 use self::names::{CardIndex, Twin};
 use self::verdict::{Finding, TableTraits, Verdict, judge};
 use super::plan::{Card, cards};
@@ -38,6 +41,7 @@ struct TwinSearch<'a> {
     index: CardIndex<'a>,
     /// The names in the columns that are not read.
     other_index: CardIndex<'a>,
+    lookalikes: LookalikeIndex,
     has_warned: Cell<bool>,
 }
 
@@ -63,7 +67,9 @@ impl TableOpener {
         let other_index = CardIndex::new(table, &other_amounts, &access.patterns);
 
         let guard = SpellingGuard { client: &self.client, within: self.within, file };
-        let search = TwinSearch { opener: self, guard, table, index, other_index, has_warned: Cell::new(false) };
+        let lookalikes = LookalikeIndex::new(&amounts);
+        let search =
+            TwinSearch { opener: self, guard, table, index, other_index, lookalikes, has_warned: Cell::new(false) };
         let found = search.find_accounts(access).await?;
         let twins = search.twins_of_unloaded_rows(&found).await?;
 
@@ -73,11 +79,13 @@ impl TableOpener {
             new_rows: amounts.iter().filter(is_new).count(),
             is_case_sensitive: search.index.is_case_sensitive(),
         };
-        match judge(&twins, traits) {
-            Some(finding) if finding.verdict == Verdict::Repeat => return Err(search.rejection(&finding)),
-            Some(finding) => search.warn(&search.warning(&finding)),
+        let finding = judge(&twins, traits);
+        match &finding {
+            Some(finding) if finding.verdict == Verdict::Repeat => return Err(search.rejection(finding)),
+            Some(finding) => search.warn(&search.warning(finding)),
             None => {}
         }
+        search.check_lookalikes(&found, finding.map_or(0, |finding| finding.rows)).await?;
         search.check_other_columns(&found).await?;
 
         if let Some([one, other]) = search.index.rows_with_same_code() {
@@ -100,7 +108,10 @@ impl TwinSearch<'_> {
     async fn find_accounts(&self, access: &TillAccess) -> Result<BTreeMap<AccountId, Amount>, CommandFailure> {
         let is_wanted = |account: AccountId| {
             let is_twin = |index: &CardIndex<'_>| !index.is_empty() && !index.twins(account, Amount::ZERO).is_empty();
-            self.table.line_by_account.contains_key(&account) || is_twin(&self.index) || is_twin(&self.other_index)
+            self.table.line_by_account.contains_key(&account)
+                || is_twin(&self.index)
+                || is_twin(&self.other_index)
+                || !self.lookalikes.rows_like(account).is_empty()
         };
         let listed = match self.guard.accounts_with_prefix(String::new(), &is_wanted).await {
             Ok(listed) => listed,
@@ -164,13 +175,16 @@ impl TwinSearch<'_> {
         };
         let searches = iter(rows).map(|(card, twins)| search(card, twins));
         let twins = searches.buffered(SEARCHES_IN_FLIGHT).try_concat().await?;
+        self.warn_of_unreachable_site();
+        Ok(twins)
+    }
 
+    fn warn_of_unreachable_site(&self) {
         // The rows of these sites get their own attempt.
         let unreachable: BTreeSet<_> = self.opener.silent_homes.take();
         if let Some(site) = unreachable.first() {
             self.warn_of_gap(&format!("{site} is unreachable"));
         }
-        Ok(twins)
     }
 
     /// Returns the twins of a row with their loads, or none if the row itself is loaded.
@@ -180,29 +194,44 @@ impl TwinSearch<'_> {
         }
 
         for twin in &mut twins {
-            let reading = self.opener.load_reading(twin.account);
-            let mut load = self.guard.find_payment(&reading).await?;
-
-            // An empty account may have an unsettled load, which only the home of an earlier payer knows.
-            if load.is_none() && twin.money == Amount::ZERO {
-                load = match self.opener.find_load(reading.home, twin.account).await {
-                    Err(failure) if twin.is_close() => return Err(self.guard.unchecked(failure)),
-                    found => found.unwrap_or_default(),
-                };
-            }
-            twin.load = load.map(|load| load.amount);
+            twin.load = self.load_of(twin.account, twin.money, twin.is_close()).await?;
         }
         Ok(twins)
     }
 
+    /// Returns the amount with which an import has loaded an account that has `money` now. An unreachable site that
+    /// may know such a load is an error only if the caller `needs_certainty`.
+    async fn load_of(
+        &self,
+        account: AccountId,
+        money: Amount,
+        needs_certainty: bool,
+    ) -> Result<Option<Amount>, CommandFailure> {
+        let reading = self.opener.load_reading(account);
+        let mut load = self.guard.find_payment(&reading).await?;
+
+        // An empty account may have an unsettled load, which only the home of an earlier payer knows.
+        if load.is_none() && money == Amount::ZERO {
+            load = match self.opener.find_load(reading.home, account).await {
+                Err(failure) if needs_certainty => return Err(self.guard.unchecked(failure)),
+                found => found.unwrap_or_default(),
+            };
+        }
+        Ok(load.map(|load| load.amount))
+    }
+
     /// Returns the twins of a row without a balance. Their refills count as their loads, if the client can read them.
     async fn add_refills(&self, mut twins: Vec<Twin>) -> Vec<Twin> {
-        let TableOpener { client, within, .. } = self.opener;
         for twin in &mut twins {
-            let read = client.whole_balance(twin.account, ReadLevel::Settled, *within).await;
-            twin.load = read.ok().and_then(|balance| balance.told.refill).map(|refill| refill.total);
+            twin.load = self.refill_of(twin.account).await;
         }
         twins
+    }
+
+    async fn refill_of(&self, account: AccountId) -> Option<Amount> {
+        let TableOpener { client, within, .. } = self.opener;
+        let balance = client.whole_balance(account, ReadLevel::Settled, *within).await.ok()?;
+        balance.told.refill.map(|refill| refill.total)
     }
 
     fn rejection(&self, finding: &Finding<'_>) -> CommandFailure {
@@ -213,7 +242,7 @@ impl TwinSearch<'_> {
              money instead, run {} and {} --all, and likewise for the other cards. If the two are unrelated, add \
              --distinct-spellings.",
             self.place_of(*card),
-            further_rows(finding),
+            further_rows(finding.rows),
             paxbank("open").arg(card),
             paxbank("transfer").arg(account).arg(card),
         ))
@@ -247,12 +276,15 @@ impl TwinSearch<'_> {
             Some(load) => format!("was loaded with {}", unit.show(*load)),
             None => format!("has {}", unit.show(*money)),
         };
+        self.same_card_warning(*card, *account, &state, finding.rows)
+    }
 
+    fn same_card_warning(&self, card: AccountId, account: AccountId, state: &str, rows: usize) -> String {
         format!(
             "{}: {card} may be the same card as {account}, which {state}{}. They are treated as different cards. If \
              they are the same, this import pays their balances a second time",
-            self.place_of(*card),
-            further_rows(finding),
+            self.place_of(card),
+            further_rows(rows),
         )
     }
 
@@ -261,8 +293,8 @@ impl TwinSearch<'_> {
     }
 }
 
-fn further_rows(finding: &Finding<'_>) -> String {
-    match finding.rows - 1 {
+fn further_rows(rows: usize) -> String {
+    match rows - 1 {
         0 => String::new(),
         1 => ", and the same applies to 1 more row".to_owned(),
         more => format!(", and the same applies to {more} more rows"),

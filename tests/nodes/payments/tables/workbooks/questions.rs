@@ -1,5 +1,8 @@
 //! Tests the questions that `run` and `open` ask at a terminal before they may pay something again.
 
+mod job_control;
+mod packs;
+
 use std::fs::File;
 use std::io::{BufReader, Read as _, Write as _};
 
@@ -202,4 +205,20 @@ async fn cards_that_may_have_been_imported_are_loaded_only_after_a_yes() {
     let json = "open file --from A --home A --column account=Number --output json";
     desk.type_command(json, customers, "\n").await.assert_ends(0, 0);
     assert_eq!(desk.balance("A").await, 10_000_000 - 16_000);
+}
+
+#[tokio::test]
+async fn a_prefix_that_gains_its_dash_loads_the_cards_again_only_after_a_yes() {
+    let (_bank, desk) = bank().await;
+    let cards = "card,balance\n1001,11.00\n1002,23.00\n";
+    desk.type_command("open file --from A --home A --prefix card-2027", cards, "\n").await.assert_ends(0, 0);
+
+    let repeat = "open file --from A --home A --prefix card-2027-";
+    let declined = desk.type_command(repeat, cards, "\n").await;
+    declined.assert_ends(2, 1);
+    declined.assert_shows("card-2027-1001@A may be the same card as card-20271001@A");
+    assert_eq!(desk.balance("A").await, 10_000_000 - 3_400);
+
+    desk.type_command(repeat, cards, "yes\n").await.assert_ends(0, 1);
+    assert_eq!(desk.balance("A").await, 10_000_000 - 6_800);
 }

@@ -125,6 +125,50 @@ async fn a_separator_between_digits_counts_unless_it_groups_a_long_code() {
 }
 
 #[tokio::test]
+async fn a_name_that_loses_a_separator_or_gains_zeros_gets_a_warning() {
+    let (_bank, desk) = bank().await;
+    let varied = [11, 23, 37];
+    let import = "open file --from A --home A";
+    let numbers = "1001 1002 1003";
+    desk.assert_accepts_text(&format!("{import} --prefix card-2027"), &file(numbers, &varied)).await;
+    desk.assert_accepts_text(&format!("{import} --prefix year-2026-"), &file("701 702 703", &varied)).await;
+    desk.assert_accepts_text(import, &file("G24-001 G24-002 G24-003 gift-101 gift-102 gift-103", &varied)).await;
+    let plans = "card,refill to,refill every\nplan-1,5.00,month\nplan-2,9.00,month\n";
+    desk.assert_accepts_text(import, plans).await;
+    for command in
+        ["transfer A sold-1@A 11.00 --open --wait settled", "transfer A sold-2@A 23.00 --open --wait settled"]
+    {
+        assert_eq!(desk.run(command).await.status, 0, "{command}");
+    }
+
+    let padded = file("gift-000101 gift-000102 gift-000103", &varied);
+    for (flags, second, expected) in [
+        ("A --prefix card-2027-", file(numbers, &varied), "warned"),
+        ("A", file("G24001 G24002 G24003", &varied), "warned"),
+        ("A", padded.clone(), "warned"),
+        ("A", plans.replace("plan-", "plan-00"), "warned"),
+        ("A", file("sold-01 sold-02", &varied), "warned"),
+        // Empty cards do not count as rows.
+        ("A", file("gift-0101 gift-0102 gift-0104 gift-0105 gift-0106", &[11, 23, 0, 0, 0]), "warned"),
+        ("A", file("gift-0101 gift-0102 gift-0104 gift-0105", &varied), "silent"),
+        ("A", file("G241 G242 G243", &varied), "silent"),
+        ("A --distinct-spellings", padded.clone(), "silent"),
+        ("B", padded.clone(), "silent"),
+        ("A --prefix year-2027-", file("701 702 703", &varied), "silent"),
+    ] {
+        let answer = desk.read(&format!("open file --from A --dry-run --home {flags}"), &second).await;
+        assert_eq!(verdict(&answer), expected, "--home {flags}\n{second}{answer:?}");
+    }
+
+    // A script continues, and its repeat has nothing left to warn of.
+    let answer = desk.read(import, &padded).await;
+    let said = "line 2: gift-000101@A may be the same card as gift-101@A, which has already got 11.00 EUR, and the same \
+                applies to 2 more rows";
+    assert!(answer.json["loaded"] == 3 && answer.said.contains(said), "{answer:?}");
+    assert_eq!(verdict(&desk.read(import, &padded).await), "silent");
+}
+
+#[tokio::test]
 async fn a_series_with_another_prefix_is_rejected_only_if_most_amounts_match() {
     let (_bank, desk) = bank().await;
     desk.assert_accepts_text("open file --from A --home A --prefix card-", &file("1 2 3", &[11, 23, 37])).await;

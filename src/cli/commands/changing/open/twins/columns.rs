@@ -68,7 +68,7 @@ impl TwinSearch<'_> {
             name.line,
             printable(&name.title),
             finding.first.account,
-            further_rows(finding),
+            further_rows(finding.rows),
         )
     }
 }

@@ -100,7 +100,8 @@ fn may_be_card_number(name: &str) -> bool {
     digit_count(name) >= CARD_DIGITS_MIN && numbers.rev().skip(1).all(|number| number.len() >= GROUP_DIGITS_MIN)
 }
 
-fn groups(name: &str) -> impl DoubleEndedIterator<Item = &str> {
+/// Returns the runs of letters and digits in a name.
+pub(super) fn groups(name: &str) -> impl DoubleEndedIterator<Item = &str> {
     name.split(|c: char| !c.is_ascii_alphanumeric()).filter(|group| !group.is_empty())
 }
 
