@@ -51,7 +51,8 @@ pub(crate) struct CheckedLeg {
 }
 
 impl From<Payment> for CheckedLeg {
-    fn from(payment: Payment) -> Self {
+    fn from(mut payment: Payment) -> Self {
+        payment.details = payment.details.for_amount(payment.amount);
         Self {
             kind: if payment.details.begins_hold() { LegKind::Hold } else { LegKind::Transfer },
             payment,

@@ -244,9 +244,10 @@ impl OneLeg {
             return Err(error.clone());
         }
 
+        let details = details.clone().for_amount(*amount);
         let as_hold = self.kind.is_hold().then(|| details.clone().held_until(u64::MAX));
         let options = LegOptions {
-            details: as_hold.as_ref().unwrap_or(details),
+            details: as_hold.as_ref().unwrap_or(&details),
             amount: *amount,
             price: *price,
             manner: *manner,
@@ -266,8 +267,8 @@ impl OneLeg {
         let others = others.collect::<Result<_, SiteError>>()?;
 
         let id = self.id.unwrap_or_else(|| new_id(first_payer));
-        let kind = reference_kind(self.kind.is_hold(), details, *amount);
-        let details = details.clone().naming(kind);
+        let kind = reference_kind(self.kind.is_hold(), &details, *amount);
+        let details = details.naming(kind);
         let site_choice = match site {
             _ if self.knows_hold => SiteChoice::Pinned,
             Some(_) => SiteChoice::Named,

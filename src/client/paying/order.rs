@@ -172,7 +172,8 @@ impl Order {
     /// empty value is omitted. **Metadata can never be erased,** so use opaque ids instead of personal data.
     ///
     /// A retry with other metadata returns the first payment, which keeps its own. If the metadata is invalid, or the
-    /// cluster's format level cannot store it, the order fails and pays nothing.
+    /// cluster's format level cannot store it, the order fails and pays nothing. A charge of 0 only releases its hold,
+    /// and stores no metadata.
     pub fn metadata(self, key: &str, value: &str) -> Self {
         self.with(|leg| leg.add_metadata(key, value))
     }

@@ -46,7 +46,8 @@ impl BalancingPayment {
 
     #[must_use]
     pub fn with(mut self, Details { reference, note, metadata, .. }: Details) -> Self {
-        self.0.payment.details = Details { reference, note, metadata, ..self.0.payment.details };
+        self.0.payment.details =
+            Details { reference, note, metadata, ..self.0.payment.details }.for_amount(self.0.payment.amount);
         self
     }
 

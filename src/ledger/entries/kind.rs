@@ -39,6 +39,7 @@
 use super::debts::DebtMark;
 use super::details::Details;
 use super::entry::{AccountState, Action};
+use super::metadata::Metadata;
 use super::schedule::{DueMark, Schedule};
 use crate::types::{AccountId, Amount, TransferId};
 
@@ -192,6 +193,15 @@ impl Details {
     #[inline]
     pub(crate) fn is_hold(&self, amount: Amount) -> bool {
         matches!(RequestKind::of(self, amount), RequestKind::Hold | RequestKind::Release(_))
+    }
+
+    /// Returns the details that a request of this amount can store. A charge of 0 is a release, which has no metadata.
+    #[inline]
+    pub(crate) fn for_amount(mut self, amount: Amount) -> Self {
+        if RequestKind::of(&self, amount).is_release() {
+            self.metadata = Metadata::default();
+        }
+        self
     }
 
     /// Returns true for a hold and for a claim.

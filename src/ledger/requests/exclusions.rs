@@ -64,9 +64,10 @@ const EXCLUSIONS: &[Exclusion] = &[
         applies_to: |leg| leg.details.begins_hold() && leg.details.ends_hold(),
     },
     Exclusion {
-        subject: "a hold or its release",
+        subject: "a hold",
         excluded: "`metadata`",
-        reason: "lists and totals omit holds; send the metadata with a charge of more than 0",
+        reason: "lists and totals omit holds; send the metadata with a charge",
+        // This includes a release, whose metadata clients drop before the check.
         applies_to: |leg| !leg.details.metadata.is_empty() && leg.details.is_hold(leg.amount),
     },
     Exclusion {

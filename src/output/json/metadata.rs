@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use serde::de::{self, MapAccess, Visitor};
+use serde::de::{self, IgnoredAny, MapAccess, SeqAccess, Unexpected, Visitor};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::ledger::Metadata;
@@ -38,7 +38,7 @@ impl<'de> Deserialize<'de> for MetadataJson {
 #[cfg(feature = "http")]
 impl<'de> Deserialize<'de> for NewMetadata {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        Metadata::of_payment(deserializer.deserialize_map(PairsVisitor)?).map(Self).map_err(de::Error::custom)
+        Metadata::of_payment(deserializer.deserialize_any(PairsVisitor)?).map(Self).map_err(de::Error::custom)
     }
 }
 
@@ -58,5 +58,13 @@ impl<'de> Visitor<'de> for PairsVisitor {
             pairs.push((key, value.unwrap_or_default()));
         }
         Ok(pairs)
+    }
+
+    /// Accepts `[]`, which is how PHP writes an empty map.
+    fn visit_seq<A: SeqAccess<'de>>(self, mut list: A) -> Result<Self::Value, A::Error> {
+        match list.next_element::<IgnoredAny>()? {
+            None => Ok(Vec::new()),
+            Some(_) => Err(de::Error::invalid_type(Unexpected::Seq, &self)),
+        }
     }
 }

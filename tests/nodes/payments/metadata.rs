@@ -169,7 +169,9 @@ async fn r21_a_request_that_cannot_keep_its_metadata_pays_nothing_and_raises_no_
         assert_rejected(&bank, &format!("run {file}"), reason).await;
     }
 
-    for metadata in [r#"{"a":1}"#, r#"{"a":"1","a":"2"}"#, r#""a=1""#, r#"{"a b":"1"}"#, r#"{"a":"1\nb=2"}"#] {
+    for metadata in
+        [r#"{"a":1}"#, r#"{"a":"1","a":"2"}"#, r#"["a"]"#, r#""a=1""#, r#"{"a b":"1"}"#, r#"{"a":"1\nb=2"}"#]
+    {
         let payment = format!(r#"{{"from":"A","to":"B","amount":1,"metadata":{metadata}}}"#);
         let batch = format!(r#"{{"transfers":[{{"from":"A","to":"B","amount":1}},{payment}]}}"#);
         for (route, body) in [("/v1/transfers", payment), ("/v1/batches", batch)] {
@@ -199,6 +201,67 @@ async fn r21_a_request_that_cannot_keep_its_metadata_pays_nothing_and_raises_no_
     bank.settled().await;
     assert_eq!(column(&succeeds(&bank, "payments").await["payments"], "amount"), json!([7]));
     assert!(bank.until("A", |_| true).await.levels.unwrap().chain < LEVEL_WITH_METADATA);
+}
+
+#[tokio::test]
+#[expect(deprecated, reason = "released programs call `Client::charge`")]
+async fn r21_a_charge_of_0_releases_its_hold_at_every_entrance_and_stores_no_metadata() {
+    use paxos_banking::client::Payment;
+
+    let bank = bank(1_000, &["A"]).await;
+    let http = Http::of(&bank, "A").await;
+    let client = bank.client();
+    let new_hold = async || succeeds(&bank, "hold A B 5").await["id"].as_str().unwrap().to_owned();
+    let post = async |route: &str, body: Value| {
+        let (status, answer) = http.post(route, &body).await;
+        assert_eq!(status, 200, "{route} {body}: {answer}");
+    };
+
+    succeeds(&bank, &format!("charge {} 0 --metadata a=1", new_hold().await)).await;
+    succeeds(&bank, &format!("transfer A B 0 --from-hold {} --metadata a=1", new_hold().await)).await;
+
+    let charge = json!({ "amount": 0, "reference": "call-1", "metadata": { "a": "1" } });
+    let route = format!("/v1/holds/{}/charge", new_hold().await);
+    post(&route, charge.clone()).await;
+    post(&route, charge).await;
+
+    let short = async || json!({ "from_hold": new_hold().await, "amount": 0, "metadata": { "a": "1" } });
+    let long = async || json!({ "from": "A", "to": "B", "from_hold": new_hold().await, "amount": 0, "metadata": { "a": "1" } });
+    post("/v1/transfers", short().await).await;
+    post("/v1/transfers", long().await).await;
+    for together in [false, true] {
+        post("/v1/batches", json!({ "transfers": [short().await, long().await], "together": together })).await;
+    }
+
+    let order = Order::charge_hold(new_hold().await.parse().unwrap(), Amount::ZERO).metadata("a", "1");
+    client.send(&order).await.unwrap();
+
+    let mut payment = Payment::new(client.new_id(), account("A"), account("B"), Amount::ZERO);
+    payment.details.metadata = Metadata::new([("a", "1")]).unwrap();
+    let payment = payment.out_of(new_hold().await.parse().unwrap());
+    client.charge(&payment, Wait::Local, PATIENCE).await.unwrap();
+
+    bank.settled().await;
+    let (_, balance) = http.get("/v1/accounts/A").await;
+    assert_eq!((&balance["held"], &balance["spendable"]), (&json!(0), &json!(1_000)), "{balance}");
+    assert!(bank.until("A", |_| true).await.levels.unwrap().chain < LEVEL_WITH_METADATA);
+}
+
+#[tokio::test]
+async fn an_empty_list_means_no_metadata_on_every_route() {
+    let bank = bank(1_000, &["A"]).await;
+    let http = Http::of(&bank, "A").await;
+    let hold = succeeds(&bank, "hold A B 5").await["id"].as_str().unwrap().to_owned();
+
+    for (route, body) in [
+        ("transfers?wait=settled", json!({ "from": "A", "to": "B", "amount": 1, "reference": "R-1", "metadata": [] })),
+        ("batches", json!({ "transfers": [{ "from": "A", "to": "B", "amount": 2, "metadata": [] }] })),
+        ("refunds", json!({ "of": "R-1", "reference": "R-2", "metadata": [] })),
+        (&format!("holds/{hold}/charge"), json!({ "amount": 3, "metadata": [] })),
+    ] {
+        let (status, answer) = http.post(&format!("/v1/{route}"), &body).await;
+        assert_eq!(status, 200, "{route}: {answer}");
+    }
 }
 
 #[tokio::test]
