@@ -41,7 +41,7 @@ pub(in crate::http) struct NewCharge {
     id: Option<TransferId>,
     /// The site of the hold, which is then the only one that is asked [default: that of a till, or else all].
     at: Option<NodeId>,
-    /// Your own keys and values, by which payments are filtered and totalled.
+    /// Your own keys and values, by which payments are filtered and totalled. A charge of 0 does not store them.
     metadata: Option<json::NewMetadata>,
 }
 
@@ -128,10 +128,15 @@ pub(in crate::http) async fn replace_hold(
     let NewReplacement { amount, unit, until_ms, reference, note, id, at, up_to } = new.0;
     let amount = amount.map(json::UnitsOrZero);
     let payment = NewPayment { amount, unit, reference, note, id, at, up_to, ..NewPayment::default() };
-    // The old hold may have used the key.
-    let key = Key::as_reference(&request)?.map(|key| Key::Reference(reference_for(&key.text(), &hold.to_string())));
-    let terms = HoldTerms { key, until_ms, instead_of: Some(*hold) };
+    let terms = HoldTerms { key: replacement_key(&request, *hold)?, until_ms, instead_of: Some(*hold) };
     make_hold(caller, &request, settling.terms(&request), payment, terms).await
+}
+
+/// Returns the key of the hold that replaces `old`. The old hold may have used the same `Idempotency-Key`, so the new
+/// one gets a reference that combines the header with the old id.
+fn replacement_key(request: &HttpRequest, old: TransferId) -> Result<Option<Key>, Problem> {
+    let Some(header) = Key::as_reference(request)? else { return Ok(None) };
+    Ok(Some(Key::Reference(reference_for(&header.text(), &old.to_string()))))
 }
 
 /// The accounts of a hold. Both can be left out, and so can the whole body, unless several holds have the id.
@@ -185,21 +190,18 @@ pub(in crate::http) async fn release_hold(
         (None, None) => OneLeg::short(None, Some(Amount::ZERO)),
         _ => return Err(Problem::usage("send both `from` and `to`, or neither")),
     };
-    let key = match Key::of_any_age(&request)? {
-        Some(Key::Id(key)) if key == hold || leg.lookup.is_some() => Key::as_reference(&request)?,
-        key => key,
-    };
-    let reference = match (checked_reference(reference.as_deref())?, &key) {
-        (None, Some(Key::Reference(key))) => checked_reference(Some(key.as_str()))?,
-        (reference, _) => reference,
-    };
+    let has_accounts = leg.lookup.is_none();
+    let key = release_key(&request, hold, has_accounts)?;
+    let reference = release_reference(reference.as_deref(), key.as_ref())?;
 
-    let names =
+    // The queue and the timing identify an order by its payments, so the release is described as one.
+    let as_payment =
         NewPayment { from_hold: Some(hold), reference: reference.clone().map(Into::into), ..NewPayment::default() };
-    let names = [Box::new(names)];
+    let payments = [Box::new(as_payment)];
     let caller = caller.in_time_unless_settling(terms.wait);
-    let turn = caller.queue(&names, key.as_ref(), terms.deadline);
-    let timed = timing::start(&names, key.as_ref(), terms);
+    let turn = caller.queue(&payments, key.as_ref(), terms.deadline);
+    let timed = timing::start(&payments, key.as_ref(), terms);
+
     let release = async move |client: Borrowed, refusals: &mut Refusals| {
         let id = key.as_ref().map(|key| key.release_id(hold));
         let manner = Manner { is_alone: site.is_some(), ..Manner::default() };
@@ -221,16 +223,39 @@ pub(in crate::http) async fn release_hold(
     Ok(outcome_response(&outcome))
 }
 
-/// Sends a release, and once more with a new id if the one that is derived from its key has become useless. That id is
-/// as old as the hold, so a busy home may have forgotten it, and an earlier attempt may have come too late with it.
+/// Returns the key of a release, from its `Idempotency-Key`.
+///
+/// One header may serve a hold, its replacements and its release. A header in the form of an id therefore counts as a
+/// reference, unless the release names its accounts and the header differs from the id of the hold.
+fn release_key(request: &HttpRequest, hold: TransferId, has_accounts: bool) -> Result<Option<Key>, Problem> {
+    match Key::of_any_age(request)? {
+        Some(Key::Id(id)) if id == hold || !has_accounts => Key::as_reference(request),
+        key => Ok(key),
+    }
+}
+
+/// Returns the reference of a release: the one in its body, or else its key, if that is not an id.
+fn release_reference(in_body: Option<&str>, key: Option<&Key>) -> Result<Option<Box<str>>, Problem> {
+    match (checked_reference(in_body)?, key) {
+        (None, Some(Key::Reference(key))) => checked_reference(Some(key.as_str())),
+        (reference, _) => Ok(reference),
+    }
+}
+
+/// Sends a release, and repeats it with a new id if the site can no longer approve the id that is derived from its key.
+///
+/// The derived id has the time of the hold, so a busy site may have forgotten it. The site also refuses it for good if
+/// an earlier attempt with it has missed its deadline.
 async fn send_release(
     client: &Client,
     release: &mut PreparedLeg<'_>,
     is_id_derived: bool,
 ) -> Result<Box<OutcomeJson>, Problem> {
     let outcome = send(client, release).await?;
-    let is_id_useless = outcome.has_code(&Refusal::Expired) || outcome.has_code(&Refusal::TooLate) && outcome.id_known;
-    if !is_id_derived || !is_id_useless {
+    let is_id_forgotten = outcome.has_code(&Refusal::Expired);
+    let is_id_refused = outcome.has_code(&Refusal::TooLate) && outcome.id_known;
+    let needs_new_id = is_id_derived && (is_id_forgotten || is_id_refused);
+    if !needs_new_id {
         return Ok(outcome);
     }
 
