@@ -18,6 +18,7 @@ use super::orders::hold_ends::HoldAccounts;
 use super::requests::answer::{Failed, Problem};
 use super::requests::waiting::SentHeader;
 use crate::output::json::Code;
+use crate::types::text::brief;
 
 /// Schemas that no handler names.
 #[derive(utoipa::OpenApi)]
@@ -154,9 +155,17 @@ pub(super) async fn reject_unmatched(request: HttpRequest, api: web::Data<OpenAp
         .flat_map(|(_, item)| methods(item))
         .collect();
     Err(match there.is_empty() {
-        true => Problem::not_found(Code::PATH, "Unknown path. /openapi.json lists all paths."),
+        true => Problem::not_found(Code::PATH, unknown_path(path)),
         false => Problem::method(there.join(", ")),
     })
+}
+
+fn unknown_path(path: &str) -> String {
+    let advice = match path.starts_with("//") {
+        true => "Remove the final slash from the node's address.",
+        false => "/openapi.json lists all paths.",
+    };
+    format!("Unknown path: \"{}\". {advice}", brief(path, 200))
 }
 
 fn matches_route(known: &str, path: &str) -> bool {

@@ -5,6 +5,8 @@
 
 use serde_json::{Map, Value, json};
 
+use crate::http::requests::plain_text::{PLAIN_TEXT, TEXT_TYPES};
+
 const SCHEMAS: &str = "#/components/schemas/";
 
 /// Limits that only the node checks. A generated client would also apply them to responses, and so reject what a later
@@ -22,6 +24,10 @@ pub(super) fn simplify(usual: &Value) -> Value {
         for parameter in operation.get_mut("parameters").into_iter().flat_map(children) {
             simplify_parameter(parameter, named);
         }
+        if let Some(content) = operation.pointer_mut("/responses/200/content") {
+            offer_plain_text(content);
+        }
+
         let body = schema_name(&operation["requestBody"]["content"]["application/json"]["schema"]);
         bodies.extend(body.map(str::to_owned));
     }
@@ -152,6 +158,15 @@ fn simplify_parameter(parameter: &mut Value, named: &Value) {
     if let Some(default) = remove(&mut parameter["schema"], "default") {
         let default = default.as_str().map_or_else(|| default.to_string(), str::to_owned);
         describe(parameter, &format!("Default: `{default}`."));
+    }
+}
+
+/// Adds `text/plain` to the types of a response that is text, because Java would otherwise parse it as JSON.
+///
+/// The format `binary` would also work for Java, but would turn the string into a file in the other languages.
+fn offer_plain_text(content: &mut Value) {
+    if let Some(text) = TEXT_TYPES.into_iter().find_map(|name| content.get(name)).cloned() {
+        content[PLAIN_TEXT] = text;
     }
 }
 

@@ -217,6 +217,8 @@ pub(in crate::http) struct NewVoters {
 /// Chooses the voters, so that all other nodes may be offline for any length of time.
 ///
 /// Raises the chain to format level 5 first. A majority of the new voters must be up.
+///
+/// The nodes restart, so the connection may close without an answer. Repeat the request then, which is safe.
 #[utoipa::path(
     tag = "nodes",
     params(TimeoutParams),
@@ -234,6 +236,8 @@ pub(in crate::http) async fn name_voters(
 }
 
 /// Adds a node that wants to join the bank.
+///
+/// The nodes restart, so the connection may close without an answer. Repeat the request then, which is safe.
 #[utoipa::path(
     tag = "nodes",
     params(("node" = NodeId, Path, description = "The node."), TimeoutParams),
@@ -279,6 +283,8 @@ pub(in crate::http) struct ChosenHeir {
 /// Removes a node from the bank, and hands its accounts to a successor.
 ///
 /// A running node settles everything first. If the node is permanently down, its unsettled payments are lost.
+///
+/// The nodes restart, so the connection may close without an answer. Repeat the request then, which is safe.
 #[utoipa::path(
     tag = "nodes",
     params(("node" = NodeId, Path, description = "The node."), TimeoutParams),

@@ -237,6 +237,7 @@ pub(in crate::http) async fn get_whole_statement(
 /// Lists the settled entries of an account at its home site, the last settled first.
 ///
 /// These are the entries of its events. They include transfers to and from other sites, and no payments at those.
+/// Most callers want `GetWholeStatement` (`/v1/accounts/{account}/statement`), which has the payments at all sites.
 #[utoipa::path(
     tag = "accounts",
     params(("account" = AccountId, Path, description = "The account."), Period),

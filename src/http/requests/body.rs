@@ -40,33 +40,12 @@ impl<T: DeserializeOwned + 'static> FromRequest for Body<T> {
     type Future = LocalBoxFuture<'static, Result<Self, Problem>>;
 
     fn from_request(request: &HttpRequest, payload: &mut Payload) -> Self::Future {
-        let readable = check_content_type(request);
-        let bytes = Bytes::from_request(request, payload);
-        async move {
-            readable?;
-            let late =
-                || format!("The request body did not arrive within {BODY_WITHIN:?}. Nothing was done. Send it again.");
-            let late = |_| Problem::new(StatusCode::REQUEST_TIMEOUT, FailureCode::TimedOut, late());
-            let bytes = timeout(BODY_WITHIN, bytes).await.map_err(late)?.map_err(|error| read_problem(&error))?;
-            // The body may begin with a byte order mark: that of UTF-16 in either byte order, or that of UTF-8.
-            let text: Cow<'_, [u8]> = match &bytes[..] {
-                [0xff, 0xfe, text @ ..] => utf_16(text, u16::from_le_bytes)?.into_bytes().into(),
-                [0xfe, 0xff, text @ ..] => utf_16(text, u16::from_be_bytes)?.into_bytes().into(),
-                text => text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text).into(),
-            };
-
-            let parse = |text: &[u8]| serde_json::from_slice::<Object<T>>(text).err();
-            let wrong = |error| Problem::usage(mistake::describe(&error, &text, parse));
-            // A check of the whole text is quicker than one of each string. The other parser locates a mistake.
-            let parsed = str::from_utf8(&text).map_or_else(|_| serde_json::from_slice(&text), serde_json::from_str);
-            let Object(value) = parsed.map_err(wrong)?;
-            Ok(Self(value))
-        }
-        .boxed_local()
+        read_json(request, payload).map(|body| body.map(|Object(value)| Self(value))).boxed_local()
     }
 }
 
-/// Like [`Body`]. A request without a body has the default.
+/// Like [`Body`]. A request without a body has the default, and so has `null`, which clients for Go and Java send for
+/// no body.
 pub(in crate::http) struct OptionalBody<T>(pub(in crate::http) T);
 
 impl<T: Default + DeserializeOwned + 'static> FromRequest for OptionalBody<T> {
@@ -78,7 +57,38 @@ impl<T: Default + DeserializeOwned + 'static> FromRequest for OptionalBody<T> {
         if !headers.contains_key(TRANSFER_ENCODING) && headers.get(CONTENT_LENGTH).is_none_or(|length| length == "0") {
             return std::future::ready(Ok(Self(T::default()))).boxed_local();
         }
-        Body::<T>::from_request(request, payload).map(|body| body.map(|Body(value)| Self(value))).boxed_local()
+
+        let or_default = |body: Option<Object<T>>| Self(body.map_or_else(T::default, |Object(value)| value));
+        read_json(request, payload).map(move |body| body.map(or_default)).boxed_local()
+    }
+}
+
+/// Receives and parses the body of a request.
+fn read_json<T: DeserializeOwned>(
+    request: &HttpRequest,
+    payload: &mut Payload,
+) -> impl Future<Output = Result<T, Problem>> + use<T> {
+    let readable = check_content_type(request);
+    let bytes = Bytes::from_request(request, payload);
+    async move {
+        readable?;
+        let late =
+            || format!("The request body did not arrive within {BODY_WITHIN:?}. Nothing was done. Send it again.");
+        let late = |_| Problem::new(StatusCode::REQUEST_TIMEOUT, FailureCode::TimedOut, late());
+        let bytes = timeout(BODY_WITHIN, bytes).await.map_err(late)?.map_err(|error| read_problem(&error))?;
+
+        // The body may begin with a byte order mark: that of UTF-16 in either byte order, or that of UTF-8.
+        let text: Cow<'_, [u8]> = match &bytes[..] {
+            [0xff, 0xfe, text @ ..] => utf_16(text, u16::from_le_bytes)?.into_bytes().into(),
+            [0xfe, 0xff, text @ ..] => utf_16(text, u16::from_be_bytes)?.into_bytes().into(),
+            text => text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text).into(),
+        };
+
+        let parse = |text: &[u8]| serde_json::from_slice::<T>(text).err();
+        let wrong = |error| Problem::usage(mistake::describe(&error, &text, parse));
+        // A check of the whole text is quicker than one of each string. The other parser locates a mistake.
+        let parsed = str::from_utf8(&text).map_or_else(|_| serde_json::from_slice(&text), serde_json::from_str);
+        parsed.map_err(wrong)
     }
 }
 

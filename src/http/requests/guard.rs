@@ -172,6 +172,7 @@ pub(in crate::http) async fn check(
 
     crate::http::reading::cut_off::mark(&mut response).await;
     crate::http::console::demo::add_clock_headers(response.headers_mut());
+    super::plain_text::label(&mut response);
 
     if let Some(audited) = &mut audited {
         audited.status = Some(response.status());

@@ -120,6 +120,8 @@ fn of_another_bank(last: u64) -> Problem {
 ///
 /// The id of each event is the height of its block. After a break, send the last id in the header `Last-Event-ID`: the
 /// stream continues after that event, without gaps or duplicates.
+///
+/// Read this stream over plain HTTP, because a generated client waits for the end of the response, which never comes.
 #[utoipa::path(
     tag = "chain",
     params(StreamQuery, LastEvent),
@@ -150,6 +152,8 @@ pub(in crate::http) async fn follow_blocks(
 ///
 /// The id of each event is the number of the entry on this account. After a break, send the last id in the header
 /// `Last-Event-ID`: the stream continues after that event, without gaps or duplicates.
+///
+/// Read this stream over plain HTTP, because a generated client waits for the end of the response, which never comes.
 #[utoipa::path(
     tag = "accounts",
     params(

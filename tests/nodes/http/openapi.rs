@@ -110,6 +110,47 @@ async fn the_usual_document_keeps_its_names_and_points_to_the_simple_one() {
 }
 
 #[tokio::test]
+async fn a_client_that_names_all_types_of_the_simple_document_gets_plain_text_and_others_keep_their_type() {
+    let bank = bank(100, &["A"]).await;
+    let http = Http::of(&bank, "A").await;
+    let (_, simple) = http.get(SIMPLE).await;
+    let type_for = async |path: &str, accept: &str| {
+        let target = format!("{path}?{}", if path.contains("accounts") { "" } else { "from_ms=0&to_ms=86400000" });
+        let arguments = ["--fail", "--header", &format!("Accept: {accept}"), "--write-out", "\n%{content_type}"];
+        let answer = String::from_utf8(http.curl(&target, &arguments).output().await.unwrap().stdout).unwrap();
+        answer.lines().last().unwrap().split(';').next().unwrap().to_owned()
+    };
+
+    let mut texts = Vec::new();
+    for (path, _, operation) in operations(&simple) {
+        let content = operation["responses"]["200"]["content"].as_object().unwrap();
+        let types: Vec<_> = content.keys().map(String::as_str).collect();
+        let is_read_by_java = |name: &&str| ["application/json", "text/plain", "text/event-stream"].contains(name);
+        let Some(own_type) = types.iter().copied().find(|name| !is_read_by_java(name)) else { continue };
+
+        assert!(content.values().all(|form| form["schema"] == json!({"type": "string"})), "{path} stays a string");
+        assert_eq!(type_for(path, &format!("{}, application/json", types.join(", "))).await, "text/plain", "{path}");
+        for accept in ["application/json, text/plain, */*", "text/plain", &format!("{own_type},text/plain;q=0.5")] {
+            assert_eq!(type_for(path, accept).await, own_type, "{path} for {accept}");
+        }
+        texts.push(path);
+    }
+    assert_eq!(texts, ["/metrics", "/v1/accounts.csv", "/v1/journal", "/v1/payments.csv", "/v1/report.csv"]);
+}
+
+#[tokio::test]
+async fn an_unknown_path_is_shown() {
+    let bank = bank(100, &["A"]).await;
+    let http = Http::of(&bank, "A").await;
+
+    for (path, advice) in [("//v1/transfers", "final slash"), ("/v1/transfer", "/openapi.json")] {
+        let (status, answer) = http.post(path, &json!({})).await;
+        let message = answer["error"]["message"].as_str().unwrap();
+        assert!(status == 404 && message.contains(path) && message.contains(advice), "{answer}");
+    }
+}
+
+#[tokio::test]
 async fn each_boolean_parameter_can_be_0_or_1() {
     let bank = bank(100, &["A"]).await;
     let http = Http::of(&bank, "A").await;
