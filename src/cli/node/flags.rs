@@ -49,7 +49,7 @@ pub(in crate::cli) struct NodeFlags {
     #[arg(long, env = "PAXBANK_NODE_DIAL_OUT", value_name = "true|false", action = ArgAction::Set,
           num_args = 0..=1, require_equals = true, default_missing_value = "true", default_value = "false")]
     pub dial_out: bool,
-    /// Address on which the node accepts clients.
+    /// Address on which the node accepts clients, and the requests that other nodes forward.
     #[arg(long, value_name = "HOST:PORT", env = "PAXBANK_NODE_CLIENT_LISTEN", value_parser = address)]
     pub client_listen: String,
     /// Address on which the node serves HTTP: the JSON API, the web console and metrics.
@@ -64,7 +64,7 @@ pub(in crate::cli) struct NodeFlags {
     /// node is being added [default: all nodes].
     #[arg(long, value_name = "NAMES", env = "PAXBANK_NODE_FOUNDERS", value_delimiter = ',', hide_short_help = true)]
     pub founders: Vec<NodeId>,
-    /// Address at which clients reach the node. The other nodes pass it on to clients [default: --client-listen].
+    /// Address of the client port, which clients and the other nodes must be able to reach [default: --client-listen].
     #[arg(long, value_name = "HOST:PORT", env = "PAXBANK_NODE_CLIENT_ADVERTISE", value_parser = address)]
     pub client_advertise: Option<String>,
     /// Where the node stores its data: redb:DIR, redis://HOST:PORT/DATABASE (rediss:// for TLS), unix:SOCKET (Redis) or
