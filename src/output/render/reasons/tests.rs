@@ -54,6 +54,25 @@ fn an_outage_is_blamed_only_if_the_account_could_have_paid() {
 }
 
 #[test]
+fn the_advice_names_only_the_settings_that_the_order_needs() {
+    let advice = |holds, remaining| {
+        let text = message(Some(Cause::CutOff(Amount::new(90))), &["hq"], |receipt| {
+            receipt.obstacle = Some(Obstacle::NoFloat);
+            receipt.advice =
+                Some(AdvanceAdvice { also: crate::ledger::AdvanceAlso { holds, packs: false }, remaining });
+        });
+        text.split_once("No advance was made, because ").unwrap().1.to_owned()
+    };
+
+    assert_eq!(
+        advice(true, Some(Obstacle::NoFloat)),
+        "this site has no float in this unit (--advance). This order also needs --advance-also holds."
+    );
+    assert_eq!(advice(true, None), "this site lends to such an order only with --advance-also holds.");
+    assert_eq!(advice(false, Some(Obstacle::NotASale)), "orders of this kind get none.");
+}
+
+#[test]
 fn a_site_that_waits_for_its_limits_is_not_called_unreachable() {
     let text = message(None, &["north"], |receipt| receipt.waiting = sites(&["north"]));
     assert!(text.starts_with("Insufficient funds: 40 available. Settlement is delayed: entries of north"), "{text}");

@@ -1,3 +1,5 @@
+mod failover;
+
 use std::sync::Arc;
 
 use super::super::tests::{answer, node, start, ticket};

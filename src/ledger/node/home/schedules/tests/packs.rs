@@ -1,3 +1,5 @@
+mod advances;
+
 use super::*;
 use crate::ledger::chain::bank::schedules::ExpiryRuleError;
 use crate::ledger::node::home::schedules::with_reversed_mark;
@@ -12,6 +14,9 @@ const ANN_AT_B: &str = "packs-ann..A@B";
 const FIRST: u64 = NOON + 10 * DAY_MS + DAY_MS / 2;
 const SECOND: u64 = FIRST + 5 * DAY_MS;
 const LATER: u64 = NOON + 5 * DAY_MS;
+
+/// The end of a term of one day that begins at `NOON`.
+const TOMORROW: u64 = NOON + DAY_MS + DAY_MS / 2;
 
 fn rule() -> ExpiryRule {
     let after = Some(Term::new(10, Period::Day));
@@ -120,7 +125,7 @@ fn p2_forwarded_money_and_the_charge_of_a_hold_are_loads() {
         assert_eq!(send(at(sites, "A", LATER), replacement), "approved");
 
         settle(sites, &NODES);
-        assert_eq!(packs_at(sites, "A"), [(FIRST, 50), (SECOND, 13)]);
+        assert_eq!(packs_at(sites, "A"), [(FIRST, 50), (SECOND, 8), (u64::MAX, 5)]);
     });
 }
 
@@ -316,6 +321,99 @@ fn p9_a_pack_account_gets_neither_an_end_nor_a_refill() {
             assert_eq!(set(at(sites, "A", NOON), id, ANN, schedule), "has_packs");
         }
         assert_eq!(set(at(sites, "B", NOON), 7, ANN_AT_B, Schedule::End(End::Never)), "has_packs");
+    });
+}
+
+/// Opens pack accounts, and shortens the term, so that a load at `NOON` expires at `TOMORROW`.
+fn open_with_short_term(sites: &mut Sites, cards: &[&str]) {
+    sites.change("A", Change::Expiry(ExpiryRule { after: Some(Term::new(1, Period::Day)), ..rule() }));
+    for (card, id) in cards.iter().zip(20..) {
+        assert_eq!(send(at(sites, "A", NOON), order(id, card, None)), "approved");
+    }
+    settle(sites, &NODES);
+}
+
+/// Settles until all sites have forwarded their money, and returns the packs of an account.
+fn forwarded_packs(sites: &mut Sites, card: &str) -> Vec<(u64, u64)> {
+    for _ in 0..3 {
+        settle(sites, &NODES);
+    }
+    let packs = sites.running("C").bank().packs_of(account(card), 0).unwrap();
+    packs.iter().map(|pack| (pack.expires_ms.unwrap_or(u64::MAX), pack.left.units())).collect()
+}
+
+#[test]
+fn p9_each_site_and_each_replacement_passes_the_last_date_on() {
+    run_with_packs(|sites| {
+        // The later pack is only in the log of B when A replaces the card.
+        transfer(sites, LATER, 4, ["pool@B", ANN_AT_B], 30);
+        sites.change("A", Change::Expiry(ExpiryRule { after: Some(Term::new(1, Period::Day)), ..rule() }));
+        for (id, card) in [(5, "packs-new@A"), (6, "packs-newer@A")] {
+            assert_eq!(send(at(sites, "A", LATER), order(id, card, None)), "approved");
+        }
+        assert_eq!(send(at(sites, "A", LATER), replace(7, ANN, "packs-new@A")), "approved");
+        assert_eq!(forwarded_packs(sites, "packs-new@A"), [(FIRST, 50), (SECOND, 30)]);
+
+        assert_eq!(send(at(sites, "A", LATER), replace(8, "packs-new@A", "packs-newer@A")), "approved");
+        assert_eq!(forwarded_packs(sites, "packs-newer@A"), [(SECOND, 80)]);
+    });
+}
+
+#[test]
+fn p9_refunds_of_the_old_card_get_its_last_date_and_other_loads_get_the_term() {
+    run_with_packs(|sites| {
+        const NEW: &str = "packs-new@A";
+        transfer(sites, NOON, 4, [ANN, "pool@A"], 50);
+        open_with_short_term(sites, &[NEW]);
+        assert_eq!(send(at(sites, "A", NOON), replace(5, ANN, NEW)), "approved");
+
+        let to_old = refund(sites, [6, 4], ["pool@A", ANN], 20, None);
+        let mut to_new = refund(sites, [7, 4], ["pool@A", ANN], 9, None);
+        to_new.request.to = account(NEW);
+        to_new.details.replaces = Some(account(ANN).into());
+        approve(sites, NOON, to_old);
+        approve(sites, NOON, to_new);
+        transfer(sites, NOON, 8, ["pool@A", NEW], 3);
+        assert_eq!(forwarded_packs(sites, NEW), [(TOMORROW, 3), (FIRST, 29)]);
+    });
+}
+
+#[test]
+fn p9_forwarded_money_gets_the_later_of_the_term_and_an_ordinary_cards_date() {
+    for (end, expected) in [(End::At(END), TOMORROW), (End::At(SECOND), SECOND), (End::Never, u64::MAX)] {
+        run_with_packs(|sites| {
+            open_with_short_term(sites, &["packs-new@A"]);
+            assert_eq!(set(at(sites, "A", NOON), 4, "gift-1@A", Schedule::End(end)), "approved");
+            assert_eq!(send(at(sites, "A", NOON), replace(5, "gift-1@A", "packs-new@A")), "approved");
+            assert_eq!(forwarded_packs(sites, "packs-new@A"), [(expected, 50)]);
+        });
+    }
+}
+
+#[test]
+fn p9_an_ordinary_new_card_keeps_its_own_date() {
+    run_with_packs(|sites| {
+        assert_eq!(send(at(sites, "A", NOON), order(4, "gift-3@A", None)), "approved");
+        assert_eq!(send(at(sites, "A", NOON), replace(5, ANN, "gift-3@A")), "approved");
+        settle(sites, &NODES);
+
+        let card = sites.at("A").whole_balance(account("gift-3@A"));
+        assert_eq!((card.total.units(), card.expires_ms, card.packs), (50, Some(TOMORROW), None));
+    });
+}
+
+#[test]
+fn p13_a_site_uses_its_own_clock_if_the_voters_time_is_before_the_first_entry() {
+    run_with_packs(|sites| {
+        let home = at(sites, "A", LATER);
+        for other in ["B", "C"].map(node) {
+            home.hear_clocks(other, &[(other, NOON - 100 * DAY_MS)].into());
+        }
+        assert!(home.voters_ms().unwrap() < NOON);
+
+        let load = Leg::from(request(4, ["pool@A", ANN], 30, Details::default()));
+        assert_eq!(outcomes(&home.submit_legs([ticket(0)], &[load], false)), ["approved"]);
+        assert_eq!(packs_at(sites, "A"), [(FIRST, 50), (SECOND, 30)]);
     });
 }
 

@@ -1,0 +1,174 @@
+//! Tests of the advances that a site makes only with the setting `--advance-also`, and of those of a limited site.
+
+use super::*;
+use crate::ledger::node::home::tests::sites::outcomes;
+use crate::ledger::{AdvanceAdvice, SiteLimits, Split};
+
+const HOLDS: AdvanceAlso = AdvanceAlso { holds: true, packs: false };
+
+impl Site {
+    fn lending_to_holds() -> Self {
+        let mut site = Self::new();
+        site.home.set_advance_also(HOLDS);
+        site
+    }
+
+    /// Returns the site while only this peer is down, so that it has a quorum.
+    fn without(mut self, down: &str) -> Self {
+        drop(["B", "C"].map(|peer| self.home.set_link(node(peer), peer != down)));
+        self
+    }
+
+    fn limited_to(mut self, daily: &str) -> Self {
+        let limits = SiteLimits { parts: vec!["*@*".parse().unwrap()], daily: vec![daily.into()], entries: 100 };
+        self.home.limit_site(node("A"));
+        self.home.set_site_limits(&[(node("A"), limits)].into());
+        self
+    }
+
+    fn hold(&mut self, from: &str, amount: u64) -> Leg {
+        let mut hold = self.sale(from, amount);
+        hold.payment.details.until_ms = Some(u64::MAX);
+        hold
+    }
+
+    fn submit(&mut self, legs: &[Leg]) -> Vec<Effect<HomeAction>> {
+        self.home.submit_legs([ticket(0), ticket(1)].into_iter().take(legs.len()), legs, legs.len() > 1)
+    }
+
+    /// Returns the obstacle and the advice of a refusal.
+    fn refusal_of(&mut self, legs: &[Leg]) -> (Obstacle, Option<AdvanceAdvice>) {
+        let explained = self.submit(legs).into_iter().find_map(|effect| match effect {
+            Effect::Act(HomeAction::Reply(_, answers)) => {
+                let Split { obstacle, advice, .. } = *answers.split()?;
+                Some((obstacle?, advice))
+            }
+            _ => None,
+        });
+        explained.expect("a refusal with an obstacle")
+    }
+}
+
+fn settles(effects: &[Effect<HomeAction>]) -> bool {
+    effects.iter().any(|effect| matches!(effect, Effect::Act(HomeAction::Settle(_))))
+}
+
+#[test]
+fn a5_a_hold_borrows_once_and_whatever_its_end_frees_repays_the_float() {
+    for (charged, state) in [(15, [0, 15, 15]), (4, [0, 4, 26]), (0, [0, 0, 30])] {
+        let mut site = Site::lending_to_holds();
+        let hold = site.hold(ANN, 15);
+        assert!(site.approves(&hold) && site.approves(&hold));
+        assert_eq!(site.state(), [0, 15, 15]);
+
+        site.pay(ANN, "shop@A", charged, Details::default().out_of(hold.payment.request.id));
+        assert_eq!(site.state(), state, "{charged}");
+    }
+}
+
+#[test]
+fn a5_the_word_packs_alone_lends_to_no_hold() {
+    let mut site = Site::new();
+    site.home.set_advance_also(AdvanceAlso { holds: false, packs: true });
+    let hold = site.hold(ANN, 5);
+
+    let advice = AdvanceAdvice { also: AdvanceAlso::ALL, remaining: None };
+    assert_eq!(site.refusal_of(&[hold]), (Obstacle::NotASale, Some(advice)), "the advice keeps the present word");
+}
+
+#[test]
+fn a8_the_advice_for_a_hold_has_all_that_it_needs() {
+    let advice = |remaining| Some(AdvanceAdvice { also: HOLDS, remaining });
+    let mut site = Site::new();
+    let [small, large, without_float] = [5, 25, 5].map(|amount| site.hold(ANN, amount));
+
+    for _retry in 0..2 {
+        assert_eq!(site.refusal_of(std::slice::from_ref(&small)), (Obstacle::NotASale, advice(None)));
+    }
+    assert_eq!(site.refusal_of(&[large]), (Obstacle::NotASale, advice(Some(Obstacle::AdvanceLimit))));
+
+    site.home.set_floats(Vec::new());
+    assert_eq!(site.refusal_of(&[without_float]), (Obstacle::NoFloat, advice(Some(Obstacle::NoFloat))));
+    let sale = site.sale(ANN, 5);
+    assert_eq!(site.refusal_of(&[sale]), (Obstacle::NoFloat, None));
+}
+
+#[test]
+fn a8_a_group_gets_no_advance_and_no_advice_about_settings() {
+    let hopeless = Some(AdvanceAdvice { also: AdvanceAlso::default(), remaining: Some(Obstacle::NotASale) });
+    for mut site in [Site::new(), Site::lending_to_holds()] {
+        let group = [site.hold(ANN, 5), site.sale("A", 5)];
+        assert_eq!(site.refusal_of(&group), (Obstacle::NotASale, None));
+
+        site.home.set_floats(Vec::new());
+        let group = [site.hold(ANN, 5), site.sale("A", 5)];
+        assert_eq!(site.refusal_of(&group), (Obstacle::NoFloat, hopeless));
+    }
+}
+
+#[test]
+fn a11_only_a_full_approval_from_unreachable_funds_skips_the_collection() {
+    let is_answered = |mut site: Site, amount, change: fn(&mut Leg)| {
+        let mut sale = site.sale(ANN, amount);
+        change(&mut sale);
+        answer(&site.submit(&[sale])).is_some()
+    };
+    let lender = || Site::lending_to_holds().without("B");
+
+    assert!(is_answered(lender(), 20, |_| ()));
+    assert!(!is_answered(Site::new().without("B"), 20, |_| ()), "without the setting");
+    assert!(!is_answered(Site::lending_to_holds().without("C"), 20, |_| ()), "her funds are within reach");
+    assert!(!is_answered(lender(), 21, |_| ()), "a refusal");
+    assert!(!is_answered(lender(), 21, |sale| sale.manner.pays_part = true), "a partial payment");
+    assert!(!is_answered(lender(), 20, |sale| sale.manner.is_alone = false), "not from a till");
+}
+
+#[test]
+fn a11_a_later_payer_pays_at_once_if_the_first_has_its_funds_at_an_unreachable_site() {
+    let mut site = Site::lending_to_holds().without("B");
+    let mut hold = site.hold(ANN, 40);
+    hold.others = vec![described(Request { from: account("A"), ..hold.payment.request }, hold.payment.details.clone())];
+
+    assert!(site.approves(&hold));
+    assert_eq!((site.state(), site.home.spendable(account("A"))), ([0, 0, 30], Some(Amount::new(60))));
+}
+
+#[test]
+fn a11_an_advance_starts_a_settlement_even_if_another_one_is_in_progress() {
+    let mut site = Site::lending_to_holds().without("B");
+    let [first, second] = [5, 5].map(|amount| site.sale(ANN, amount));
+    assert!(settles(&site.submit(&[first])));
+    let block = site.next_block(&[]);
+
+    assert!(!settles(&site.submit(&[second])));
+    site.home.apply(&block);
+    assert!(settles(&site.home.collection_done(0, None)));
+
+    // A log that the voters hold back must not cause one settlement after another.
+    assert!(!settles(&site.home.collection_done(0, None)));
+}
+
+#[test]
+fn t3_a_borrowed_hold_counts_in_full_beside_its_advance() {
+    let mut site = Site::lending_to_holds().limited_to("20");
+    let outcome = |amount| {
+        let hold = site.hold(ANN, amount);
+        outcomes(&site.submit(&[hold])).concat()
+    };
+    assert_eq!([11, 10].map(outcome), ["site_limit", "approved"]);
+}
+
+#[test]
+fn t3_a_limited_site_repays_in_entries_of_at_most_its_daily_limit() {
+    for (daily, portions) in [("8", vec![8, 8, 4]), ("20", vec![20]), ("0", vec![20])] {
+        let mut site = Site::new();
+        assert!(site.sells(ANN, 20));
+        site.settle(&[]);
+        let block = site.next_block(&[30]);
+
+        let mut site = site.limited_to(daily);
+        site.home.apply(&block);
+        let repaid: Vec<_> = site.home.log().map(|repayment| repayment.parts().2.units()).collect();
+        assert_eq!((repaid, site.state()), (portions, [10, 0, 30]), "{daily}");
+    }
+}

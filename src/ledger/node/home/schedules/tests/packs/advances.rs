@@ -1,0 +1,132 @@
+//! Tests of advances to accounts with packs or refills. B lends, and their home A is down.
+
+use super::*;
+use crate::ledger::{AdvanceAlso, Obstacle, Price};
+
+const MIDNIGHT: u64 = NOON + DAY_MS / 2;
+
+/// Lets B decide a till's order while the sites in `down` are unreachable. Returns the outcome, or else the obstacle.
+fn order_at_b(sites: &mut Sites, ms: u64, down: &[&str], described: Described) -> Result<String, Obstacle> {
+    let home = at(sites, "B", ms);
+    home.set_floats(vec!["pool@B=100".parse::<Float>().unwrap()]);
+    home.set_advance_also(AdvanceAlso::ALL);
+    for other in ["A", "C"] {
+        home.set_link(node(other), !down.contains(&other));
+    }
+
+    let mut leg = Leg::from(described);
+    leg.manner.is_alone = true;
+    leg.allowance.may_borrow = true;
+    let effects = home.submit_legs([ticket(0)], &[leg], false);
+
+    let obstacle = effects.iter().find_map(|effect| match effect {
+        Effect::Act(HomeAction::Reply(_, answers)) => answers.split()?.obstacle,
+        _ => None,
+    });
+    obstacle.map_or_else(|| Ok(outcomes(&effects).concat()), Err)
+}
+
+fn borrow(sites: &mut Sites, ms: u64, id: u128, payer: &str, units: u64, details: Details) {
+    assert_eq!(order_at_b(sites, ms, &["A", "C"], payment(id, payer, units, details)).as_deref(), Ok("approved"));
+}
+
+fn held() -> Details {
+    Details::default().held_until(u64::MAX)
+}
+
+/// Returns the total of an account less its debts, as its home knows them.
+fn net(sites: &mut Sites, name: &str) -> u64 {
+    sites.running("A").whole_balance(account(name)).total_less_debts().units()
+}
+
+#[test]
+fn p8_a_borrowed_hold_is_listed_as_no_pack_and_renews_nothing() {
+    run_with_packs(|sites| {
+        transfer(sites, LATER, 4, ["pool@A", ANN], 30);
+        settle(sites, &NODES);
+        let packs = [(FIRST, 50), (SECOND, 30)];
+
+        borrow(sites, LATER, 5, ANN_AT_B, 20, held());
+        assert_eq!(packs_at(sites, "B"), packs);
+        settle(sites, &NODES);
+        let settled = sites.running("C").bank().packs_of(account(ANN), LATER).unwrap();
+        assert_eq!((packs_at(sites, "A"), settled.len()), (packs.into(), 2));
+
+        assert_eq!(pay(at(sites, "B", LATER), 6, ANN_AT_B, 0, Details::default().out_of(5.into())), "approved");
+        settle(sites, &NODES);
+        work(sites, FIRST + GRACE);
+        assert_eq!((swept(sites), packs_at(sites, "A")), (50, vec![(SECOND, 30)]));
+    });
+}
+
+#[test]
+fn p8_only_valid_credits_back_a_loan_and_only_once() {
+    run_with_packs(|sites| {
+        transfer(sites, LATER, 4, ["pool@A", ANN], 6);
+        settle(sites, &NODES);
+
+        let mut sell = |id, units| order_at_b(sites, FIRST, &["A", "C"], payment(id, ANN_AT_B, units, held()));
+        assert_eq!(sell(5, 7), Err(Obstacle::PacksExpired));
+        assert_eq!(sell(6, 4).as_deref(), Ok("approved"));
+        assert_eq!(sell(7, 3), Err(Obstacle::PacksExpired));
+    });
+}
+
+#[test]
+fn a11_funds_at_a_connected_site_back_no_advance_without_a_collection() {
+    run(|sites| {
+        let at_c = "plan..A@C";
+        assert_eq!(send(at(sites, "C", NOON), order(1, at_c, None)), "approved");
+        settle(sites, &NODES);
+        transfer(sites, NOON, 2, ["plan@A", at_c], 6);
+        settle(sites, &NODES);
+
+        // She has 4 at A and 6 at C. B could lend 7, but only a collection shows whether the 6 are still there.
+        let outcome = order_at_b(sites, NOON, &["A"], payment(3, "plan..A@B", 7, Details::default()));
+        assert_eq!(outcome.as_deref(), Ok(""));
+    });
+}
+
+/// Runs a test in which the plan has just been filled to 30, and is refilled each midnight.
+fn run_with_plan(test: impl Fn(&mut Sites)) {
+    run(|sites| {
+        assert_eq!(set(at(sites, "A", NOON), 1, "plan@A", Schedule::Refill(daily(30))), "approved");
+        settle(sites, &NODES);
+        work(sites, NOON);
+        assert_eq!(total(sites, "plan@A"), 30);
+        test(sites);
+    });
+}
+
+#[test]
+fn f2_a_loan_of_the_last_period_does_not_reduce_this_one() {
+    run_with_plan(|sites| {
+        borrow(sites, MIDNIGHT - 1_000, 2, "plan..A@B", 12, Details::default());
+        work(sites, MIDNIGHT + 60_000);
+        assert_eq!(net(sites, "plan@A"), 30);
+    });
+}
+
+#[test]
+fn f2_a_sale_on_loan_counts_in_its_own_period_even_if_the_debt_exceeds_the_balance() {
+    run_with_plan(|sites| {
+        assert_eq!(pay(at(sites, "A", MIDNIGHT - 1_000), 2, "plan@A", 30, Details::default()), "approved");
+        borrow(sites, MIDNIGHT + 1_000, 3, "plan..A@B", 12, Details::default());
+        work(sites, MIDNIGHT + 60_000);
+        assert_eq!(net(sites, "plan@A"), 18);
+    });
+}
+
+#[test]
+fn l17_a_borrowed_hold_is_not_money_of_the_payee() {
+    run_with_plan(|sites| {
+        borrow(sites, NOON, 2, "plan..A@B", 12, held());
+        settle(sites, &NODES);
+
+        let fill = Leg { price: Price::FillTo, ..request(3, ["pool@A", "plan@A"], 40, Details::default()).into() };
+        let home = at(sites, "A", NOON + 10_000);
+        home.submit_legs([ticket(0)], &[fill], false);
+        assert_eq!(outcomes(&home.collection_done(u64::MAX - 1, Some(&BTreeSet::new()))), ["approved"]);
+        assert_eq!(net(sites, "plan@A"), 40);
+    });
+}
