@@ -108,15 +108,30 @@ async fn rounds_restarts_and_catching_up_are_measured() {
 }
 
 #[tokio::test]
-async fn a_site_that_is_cut_off_serves_more_customers_with_advances_and_collects_them() {
+async fn advances_serve_the_customers_of_an_offline_site_and_of_a_dead_region_and_are_collected() {
     let measured = bench(&["outage", "--processes", "3"]).await;
-    let [with, without, weekend] = &measured[..] else { panic!("{measured:?}") };
+    let [with, without, weekend, failover @ .., collection] = &measured[..] else { panic!("{measured:?}") };
     let number = |of: &Value, name: &str| of[name].as_u64().unwrap();
     assert!(number(with, "covered") > 0 && with["served"].as_f64() >= Some(0.9), "{with}");
     assert!(number(with, "repaid") > 0, "{with}");
     assert_eq!(number(with, "advanced"), number(with, "repaid") + number(with, "lost"), "{with}");
     assert!(number(without, "approved") < number(without, "covered") && without["advanced"] == 0, "{without}");
     assert!(number(weekend, "covered") > 100 && weekend["served"].as_f64() >= Some(0.99), "{weekend}");
+
+    // 100 customers call twice in each phase, and 50 others once.
+    let counts = failover.iter().map(|row| {
+        (row["phase"].as_str().unwrap(), row["advance_also"] == true, number(row, "approved"), number(row, "covered"))
+    });
+    let expected = [
+        ("region_down", false, 0, 200),
+        ("ordinary", true, 200, 200),
+        ("region_down", true, 200, 200),
+        ("new_debtors", true, 50, 50),
+        ("many_debtors", true, 200, 200),
+    ];
+    assert_eq!(counts.collect::<Vec<_>>(), expected);
+    assert_eq!((number(collection, "debtors"), number(collection, "charged")), (150, 3 * 650));
+    assert_eq!(collection["verified"], true);
 }
 
 #[tokio::test]

@@ -3,7 +3,7 @@
 use crate::types::{AccountId, Hasher, NodeId};
 
 /// Opening balance of each account. No run moves that much.
-const OPENING: u64 = 1_000_000_000_000;
+pub(super) const OPENING: u64 = 1_000_000_000_000;
 
 /// Beginning of the names, and opening balance, of the accounts that expire.
 pub(super) const GIFT_PREFIX: &str = "gift-";

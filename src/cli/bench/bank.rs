@@ -55,6 +55,8 @@ pub(super) struct BankSettings<'a> {
     pub(super) round_trip: Duration,
     /// The limit up to which each node advances money out of its [`float`].
     pub(super) advance: Option<u64>,
+    /// True if holds and pack accounts get advances too.
+    pub(super) advances_to_calls: bool,
 }
 
 /// A node: its arguments, and its process while it runs.
@@ -175,6 +177,9 @@ impl LocalBank {
         }
         if let Some(limit) = settings.advance {
             flag("advance", format!("{}={limit}", float(id)));
+        }
+        if settings.advances_to_calls {
+            flag("advance-also", "holds,packs".to_owned());
         }
         if settings.is_secured {
             flag("identity", keys.join(format!("{id}.pem")).display().to_string());

@@ -20,8 +20,8 @@ use crate::ledger::{End, ExpiryRule, Period, Refill, Wait};
 use crate::types::{AccountId, Amount};
 use crate::wire::wall_clock_ms;
 
-/// Number of ends or refills that are being set at a time.
-const ORDERS_IN_FLIGHT: usize = 1_000;
+/// Number of orders that prepare a measurement at a time.
+pub(super) const ORDERS_IN_FLIGHT: usize = 1_000;
 
 /// Time limit for a request, and for all work. It is also the grace while the ends are set.
 const WITHIN: Duration = Duration::from_secs(6 * 3_600);
@@ -142,7 +142,7 @@ impl DueBank<'_> {
     }
 }
 
-fn check(result: Result<Receipt, OrderError>) -> Result<(), CommandFailure> {
+pub(super) fn check(result: Result<Receipt, OrderError>) -> Result<(), CommandFailure> {
     match result {
         Ok(receipt) if receipt.is_approved() => Ok(()),
         other => Err(CommandFailure::usage(format!("an order for the measurement has failed: {other:?}"))),

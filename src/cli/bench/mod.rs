@@ -49,6 +49,7 @@ const EXAMPLES: &str = "Examples:
   paxbank bench shortage takeover                        each transfer needs a Paxos run
   paxbank bench shared --processes 5 --seconds 20        how often does a payment need another site?
   paxbank bench outage --seconds 20                      does an offline site serve every customer?
+  paxbank bench outage --processes 3 --accounts 50000    are calls served while their region is down, with many debtors?
   paxbank bench expiry --due 100000                      how do sales fare while many accounts are due at once?
   paxbank bench restart catch-up growth --transfers 10000000
   paxbank bench growth --store archive                   a Redis whose settled blocks move to an archive
@@ -65,7 +66,8 @@ caller waits for the answer before it sends the next.
 with fdatasync (for local, one of each for all callers together; for settled, two round trips). A higher ratio to the
 floor is better, and 1 is never reached.
 
-Exit status: 0 success, 2 usage error or no measurement, 3 no node reachable, 5 --verify failed, 130 interrupted.";
+Exit status: 0 success, 2 usage error or no measurement, 3 no node reachable, 5 --verify or the check of the books
+failed, 130 interrupted.";
 
 /// Benchmarks a bank on this machine.
 #[derive(Args, Clone)]
@@ -97,7 +99,7 @@ pub(super) struct RunBench {
     /// Number of nodes: 1, 3 or 5 [default: 1 for local, streaming and restart, 3 and 5 for outage, 3 for the others].
     #[arg(long, value_name = "COUNT", value_parser = processes)]
     processes: Option<usize>,
-    /// Number of funded accounts at each node.
+    /// Number of funded accounts at each node. For outage, the number of further customers who become debtors.
     #[arg(long, value_name = "COUNT", default_value = "10000", value_parser = count::<NonZeroUsize>)]
     accounts: NonZeroUsize,
     /// Name the accounts with a prefix and a UUID, instead of a letter and a number.
@@ -166,7 +168,9 @@ enum Workload {
     /// Customers who shop at all sites, 40 ms apart. Shows how often a site approves locally.
     Shared,
     /// Customers who shop at 3 and at 5 sites, with and without advances. One site is offline for --seconds, a third of
-    /// the run.
+    /// the run. Then the failover rows time streaming calls (a hold and its charge, by a plan and a pack account): at
+    /// another region after the customers' own was killed, without --advance-also and with it; at their own region; and
+    /// with --accounts more debtors. The last row times the collection of the debts, and checks the books.
     Outage,
     /// The restart of one node after --transfers transfers.
     Restart,

@@ -3,6 +3,7 @@
 //! Each customer has a card at her own site, and shops there for half of her purchases. Each till sends its sales to its
 //! own node, with order numbers. The last site is cut off for the middle third of the run.
 
+mod failover;
 mod weekend;
 
 use std::cell::RefCell;
@@ -100,7 +101,7 @@ pub(super) async fn compare(bench: &RunBench, report: &mut BenchReport) -> Resul
         }
         weekend::measure(bench, sites, report).await?;
     }
-    Ok(())
+    failover::measure(bench, report).await
 }
 
 impl Till {

@@ -92,7 +92,7 @@ pub(super) async fn verify(
             0 => block.runs().iter().flat_map(|run| &run.operations).try_for_each(|one| executed.add(one.id.into())),
             _ => Ok(()),
         };
-        tips.push(replay(&client, node, &mut each).await?);
+        tips.push(replay(&client, node, &mut each).await?.tip());
     }
     if tips.iter().any(|tip| *tip != tips[0]) {
         return Err(CommandFailure::damage("the nodes hold different chains"));
@@ -122,11 +122,11 @@ pub(super) async fn verify(
 }
 
 /// Computes a chain again. The sum of all balances is checked after each block.
-async fn replay(
+pub(super) async fn replay(
     client: &Client,
     node: NodeId,
     each: &mut dyn FnMut(&Block) -> Result<(), CommandFailure>,
-) -> Result<crate::types::Hash, CommandFailure> {
+) -> Result<Replay, CommandFailure> {
     let genesis = client.genesis(Some(node), PAGE_WITHIN).await?.told;
     let mut replay = Replay::new(&genesis);
     let mut pages = client.chain(Some(node), Height(1), None, PAGE_WITHIN);
@@ -138,5 +138,5 @@ async fn replay(
             each(&block)?;
         }
     }
-    Ok(replay.tip())
+    Ok(replay)
 }

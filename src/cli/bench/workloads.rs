@@ -74,6 +74,7 @@ impl RunBench {
             serves_http: self.http,
             round_trip: Duration::ZERO,
             advance: None,
+            advances_to_calls: false,
         }
     }
 
