@@ -117,8 +117,8 @@ pub enum OverdueReason {
     /// A clock that was behind has given the account the end of its rule.
     #[error("its expiry date was calculated from a wrong clock")]
     WrongTerm,
-    /// The grace of the account is over, and it owes more than it has.
-    #[error("it has expired, and owes an advance")]
+    /// The grace period of the account, or of one of its packs, is over, and it owes more than it has.
+    #[error("its funds have expired, and it owes an advance")]
     OwesAdvance,
     /// A site may have a top-up that renews the account. [`DueWork::sweeps_wait_for`] lists these sites.
     #[error("an unreachable site may have a top-up that renews it")]

@@ -17,7 +17,7 @@ use crate::client::{AccountsQuery, Client, millis};
 use crate::ledger::{ExpiryRule, Term, ZoneName};
 use crate::output::json::RuleJson;
 use crate::output::render::rule_text;
-use crate::types::AccountId;
+use crate::types::{AccountId, Unit};
 
 const EXAMPLES: &str = "Examples:
   paxbank expiry                                            shows the rules
@@ -36,11 +36,12 @@ With --renew, a site extends a card with each top-up, even while it is offline. 
 waits until every site has been online since the card expired.
 
 With --packs, new accounts do not expire as a whole. Instead, each payment into them expires on its own date, the
-earliest credits are spent first, and only expired credits are swept. Accounts that exist already get no packs.
+earliest credits are spent first, and only expired credits are swept. Accounts that exist already get no packs. Repeat
+--after and --packs when you change such a rule, because new loads never expire under a rule without a term.
 
---repair undoes the damage of a wrong clock: it refunds early sweeps, corrects expiry dates and refills, and repays
-the advances of swept accounts from their sweeps. Correct the clocks first. The command shows its plan, asks for
-confirmation, and is safe to repeat.
+--repair undoes the damage of a wrong clock: it refunds early sweeps, corrects expiry dates and refills, loads wrongly
+dated packs again, and repays the advances of swept accounts from their sweeps. Correct the clocks first. The command
+shows its plan, asks for confirmation, and is safe to repeat.
 
 Exit status: 0 success, 1 a repair failed, 2 usage error or a node is too old, 3 timed out, 130 interrupted.";
 
@@ -105,15 +106,17 @@ impl SetRule {
 
         let left = self.deadline.start();
         let replace = async {
-            // The old rule is only for the remark, so the change goes ahead even if it cannot be read.
+            // The old rules are only for the remarks, so the change goes ahead even if they cannot be read.
             let old_rules = client.expiry_rules(left() / 2).await.unwrap_or_default();
-            let old = old_rules.into_iter().find(|old| old.prefix == rule.prefix && *old != rule);
-            client.set_expiry_rule(rule.clone(), left()).await.map(|_| old)
+            client.set_expiry_rule(rule.clone(), left()).await.map(|_| old_rules)
         };
         let consequence = "The rule may still be set. Check with paxbank expiry.";
-        if let Some(old) = unless_interrupted(replace, consequence).await? {
-            remark(format_args!("The previous rule was: {}.", rule_text(&old)));
+        let old_rules = unless_interrupted(replace, consequence).await?;
+
+        if let Some(old) = old_rules.iter().find(|old| old.prefix == rule.prefix && **old != rule) {
+            remark(format_args!("The previous rule was: {}.", rule_text(old)));
         }
+        warn_if_packs_stop_expiring(&old_rules, &rule);
 
         if rule.after.is_some() {
             remark(format_args!(
@@ -133,6 +136,22 @@ impl SetRule {
             ));
         }
         Ok(report(&[rule]).into())
+    }
+}
+
+/// Warns if a rule without a term has taken the place of a rule with packs, for all of its accounts or for some (P10).
+fn warn_if_packs_stop_expiring(old_rules: &[ExpiryRule], new: &ExpiryRule) {
+    let covers =
+        |old: &&ExpiryRule| new.prefix.starts_with(&*old.prefix) && Unit::of(old.rest_to) == Unit::of(new.rest_to);
+    if new.after.is_none()
+        && let Some(ExpiryRule { packs: true, after: Some(term), .. }) = old_rules.iter().rfind(covers)
+    {
+        remark(format_args!(
+            "Warning: this rule has no term, so new loads into {}* will never expire, and new accounts will get no \
+             packs. A later rule cannot change those loads and accounts. Earlier packs keep their dates. To keep packs \
+             expiring, repeat the command now with --after '{term}' --packs.",
+            new.prefix
+        ));
     }
 }
 

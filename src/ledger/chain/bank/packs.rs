@@ -78,6 +78,16 @@ impl Loads {
         earliest?.date().ms()
     }
 
+    /// Returns the date of the latest load, unless the list is empty.
+    pub(in crate::ledger) fn last_date(&self) -> Option<End> {
+        self.0.last().map(|load| load.date())
+    }
+
+    /// Returns the date of the earliest load that is no advance, even if it is spent, unless that load never expires.
+    pub(in crate::ledger) fn first_date_ms(&self) -> Option<u64> {
+        self.0.iter().find(|load| load.date() != End::OF_ADVANCES)?.date().ms()
+    }
+
     /// Returns the sum of the loads whose grace period has not ended by `now_ms`.
     pub(in crate::ledger) fn not_due(&self, grace_ms: u64, now_ms: u64) -> Amount {
         sum(self.0.iter().filter(|load| !load.is_due(grace_ms, now_ms)).map(|load| load.amount))

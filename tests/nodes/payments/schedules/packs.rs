@@ -24,8 +24,12 @@ struct DatedDemo {
 
 impl DatedDemo {
     async fn start() -> Self {
+        Self::start_with(&[]).await
+    }
+
+    async fn start_with(flags: &[&str]) -> Self {
         let directory = tempfile::tempdir().unwrap();
-        let mut demo = Demo::start(directory.path(), &["--opening", "1000"]).await;
+        let mut demo = Demo::start(directory.path(), &[&["--opening", "1000"], flags].concat()).await;
         demo.run(&format!("advance {}ms", NEW_YEAR_MS + DAY_MS / 2 - wall_clock_ms())).await.unwrap();
         Self { demo, directory }
     }
@@ -124,6 +128,83 @@ async fn the_recipe_imports_packs_with_their_months_and_leaves_the_real_term() {
     let balance = demo.json("balance packs-ann@A").await;
     assert_eq!(of_packs(&balance, "valid_through"), json!(["2101-01-31", "2101-03-31", "2102-01-01"]));
     assert_eq!(of_packs(&balance, "left"), json!([120, 300, 7]));
+}
+
+#[tokio::test]
+async fn packs_that_are_imported_on_their_last_day_get_one_more() {
+    let mut demo = DatedDemo::start().await;
+    demo.prompt("advance 30d").await;
+    let rule = "paxbank expiry --for 'packs-*' --packs --rest-to B --after";
+    demo.text(&format!("{rule} 0d && exit 1\n{rule} 1d\npaxbank transfer A packs-ann@A 7 --open --wait settled")).await;
+
+    assert_eq!(of_packs(&demo.json("balance packs-ann@A").await, "valid_through"), json!(["2101-02-01"]));
+}
+
+#[tokio::test]
+async fn p9_a_new_card_keeps_the_last_date_of_a_replaced_or_emptied_card() {
+    let mut demo = DatedDemo::start().await;
+    let rule = |term| format!("paxbank expiry --for 'packs-*' --rest-to C --after {term} --packs");
+    demo.text(&rule("3y")).await;
+    demo.prompt("transfer A packs-ann@A 500 --open; transfer A packs-bob@A 40 --open; advance 0s").await;
+    let sale = demo.json("transfer packs-ann@A B 100 --at B --wait settled").await;
+
+    demo.text(&rule("1y")).await;
+    demo.prompt("open packs-new@C; advance 0s; replace packs-ann@A packs-new@C").await;
+    demo.prompt("freeze packs-bob@A; transfer packs-bob@A packs-new@C --all; transfer A packs-new@C 7").await;
+    demo.text(&format!("paxbank transfer B packs-new@C 60 --for {} --wait settled", sale["id"])).await;
+
+    demo.prompt("advance 0s; advance 400d").await;
+    let balance = demo.json("balance packs-new@C").await;
+    assert_eq!(
+        [of_packs(&balance, "valid_through"), of_packs(&balance, "left")],
+        [json!(["2104-01-01"]), json!([500])]
+    );
+}
+
+#[tokio::test]
+async fn p10_a_rule_without_a_term_warns_that_new_loads_never_expire() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    let warning = async |flags: &str| {
+        let output = bank.shell(&format!("paxbank expiry --rest-to C {flags}")).await;
+        assert!(output.status.success(), "{output:?}");
+        String::from_utf8(output.stderr).unwrap().lines().find(|line| line.contains("no term")).map(str::to_owned)
+    };
+    for harmless in ["--for 'packs-*' --after 1y --packs", "--for 'pa*'", "--for 'pa*' --grace 2d"] {
+        assert_eq!(warning(harmless).await, None, "{harmless}");
+    }
+
+    for accounts in ["packs-vip-*", "packs-*"] {
+        let text = warning(&format!("--for '{accounts}' --grace 1h")).await.unwrap();
+        assert!(text.contains(&format!("new loads into {accounts} will never expire")), "{text}");
+
+        let (_, advice) = text.trim_end_matches('.').split_once("now with ").unwrap();
+        assert_eq!(warning(&format!("--for '{accounts}' --grace 1h {advice}")).await, None);
+    }
+}
+
+#[tokio::test]
+async fn e8_the_debt_of_a_swept_pack_account_is_paid_only_out_of_the_sweeps_during_the_loan() {
+    let mut demo = DatedDemo::start_with(&["--advance-also", "packs"]).await;
+    demo.text("paxbank open rest@A; paxbank expiry --for 'packs-*' --rest-to rest@A --after 10d --packs").await;
+    demo.prompt("transfer A packs-ann@A 50 --open; advance 0s; advance 20d").await;
+
+    // Ann borrows 15 against her second pack. She spends 22 of it at her home, which sweeps the other 8.
+    demo.prompt("transfer A packs-ann@A 30; advance 0s; partition B").await;
+    demo.text("paxbank transfer packs-ann@A B 15 --till B; paxbank transfer packs-ann@A A 22 --till A").await;
+    demo.prompt("advance 20d; heal; advance 0s; advance 0s").await;
+
+    let doctor = demo.text("paxbank doctor || true").await;
+    assert!(doctor.contains("owe an advance: 1, such as packs-ann@A") && !doctor.contains("wrong clock"), "{doctor}");
+    let repairs = demo.json("expiry --repair --yes").await["repairs"].take();
+    assert_eq!([&repairs[0]["finding"], &repairs[1]["finding"]], ["swept_debt", "bad_debt"], "{repairs}");
+
+    demo.prompt("advance 0s").await;
+    assert_eq!(demo.json("expiry --repair --yes").await["repaired"], 0);
+    assert_eq!(demo.json("balance packs-ann@A").await["owed"], 7);
+    assert_eq!(demo.json("balance rest@A").await["total"], 50);
+
+    demo.prompt("transfer A packs-ann@A 10; advance 0s; advance 0s").await;
+    assert!(!demo.text("paxbank doctor || true").await.contains("--repair"));
 }
 
 #[tokio::test]

@@ -124,6 +124,43 @@ async fn e8_a_card_that_was_sold_while_the_clocks_were_reset_gets_its_term_from_
 }
 
 #[tokio::test]
+async fn p13_a_pack_that_was_sold_while_the_clocks_were_reset_is_loaded_again_once() {
+    let Some((bank, clocks)) = Clocks::start().await else { return };
+    let rule = |grace| format!("expiry --for packs-* --after 90d --packs --rest-to rest@C --grace {grace}");
+    run_all(&bank, &["open rest@C", &rule("3500d"), "open packs-ann@A", "open packs-probe@A"]).await;
+    clocks.set("-3000d");
+
+    // A node takes a moment to hear the clocks of the others.
+    let now_ms = paxos_banking::wire::wall_clock_ms();
+    loop {
+        run_all(&bank, &["transfer A packs-probe@A 1"]).await;
+        if succeeds(&bank, "balance packs-probe@A").await["packs"][0]["expires_ms"].as_u64() < Some(now_ms) {
+            break;
+        }
+    }
+
+    // The probe spends its wrong pack, so it loses nothing, and is not reported.
+    let payments = ["transfer packs-probe@A A --all", "transfer A packs-ann@A 500", "transfer packs-ann@A A 120"];
+    run_all(&bank, &payments).await;
+    bank.settled().await;
+    clocks.set("+0");
+
+    // Nothing can be repaired until the long grace period is shortened.
+    let finding = "a wrong clock has dated: 1, such as packs-ann@A";
+    until(&bank, "doctor", |doctor| doctor.to_string().contains(finding)).await;
+    assert_eq!(succeeds(&bank, "expiry --repair").await["repairs"][0]["finding"], "wrong_pack");
+
+    run_all(&bank, &[&rule("1d")]).await;
+    until(&bank, "balance rest@C", |balance| balance["total"] == 380).await;
+    assert_eq!(repair(&bank, &[finding]).await, json!([1, 0]));
+
+    let balance = succeeds(&bank, "balance packs-ann@A --read fresh").await;
+    let pack = &balance["packs"][0];
+    assert!(pack["left"] == 380 && pack["valid_through"].as_str() > Some(&day(88)), "{balance}");
+    assert!(is_content(&bank).await);
+}
+
+#[tokio::test]
 async fn e8_only_the_cards_that_a_shop_has_renewed_with_a_slow_clock_get_their_missing_days() {
     let Some((mut bank, clocks)) = Clocks::start().await else { return };
     let rule = "expiry --for gift-* --after 90d --renew --rest-to rest@A";

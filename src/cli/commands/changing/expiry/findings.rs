@@ -1,9 +1,10 @@
 //! Finds the sweeps, expiry dates and refills that a wrong clock or a long outage has harmed (E8). Changes nothing.
 //!
-//! A *sweep* pays the money of an expired account to the `rest_to` account of its expiry rule. The search has three
-//! sources: the accounts that the homes report in their statuses, the top-ups of shops whose clocks were behind, and
-//! the sweeps that are dated in the future.
+//! A *sweep* pays the money of an expired account to the `rest_to` account of its expiry rule. The search has four
+//! sources: the accounts that the homes report in their statuses, the top-ups of shops whose clocks were behind, the
+//! sweeps that are dated in the future, and the packs that are dated before the bank's first entry.
 
+mod packs;
 mod renewals;
 
 use std::collections::BTreeSet;
@@ -39,6 +40,10 @@ pub(in crate::cli::commands) enum Harm {
     /// The expiry date was counted from a wrong date. `end_ms` is the correct one, or `None` if no rule has a term for
     /// the account any more.
     WrongTerm { end_ms: Option<u64>, zone: ZoneName },
+    /// A sweep has taken credits whose pack had a wrong date. `amount` is the amount to load again.
+    SweptPack(Sweep),
+    /// Credits whose pack has a wrong date are not swept yet, for example because they are held.
+    WrongPack { amount: Amount },
     /// A sweep has taken money that this part needs for its debt. `sweep.amount` is the amount to refund.
     SweptDebt { part: AccountId, sweep: Sweep },
     /// This part owes more than was swept.
@@ -98,6 +103,7 @@ impl<'a> Search<'a> {
             let early = self.early_sweeps(payee, limit).await?;
             unreported.extend(early.into_iter().filter(|finding| !reported.contains(finding)));
         }
+        unreported.extend(self.wrong_packs().await?);
 
         Ok(reported.into_iter().chain(unreported).collect())
     }
@@ -127,7 +133,11 @@ impl<'a> Search<'a> {
         let harms = match why {
             OverdueReason::NextTooLate => Vec::from_iter(self.late_refill(balance)),
             OverdueReason::WrongTerm => self.wrong_term(account, balance.expires_ms).await?,
-            OverdueReason::OwesAdvance => debts(&balance, self.sweeps_of(account).await?),
+            OverdueReason::OwesAdvance => {
+                // A pack account is swept many times, and only a sweep during the loan has taken the lender's money.
+                let from_ms = if balance.packs.is_some() { self.indebted_since_ms(&balance).await? } else { 0 };
+                debts(&balance, self.sweeps_of(account, from_ms).await?)
+            }
             _ => Vec::new(),
         };
         Ok(harms.into_iter().map(|harm| Finding { account, harm }).collect())
@@ -151,7 +161,7 @@ impl<'a> Search<'a> {
 
         // A home of release 0.7.0 sweeps such an account without waiting for the repair.
         if end_ms.is_some() {
-            harms.extend(self.sweeps_of(account).await?.into_iter().map(Harm::EarlySweep));
+            harms.extend(self.sweeps_of(account, 0).await?.into_iter().map(Harm::EarlySweep));
         }
         Ok(harms)
     }
@@ -160,8 +170,8 @@ impl<'a> Search<'a> {
         Ok(self.client.whole_balance(account, ReadLevel::Local, self.within).await?.told)
     }
 
-    async fn sweeps_of(&self, account: AccountId) -> Result<Vec<Sweep>, ClientError> {
-        let from_account = PaymentsQuery { payer: Some(account), ..PaymentsQuery::default() };
+    async fn sweeps_of(&self, account: AccountId, from_ms: u64) -> Result<Vec<Sweep>, ClientError> {
+        let from_account = PaymentsQuery { payer: Some(account), from_ms, ..PaymentsQuery::default() };
         let sweeps = self.unrefunded_sweeps(from_account, SweepLimit::All).await?;
         Ok(sweeps.into_iter().map(|(_, sweep)| sweep).collect())
     }

@@ -143,6 +143,8 @@ impl Finding {
             Harm::EarlySweep(_) => "early_sweep",
             Harm::LateRefill(_) => "late_refill",
             Harm::WrongTerm { .. } => "wrong_term",
+            Harm::SweptPack(_) => "swept_pack",
+            Harm::WrongPack { .. } => "wrong_pack",
             Harm::SweptDebt { .. } => "swept_debt",
             Harm::BadDebt { .. } => "bad_debt",
         }
@@ -153,7 +155,7 @@ impl Finding {
     }
 
     fn can_be_repaired(&self) -> bool {
-        !matches!(self.harm, Harm::WrongTerm { end_ms: None, .. } | Harm::BadDebt { .. })
+        !matches!(self.harm, Harm::WrongTerm { end_ms: None, .. } | Harm::WrongPack { .. } | Harm::BadDebt { .. })
     }
 
     /// Describes the repair, or the command with which the operator makes it.
@@ -178,6 +180,12 @@ impl Finding {
                     paxbank("expire").arg(account)
                 )
             }
+            Harm::SweptPack(Sweep { to, amount, .. }) => {
+                format!("{account} gets {} back from {to}, as a new pack", unit.show(*amount))
+            }
+            Harm::WrongPack { amount } => {
+                format!("{account} has {} in a pack with a wrong date. Repeat this after its sweep", unit.show(*amount))
+            }
             Harm::SweptDebt { part, sweep: Sweep { to, amount, .. } } => {
                 format!("{account} gets {} back from {to}, for its debt at {}", unit.show(*amount), part.home())
             }
@@ -194,6 +202,11 @@ impl Finding {
         let refund = |sweep: &Sweep| Order::refund(sweep.id, sweep.to, account, sweep.amount).settled().within(within);
         let answer = match &self.harm {
             Harm::EarlySweep(sweep) => client.send(&refund(sweep).reference(&format!("back-{}", sweep.id))).await,
+            // A refund would restore the wrong date, and be swept again (P3).
+            Harm::SweptPack(Sweep { id, to, amount }) => {
+                let load = Order::pay(*to, account, *amount).reference(&format!("reload-{id}"));
+                client.send(&load.settled().within(within)).await
+            }
             Harm::SweptDebt { part, sweep } => {
                 let site = part.home();
                 client.send(&refund(sweep).to_at(site).reference(&format!("debt-{}-{site}", sweep.id))).await
@@ -204,7 +217,9 @@ impl Finding {
             Harm::WrongTerm { end_ms: Some(end_ms), .. } => {
                 client.send(&Order::expire(account, End::At(*end_ms)).settled().within(within)).await
             }
-            Harm::WrongTerm { end_ms: None, .. } | Harm::BadDebt { .. } => return Repair::Left,
+            Harm::WrongTerm { end_ms: None, .. } | Harm::WrongPack { .. } | Harm::BadDebt { .. } => {
+                return Repair::Left;
+            }
         };
         match answer {
             Ok(receipt) if matches!(receipt.outcome, Outcome::Approved(_)) => Repair::Done,

@@ -6,6 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::agenda::SweepTimes;
+use super::mistimed::has_uncovered_debt;
 use super::{Agenda, EarlySales, LoadsEnd, Timing, packs};
 use crate::ledger::chain::accounts::Place;
 use crate::ledger::node::home::limited::LimitedSites;
@@ -107,7 +108,7 @@ impl ChoreJudge<'_> {
         }
 
         if is_empty {
-            let owes = self.timing().has_uncovered_debt(account);
+            let owes = has_uncovered_debt(local, account);
             return if owes { NextStep::Hindered(OverdueReason::OwesAdvance) } else { NextStep::Nothing };
         }
 
@@ -143,6 +144,10 @@ impl ChoreJudge<'_> {
         };
         if successors::is_replaced(local, account) {
             return NextStep::Nothing;
+        }
+
+        if packs::debt_report_ms(local, account).is_some_and(|report_ms| report_ms <= self.voters_ms) {
+            return NextStep::Hindered(OverdueReason::OwesAdvance);
         }
 
         let valid = loads.not_due(rule.grace_ms, collected_ms);

@@ -70,9 +70,9 @@ impl Hindered {
         }
     }
 
-    /// Returns true if the sweep of an account has failed, and so will be tried again.
+    /// Returns true if the sweep of an account has failed, or has left a debt, and so will be tried again.
     pub(super) fn has_sweep(&self, at: Place) -> bool {
-        self.sweeps.contains_key(&at)
+        self.sweeps.contains_key(&at) || self.debtors.contains(&at)
     }
 
     pub(super) fn len(&self) -> usize {

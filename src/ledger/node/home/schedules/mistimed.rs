@@ -50,18 +50,6 @@ impl Timing<'_> {
         self.is_wrong_date(entry_ms) && terms.any(|term| term == Some(end))
     }
 
-    /// Returns true if an account owes more than it has. Frozen accounts do not count, because a thief may have caused
-    /// their debts.
-    pub(super) fn has_uncovered_debt(self, account: AccountId) -> bool {
-        let local = self.local;
-        if local.bank.marks().debts().is_empty() || local.state_of(account) == AccountState::Frozen {
-            return false;
-        }
-
-        let balance = local.whole_balance(account);
-        balance.owed > balance.total
-    }
-
     /// Returns true if an entry is dated more than a day before the bank's first entry, or by a shop whose estimate of
     /// the time was more than a day behind.
     fn is_wrong_date(self, entry_ms: u64) -> bool {
@@ -69,4 +57,15 @@ impl Timing<'_> {
         let first_ms = self.local.bank.first_entry_ms().filter(|first_ms| *first_ms <= self.voters_ms);
         Some(entry_ms.saturating_add(DAY_MS)) < first_ms || self.clock.lag_of_entry_ms(entry_ms) > DAY_MS
     }
+}
+
+/// Returns true if an account owes more than it has. Frozen accounts do not count, because a thief may have caused their
+/// debts.
+pub(super) fn has_uncovered_debt(local: &LocalBank, account: AccountId) -> bool {
+    if local.bank.marks().debts().is_empty() || local.state_of(account) == AccountState::Frozen {
+        return false;
+    }
+
+    let balance = local.whole_balance(account);
+    balance.owed > balance.total
 }

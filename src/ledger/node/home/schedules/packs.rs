@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use super::mistimed::has_uncovered_debt;
 use crate::ledger::chain::accounts::Place;
 use crate::ledger::chain::bank::packs::{Loads, moves_between_accounts, payee_needing_date};
 use crate::ledger::kind::TransferKind;
@@ -29,11 +30,26 @@ pub(in crate::ledger::node::home) fn with_load_date(
     let account = payee_needing_date(action, details)?.whole();
     let date = match TransferKind::of(details) {
         // Any later date would renew credits, because the repayment counts as spending the earliest ones (P8).
-        TransferKind::Advance => Some(End::OF_ADVANCES),
-        _ => local.bank.expiry_rule_for(account).and_then(|rule| rule.end_of_term(now_ms())),
+        TransferKind::Advance => End::OF_ADVANCES,
+        _ => date_of_load(local, account, details, now_ms()),
     };
-    let load = Schedule::Load(date.unwrap_or(End::Never));
+    let load = Schedule::Load(date);
     Some(Details { schedule: Some(load.into()), ..details.cloned().unwrap_or_default() })
+}
+
+/// Returns the end of the present term, or the last date of the account that the payee replaces if that is later (P9).
+fn date_of_load(local: &LocalBank, account: AccountId, details: Option<&Details>, now_ms: u64) -> End {
+    // A time before the bank's first entry is wrong, so this site's own clock may know better (P13).
+    let is_wrong = Some(now_ms) < local.bank.first_entry_ms();
+    let start_ms = if is_wrong { now_ms.max(local.wall_ms) } else { now_ms };
+    let term = local.bank.expiry_rule_for(account).and_then(|rule| rule.end_of_term(start_ms)).unwrap_or(End::Never);
+
+    let replaced = details.and_then(|details| details.replaces.as_deref());
+    let inherited = replaced.and_then(|old| match local.loads_of(*old) {
+        Some(loads) => loads.last_date(),
+        None => Some(local.expires_ms(*old).into()),
+    });
+    inherited.filter(|date| date.latest_ms() > term.latest_ms()).unwrap_or(term)
 }
 
 /// Returns the details of a refund with the mark that reverses the `refunded` one, if its account has packs (P5).
@@ -68,11 +84,20 @@ pub(super) fn free_money(local: &LocalBank, account: AccountId, at: Place, not_h
     if local.book.is_shared(at) { local.left_after_debts(account, not_heard) } else { local.book.spendable(at) }
 }
 
-/// Returns when the earliest free credits of this home's pack account are due for their sweep.
+/// Returns when the earliest free credits of this home's pack account are due for their sweep, or else when its debt
+/// is to be reported.
 ///
 /// Payments only make that time later. So the agenda needs it again only after a credit, or the end of a hold.
 pub(super) fn next_sweep_ms(local: &LocalBank, account: AccountId, at: Place) -> Option<u64> {
     let loads = local.loads_of(account)?;
-    let expires_ms = loads.first_expiry_ms(free_money(local, account, at, &BTreeSet::new()))?;
+    let Some(expires_ms) = loads.first_expiry_ms(free_money(local, account, at, &BTreeSet::new())) else {
+        return debt_report_ms(local, account);
+    };
     Some(expires_ms.saturating_add(local.bank.expiry_rule_for(account)?.grace_ms))
+}
+
+/// If a pack account owes more than it has, returns the time from which a sweep can be the reason (E8).
+pub(super) fn debt_report_ms(local: &LocalBank, account: AccountId) -> Option<u64> {
+    let expires_ms = local.loads_of(account)?.first_date_ms()?;
+    has_uncovered_debt(local, account).then(|| expires_ms.saturating_add(local.bank.grace_ms_of(account)))
 }
