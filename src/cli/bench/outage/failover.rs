@@ -1,7 +1,7 @@
 //! Measures the streaming calls of customers whose region has died, with `--advance-also` and without.
 //!
-//! A *call* is a hold and its charge, which a till orders with two payers: a plan and a pack account. All credits are at
-//! the first site, which is killed, and the calls move to the second. Credits and the limit cover every call.
+//! A *call* is a hold and its charge, which a till orders with two payers: a plan and a pack account. All credits are
+//! at the first site, which is killed, and the calls move to the second. Credits and the limit cover every call.
 
 use std::cell::Cell;
 use std::time::Duration;
