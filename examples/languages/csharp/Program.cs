@@ -7,12 +7,14 @@
 #nullable enable
 
 using System.Security.Cryptography.X509Certificates;
+using System.Text;
 using Newtonsoft.Json;
 using Paxbank.Api;
 using Paxbank.Client;
 using Paxbank.Model;
 
-// This site decides every attempt. It must not change between attempts, because two sites could each pay the order.
+// The program is a till of this site, which therefore decides every attempt. The site must not change while an
+// order is unfinished, because two sites could each pay that order.
 const string Site = "A";
 
 if (args is not [var order, var priceText, var payee, _, ..] || !long.TryParse(priceText, out var price))
@@ -25,7 +27,7 @@ List<string> payers = [.. args[3..]];
 using var http = Connect(Environment.GetEnvironmentVariable("PAXBANK_CA"));
 var config = new Configuration
 {
-    BasePath = Environment.GetEnvironmentVariable("PAXBANK_URL") ?? "http://127.0.0.1:8080",
+    BasePath = Environment.GetEnvironmentVariable("PAXBANK_URL")?.TrimEnd('/') ?? "http://127.0.0.1:8080",
     AccessToken = Environment.GetEnvironmentVariable("PAXBANK_TOKEN") ?? "",
 };
 using var payments = new PaymentsApi(http, config);
@@ -34,16 +36,17 @@ using var holds = new HoldsApi(http, config);
 foreach (var (reference, amount) in new[] { ($"{order}-book", price), ($"{order}-yacht", 1_000_000_000_000) })
 {
     await TakeAsync(reference, id => payments.MakeTransferWithHttpInfoAsync(
-        new PaymentRequest(from: payers, to: [payee], amount: amount, reference: reference, id: id, at: Site)));
+        new PaymentRequest(from: payers, to: [payee], amount: amount, reference: reference, id: id)));
 }
 
 var held = await TakeAsync($"{order}-room", id => holds.HoldMoneyWithHttpInfoAsync(
-    new HoldRequest(from: payers, to: payee, amount: price, reference: $"{order}-room", id: id, at: Site)));
+    new HoldRequest(from: payers, to: payee, amount: price, reference: $"{order}-room", id: id)));
 
-if (held.VarOutcome == "approved")
+// If an earlier run has charged the hold, the same charge returns its first answer.
+if (held.VarOutcome == "approved" && !IsReleased(held))
 {
     await TakeAsync($"{order}-bill", id => holds.ChargeHoldWithHttpInfoAsync(
-        held.Id, new ChargeRequest(amount: (price + 1) / 2, reference: $"{order}-bill", id: id, at: Site)));
+        held.Id, new ChargeRequest(amount: (price + 1) / 2, reference: $"{order}-bill", id: id)));
 }
 return 0;
 
@@ -90,8 +93,9 @@ static async Task<(int Status, Outcome Answer)> AttemptAsync(Sender send, string
         // The client throws for 409 and 504, but their bodies are answers too.
         return (e.ErrorCode, Parse(e.ErrorContent as string) ?? new Outcome());
     }
-    catch (Exception e) when (e is HttpRequestException or TaskCanceledException)
+    catch (Exception e) when (e is HttpRequestException or TaskCanceledException or InvalidOperationException)
     {
+        // .NET throws the last of these for an error page whose character set it does not know.
         Console.Error.WriteLine($"no answer: {e.GetBaseException().Message}");
         return (0, new Outcome());
     }
@@ -136,6 +140,9 @@ static string IdFile(string key) => Path.Combine("orders", Uri.EscapeDataString(
 
 static HttpClient Connect(string? ca)
 {
+    // The error page of a proxy may be in a code page, such as windows-1252.
+    Encoding.RegisterProvider(CodePagesEncodingProvider.Instance);
+
     var handler = new SocketsHttpHandler();
     if (ca is not null)
     {
@@ -150,8 +157,13 @@ static HttpClient Connect(string? ca)
     }
 
     // The node decides within 10 seconds, and its answer can take 5 more.
-    return new HttpClient(handler) { Timeout = TimeSpan.FromSeconds(15) };
+    var http = new HttpClient(handler) { Timeout = TimeSpan.FromSeconds(15) };
+    http.DefaultRequestHeaders.Add("Paxbank-Till", Site);
+    return http;
 }
+
+// Returns true if a hold has ended without a charge, which the retry of an approved hold can reveal.
+static bool IsReleased(Outcome hold) => hold.HoldState == "ended" && hold.MayBeCharged != true;
 
 // Completes an order and prints its result. Ends the program if the order is still in doubt.
 static async Task<Outcome> TakeAsync(string key, Sender send)
@@ -167,6 +179,9 @@ static async Task<Outcome> TakeAsync(string key, Sender send)
             break;
         case ("final", { VarOutcome: "refused" }):
             Console.WriteLine($"{key}: declined. {why}");
+            break;
+        case ("final", _) when IsReleased(answer):
+            Console.WriteLine($"{key}: released");
             break;
         case ("final", { Hold: long hold }):
             Console.WriteLine($"{key}: held {hold}");

@@ -21,12 +21,14 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"time"
 
 	"pay/paxbank"
 )
 
-// site decides every attempt. It must not change between attempts, because two sites could each pay the order.
+// The program is a till of this site, which therefore decides every attempt. The site must not change while an
+// order is unfinished, because two sites could each pay that order.
 const site = "A"
 
 // A sender makes one attempt of an order, with the given id.
@@ -126,8 +128,10 @@ func storeNewID(key string) (string, error) {
 }
 
 func connect() (*paxbank.APIClient, error) {
+	address := cmp.Or(os.Getenv("PAXBANK_URL"), "http://127.0.0.1:8080")
 	config := paxbank.NewConfiguration()
-	config.Servers = paxbank.ServerConfigurations{{URL: cmp.Or(os.Getenv("PAXBANK_URL"), "http://127.0.0.1:8080")}}
+	config.Servers = paxbank.ServerConfigurations{{URL: strings.TrimRight(address, "/")}}
+	config.AddDefaultHeader("Paxbank-Till", site)
 	// The node decides within 10 seconds, and its answer can take 5 more.
 	config.HTTPClient = &http.Client{Timeout: 15 * time.Second}
 
@@ -148,6 +152,11 @@ func connect() (*paxbank.APIClient, error) {
 	return paxbank.NewAPIClient(config), nil
 }
 
+// isReleased reports whether a hold has ended without a charge, which the retry of an approved hold can reveal.
+func isReleased(hold *paxbank.Outcome) bool {
+	return hold.GetHoldState() == "ended" && !hold.GetMayBeCharged()
+}
+
 // take completes an order and prints its result. It ends the program if the order is still in doubt.
 func take(key string, send sender) *paxbank.Outcome {
 	step, answer, err := pay(key, send)
@@ -162,6 +171,8 @@ func take(key string, send sender) *paxbank.Outcome {
 		log.Fatalf("%s: needs a person, and may be paid. %s", key, why)
 	case step == "final" && answer.GetOutcome() == "refused":
 		fmt.Printf("%s: declined. %s\n", key, why)
+	case step == "final" && isReleased(answer):
+		fmt.Printf("%s: released\n", key)
 	case step == "final" && answer.Hold.Get() != nil:
 		fmt.Printf("%s: held %d\n", key, answer.GetHold())
 	case step == "final" && answer.Kept.Get() != nil:
@@ -195,7 +206,6 @@ func main() {
 			payment.SetAmount(amount)
 			payment.SetReference(reference)
 			payment.SetId(id)
-			payment.SetAt(site)
 			return bank.PaymentsAPI.MakeTransfer(ctx).PaymentRequest(payment).Execute()
 		})
 	}
@@ -207,16 +217,16 @@ func main() {
 		hold.SetAmount(price)
 		hold.SetReference(order + "-room")
 		hold.SetId(id)
-		hold.SetAt(site)
 		return bank.HoldsAPI.HoldMoney(ctx).HoldRequest(hold).Execute()
 	})
-	if held.GetOutcome() == "approved" {
+
+	// If an earlier run has charged the hold, the same charge returns its first answer.
+	if held.GetOutcome() == "approved" && !isReleased(held) {
 		take(order+"-bill", func(id string) (*paxbank.Outcome, *http.Response, error) {
 			var charge paxbank.ChargeRequest
 			charge.SetAmount((price + 1) / 2)
 			charge.SetReference(order + "-bill")
 			charge.SetId(id)
-			charge.SetAt(site)
 			return bank.HoldsAPI.ChargeHold(ctx, held.GetId()).ChargeRequest(charge).Execute()
 		})
 	}

@@ -1,6 +1,8 @@
 import com.fasterxml.jackson.core.JsonProcessingException;
 import java.io.IOException;
 import java.io.InputStream;
+import java.io.PrintStream;
+import java.io.UncheckedIOException;
 import java.net.URLEncoder;
 import java.net.http.HttpClient;
 import java.nio.charset.StandardCharsets;
@@ -11,10 +13,13 @@ import java.security.KeyStore;
 import java.security.cert.CertificateFactory;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Objects;
 import java.util.Set;
 import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import javax.net.ssl.SSLContext;
 import javax.net.ssl.TrustManagerFactory;
 import paxbank.ApiClient;
@@ -33,8 +38,14 @@ import paxbank.model.PaymentRequest;
  * the package {@code paxbank}.
  */
 public final class Pay {
-  /** Decides every attempt. It must not change, because two sites could each pay the order. */
+  /**
+   * The program is a till of this site, which therefore decides every attempt. The site must not
+   * change while an order is unfinished, because two sites could each pay that order.
+   */
   private static final String SITE = "A";
+
+  /** The node decides within 10 seconds, and its answer can take 5 more. */
+  private static final Duration TIMEOUT = Duration.ofSeconds(15);
 
   /** Makes one attempt of an order, with the given id. */
   interface Sender {
@@ -144,19 +155,35 @@ public final class Pay {
 
   static ApiClient connect() throws IOException, GeneralSecurityException {
     var client = new ApiClient();
-    client.updateBaseUri(System.getenv().getOrDefault("PAXBANK_URL", "http://127.0.0.1:8080"));
-    // The node decides within 10 seconds, and its answer can take 5 more.
-    client.setReadTimeout(Duration.ofSeconds(15));
+    String address = System.getenv().getOrDefault("PAXBANK_URL", "http://127.0.0.1:8080");
+    client.updateBaseUri(address.replaceAll("/+$", ""));
+
+    // This timeout ends with the headers of an answer, so its body needs another one.
+    client.setReadTimeout(TIMEOUT);
+    var afterTimeout = CompletableFuture.delayedExecutor(TIMEOUT.toSeconds(), TimeUnit.SECONDS);
+    client.setResponseInterceptor(response -> afterTimeout.execute(() -> close(response.body())));
 
     String token = System.getenv("PAXBANK_TOKEN");
-    if (token != null) {
-      client.setRequestInterceptor(request -> request.header("Authorization", "Bearer " + token));
-    }
+    client.setRequestInterceptor(request -> {
+      request.setHeader("Paxbank-Till", SITE);
+      if (token != null) {
+        request.setHeader("Authorization", "Bearer " + token);
+      }
+    });
+
     String ca = System.getenv("PAXBANK_CA");
     if (ca != null) {
       client.setHttpClientBuilder(HttpClient.newBuilder().sslContext(trusting(Path.of(ca))));
     }
     return client;
+  }
+
+  private static void close(InputStream body) {
+    try {
+      body.close();
+    } catch (IOException e) {
+      throw new UncheckedIOException(e);
+    }
   }
 
   private static SSLContext trusting(Path ca) throws IOException, GeneralSecurityException {
@@ -187,6 +214,8 @@ public final class Pay {
       System.exit(1);
     } else if (isFinal && answer.getOutcome().equals("refused")) {
       System.out.println(key + ": declined. " + why(answer));
+    } else if (isFinal && isReleased(answer)) {
+      System.out.println(key + ": released");
     } else if (isFinal && answer.getHold() != null) {
       System.out.println(key + ": held " + answer.getHold());
     } else if (isFinal && answer.getKept() != null) {
@@ -199,6 +228,11 @@ public final class Pay {
     return answer;
   }
 
+  /** Returns true if a hold has ended without a charge, which its retry can reveal. */
+  private static boolean isReleased(Outcome hold) {
+    return "ended".equals(hold.getHoldState()) && !Boolean.TRUE.equals(hold.getMayBeCharged());
+  }
+
   private static String why(Outcome answer) {
     if (answer.getReason() != null) {
       return answer.getReason().getMessage();
@@ -206,9 +240,26 @@ public final class Pay {
     return answer.getError() != null ? answer.getError().getMessage() : "";
   }
 
+  /**
+   * Returns the arguments as they were typed. Without a UTF-8 locale, Java on Linux replaces all
+   * letters outside ASCII by one character, which could give two orders the same reference.
+   */
+  private static String[] asTyped(String[] args) throws IOException {
+    char replacement = 0xfffd;
+    if (String.join("", args).indexOf(replacement) < 0) {
+      return args;
+    }
+
+    System.setOut(new PrintStream(System.out, true, StandardCharsets.UTF_8));
+    System.setErr(new PrintStream(System.err, true, StandardCharsets.UTF_8));
+    String[] command = Files.readString(Path.of("/proc/self/cmdline")).split("\0");
+    return Arrays.copyOfRange(command, command.length - args.length, command.length);
+  }
+
   /** Runs the example. */
-  public static void main(String[] args)
+  public static void main(String[] decoded)
       throws IOException, InterruptedException, GeneralSecurityException {
+    String[] args = asTyped(decoded);
     if (args.length < 4) {
       System.err.println("usage: Pay ORDER PRICE PAYEE PAYER...");
       System.exit(1);
@@ -221,24 +272,25 @@ public final class Pay {
 
     // The nulls leave out the optional parameters, such as `wait` and `give_up`.
     var payments = new PaymentsApi(client);
-    var book = new PaymentRequest().from(payers).to(List.of(payee)).at(SITE);
+    var book = new PaymentRequest().from(payers).to(List.of(payee));
     book.amount(price).reference(order + "-book");
     take(book.getReference(),
         id -> payments.makeTransfer(book.id(id), null, null, null, null, null, null));
 
-    var yacht = new PaymentRequest().from(payers).to(List.of(payee)).at(SITE);
+    var yacht = new PaymentRequest().from(payers).to(List.of(payee));
     yacht.amount(1_000_000_000_000L).reference(order + "-yacht");
     take(yacht.getReference(),
         id -> payments.makeTransfer(yacht.id(id), null, null, null, null, null, null));
 
     var holds = new HoldsApi(client);
-    var room = new HoldRequest().from(payers).to(payee).at(SITE);
+    var room = new HoldRequest().from(payers).to(payee);
     room.amount(price).reference(order + "-room");
     Outcome held = take(room.getReference(),
         id -> holds.holdMoney(room.id(id), null, null, null, null, null, null));
 
-    if (held.getOutcome().equals("approved")) {
-      var bill = new ChargeRequest().at(SITE).amount((price + 1) / 2).reference(order + "-bill");
+    // If an earlier run has charged the hold, the same charge returns its first answer.
+    if (held.getOutcome().equals("approved") && !isReleased(held)) {
+      var bill = new ChargeRequest().amount((price + 1) / 2).reference(order + "-bill");
       take(bill.getReference(),
           id -> holds.chargeHold(held.getId(), bill.id(id), null, null, null, null, null, null));
     }

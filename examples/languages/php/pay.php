@@ -23,7 +23,8 @@ use Paxbank\ObjectSerializer;
 
 require __DIR__ . '/vendor/autoload.php';
 
-// This site decides every attempt. It must not change between attempts, because two sites could each pay the order.
+// The program is a till of this site, which therefore decides every attempt. The site must not change while an
+// order is unfinished, because two sites could each pay that order.
 const SITE = 'A';
 
 /**
@@ -124,6 +125,12 @@ function storeNewId(string $key): string
     return $id;
 }
 
+/** Returns true if a hold has ended without a charge, which the retry of an approved hold can reveal. */
+function isReleased(Outcome $hold): bool
+{
+    return $hold->getHoldState() === 'ended' && !$hold->getMayBeCharged();
+}
+
 /** Completes an order and prints its result. Ends the program if the order is still in doubt. */
 function take(string $key, callable $send): Outcome
 {
@@ -135,6 +142,8 @@ function take(string $key, callable $send): Outcome
         exit(1);
     } elseif ($step === 'final' && $answer->getOutcome() === 'refused') {
         echo "$key: declined. $why\n";
+    } elseif ($step === 'final' && isReleased($answer)) {
+        echo "$key: released\n";
     } elseif ($step === 'final' && $answer->getHold() !== null) {
         echo "$key: held {$answer->getHold()}\n";
     } elseif ($step === 'final' && $answer->getKept() !== null) {
@@ -154,26 +163,25 @@ if ($argc < 5 || !ctype_digit($argv[2])) {
 [$order, $price, $payee, $payers] = [$argv[1], (int) $argv[2], $argv[3], array_slice($argv, 4)];
 
 // The node decides within 10 seconds, and its answer can take 5 more.
-$http = new Client(['timeout' => 15, 'verify' => getenv('PAXBANK_CA') ?: true]);
+$http = new Client(['timeout' => 15, 'verify' => getenv('PAXBANK_CA') ?: true, 'headers' => ['Paxbank-Till' => SITE]]);
 $config = (new Configuration())
-    ->setHost(getenv('PAXBANK_URL') ?: 'http://127.0.0.1:8080')
+    ->setHost(rtrim(getenv('PAXBANK_URL') ?: 'http://127.0.0.1:8080', '/'))
     ->setAccessToken(getenv('PAXBANK_TOKEN') ?: '');
 $payments = new PaymentsApi($http, $config);
 $holds = new HoldsApi($http, $config);
 
 foreach (["$order-book" => $price, "$order-yacht" => 1_000_000_000_000] as $reference => $amount) {
     $payment = new PaymentRequest(
-        ['from' => $payers, 'to' => [$payee], 'amount' => $amount, 'reference' => $reference, 'at' => SITE],
+        ['from' => $payers, 'to' => [$payee], 'amount' => $amount, 'reference' => $reference],
     );
     take($reference, fn (string $id) => $payments->makeTransfer($payment->setId($id)));
 }
 
-$room = new HoldRequest(
-    ['from' => $payers, 'to' => $payee, 'amount' => $price, 'reference' => "$order-room", 'at' => SITE],
-);
+$room = new HoldRequest(['from' => $payers, 'to' => $payee, 'amount' => $price, 'reference' => "$order-room"]);
 $held = take("$order-room", fn (string $id) => $holds->holdMoney($room->setId($id)));
 
-if ($held->getOutcome() === 'approved') {
-    $bill = new ChargeRequest(['amount' => intdiv($price + 1, 2), 'reference' => "$order-bill", 'at' => SITE]);
+// If an earlier run has charged the hold, the same charge returns its first answer.
+if ($held->getOutcome() === 'approved' && !isReleased($held)) {
+    $bill = new ChargeRequest(['amount' => intdiv($price + 1, 2), 'reference' => "$order-bill"]);
     take("$order-bill", fn (string $id) => $holds->chargeHold($held->getId(), $bill->setId($id)));
 }

@@ -49,8 +49,8 @@ def test_the_loop_passes_over_bad_addresses_and_pays_once(pay: Any, monkeypatch:
     monkeypatch.setenv("PAXBANK_BINARY", PAXBANK)
     with Demo() as demo:
         for in_doubt in False, True:
-            step, answer = pay([proxy.url, broken.url, demo.url], order, in_doubt)
-            assert (step, answer["outcome"], answer["seq"]) == ("final", "approved", 1)
+            step, answer = pay([proxy.url, broken.url, demo.url + "/"], order, in_doubt)
+            assert (step, answer["kept"], answer["seq"]) == ("final", 60, 1)
 
         step, answer = pay([demo.url], ORDER | {"id": NodeClock().new_id(), "reference": "18"})
         assert (step, answer["reason"]["spendable"]) == ("final", 40)

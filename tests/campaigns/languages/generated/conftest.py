@@ -11,48 +11,53 @@ from pathlib import Path
 
 import openapi_generator_cli
 import pytest
-from nodes import PAXBANK, SITES, Cluster, Proxy
+from nodes import PAXBANK, Cluster, Proxy
 
 HERE = Path(__file__).parent
 ROOT = HERE.parents[3]
 GUIDE = (ROOT / "docs/guides/languages.md").read_text()
 JACKSON = Path(openapi_generator_cli.__file__).with_name("openapi-generator.jar")
 ANNOTATIONS = "/usr/share/java/geronimo-annotation-1.3-spec.jar"
+JAVAC = "javac -encoding UTF-8 -d classes"
+JAVA = f"java -XX:TieredStopAtLevel=1 -Dfile.encoding=UTF-8 -cp classes:{JACKSON}"
 
 
 @dataclass(frozen=True)
 class Language:
-    """Shell commands, which run in a copy of the example's folder that also has the program from `routes`."""
+    """Shell commands, which run in a copy of the example's folder that also has its programs from `routes`."""
 
     name: str
-    routes_file: str
+    routes_files: list[str]
     build: str
     lint: str
     pay: str
     routes: str
+    operations: str | None = None
 
 
 LANGUAGES = [
     Language(
         "go",
-        "routes.go",
-        build="go build -o pay . && go build -o call ./routes",
-        lint="go vet . ./routes && ! gofmt -l main.go routes | grep .",
+        ["routes.go", "operations.go"],
+        build="go build -o pay . && go build -o call routes/routes.go && go build routes/operations.go",
+        lint="go vet . && go vet routes/routes.go && go vet routes/operations.go && ! gofmt -l main.go routes | grep .",
         pay="./pay",
         routes="./call",
+        operations="./operations",
     ),
     Language(
         "java",
-        "Routes.java",
-        build=f"javac -cp {JACKSON}:{ANNOTATIONS} -d classes $(find paxbank/src/main routes -name '*.java') Pay.java",
-        lint=f"javac -Xlint:all,-processing -Werror -cp classes:{JACKSON} -d classes Pay.java routes/Routes.java"
+        ["Routes.java", "Operations.java"],
+        build=f"{JAVAC} -cp {JACKSON}:{ANNOTATIONS} $(find paxbank/src/main routes -name '*.java') Pay.java",
+        lint=f"{JAVAC} -Xlint:all,-processing -Werror -cp classes:{JACKSON} Pay.java routes/*.java"
         " && checkstyle -c /google_checks.xml Pay.java routes > style && ! grep WARN style",
-        pay=f"java -XX:TieredStopAtLevel=1 -cp classes:{JACKSON} Pay",
-        routes=f"java -cp classes:{JACKSON} Routes",
+        pay=f"{JAVA} Pay",
+        routes=f"{JAVA} Routes",
+        operations=f"{JAVA} Operations",
     ),
     Language(
         "php",
-        "routes.php",
+        ["routes.php"],
         build="find paxbank/lib -name '*.php' -print0 | xargs -0 -n 1 php -l > syntax",
         # A script both declares functions and runs them.
         lint="phpcs --standard=PSR12 --exclude=PSR1.Files.SideEffects pay.php routes",
@@ -61,7 +66,7 @@ LANGUAGES = [
     ),
     Language(
         "csharp",
-        "Routes.cs",
+        ["Routes.cs"],
         build="cp -r Pay.csproj paxbank routes && dotnet build routes --output bin/routes && mv routes ..",
         lint="cp ../routes/Routes.cs . && dotnet format whitespace --folder --verify-no-changes --include Program.cs Routes.cs"
         " && rm Routes.cs && dotnet build --no-incremental -p:AnalysisMode=Recommended > analysis"
@@ -109,29 +114,25 @@ def example(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
     with subprocess.Popen([PAXBANK, "demo", "--output", "json"], stdin=subprocess.PIPE, stdout=subprocess.PIPE) as demo:
         assert demo.stdin and demo.stdout
         try:
-            output = shell(commands, checkout, {"PAXBANK_URL": json.loads(demo.stdout.readline())["http"]})
+            # A browser adds this slash when you copy the address.
+            output = shell(commands, checkout, {"PAXBANK_URL": json.loads(demo.stdout.readline())["http"] + "/"})
         finally:
             demo.communicate()
 
     (folder / "routes").mkdir()
-    shutil.copy(HERE / "routes" / language.routes_file, folder / "routes")
+    for name in language.routes_files:
+        shutil.copy(HERE / "routes" / name, folder / "routes")
     shell(language.build, folder, {})
     return Example(language, folder, output)
 
 
 @pytest.fixture(scope="session")
 def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    cluster = Cluster(tmp_path_factory.mktemp("nodes"))
-    try:
-        for site in SITES:
-            cluster.start(site)
+    with Cluster(tmp_path_factory.mktemp("nodes")) as cluster:
         yield cluster
-    finally:
-        cluster.stop()
 
 
 @pytest.fixture
 def proxy(cluster: Cluster) -> Iterator[Proxy]:
     with Proxy(cluster) as proxy:
         yield proxy
-        proxy.shutdown()

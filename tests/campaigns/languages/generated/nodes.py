@@ -11,11 +11,22 @@ import threading
 import time
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, Self
 
 PAXBANK = os.environ["PAXBANK"]
 PATIENCE = 120
 SITES = "ABC"
+# The node that a test can add to the others.
+NEWCOMER = "D"
+PORTS = ["peer", "client", "http"]
+
+ACCESS = """[client.web]
+read = ["*@*"]
+debit = ["*@*"]
+open = ["*@*"]
+schedule = ["*@*"]
+may = ["settle", "members", "supply", "freeze"]
+"""
 
 Json = dict[str, Any]
 
@@ -24,17 +35,27 @@ class Cluster:
     def __init__(self, folder: Path) -> None:
         self.folder = folder
         self.reservations = contextlib.ExitStack()
-        self.ports = {(site, use): self.reserve_port() for site in SITES for use in ("peer", "client", "http")}
+        self.ports = {(site, use): self.reserve_port() for site in SITES + NEWCOMER for use in PORTS}
         self.url = f"https://127.0.0.1:{self.ports['A', 'http']}"
         self.nodes: dict[str, subprocess.Popen[bytes]] = {}
 
-        hosts = " ".join(f"{site}=127.0.0.1" for site in SITES)
+        hosts = " ".join(f"{site}=127.0.0.1" for site in SITES + NEWCOMER)
         self.run(f"certs new keys {hosts} --client web")
         self.run(f"certs new other-keys {hosts}")
-        (folder / "keys/access.toml").write_text('[client.web]\nread = ["*@*"]\ndebit = ["*@*"]\nopen = ["*@*"]\n')
+        (folder / "keys/access.toml").write_text(ACCESS)
         self.run("certs token keys web")
         self.token = (folder / "keys/web.token").read_text().strip()
         self.ca = str(folder / "keys/bank.pem")
+
+    def __enter__(self) -> Self:
+        for site in SITES:
+            self.start(site)
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        for site in self.nodes:
+            self.kill(site)
+        self.reservations.close()
 
     def reserve_port(self) -> int:
         """Returns a port on which a node can listen, and which nobody else gets while that node is down."""
@@ -47,8 +68,9 @@ class Cluster:
         subprocess.run([PAXBANK, *command.split()], cwd=self.folder, check=True, capture_output=True)
 
     def start(self, site: str) -> None:
-        flags = f"--id {site} --opening {10**17} --identity keys/{site}.pem --access keys/access.toml"
-        for use in "peer", "client", "http":
+        flags = f"--id {site} --founders {','.join(SITES)} --opening {10**17}"
+        flags += f" --identity keys/{site}.pem --access keys/access.toml"
+        for use in PORTS:
             flags += f" --{use}-listen 127.0.0.1:{self.ports[site, use]}"
         for peer in SITES.replace(site, ""):
             flags += f" --peer {peer}=127.0.0.1:{self.ports[peer, 'peer']}"
@@ -58,11 +80,6 @@ class Cluster:
     def kill(self, site: str) -> None:
         self.nodes[site].kill()
         self.nodes[site].wait()
-
-    def stop(self) -> None:
-        for site in self.nodes:
-            self.kill(site)
-        self.reservations.close()
 
     def connect(self) -> http.client.HTTPSConnection:
         context = ssl.create_default_context(cafile=self.ca)
@@ -91,17 +108,33 @@ class Request(NamedTuple):
     body: bytes
 
 
+class Response(NamedTuple):
+    status: int
+    content_type: str
+    body: bytes
+
+    @classmethod
+    def of(cls, status: int, answer: Any) -> Self:
+        """Returns a text as a web page, and any other answer as JSON."""
+        if isinstance(answer, str):
+            return cls(status, "text/html", answer.encode())
+        return cls(status, "application/json", json.dumps(answer).encode())
+
+
 class Proxy(ThreadingHTTPServer):
     """Keeps connections open, as real proxies do, and applies the next of its `faults` to each request.
 
     None      forwards the request
     "lose"    forwards it, and closes the connection instead of answering
     "hang"    forwards it, and never answers
+    "cut"     forwards it, and closes the connection in the middle of the answer
+    "stall"   forwards it, and never sends the second half of the answer
     "delay"   puts it into `delayed`, and never answers
     "restart" forwards it, and kills and restarts the node without waiting for the answer
     {"add"}   forwards it, and adds these fields to the answer and to each object in it
     {"set"}   forwards it, and replaces these fields of the answer
     {"body"}  answers with this body and `status`, or closes the connection if the status is 0
+    Response  answers with this response
     """
 
     def __init__(self, cluster: Cluster) -> None:
@@ -109,19 +142,27 @@ class Proxy(ThreadingHTTPServer):
         self.cluster = cluster
         self.url = f"http://127.0.0.1:{self.server_port}"
         self.faults: list[Any] = []
-        self.bodies: list[Json] = []
+        self.requests: list[Request] = []
         self.delayed: list[Request] = []
         self.is_hanging = threading.Event()
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
-    def forward(self, request: Request, restarts: bool = False) -> tuple[int, Json]:
+    def __exit__(self, *_: object) -> None:
+        self.shutdown()
+        self.server_close()
+
+    @property
+    def bodies(self) -> list[Json]:
+        return [json.loads(request.body or "{}") for request in self.requests]
+
+    def forward(self, request: Request, restarts: bool = False) -> Response:
         with contextlib.closing(self.cluster.connect()) as node:
             node.request(request.method, request.path, request.body or None, request.headers)
             if restarts:
                 self.cluster.kill("A")
                 self.cluster.start("A")
             response = node.getresponse()
-            return response.status, json.loads(response.read())
+            return Response(response.status, response.headers["Content-Type"], response.read())
 
 
 class Handler(BaseHTTPRequestHandler):
@@ -131,10 +172,11 @@ class Handler(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         proxy = self.server
         body = self.rfile.read(int(self.headers.get("Content-Length", 0)))
-        kept = ("authorization", "content-type")
+        kept = ("accept", "authorization", "content-type", "paxbank-till")
         headers = {name: value for name, value in self.headers.items() if name.lower() in kept}
-        request = Request(self.command, self.path, headers, body)
-        proxy.bodies.append(json.loads(body or "{}"))
+        # `self.path` would have only one of several leading slashes.
+        request = Request(self.command, self.requestline.split()[1], headers, body)
+        proxy.requests.append(request)
         fault = proxy.faults.pop(0) if proxy.faults else None
 
         self.close_connection = True
@@ -143,37 +185,47 @@ class Handler(BaseHTTPRequestHandler):
                 case {"status": 0}:
                     pass
                 case {"status": status, "body": answer}:
-                    self.respond(status, answer)
+                    self.respond(Response.of(status, answer))
+                case Response():
+                    self.respond(fault)
                 case "delay":
                     proxy.delayed.append(request)
                     self.hang()
                 case _:
-                    self.pass_on(fault, *proxy.forward(request, restarts=fault == "restart"))
+                    self.pass_on(fault, proxy.forward(request, restarts=fault == "restart"))
 
     do_POST = do_GET
 
-    def pass_on(self, fault: Any, status: int, answer: Json) -> None:
+    def pass_on(self, fault: Any, response: Response) -> None:
         match fault:
             case None:
-                self.respond(status, answer)
+                self.respond(response)
             case "hang":
                 self.hang()
+            case "cut":
+                self.send(response, len(response.body) // 2)
+            case "stall":
+                self.send(response, len(response.body) // 2)
+                self.hang()
             case {"add": fields}:
-                self.respond(status, json.loads(json.dumps(answer), object_hook=lambda inner: inner | fields))
+                answer = json.loads(response.body, object_hook=lambda inner: inner | fields)
+                self.respond(Response.of(response.status, answer))
             case {"set": fields}:
-                self.respond(status, answer | fields)
+                self.respond(Response.of(response.status, json.loads(response.body) | fields))
 
     def hang(self) -> None:
         """Waits until the client closes the connection."""
         self.server.is_hanging.set()
         self.rfile.read()
 
-    def respond(self, status: int, answer: Any) -> None:
-        is_text = isinstance(answer, str)
-        body = (answer if is_text else json.dumps(answer)).encode()
-        self.send_response_only(status)
-        self.send_header("Content-Type", "text/html" if is_text else "application/json")
-        self.send_header("Content-Length", str(len(body)))
-        self.end_headers()
-        self.wfile.write(body)
+    def respond(self, response: Response) -> None:
+        self.send(response, len(response.body))
         self.close_connection = False
+
+    def send(self, response: Response, length: int) -> None:
+        """Sends the headers of a response, and this many bytes of its body."""
+        self.send_response_only(response.status)
+        self.send_header("Content-Type", response.content_type)
+        self.send_header("Content-Length", str(len(response.body)))
+        self.end_headers()
+        self.wfile.write(response.body[:length])

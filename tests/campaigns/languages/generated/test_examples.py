@@ -6,11 +6,12 @@ import os
 import re
 import subprocess
 import time
+import urllib.parse
 from typing import Any
 
 import pytest
 from conftest import ROOT, Example, guide_block
-from nodes import PATIENCE, Cluster, Proxy
+from nodes import PATIENCE, Cluster, Proxy, Response
 
 # The price of the order that each example expects to be refused.
 YACHT = 10**12
@@ -24,17 +25,18 @@ LATER_STEP = "an outcome and a step of a later release"
 class Order:
     """One order number of an example, with accounts of its own."""
 
-    def __init__(self, example: Example, proxy: Proxy) -> None:
+    def __init__(self, example: Example, proxy: Proxy, payer_home: str = "A") -> None:
         self.example = example
         self.cluster = proxy.cluster
         self.number = f"R-{next(NUMBERS)}"
         self.price = 20
-        self.payers = [f"ann-{self.number}@A"]
+        self.payers = [f"ann-{self.number}@{payer_home}"]
         self.payee = f"shop-{self.number}@B"
         self.settings = {"PAXBANK_URL": proxy.url, "PAXBANK_TOKEN": self.cluster.token}
 
         self.cluster.call("/v1/accounts", {"account": self.payee, "reference": self.number})
-        self.fund(self.payers[0], 100, open=True)
+        self.cluster.call("/v1/accounts", {"account": self.payers[0], "reference": self.number})
+        self.fund(self.payers[0], 100)
 
     def fund(self, account: str, amount: int, **options: bool) -> None:
         body = {"from": "A", "to": account, "amount": amount, "reference": f"fund-{next(NUMBERS)}", **options}
@@ -56,9 +58,12 @@ class Order:
 
     def ledger(self, name: str) -> list[int]:
         """Returns the amounts that were paid under one of the order's references."""
-        found = self.cluster.call(f"/v1/transfers?reference={self.number}-{name}")
+        found = self.cluster.call(f"/v1/transfers?reference={urllib.parse.quote(self.number)}-{name}")
         assert found["not_heard"] == []
         return [payment["amount"] for payment in found["payments"]]
+
+    def stored_id(self, name: str) -> str:
+        return (self.example.folder / "orders" / f"{self.number}-{name}").read_text()
 
     def completes(self) -> None:
         """Runs the example, and checks its report against the ledger."""
@@ -99,11 +104,65 @@ def test_the_linters_pass(example: Example) -> None:
 
 def test_a_request_has_only_the_fields_that_were_set_and_a_second_run_pays_nothing(order: Order, proxy: Proxy) -> None:
     order.completes()
-    sale = {"from", "to", "amount", "reference", "id", "at"}
+    sale = {"from", "to", "amount", "reference", "id"}
     assert [set(body) for body in proxy.bodies] == [sale, sale, sale, sale - {"from", "to"}]
 
     order.completes()
     assert proxy.bodies[4:] == proxy.bodies[:4]
+
+
+def test_a_hold_that_was_released_is_not_reported_as_held_or_charged(order: Order, proxy: Proxy) -> None:
+    proxy.faults = [None, None, None, Response.of(403, "The charge does not reach the node.")]
+    assert order.run()[0] == 1
+    release = order.cluster.call(f"/v1/holds/{order.stored_id('room')}/release", {"reference": order.number})
+    assert release["outcome"] == "approved"
+
+    status, output, errors = order.run()
+    assert (status, output.splitlines()[2:]) == (0, [f"{order.number}-room: released"]), errors
+    assert len(ids(proxy, "bill")) == 1
+
+
+def test_a_hold_that_may_be_charged_leads_to_its_charge(order: Order, proxy: Proxy) -> None:
+    order.completes()
+    proxy.faults = [None, None, {"set": {"hold_state": "ended", "may_be_charged": True}}]
+    order.completes()
+
+
+def test_the_site_of_the_example_decides_for_a_payer_of_another_site(example: Example, proxy: Proxy) -> None:
+    order = Order(example, proxy, payer_home="C")
+    order.completes()
+    for name in "book", "room", "bill":
+        assert order.cluster.call(f"/v1/transfers/{order.stored_id(name)}")["origin"] == "A", name
+
+
+def test_an_address_may_end_with_a_slash(order: Order) -> None:
+    order.settings["PAXBANK_URL"] += "/"
+    order.completes()
+
+
+def test_an_order_number_keeps_its_letters_without_a_utf_8_locale(order: Order) -> None:
+    order.number = f"Müller-{order.number}"
+    order.settings["LC_ALL"] = "C"
+    order.completes()
+
+
+@pytest.mark.parametrize("fault", ["cut", "stall"])
+def test_half_an_answer_is_repeated(order: Order, proxy: Proxy, fault: str) -> None:
+    proxy.faults = [fault, None, "cut"]
+    order.completes()
+    assert [len(ids(proxy, name)) for name in ("book", "yacht")] == [2, 2]
+
+
+def test_an_error_page_may_have_any_character_set(order: Order, proxy: Proxy) -> None:
+    def page(status: int, charset: str) -> Response:
+        return Response(status, f"text/html; charset={charset}", "<h1>Zugriff nicht möglich</h1>".encode("cp1252"))
+
+    proxy.faults = [page(403, "windows-1252")]
+    order.needs_a_person()
+
+    charsets = ["windows-1252", "utf-8", "unheard-of"]
+    proxy.faults = [page(status, charset) for status in (200, 502) for charset in charsets]
+    order.completes()
 
 
 def test_two_payers_pay_more_than_32_bits(order: Order) -> None:
@@ -132,7 +191,7 @@ def test_a_delayed_attempt_cannot_pay_after_its_retry_was_refused(order: Order, 
     assert time.monotonic() - began >= 15, "the example must wait for a slow node"
 
     order.fund(order.payers[0], YACHT)
-    assert proxy.forward(proxy.delayed[0])[1]["outcome"] == "refused"
+    assert json.loads(proxy.forward(proxy.delayed[0]).body)["outcome"] == "refused"
     assert order.ledger("yacht") == []
 
 
@@ -222,14 +281,16 @@ def test_https_works_while_the_ca_is_being_replaced(order: Order, cluster: Clust
     order.completes()
 
 
-def test_the_client_also_sends_batches_filters_refunds_and_reads(order: Order, example: Example) -> None:
-    """Each program in `routes` pays 7 with metadata and 9 without, refunds the first payment, and reads the results."""
+def test_the_client_also_sends_batches_refunds_and_releases_and_reads_lists_and_tables(order: Order, example: Example) -> None:
+    """Each program pays 7 with metadata and 9 with an empty map, refunds the first payment, and releases a hold."""
     command = f"{example.language.routes} {order.number} {order.payee} {order.payers[0]}"
     assert example.shell(command, **order.settings).splitlines() == [
         "filtered: 7",
         "refund of 0: 400",
         "refunded: 7",
+        "released: approved",
         "available: 91",
+        "rows: 1",
     ]
 
 

@@ -11,13 +11,15 @@ var config = new Configuration
     AccessToken = Environment.GetEnvironmentVariable("PAXBANK_TOKEN"),
 };
 using var payments = new PaymentsApi(config);
+using var holds = new HoldsApi(config);
 using var accounts = new AccountsApi(config);
 
 var tagged = new BatchPayment(from: [payer], to: [payee], amount: 7)
 {
     Metadata = new() { ["model"] = "a=b, c&d", ["order"] = order },
 };
-var batch = new PaymentsRequest(transfers: [tagged, new BatchPayment(from: [payer], to: [payee], amount: 9)]);
+var plain = new BatchPayment(from: [payer], to: [payee], amount: 9) { Metadata = [] };
+var batch = new PaymentsRequest(transfers: [tagged, plain]);
 var paid = payments.MakeTransfers(batch, wait: "settled", giveUp: false);
 
 foreach (var payment in payments.ListPayments(metadata: ["model=a=b, c&d", $"order={order}"]).Payments)
@@ -37,4 +39,10 @@ catch (ApiException e)
 var refund = payments.RefundPayment(new RefundRequest(of: sale, reference: order), wait: "settled");
 Console.WriteLine($"refunded: {refund.Amount}");
 
+var hold = holds.HoldMoney(new HoldRequest(from: [payer], to: payee, amount: 30));
+Console.WriteLine($"released: {holds.ReleaseHold(hold.Id).VarOutcome}");
+
 Console.WriteLine($"available: {accounts.GetBalance(payer).Available}");
+
+var table = payments.DownloadPayments(payer: payer, amount: 9);
+Console.WriteLine($"rows: {table.Split('\n').Count(row => row.Contains(payee))}");

@@ -2,8 +2,10 @@ import java.util.List;
 import java.util.Map;
 import paxbank.ApiException;
 import paxbank.api.AccountsApi;
+import paxbank.api.HoldsApi;
 import paxbank.api.PaymentsApi;
 import paxbank.model.BatchPayment;
+import paxbank.model.HoldRequest;
 import paxbank.model.PaymentsRequest;
 import paxbank.model.RefundRequest;
 
@@ -19,6 +21,7 @@ public final class Routes {
     var tagged = new BatchPayment().from(List.of(args[2])).to(List.of(args[1])).amount(7L);
     tagged.metadata(Map.of("model", "a=b, c&d", "order", args[0]));
     var plain = new BatchPayment().from(List.of(args[2])).to(List.of(args[1])).amount(9L);
+    plain.metadata(Map.of());
     var batch = new PaymentsRequest().transfers(List.of(tagged, plain));
     var paid = payments.makeTransfers(batch, "settled", null, null, null, false, null);
 
@@ -36,7 +39,16 @@ public final class Routes {
     var rest = payments.refundPayment(refund.amount(null), "settled", null, null, null, null, null);
     System.out.println("refunded: " + rest.getAmount());
 
+    var holds = new HoldsApi(client);
+    var hold = new HoldRequest().from(List.of(args[2])).to(args[1]).amount(30L);
+    var id = holds.holdMoney(hold, null, null, null, null, null, null).getId();
+    System.out.println("released: " + holds.releaseHold(id, null, null, null, null).getOutcome());
+
     var balance = new AccountsApi(client).getBalance(args[2], null, null, null);
     System.out.println("available: " + balance.getAvailable());
+
+    var table = payments.downloadPayments(null, null, null, args[2], null, null, null, 9L, null,
+        null, null, null, null, null, null, null, null, null);
+    System.out.println("rows: " + table.lines().filter(row -> row.contains(args[1])).count());
   }
 }

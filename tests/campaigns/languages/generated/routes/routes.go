@@ -7,6 +7,7 @@ import (
 	"log"
 	"net/http"
 	"os"
+	"strings"
 
 	"pay/paxbank"
 )
@@ -30,6 +31,7 @@ func main() {
 	tagged.SetAmount(7)
 	tagged.SetMetadata(map[string]*string{"model": paxbank.PtrString("a=b, c&d"), "order": &order})
 	plain.SetAmount(9)
+	plain.SetMetadata(map[string]*string{})
 	batch := paxbank.PaymentsRequest{Transfers: []paxbank.BatchPayment{tagged, plain}}
 	paid := must(bank.PaymentsAPI.MakeTransfers(ctx).PaymentsRequest(batch).Wait("settled").GiveUp(false).Execute())
 
@@ -46,5 +48,13 @@ func main() {
 	fmt.Println("refund of 0:", response.StatusCode)
 	fmt.Println("refunded:", must(bank.PaymentsAPI.RefundPayment(ctx).RefundRequest(refund).Wait("settled").Execute()).GetAmount())
 
+	hold := paxbank.HoldRequest{From: []string{payer}, To: &payee}
+	hold.SetAmount(30)
+	held := must(bank.HoldsAPI.HoldMoney(ctx).HoldRequest(hold).Execute())
+	fmt.Println("released:", must(bank.HoldsAPI.ReleaseHold(ctx, held.GetId()).Execute()).GetOutcome())
+
 	fmt.Println("available:", must(bank.AccountsAPI.GetBalance(ctx, payer).Execute()).GetAvailable())
+
+	table := must(bank.PaymentsAPI.DownloadPayments(ctx).Payer(payer).Amount(9).Execute())
+	fmt.Println("rows:", strings.Count(table, payee))
 }

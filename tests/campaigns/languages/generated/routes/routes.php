@@ -5,10 +5,12 @@
 declare(strict_types=1);
 
 use Paxbank\Api\AccountsApi;
+use Paxbank\Api\HoldsApi;
 use Paxbank\Api\PaymentsApi;
 use Paxbank\ApiException;
 use Paxbank\Configuration;
 use Paxbank\Model\BatchPayment;
+use Paxbank\Model\HoldRequest;
 use Paxbank\Model\PaymentsRequest;
 use Paxbank\Model\RefundRequest;
 
@@ -20,7 +22,8 @@ $payments = new PaymentsApi(config: $config);
 
 $accounts = ['from' => [$payer], 'to' => [$payee]];
 $tagged = new BatchPayment($accounts + ['amount' => 7, 'metadata' => ['model' => 'a=b, c&d', 'order' => $order]]);
-$batch = new PaymentsRequest(['transfers' => [$tagged, new BatchPayment($accounts + ['amount' => 9])]]);
+$plain = new BatchPayment($accounts + ['amount' => 9, 'metadata' => []]);
+$batch = new PaymentsRequest(['transfers' => [$tagged, $plain]]);
 $paid = $payments->makeTransfers($batch, wait: 'settled', give_up: false);
 
 foreach ($payments->listPayments(metadata: ['model=a=b, c&d', "order=$order"])->getPayments() as $payment) {
@@ -35,5 +38,12 @@ try {
 }
 echo "refunded: {$payments->refundPayment(new RefundRequest($refund), wait: 'settled')->getAmount()}\n";
 
+$holds = new HoldsApi(config: $config);
+$hold = $holds->holdMoney(new HoldRequest(['from' => [$payer], 'to' => $payee, 'amount' => 30]));
+echo "released: {$holds->releaseHold($hold->getId())->getOutcome()}\n";
+
 $balance = (new AccountsApi(config: $config))->getBalance($payer);
 echo "available: {$balance->getAvailable()}\n";
+
+$table = $payments->downloadPayments(payer: $payer, amount: 9);
+echo 'rows: ', substr_count($table, $payee), "\n";
