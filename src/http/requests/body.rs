@@ -2,7 +2,6 @@
 
 mod mistake;
 
-use std::borrow::Cow;
 use std::fmt;
 use std::marker::PhantomData;
 use std::time::Duration;
@@ -40,12 +39,11 @@ impl<T: DeserializeOwned + 'static> FromRequest for Body<T> {
     type Future = LocalBoxFuture<'static, Result<Self, Problem>>;
 
     fn from_request(request: &HttpRequest, payload: &mut Payload) -> Self::Future {
-        read_json(request, payload).map(|body| body.map(|Object(value)| Self(value))).boxed_local()
+        receive(request, payload).map(|text| parse(&text?).map(Self)).boxed_local()
     }
 }
 
-/// Like [`Body`]. A request without a body has the default, and so has `null`, which clients for Go and Java send for
-/// no body.
+/// Like [`Body`]. A request without a body has the default.
 pub(in crate::http) struct OptionalBody<T>(pub(in crate::http) T);
 
 impl<T: Default + DeserializeOwned + 'static> FromRequest for OptionalBody<T> {
@@ -58,16 +56,21 @@ impl<T: Default + DeserializeOwned + 'static> FromRequest for OptionalBody<T> {
             return std::future::ready(Ok(Self(T::default()))).boxed_local();
         }
 
-        let or_default = |body: Option<Object<T>>| Self(body.map_or_else(T::default, |Object(value)| value));
-        read_json(request, payload).map(move |body| body.map(or_default)).boxed_local()
+        let text = receive(request, payload);
+        async move {
+            let text = text.await?;
+            // Go and Java write a missing object as `null`, and PHP writes an empty one as `[]`.
+            match text.trim_ascii() {
+                b"null" | b"[]" => Ok(Self(T::default())),
+                _ => parse(&text).map(Self),
+            }
+        }
+        .boxed_local()
     }
 }
 
-/// Receives and parses the body of a request.
-fn read_json<T: DeserializeOwned>(
-    request: &HttpRequest,
-    payload: &mut Payload,
-) -> impl Future<Output = Result<T, Problem>> + use<T> {
+/// Receives the body of a request, and returns it in UTF-8.
+fn receive(request: &HttpRequest, payload: &mut Payload) -> impl Future<Output = Result<Bytes, Problem>> + use<> {
     let readable = check_content_type(request);
     let bytes = Bytes::from_request(request, payload);
     async move {
@@ -78,18 +81,24 @@ fn read_json<T: DeserializeOwned>(
         let bytes = timeout(BODY_WITHIN, bytes).await.map_err(late)?.map_err(|error| read_problem(&error))?;
 
         // The body may begin with a byte order mark: that of UTF-16 in either byte order, or that of UTF-8.
-        let text: Cow<'_, [u8]> = match &bytes[..] {
-            [0xff, 0xfe, text @ ..] => utf_16(text, u16::from_le_bytes)?.into_bytes().into(),
-            [0xfe, 0xff, text @ ..] => utf_16(text, u16::from_be_bytes)?.into_bytes().into(),
-            text => text.strip_prefix(b"\xef\xbb\xbf").unwrap_or(text).into(),
-        };
-
-        let parse = |text: &[u8]| serde_json::from_slice::<T>(text).err();
-        let wrong = |error| Problem::usage(mistake::describe(&error, &text, parse));
-        // A check of the whole text is quicker than one of each string. The other parser locates a mistake.
-        let parsed = str::from_utf8(&text).map_or_else(|_| serde_json::from_slice(&text), serde_json::from_str);
-        parsed.map_err(wrong)
+        Ok(match &bytes[..] {
+            [0xff, 0xfe, text @ ..] => utf_16(text, u16::from_le_bytes)?.into(),
+            [0xfe, 0xff, text @ ..] => utf_16(text, u16::from_be_bytes)?.into(),
+            [0xef, 0xbb, 0xbf, text @ ..] => bytes.slice_ref(text),
+            _ => bytes,
+        })
     }
+}
+
+/// Parses a JSON object.
+fn parse<T: DeserializeOwned>(text: &[u8]) -> Result<T, Problem> {
+    let error_in = |text: &[u8]| serde_json::from_slice::<Object<T>>(text).err();
+    let wrong = |error| Problem::usage(mistake::describe(&error, text, error_in));
+
+    // A check of the whole text is quicker than one of each string. The other parser locates a mistake.
+    let parsed = str::from_utf8(text).map_or_else(|_| serde_json::from_slice(text), serde_json::from_str);
+    let Object(value) = parsed.map_err(wrong)?;
+    Ok(value)
 }
 
 /// Returns the limits for the body of a request.

@@ -60,18 +60,23 @@ async fn a_hold_ends_with_one_payment_out_of_it_or_with_its_release() {
 }
 
 #[tokio::test]
-async fn null_means_no_body_only_where_the_body_is_optional() {
+async fn null_and_an_empty_list_mean_no_body_only_where_the_body_is_optional() {
     let bank = bank(100, &["A"]).await;
     let http = Http::of(&bank, "A").await;
     let (_, held) = http.post("/v1/holds", &transfer("A", "B", 60)).await;
     let hold = format!("/v1/holds/{}", held["id"].as_str().unwrap());
 
-    for (route, body) in [("charge", "null"), ("replace", "null"), ("release", r#"["A","B"]"#), ("release", "0")] {
+    for (route, body) in [("charge", "null"), ("replace", "null"), ("replace", "[]"), ("release", r#"["A","B"]"#)] {
         assert_eq!(http.ask(&format!("{hold}/{route}"), &["--json", body]).await.0, 400, "{route} {body}");
     }
     assert_eq!(spendable(&http, "A").await, 40);
 
     let (status, released) = http.ask(&format!("{hold}/release"), &["--json", "null\n"]).await;
+    assert_eq!((status, spendable(&http, "A").await), (200, 100), "{released}");
+
+    let (_, held) = http.post("/v1/holds", &transfer("A", "B", 60)).await;
+    let (status, released) =
+        http.post(&format!("/v1/holds/{}/release", held["id"].as_str().unwrap()), &json!([])).await;
     assert_eq!((status, spendable(&http, "A").await), (200, 100), "{released}");
 }
 
