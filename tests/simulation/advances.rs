@@ -29,7 +29,7 @@ use crate::world::{Setup, World, simulate};
 /// The opening balance of each account, in both units.
 const OPENING: u64 = 60;
 /// The most that a customer may owe one float.
-const LIMIT: u64 = 20;
+pub const LIMIT: u64 = 20;
 const ACCOUNTS: &[&str] = &["ann", "bob", "float", "shop"];
 const TILLS: usize = 5;
 const WITHIN: Duration = Duration::from_secs(20);
@@ -108,8 +108,10 @@ async fn start(plan: &Plan, seed: u64) -> World {
 struct Model {
     /// The debts by part and float.
     debts: BTreeMap<(AccountId, AccountId), u64>,
-    /// The part that the last entry has given an advance.
-    advanced: Option<AccountId>,
+    /// The parts that have got an advance in the current group, and have not used it yet.
+    advanced: BTreeSet<AccountId>,
+    /// The number of entries that remain of that group.
+    group_left: u32,
     /// The ids and the references that each part has paid.
     paid: BTreeSet<(AccountId, String)>,
     counts: Counts,
@@ -122,17 +124,23 @@ impl Model {
 
     fn read(&mut self, Entry { origin, operation, .. }: Entry, details: &Details) -> Result<(), &'static str> {
         let (from, to, amount) = operation.parts();
-        let advanced = self.advanced.take();
+        if self.group_left == 0 && !self.advanced.is_empty() {
+            return Err("A5: an advance is not in one group with its sale or hold");
+        }
+        self.group_left = self.group_left.max(details.together).saturating_sub(1);
+
+        let has_borrowed = details.debt.is_none() && self.advanced.remove(&from);
+        let may_owe = has_borrowed || details.from_hold.is_some() || amount == Amount::ZERO;
         match (operation.action, details.debt) {
-            (Action::Transfer { .. }, None) if advanced == Some(from) => self.pay(from, operation.id, details),
-            _ if advanced.is_some() => Err("A5: an advance is not followed by its sale"),
             (_, Some(DebtMark::Advance)) => self.advance(origin, (to, from), amount.units()),
             (_, Some(DebtMark::Repayment)) => self.repay(origin, (from, to), amount.units()),
             (Action::Open { .. } | Action::Set { .. }, _) => Ok(()),
-            _ if details.from_hold.is_none() && self.owed(|part, _| part == from) > 0 => {
+            _ if !may_owe && self.owed(|part, _| part == from) > 0 => {
                 Err("A6: a part spends or holds money while it owes")
             }
-            (Action::Hold { .. }, _) => Ok(()),
+            // All holds that expire are released under one id.
+            (Action::Hold { .. }, _) if amount == Amount::ZERO => Ok(()),
+            (Action::Hold { .. }, _) => self.use_once(from, "hold", operation.id, details),
             (Action::Transfer { .. }, _) => self.pay(from, operation.id, details),
         }
     }
@@ -141,7 +149,11 @@ impl Model {
         if details.from_hold.is_some() && self.owed(|other, _| other == part) > 0 {
             self.counts.add("holds charged while their part owes");
         }
-        let mut keys = details.reference.iter().map(ToString::to_string).chain([id.to_string()]);
+        self.use_once(part, "payment", id, details)
+    }
+
+    fn use_once(&mut self, part: AccountId, kind: &str, id: TransferId, details: &Details) -> Result<(), &'static str> {
+        let mut keys = details.reference.iter().map(|reference| format!("{kind} {reference}")).chain([id.to_string()]);
         if keys.all(|key| self.paid.insert((part, key))) { Ok(()) } else { Err("an order is paid twice at one site") }
     }
 
@@ -151,7 +163,7 @@ impl Model {
             return Err("A6: an account that is no float of its site makes an advance");
         }
         *self.debts.entry(key).or_default() += amount;
-        self.advanced = Some(part);
+        self.advanced.insert(part);
         self.counts.add(if float == named("", "float", site) { "advances" } else { "advances of points" });
         let owed = self.owed(|other, to| other.whole() == part.whole() && to == float);
         if owed <= LIMIT { Ok(()) } else { Err("A5: a debt exceeds its limit") }
@@ -165,8 +177,8 @@ impl Model {
     }
 }
 
-/// Checks all entries of a chain, and the debts and the totals after them.
-fn check_chain(chain: &Chain) -> Result<Counts, String> {
+/// Checks all entries of a chain, and the debts after them.
+pub fn check_debts(chain: &Chain) -> Result<Counts, String> {
     let (mut model, bank, none) = (Model::default(), chain.tip(), Details::default());
     let blocks = (1..=chain.height().0).filter_map(|height| chain.block(Height(height)));
     for (entry, _, details) in blocks.flat_map(|block| block.entries()) {
@@ -181,17 +193,23 @@ fn check_chain(chain: &Chain) -> Result<Counts, String> {
             bank.marks().debts()
         ));
     }
+    Ok(model.counts)
+}
+
+/// Like [`check_debts`], and checks the total of each unit.
+fn check_chain(chain: &Chain) -> Result<Counts, String> {
+    let (counts, bank) = (check_debts(chain)?, chain.tip());
     let (mut actual, mut opened) = ([0; 2], [0; 2]);
     for (account, amount) in bank.balances().iter() {
         let unit = usize::from(bank.units().further_of(*account).is_some());
         actual[unit] += amount.units();
         opened[unit] += if account.is_remote_part() { 0 } else { OPENING };
     }
-    if actual == opened { Ok(model.counts) } else { Err(format!("U3: the units have {actual:?} of {opened:?}")) }
+    if actual == opened { Ok(counts) } else { Err(format!("U3: the units have {actual:?} of {opened:?}")) }
 }
 
 /// Returns a debt of an open account that has free money, if there is one.
-fn uncollected(bank: &Bank) -> Option<String> {
+pub fn uncollected(bank: &Bank) -> Option<String> {
     let marks = bank.marks();
     marks.debts().iter().find_map(|debt| {
         let parts = || bank.balances().iter().filter(|(part, _)| part.whole() == debt.account.whole());

@@ -46,7 +46,6 @@ pub fn campaign<T: Send>(test: &str, seeds: Seeds, run: impl Fn(u64) -> T + Sync
 }
 
 /// Runs a scenario that has no random choices. Its failure reads like that of a campaign, which the planted bugs need.
-#[cfg(feature = "cli")]
 pub fn scripted(test: &str, run: impl Fn() + Sync) {
     campaign(test, Seeds::choose(1).at_most(1), |_| run(), drop);
 }

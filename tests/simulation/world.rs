@@ -15,7 +15,7 @@ use paxos_banking::actors::liaison::ToShopNetwork;
 use paxos_banking::actors::message::{BankView, NodeEvent};
 use paxos_banking::cluster::RunningNode;
 use paxos_banking::entropy::Entropy;
-use paxos_banking::ledger::{Float, Genesis, HomeLimits, SiteLimits};
+use paxos_banking::ledger::{AdvanceAlso, Float, Genesis, HomeLimits, SiteLimits};
 use paxos_banking::node::simulated::{ShopNews, SimulatedListener};
 use paxos_banking::node::{Node, NodeConfig, Others, Seams, Timing};
 use paxos_banking::service::Service;
@@ -130,6 +130,7 @@ pub struct World {
     clocks: BTreeMap<NodeId, fn() -> u64>,
     /// Floats of the nodes that advance money.
     floats: BTreeMap<NodeId, Vec<Float>>,
+    advance_also: AdvanceAlso,
     /// Time that a process takes to end before a restart.
     pub shutdown_time: Rc<Cell<Duration>>,
 }
@@ -202,6 +203,7 @@ impl World {
             timing,
             clocks: BTreeMap::new(),
             floats: BTreeMap::new(),
+            advance_also: AdvanceAlso::default(),
             shutdown_time: Rc::default(),
         }
     }
@@ -231,6 +233,14 @@ impl World {
             node.use_floats(floats.clone());
         }
         self.floats.insert(id, floats);
+    }
+
+    /// Sets the further orders to which all nodes lend, for their present processes and all later ones.
+    pub fn advance_also(&mut self, also: AdvanceAlso) {
+        self.advance_also = also;
+        for running in self.running.values() {
+            running.access.node.advance_also(also);
+        }
     }
 
     /// Sets the limits of a site at all nodes. The first call for a site must precede its start.
@@ -382,6 +392,9 @@ impl World {
         }
         if let Some(floats) = self.floats.get(&id) {
             node.node().use_floats(floats.clone());
+        }
+        if self.advance_also != AdvanceAlso::default() {
+            node.node().advance_also(self.advance_also);
         }
         let (own, outdated_sender) = (node.node().clone(), self.outdated_sender.clone());
         let shutdown_time = self.shutdown_time.clone();

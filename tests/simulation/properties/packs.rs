@@ -6,7 +6,7 @@ use paxos_banking::types::Amount;
 use super::*;
 
 /// P2: each credit to a pack account in the last block has a date, unless it refunds the account's own payment or
-/// sweep. The packs of the account then cover its whole balance.
+/// sweep. The packs of the account then add up to its whole balance, less its debts.
 pub fn p2_each_credit_has_a_date(chain: &Chain, block: &Block) -> CheckResult {
     let bank = chain.tip();
     if bank.expiry_rules().is_empty() {
@@ -45,5 +45,9 @@ fn packs_cover_the_balance(chain: &Chain, account: AccountId) -> CheckResult {
 
     let parts = chain.tip().balances().iter().filter(|(part, _)| part.whole() == account);
     let balance: u64 = parts.map(|(_, amount)| amount.units()).sum();
-    ensure(in_packs == balance, || format!("P2: {account} has {balance}, but only the packs {packs:?}"))
+    let debts = chain.tip().marks().debts().iter().filter(|debt| debt.account.whole() == account);
+    let owed: u64 = debts.map(|debt| debt.amount.units()).sum();
+    ensure(in_packs == balance.saturating_sub(owed), || {
+        format!("P2: {account} has {balance} and owes {owed}, but has the packs {packs:?}")
+    })
 }

@@ -92,7 +92,7 @@ async fn sell_alone(world: &mut World) -> Vec<Decided> {
     decided
 }
 
-async fn replace_store(nemesis: &mut Nemesis<'_>) {
+pub(super) async fn replace_store(nemesis: &mut Nemesis<'_>) {
     nemesis.destroy(lost_site()).await;
     nemesis.heal_network().await;
     nemesis.world.revive(lost_site()).await;

@@ -9,7 +9,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use paxos_banking::client::{Client, Order};
-use paxos_banking::ledger::{ExpiryRule, Period, Term};
+use paxos_banking::ledger::{AdvanceAlso, ExpiryRule, Period, Term};
 use paxos_banking::types::{AccountId, Amount, NodeId};
 use tokio::task::spawn_local;
 use tokio::time::sleep;
@@ -98,10 +98,13 @@ pub(super) async fn await_sweeps(world: &World) {
     }
 }
 
-async fn run(seed: u64) -> Counts {
+pub(super) async fn run(seed: u64, also: AdvanceAlso) -> Counts {
     start_clock();
     let plan = plan(seed);
     let mut world = start(&plan, seed, ACCOUNTS).await;
+    if also.packs {
+        world.advance_also(also);
+    }
     let context = Rc::new(ClientContext::new(&world, plan.workload, OPENING));
     context.update_accesses(&world);
     let machine = machine(context.clone(), world.entropy.split());
@@ -122,7 +125,9 @@ async fn run(seed: u64) -> Counts {
         }
         audit::check(&world.record.borrow().chain, &heights, is_repaired)
     };
-    machine.run(Box::pin(checked)).await
+    let counts = machine.run(Box::pin(checked)).await;
+    assert!(also.packs || counts.get("advances to pack accounts") == 0, "P8: a site lends to a pack account");
+    counts
 }
 
 #[test]
@@ -130,7 +135,8 @@ async fn run(seed: u64) -> Counts {
 fn pack_accounts_take_every_kind_of_order() {
     let seeds = Seeds::choose(100).divided_by(5);
     let mut counts = Counts::default();
-    crate::campaign("pack_accounts_take", seeds, |seed| simulate(run(seed)), |run| counts.merge(&run));
+    let run = |seed| simulate(run(seed, AdvanceAlso::default()));
+    crate::campaign("pack_accounts_take", seeds, run, |run| counts.merge(&run));
     for what in COUNTED {
         println!("{what}: {} in {} runs", counts.get(what), seeds.count());
         assert!(!seeds.is_default() || counts.get(what) > 0, "no {what}");

@@ -37,19 +37,31 @@ impl Heights {
         heights
     }
 
-    fn known_to(&self, node: NodeId, ms: u64) -> Height {
+    pub fn known_to(&self, node: NodeId, ms: u64) -> Height {
         self.0.borrow().range((node, 0)..(node, ms)).next_back().map_or(Height(0), |(_, height)| *height)
     }
 }
 
-struct Approval {
-    entry: Entry,
-    time_ms: u64,
-    details: Details,
-    height: Height,
+pub struct Approval {
+    pub entry: Entry,
+    pub time_ms: u64,
+    pub details: Details,
+    pub height: Height,
 }
 
 impl Approval {
+    pub fn from(&self) -> AccountId {
+        self.entry.operation.parts().0
+    }
+
+    pub fn to(&self) -> AccountId {
+        self.entry.operation.parts().1
+    }
+
+    pub fn units(&self) -> u64 {
+        self.entry.operation.parts().2.units()
+    }
+
     /// Returns the payment that this entry refunds, as its payer knows it.
     fn refunded_sale(&self) -> Option<Payment> {
         let payee = self.details.paid_to.as_deref().copied().unwrap_or(self.entry.operation.account());
@@ -62,7 +74,7 @@ impl Approval {
         Some((self.details.refund_of?, self.details.replaces.as_deref().copied().unwrap_or(to).whole()))
     }
 
-    fn date_of_load(&self) -> Option<u64> {
+    pub fn date_of_load(&self) -> Option<u64> {
         match self.details.schedule.as_deref() {
             Some(Schedule::Load(date)) => Some(date.ms().unwrap_or(u64::MAX)),
             _ => None,
@@ -76,6 +88,7 @@ struct UnheardLog {
     seqs: BTreeSet<Seq>,
     loaded: u64,
     spent: u64,
+    advanced: u64,
 }
 
 /// The comparison for one account.
@@ -105,6 +118,11 @@ impl Audit<'_> {
             _ if amount == Amount::ZERO => {}
             Action::Hold { .. } if is_payer => self.database.hold((from, entry.operation.id), amount.units()),
             Action::Transfer { .. } if from.whole() == to.whole() => {}
+            // The database has no floats. It pays a borrowed sale with the account's own credits (P8).
+            Action::Transfer { .. } if is_payer && details.debt == Some(DebtMark::Repayment) => {}
+            Action::Transfer { .. } if !is_payer && details.debt == Some(DebtMark::Advance) => {
+                self.counts.add("advances to pack accounts");
+            }
             Action::Transfer { .. } if !is_payer => self.credit(approval),
             Action::Transfer { .. } if details.due == Some(DueMark::Expired) => self.sweep(approval, heights),
             Action::Transfer { .. } => self.debit(approval, held_since_ms),
@@ -116,7 +134,6 @@ impl Audit<'_> {
         let Approval { entry, details, .. } = approval;
         let (from, _, amount) = entry.operation.parts();
         let units = amount.units();
-        assert_ne!(details.debt, Some(DebtMark::Advance), "P8: {entry:?} lends to a pack account");
 
         let own_payment = if details.replaces.is_none() { approval.refunded_sale() } else { None };
         let date = match own_payment {
@@ -189,14 +206,18 @@ impl Audit<'_> {
         if from.whole() == self.account {
             log.spent += amount.units();
             self.counts.add("payments that a sweep has not heard of");
+        } else if details.debt == Some(DebtMark::Advance) {
+            log.advanced += amount.units();
+            self.counts.add("advances that a sweep has not heard of");
         } else if to.home() == entry.origin && details.schedule.is_some() {
             log.loaded += amount.units();
         }
     }
 
-    /// Returns the one exception: an unheard site has spent its own loads, where the database uses older credits (P7).
+    /// Returns the two exceptions. An unheard site has spent its own loads, where the database uses older credits (P7),
+    /// or it has lent against the credits that are swept (P8).
     fn excused(&self) -> u64 {
-        self.unheard.values().map(|log| log.loaded.min(log.spent)).sum()
+        self.unheard.values().map(|log| log.loaded.min(log.spent) + log.advanced).sum()
     }
 
     /// Checks the account after all sites have been connected for a while.
@@ -204,13 +225,20 @@ impl Audit<'_> {
         let (account, bank, now_ms) = (self.account, chain.tip(), now_ms());
         self.database.advance_to(now_ms);
         let packs = bank.packs_of(account, now_ms).unwrap();
-        let total: u64 = packs.iter().map(|pack| pack.left.units()).sum();
-        assert_eq!(total + self.swept, self.database.unspent(), "R12: the totals of {account} differ");
+        let parts = bank.balances().iter().filter(|(part, _)| part.whole() == account);
+        let total: u64 = parts.map(|(_, amount)| amount.units()).sum();
+        let debts = bank.marks().debts().iter().filter(|debt| debt.account.whole() == account);
+        let owed: u64 = debts.map(|debt| debt.amount.units()).sum();
+        let unspent = i128::from(total + self.swept) - i128::from(owed);
+        assert_eq!(unspent, self.database.unspent(), "R12: the totals of {account} differ");
 
         let held = held_of(chain, account);
         let valid: u64 = self.loaded.range(now_ms..).map(|(_, units)| units).sum();
         let is_replaced = bank.marks().successors().any(|(part, _)| part.whole() == account);
-        assert!(is_replaced || total - held <= valid, "P5, P6: {account} keeps {packs:?}, of which {valid} are valid");
+        assert!(
+            is_replaced || total - held <= valid + owed,
+            "P5, P6: {account} keeps {packs:?}, of which {valid} are valid"
+        );
 
         let credits = self.database.valid_credits();
         for (position, date) in credits.iter().enumerate() {
@@ -233,7 +261,7 @@ pub fn held_of(chain: &Chain, account: AccountId) -> u64 {
 }
 
 /// Returns the entries of a chain in the order of their times.
-fn approvals_in(chain: &Chain) -> Vec<Approval> {
+pub fn approvals_in(chain: &Chain) -> Vec<Approval> {
     let mut approvals = Vec::new();
     for block in (1..=chain.height().0).filter_map(|height| chain.block(Height(height))) {
         for (entry, time_ms, details) in block.entries() {

@@ -118,8 +118,8 @@ impl Database {
         &self.credits[self.credits.partition_point(|date| *date <= self.now_ms)..]
     }
 
-    /// Returns all credits that were loaded and not spent, including the expired ones.
-    pub fn unspent(&self) -> u64 {
-        self.credits.len() as u64 + self.expired - self.debts.len() as u64
+    /// Returns all credits that were loaded and not spent, including the expired ones. Advances can make that negative.
+    pub fn unspent(&self) -> i128 {
+        i128::from(self.credits.len() as u64 + self.expired) - self.debts.len() as i128
     }
 }

@@ -98,10 +98,10 @@ impl LimitedSites {
 
     /// Like [`Self::fits_daily_limits`], for a group.
     pub(in crate::ledger::node::home) fn plan_fits_daily_limits(&self, local: &LocalBank, plan: &Plan) -> bool {
-        // Voters count any hold of an indebted part, and an earlier advance may be settled before this one.
-        let cost_of = |entry: &PlannedEntry| match plan.advances.is_empty() {
-            true => cost(&local.bank, &entry.action, Some(&entry.details)),
-            false => entry.request.amount,
+        // Voters count any hold of an indebted part, and an earlier advance may be settled before this group.
+        let cost_of = |entry: &PlannedEntry| {
+            let may_owe = !plan.advances.is_empty() || local.owed_by(entry.request.from) > Amount::ZERO;
+            if may_owe { entry.request.amount } else { cost(&local.bank, &entry.action, Some(&entry.details)) }
         };
 
         let costs = plan.legs.iter().flat_map(|leg| &leg.entries).map(|entry| (entry.request.from, cost_of(entry)));
