@@ -35,10 +35,10 @@ class Nodes:
         self.cleanup.callback(process.kill)
         self.processes[name] = process
 
-    def start(self, name: str, program: Path) -> None:
+    def start(self, name: str, program: Path, more_flags: str = "") -> None:
         flags = (
             f"--id {name} --opening 1000000 --store {self.stores[name]} "
-            f"--peer-listen {self.peer_address[name]} --client-listen {self.client_address[name]}"
+            f"--peer-listen {self.peer_address[name]} --client-listen {self.client_address[name]} {more_flags}"
         )
         peers = [f"--peer={other}={self.peer_address[other]}" for other in NAMES if other != name]
         self.spawn(name, [program, "node", *flags.split(), *peers])

@@ -13,6 +13,7 @@ import shutil
 import tempfile
 from pathlib import Path
 
+from lender import LEVEL_WITH_PACKS, NewLender
 from load import PAYEE, Load
 from nodes import NAMES, Json, Nodes
 from releases import FEATURES, Release, all_releases, releases_of_the_week
@@ -137,11 +138,13 @@ def main() -> None:
         parser.error(f"the releases are {', '.join(by_version)}")
 
     for release in [by_version[version] for version in versions] or releases_of_the_week():
-        folder = Path(tempfile.mkdtemp(prefix="paxbank-upgrades-"))
-        print(f"upgrades: from {release.version}; after a failure, the logs stay in {folder}", flush=True)
-        with contextlib.ExitStack() as cleanup:
-            RollingUpgrade(Nodes(folder, cleanup), release, arguments.program.resolve()).run()
-        shutil.rmtree(folder)
+        scenario: type[RollingUpgrade | NewLender]
+        for scenario in [RollingUpgrade, NewLender] if release.level >= LEVEL_WITH_PACKS else [RollingUpgrade]:
+            folder = Path(tempfile.mkdtemp(prefix="paxbank-upgrades-"))
+            print(f"upgrades: {scenario.__name__} with {release.version}; failures leave logs in {folder}", flush=True)
+            with contextlib.ExitStack() as cleanup:
+                scenario(Nodes(folder, cleanup), release, arguments.program.resolve()).run()
+            shutil.rmtree(folder)
 
 
 if __name__ == "__main__":
