@@ -18,9 +18,9 @@ impl StopSignals {
     /// Catches the signals from now on. Each of them sets `has_arrived`, even while no task runs.
     pub(crate) fn catch(has_arrived: &Arc<AtomicBool>) -> io::Result<Self> {
         let catch = |kind: SignalKind| -> io::Result<Signal> {
-            let caught = signal(kind)?;
+            // The handlers run in this order. The flag comes first, because waking the runtime may preempt the thread.
             signal_hook::flag::register(kind.as_raw_value(), Arc::clone(has_arrived))?;
-            Ok(caught)
+            signal(kind)
         };
         Ok(Self {
             terminate: catch(SignalKind::terminate())?,

@@ -8,6 +8,7 @@ use std::path::PathBuf;
 use nix::errno::Errno;
 use nix::poll::{PollFd, PollFlags, PollTimeout, poll};
 use nix::sys::select::{FdSet, select};
+use nix::sys::signal::{SigSet, SigmaskHow};
 use nix::sys::termios::{LocalFlags, SetArg, SpecialCharacterIndices, Termios, tcgetattr, tcsetattr};
 use nix::sys::time::TimeVal;
 use nix::unistd::{dup2_stdout, getpgrp, tcgetpgrp};
@@ -80,6 +81,7 @@ pub(crate) fn read_typed_line(is_cancelled: impl Fn() -> bool) -> Option<String>
     let mut line = Vec::new();
     loop {
         let has_input = wait_for_input().ok()?;
+        handle_pending_signals().ok()?;
         if is_cancelled() {
             return None;
         }
@@ -108,6 +110,13 @@ fn wait_for_input() -> nix::Result<bool> {
         Err(Errno::EINTR) => Ok(false),
         ready => Ok(ready? > 0),
     }
+}
+
+/// Runs the handlers of pending signals on this thread. Otherwise, input that follows Ctrl-C could overtake its signal,
+/// which waits for another thread to be scheduled.
+fn handle_pending_signals() -> nix::Result<()> {
+    // A thread that unblocks a pending signal receives it before the call returns.
+    SigSet::all().thread_swap_mask(SigmaskHow::SIG_BLOCK)?.thread_set_mask()
 }
 
 /// The longest pause within a paste, in tenths of a second. A terminal sends a long paste in pieces.
