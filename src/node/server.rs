@@ -179,6 +179,9 @@ impl Server {
         let network = network.dialling_out(addresses.dials_out);
         let network = network.keeping(more.voter_addresses, more.voter_aliases, more.keeper);
         let floats = FloatSources { configured: more.floats, access: more.access.clone() };
+        if !more.advance_also.is_empty() && floats.in_force(id).is_empty() {
+            warn!("--advance-also lends nothing until this node has a float. Set one with --advance.");
+        }
         let network = network.with_floats(&floats.in_force(id), board.clone().recipient());
         let network = network.with_farewells(board.clone().recipient()).with_access(more.access.clone()).start();
         let seams = Seams {

@@ -100,7 +100,7 @@ pub(in crate::cli) struct NodeFlags {
         env = "PAXBANK_NODE_OPENING"
     )]
     pub opening: Amount,
-    /// An account of this node to make advances from, and the limit per customer, such as float@C=20.00. If a payment
+    /// An account of this node to make advances from, and the limit per account, such as float@C=20.00. If a payment
     /// with --alone needs funds that are at unreachable sites, the node advances them and collects them later. Repeat
     /// the flag for each unit.
     #[arg(long = "advance", id = "advance", value_name = "FLOAT=LIMIT", env = "PAXBANK_NODE_ADVANCE",

@@ -260,10 +260,12 @@ fn advice_text(AdvanceAdvice { also, remaining }: AdvanceAdvice) -> String {
 pub(crate) fn obstacle_text(obstacle: Obstacle) -> &'static str {
     match obstacle {
         Obstacle::NoFloat => "No advance was made, because this site has no float in this unit (--advance).",
-        Obstacle::NotASale => "No advance was made, because orders of this kind get none.",
+        Obstacle::NotASale => "No advance was made, because orders of this kind, such as groups, get none.",
         Obstacle::AdvanceRight => "No advance was made, because this client lacks the `advance` permission.",
         Obstacle::AdvanceLimit => "No advance was made, because the account would exceed this site's advance limit.",
-        Obstacle::FloatEmpty => "No advance was made, because the site's float is too low. Top up the float.",
+        Obstacle::FloatEmpty => {
+            "No advance was made, because the site's float is too low. Top it up from funds that are within reach."
+        }
         Obstacle::FloatUnusable => "No advance was made, because the site's float is unusable. See paxbank status.",
         Obstacle::Packs => "No advance was made, because this site does not lend to accounts with packs.",
         Obstacle::PacksExpired => "No advance was made, because too many of the account's credits have expired.",

@@ -480,5 +480,9 @@ fn finished_for(
 
 /// Formats the outcome of a request for people.
 pub(in crate::cli::commands) fn sentence(outcome: &json::OutcomeJson) -> String {
-    outcome_text(outcome) + &rest_text(outcome) + &refunded_text(outcome)
+    let text = outcome_text(outcome);
+    let facts = rest_text(outcome) + &refunded_text(outcome);
+
+    // The facts continue the last sentence of a refusal.
+    if facts.is_empty() { text } else { format!("{}{facts}", text.trim_end_matches('.')) }
 }

@@ -69,7 +69,7 @@ fn the_advice_names_only_the_settings_that_the_order_needs() {
         "this site has no float in this unit (--advance). This order also needs --advance-also holds."
     );
     assert_eq!(advice(true, None), "this site lends to such an order only with --advance-also holds.");
-    assert_eq!(advice(false, Some(Obstacle::NotASale)), "orders of this kind get none.");
+    assert_eq!(advice(false, Some(Obstacle::NotASale)), "orders of this kind, such as groups, get none.");
 }
 
 #[test]

@@ -61,8 +61,8 @@ impl Floats {
         } else {
             advice.remaining = lending_to_all.obstacle_to_advance(local, leg, is_in_group, total);
 
-            let packs = self.needs_packs(local, leg, total);
-            let needed = self.also.union(AdvanceAlso { holds: leg.payment.details.begins_hold(), packs });
+            let holds = leg.payment.details.begins_hold();
+            let needed = self.also.union(AdvanceAlso { holds, packs: self.needs_packs(local, leg, total) });
             if needed != self.also {
                 advice.also = needed;
             }
@@ -71,16 +71,19 @@ impl Floats {
         (!advice.also.is_empty() || advice.remaining.is_some_and(|remaining| remaining != obstacle)).then_some(advice)
     }
 
-    /// Returns true if a leg's pack accounts could borrow, and its other payers cannot borrow enough.
+    /// Returns true if a leg's pack accounts could borrow, and its other payers can borrow too little or nothing.
     fn needs_packs(&self, local: &LocalBank, leg: &Leg, total: Amount) -> bool {
         let backing = |has_packs| {
             let payers = usable_payers(local, leg).filter(|payer| local.has_packs(*payer) == has_packs);
             sum(payers.map(|payer| backing_of(local, payer)))
         };
-        let without_packs = Self { also: AdvanceAlso { holds: true, packs: false }, ..self.clone() };
-        let others_exceed_limit = without_packs.obstacle_to_advance(local, leg, false, total) == Some(Obstacle::Packs);
 
-        backing(true) > Amount::ZERO && (others_exceed_limit || backing(false) < missing_here(local, leg))
+        // If the setting must change for a hold anyway, one restart should also serve the customer's later holds.
+        let lacks_holds = leg.payment.details.begins_hold() && !self.also.holds;
+        let others_exceed_limit = self.obstacle_to_advance(local, leg, false, total) == Some(Obstacle::Packs);
+        let others_have_too_little = backing(false) < missing_here(local, leg);
+
+        backing(true) > Amount::ZERO && (lacks_holds || others_exceed_limit || others_have_too_little)
     }
 }
 
