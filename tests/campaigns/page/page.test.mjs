@@ -273,8 +273,8 @@ test('money is held, charged and released in the unit of the bank, and an accoun
     await page.goto(`${at}/#/payments/${entries.find((entry) => entry.debit === 30).id}`);
     await page.getByText('Out of the hold').waitFor();
     await shoot(page, 'charged');
-    await page.locator('dd a', { hasText: /^01/ }).click();
-    await page.getByRole('heading', { name: '0.50 EUR of A held for B' }).waitFor();
+    await page.getByRole('link', { name: 'Show the hold' }).click();
+    await says(page.locator('.payment'), /^Hold 0\.50\sEURStateCharged.*0\.30\sEUR of it was paid\..*FromAToB/);
     await shoot(page, 'hold');
 });
 
