@@ -246,7 +246,7 @@ impl Home {
 
         // Connected sites must learn of a debt quickly, because they lend against the same funds without asking (A11).
         if !plan.advances.is_empty() && !self.floats.also.is_empty() {
-            self.pending.note_urgent_entry();
+            self.pending.note_urgent_entry(self.local.last_seq());
             step.settle = true;
         }
 

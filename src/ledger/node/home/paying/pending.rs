@@ -27,6 +27,9 @@ use crate::ledger::requests::past::Described;
 use crate::ledger::requests::request::{Answer, Request, Ticket};
 use crate::types::{AccountId, Amount, NodeId, Seq, TransferId};
 
+/// The most settlements that an urgent entry starts. The entry may have to wait for hours for a site's limits (T3).
+const URGENT_TRIES: u8 = 4;
+
 /// The times at which a pending order changes its behaviour. [`PendingOrder`] explains each of them.
 #[derive(Clone, Copy)]
 pub(super) struct TimeLimits {
@@ -87,8 +90,10 @@ pub(in crate::ledger::node::home) struct PendingOrders {
     is_settling: bool,
     /// True if the last block was too small for this node's log, and no settlement has started since.
     has_overflow: bool,
-    /// True if an entry must be settled at once, and no settlement has started since it was appended.
-    has_urgent_entry: bool,
+    /// The last entry that must be settled at once.
+    urgent_seq: Seq,
+    /// The number of settlements that this entry may still start.
+    urgent_tries: u8,
 }
 
 impl PendingOrders {
@@ -436,7 +441,7 @@ impl PendingOrders {
             return None;
         }
         self.has_overflow = false;
-        self.has_urgent_entry = false;
+        self.urgent_tries = self.urgent_tries.saturating_sub(1);
         let all_nodes = all_nodes || !self.orders.is_empty() || !self.collection_waiters.is_empty();
         Some(HomeAction::Settle(all_nodes.then_some(self.last_number)))
     }
@@ -453,15 +458,17 @@ impl PendingOrders {
         self.has_overflow = has_overflow;
     }
 
-    /// Makes another settlement follow the one in progress, which may lack the entry that was just appended.
-    pub(super) fn note_urgent_entry(&mut self) {
-        self.has_urgent_entry = true;
+    /// Makes settlements follow each other until this entry is settled. One is not enough, because it may end with the
+    /// round of another node, which has collected this log before the entry was appended.
+    pub(super) fn note_urgent_entry(&mut self, seq: Seq) {
+        self.urgent_seq = seq;
+        self.urgent_tries = URGENT_TRIES;
     }
 
     /// Returns true if a request, a client, an urgent entry or the rest of a long log waits for another settlement.
-    pub(super) fn needs_settlement(&self) -> bool {
+    pub(super) fn needs_settlement(&self, watermark: Seq) -> bool {
         self.has_overflow
-            || self.has_urgent_entry
+            || self.urgent_tries > 0 && self.urgent_seq > watermark
             || !self.orders.is_empty()
             || self.settlement_waiters_len() > 0
             || !self.collection_waiters.is_empty()

@@ -55,7 +55,9 @@ impl Home {
 
         // Orders that still wait need another settlement.
         step.settle_all |= self.agenda.awaits_collection();
-        step.settle |= self.local.raise_needs_settlement() || self.pending.needs_settlement() || step.settle_all;
+        let watermark = self.local.bank.watermark(self.local.me);
+        step.settle |=
+            self.local.raise_needs_settlement() || self.pending.needs_settlement(watermark) || step.settle_all;
         self.finish(step)
     }
 

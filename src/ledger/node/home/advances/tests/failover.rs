@@ -144,8 +144,20 @@ fn a11_an_advance_starts_a_settlement_even_if_another_one_is_in_progress() {
     site.home.apply(&block);
     assert!(settles(&site.home.collection_done(0, None)));
 
-    // A log that the voters hold back must not cause one settlement after another.
+    let block = site.next_block(&[]);
+    site.home.apply(&block);
     assert!(!settles(&site.home.collection_done(0, None)));
+}
+
+#[test]
+fn a11_an_advance_that_a_settlement_has_missed_starts_a_few_more() {
+    let mut site = Site::lending_to_holds().without("B");
+    let sale = site.sale(ANN, 5);
+    assert!(settles(&site.submit(&[sale])));
+
+    // A log that the voters hold back must not cause settlements for ever.
+    let again = [(); 4].map(|()| settles(&site.home.collection_done(0, None)));
+    assert_eq!(again, [true, true, true, false]);
 }
 
 #[test]
