@@ -138,8 +138,11 @@ def main() -> None:
         parser.error(f"the releases are {', '.join(by_version)}")
 
     for release in [by_version[version] for version in versions] or releases_of_the_week():
-        scenario: type[RollingUpgrade | NewLender]
-        for scenario in [RollingUpgrade, NewLender] if release.level >= LEVEL_WITH_PACKS else [RollingUpgrade]:
+        scenarios: list[type[RollingUpgrade | NewLender]] = [RollingUpgrade]
+        if release.level >= LEVEL_WITH_PACKS:
+            scenarios.append(NewLender)
+
+        for scenario in scenarios:
             folder = Path(tempfile.mkdtemp(prefix="paxbank-upgrades-"))
             print(f"upgrades: {scenario.__name__} with {release.version}; failures leave logs in {folder}", flush=True)
             with contextlib.ExitStack() as cleanup:

@@ -25,7 +25,7 @@ use tokio::time::sleep;
 use super::draw::Dice;
 use super::packs::audit::{self, Heights};
 use super::packs::{DAY_MS, await_sweeps, rule};
-use super::{WITHIN, client, is_approved, machine, plan, settle_all, sites, survive_faults};
+use super::{WITHIN, client, is_approved, machine, plan, plan_with_losses, settle_all, sites, survive_faults};
 use crate::advances::{LIMIT, check_debts, now_ms, skip_time, start_clock, uncollected};
 use crate::clients::ClientContext;
 use crate::network::{NetworkQuality, Set};
@@ -186,7 +186,7 @@ impl Regions {
         settle_all(world).await;
     }
 
-    /// Checks what must hold under any faults. If the cluster `is_repaired`, also checks the debts and packs that remain.
+    /// Checks what must hold under any faults. If the cluster `is_repaired`, also checks the final debts and packs.
     fn audit(&self, is_repaired: bool) -> Counts {
         let record = self.shops.0.record.borrow();
         let mut counts = check_debts(&record.chain).unwrap_or_else(|what| panic!("{what}"));
@@ -319,7 +319,7 @@ fn moving_customers_are_served_and_refilled_as_by_one_database() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "slow; tests/all.sh runs all tests")]
 fn borrowed_holds_and_packs_stay_within_their_bounds_under_all_faults() {
-    let run = |seed| simulate(with_regions(seed, plan(seed), call_under_all_faults));
+    let run = |seed| simulate(with_regions(seed, plan_with_losses(seed), call_under_all_faults));
     let cases = ["borrowed holds", "advances to pack accounts", "stores replaced", "runs that were repaired"];
     campaign_with(&cases, "within_their_bounds", Seeds::choose(100).divided_by(5), run);
 }

@@ -1,6 +1,6 @@
 //! Compares advances, declined calls and refills with one database, which knows no sites and no floats.
 //!
-//! That database gets the approvals of all connected sites at once. It gets those of a failed site when they are settled.
+//! That database gets the approvals of connected sites at once, and those of a failed site when they are settled.
 
 use std::collections::BTreeMap;
 use std::ops::Range;

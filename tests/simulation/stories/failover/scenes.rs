@@ -141,7 +141,9 @@ fn f2_a_plan_that_was_empty_at_midnight_pays_once_for_what_it_has_borrowed_since
         regions.approve(sale(ann, a, PLAN)).await;
         regions.fail(a, Failure::Dies).await;
 
+        // The sites need a moment to learn that each other's clocks have jumped.
         skip_time(DAY_MS);
+        sleep(Duration::from_secs(2)).await;
         regions.approve(sale(ann, b, 12)).await;
         regions.recover().await;
         assert_eq!(regions.total_and_debts(ann), (PLAN - 12, 0), "F2: she has spent 12 today");

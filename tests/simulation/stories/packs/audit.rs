@@ -121,6 +121,7 @@ impl Audit<'_> {
             // The database has no floats. It pays a borrowed sale with the account's own credits (P8).
             Action::Transfer { .. } if is_payer && details.debt == Some(DebtMark::Repayment) => {}
             Action::Transfer { .. } if !is_payer && details.debt == Some(DebtMark::Advance) => {
+                assert_eq!(approval.date_of_load(), Some(0), "P8: {entry:?} adds credits that are valid for a while");
                 self.counts.add("advances to pack accounts");
             }
             Action::Transfer { .. } if !is_payer => self.credit(approval),
