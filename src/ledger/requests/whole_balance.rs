@@ -60,7 +60,7 @@ pub struct WholeBalance {
     pub replaced_by: Option<AccountId>,
     /// The packs that have credits left, the earliest first. `None` unless this is a pack account.
     ///
-    /// They add up to `total` less `owed`, unless several sites have loads that are not settled yet.
+    /// The packs add up to `total` less `owed`, unless several sites have loads that are not settled yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub packs: Option<Vec<Pack>>,
 }

@@ -56,7 +56,7 @@ pub(super) struct RowEffects {
 impl RowEffects {
     /// Returns the date of the pack that the row's balance will become.
     pub(super) fn new_pack<'a>(&self, schedule: &'a RowSchedule) -> Option<&'a PackEnd> {
-        schedule.pack.as_ref().filter(|_| self.has_packs && self.will_be_loaded)
+        if self.has_packs && self.will_be_loaded { schedule.pack.as_ref() } else { None }
     }
 
     /// Adds the effects to the JSON of their row.

@@ -82,9 +82,10 @@ impl Search<'_> {
         first_ms: u64,
     ) -> Result<Vec<Finding>, ClientError> {
         let balance = self.balance(account).await?;
-        let Some(&(first_height, _)) = loads.first().filter(|_| balance.state != AccountState::Closed) else {
+        if balance.state == AccountState::Closed {
             return Ok(Vec::new());
-        };
+        }
+        let Some(&(first_height, _)) = loads.first() else { return Ok(Vec::new()) };
 
         let of_account = PaymentsQuery { account: Some(account), ..PaymentsQuery::default() };
         let payments = self.payments_since(first_height, of_account, |_| true).await?;
