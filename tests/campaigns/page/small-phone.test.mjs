@@ -35,7 +35,8 @@ test('the counter on a small phone', async (test) => {
 
     const page = await open(test, `${consoles.C}/#/counter`, { timezoneId, hasTouch: true, isMobile: true, viewport: SCREENS[0] });
     await says(page.locator('.counter > .notice'), 'This site is offline.');
-    const tap = (name) => page.getByRole('button', { name }).first().tap();
+    // The browser would join two quick taps at one place into a double tap, whose second half the counter ignores.
+    const tap = (name) => page.getByRole('button', { name }).first().click();
     const type = (keys) => page.keyboard.type(keys);
     const chargeOrder = async (amount, order) => {
         await type(`7001\n${amount}`);
