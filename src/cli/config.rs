@@ -1,6 +1,7 @@
 //! `paxbank config`, and the sources of a node's settings. Flags override the environment, which overrides the
 //! configuration file, which overrides the defaults.
 
+mod environment;
 mod file;
 mod show;
 
@@ -12,6 +13,7 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args as _, CommandFactory as _, FromArgMatches as _};
 
+pub(super) use self::environment::unknown_variable_warnings;
 use self::file::{ConfigFile, Setting};
 pub(super) use self::show::ShowConfig;
 use super::node::NodeFlags;

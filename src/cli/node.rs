@@ -38,6 +38,7 @@ pub(super) use self::store_advice::cannot_start;
 pub use self::store_advice::check_stores_are_free;
 use self::supervisor::{KeepAlive, Supervisor};
 pub(super) use self::temporary::with_temporary_node;
+use super::config::unknown_variable_warnings;
 use super::signals::Signals;
 use super::{CommandFailure, Output, Report, log};
 use crate::actors::network::AdmittedStore;
@@ -64,6 +65,9 @@ impl RunNode {
         // The narration tells the routine events better than the log, whose lines would interrupt it.
         let level = if flags.narrate { Level::WARN } else { Level::INFO };
         log::to_stderr(flags.log_format == LogFormat::Json, level)?;
+        for warning in unknown_variable_warnings() {
+            warn!(node = %flags.id, "{warning}");
+        }
         if flags.narrate {
             if output == Output::Json {
                 return Err(CommandFailure::usage("--narrate and --output json both use stdout. Remove one of them."));

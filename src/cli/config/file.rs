@@ -52,7 +52,7 @@ impl SettingType {
             Self::Whole => "a whole number, such as 100",
             Self::Switch => "true or false, without quotes",
             Self::Names => "a string with names, such as \"C\", or true or false, without quotes",
-            Self::Texts => "a list of strings, such as [\"B=127.0.0.1:7002\", \"C=127.0.0.1:7003\"]",
+            Self::Texts => "a list of strings in brackets, such as [\"first\", \"second\"]",
         }
     }
 

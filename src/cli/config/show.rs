@@ -9,10 +9,10 @@ use clap::{ArgMatches, Args, Command, FromArgMatches};
 use serde_json::{Value, json};
 
 use super::file::{ConfigFile, SettingType};
-use super::flags;
+use super::{flags, unknown_variable_warnings};
 use crate::cli::node::NodeFlags;
 use crate::cli::redis_login::PASSWORD_VARIABLE;
-use crate::cli::{CommandFailure, Finished, Report};
+use crate::cli::{CommandFailure, Finished, Report, remark};
 use crate::input::genesis_file;
 use crate::output::render::set_totals;
 
@@ -129,6 +129,8 @@ impl ShowConfig {
     }
 
     pub(in crate::cli) fn run(self) -> Result<Finished, CommandFailure> {
+        unknown_variable_warnings().iter().for_each(remark);
+
         let settings: BTreeMap<&str, Value> = self.rows.iter().map(|row| (row.name.as_str(), row.json())).collect();
         let mut report = Report { human: self.table(), json: json!({ "settings": settings }) };
         let file = self.rows.iter().find(|row| row.name == "genesis").and_then(|row| row.values.first());

@@ -1,10 +1,11 @@
 //! Tests of a node's settings, which come from files, the environment and flags, and of the messages about wrong ones.
 
 use std::path::Path;
-use std::process::Output;
+use std::process::{Output, Stdio};
 
 use paxos_banking::ledger::Wait;
 use serde_json::{Value, json};
+use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Command;
 use tokio::time::timeout;
 
@@ -145,6 +146,45 @@ async fn settings_take_precedence_in_the_order_flag_environment_file_default() {
     assert_eq!(row("peer"), "peer B=h:1, C=h:2 file");
     assert_eq!(row("redis-password"), "redis-password (hidden) environment PAXBANK_REDIS_PASSWORD");
     assert!(!table.contains("hunter2"), "{table}");
+}
+
+#[tokio::test]
+async fn a_misspelt_variable_gets_a_warning_and_stops_nothing() {
+    let environment = [
+        ("PAXBANK_NODE_ID", "A"),
+        ("PAXBANK_NODE_STORE", "memory"),
+        ("PAXBANK_NODE_ADVANCES_ALSO", "holds"),
+        ("PAXBANK_NODE_PEER", "B=h:1"),
+        ("PAXBANK_NODE_SECRET", "hunter2"),
+        ("PAXBANK_NODE_A_PORT_7001_TCP", "tcp://h:7001"),
+        ("PAXBANK_NODE_SERVICE_HOST", "h"),
+        ("PAXBANK_NODES", "h:8"),
+    ];
+    let expected = [
+        "the variable PAXBANK_NODE_ADVANCES_ALSO is not a setting, and is ignored; did you mean PAXBANK_NODE_ADVANCE_ALSO?",
+        "the variable PAXBANK_NODE_PEER is not a setting, and is ignored; did you mean PAXBANK_NODE_PEERS?",
+        "the variable PAXBANK_NODE_SECRET is not a setting, and is ignored",
+    ];
+    let listens = ["--peer-listen", "127.0.0.1:0", "--client-listen", "127.0.0.1:0"];
+
+    let output = config(&listens, &environment).await;
+    assert_eq!(output.status.code(), Some(0), "{output:?}");
+    let stderr = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(stderr.lines().collect::<Vec<_>>(), expected.map(|warning| format!("paxbank: {warning}")));
+
+    let mut command = Command::new(env!("CARGO_BIN_EXE_paxbank"));
+    command.args(["node", "--log-format", "json"]).args(listens).envs(environment);
+    let mut node = command.stdout(Stdio::null()).stderr(Stdio::piped()).kill_on_drop(true).spawn().unwrap();
+    let mut log = BufReader::new(node.stderr.take().unwrap()).lines();
+    let mut next_event = async || {
+        let line = timeout(PATIENCE, log.next_line()).await.unwrap().unwrap().unwrap();
+        serde_json::from_str::<Value>(&line).unwrap()
+    };
+    for warning in expected {
+        let event = next_event().await;
+        assert_eq!((&event["level"], &event["message"]), (&json!("WARN"), &json!(warning)));
+    }
+    while !next_event().await["message"].as_str().unwrap().contains("ready") {}
 }
 
 #[tokio::test]
