@@ -201,7 +201,11 @@ impl Home {
 
         let account = self.local.bank.balances().name_at(at);
         if self.local.has_packs(account) {
-            // The account has later dates, and no debts (P8).
+            // Lenders collect their debts only from open accounts (A6).
+            if !self.local.state_of(account).is_open() {
+                self.cover_debts(step, DebtCover::new(&self.local, account, account, Amount::ZERO));
+            }
+            // The account may have later dates.
             self.agenda.note_money(&self.local, account);
         } else if self.local.book.is_shared(at) {
             self.cover_debts(step, DebtCover::new(&self.local, account, account, Amount::ZERO));

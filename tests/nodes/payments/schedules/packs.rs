@@ -208,6 +208,21 @@ async fn e8_the_debt_of_a_swept_pack_account_is_paid_only_out_of_the_sweeps_duri
 }
 
 #[tokio::test]
+async fn p6_the_sweep_of_a_frozen_pack_account_repays_its_debt() {
+    let mut demo = DatedDemo::start_with(&["--advance-also", "packs"]).await;
+    demo.text("paxbank open rest@A; paxbank expiry --for 'packs-*' --rest-to rest@A --after 10d --packs").await;
+    demo.prompt("transfer A packs-ann@A 50 --open; advance 0s; partition B").await;
+    demo.text("paxbank transfer packs-ann@A B 15 --till B; paxbank freeze packs-ann@A --at B --wait local").await;
+    demo.prompt("heal; advance 0s; advance 0s").await;
+    assert_eq!(demo.json("balance packs-ann@A").await["owed"], 15, "nobody collects from a frozen account");
+
+    demo.prompt("advance 20d; advance 0s; advance 0s").await;
+    let ann = demo.json("balance packs-ann@A").await;
+    assert_eq!([&ann["total"], &ann["owed"]], [0, 0], "{ann}");
+    assert_eq!(demo.json("balance rest@A").await["total"], 35);
+}
+
+#[tokio::test]
 async fn p10_bad_combinations_are_rejected_and_change_nothing() {
     let bank = bank(1_000, &["A"]).await;
     let http = Http::of(&bank, "A").await;

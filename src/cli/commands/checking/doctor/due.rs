@@ -13,7 +13,7 @@ use crate::types::shell::paxbank;
 /// Number of early sweeps at which the search for them ends.
 const SWEEPS_MAX: usize = 100;
 
-const REPAIR_ADVICE: &str = "Correct the clocks, and then run paxbank expiry --repair.";
+const REPAIR_ADVICE: &str = "Correct any wrong clock, and then run paxbank expiry --repair.";
 
 /// Time after which work that is due has waited too long. Many accounts at one midnight take some minutes.
 const LATE_MS_MAX: u64 = 10 * 60_000;
