@@ -7,6 +7,7 @@ pub mod cards;
 mod counter;
 mod example_till;
 #[cfg(target_os = "linux")]
+mod failover;
 mod lines;
 #[cfg(target_os = "linux")]
 mod nat;

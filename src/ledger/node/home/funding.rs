@@ -5,14 +5,15 @@
 //! block. A [`Lack`] is a request to another part of the same account, and a *move* is the transfer that answers it. An
 //! account is *shared* if it has several parts. A `Step` gathers the effects of one input of the home.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::parts::FundsSearch;
+use super::paying::AdmittedOrder;
 use super::paying::attempt::PlannedEntry;
 use super::{Home, HomeAction, LACKS_MAX, Lack, Step, TransferAccounts, parts};
 use crate::ledger::chain::accounts::Place;
 use crate::ledger::node::effect::Effect;
-use crate::ledger::{Answer, Deadline, Leg, Request, Ticket};
+use crate::ledger::{Answer, Deadline, Described, Leg, Request, Ticket};
 use crate::types::{AccountId, Amount, NodeId, sum};
 
 /// Requests to other sites.
@@ -83,6 +84,25 @@ impl Home {
             }
         }
         has_received
+    }
+
+    /// Moves the money that an order lacks out of its payers' other parts at this home, which only an heir has (R18).
+    /// This is for an order that cannot wait, because the others get that money with their first settlement.
+    pub(super) fn gather_inherited_funds(&mut self, step: &mut Step, order: &AdmittedOrder<'_>) {
+        let mut prices = BTreeMap::new();
+        for (_, Described { request, .. }) in order.parts().filter(|(_, part)| !part.details.ends_hold()) {
+            let price = prices.entry(request.from).or_default();
+            *price = sum([*price, request.amount]);
+
+            while let Some(entry) = parts::inherited_move(&self.local, request, *price) {
+                let has_part =
+                    self.local.spendable(request.from).is_some() || self.open_part(step, request.id, request.from);
+                if !has_part || !self.local.has_room() {
+                    break;
+                }
+                self.append_own(step, entry);
+            }
+        }
     }
 
     /// Asks for money ahead of need, after a payment (S8).

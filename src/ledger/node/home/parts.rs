@@ -138,6 +138,17 @@ fn givers_of(local: &LocalBank, to: AccountId) -> std::vec::IntoIter<(AccountId,
     others.into_iter()
 }
 
+/// Returns a move from another part at this home, if a payer lacks money for its debts and for this price (R18).
+pub(super) fn inherited_move(local: &LocalBank, request: &Request, price: Amount) -> Option<OwnEntry> {
+    let to = request.from;
+    let lacks = sum([price, local.owed_by(to)]).saturating_sub(local.spendable(to).unwrap_or_default());
+
+    // The parts at this home come first, and the richest of them is the first.
+    let (from, _) = givers_of(local, to).next()?;
+    let amount = lacks.min(local.spendable(from)?);
+    (amount > Amount::ZERO).then(|| OwnEntry::transfer(from, to, amount).for_payment(request.id))
+}
+
 /// Returns the payments that wait for money of this account, the smallest id first. Leaves out those that the whole
 /// account cannot cover: no money is kept for them.
 fn waiting_payments(local: &LocalBank, pending: &PendingOrders, account: AccountId) -> Vec<(TransferId, Amount)> {

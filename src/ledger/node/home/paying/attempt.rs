@@ -252,11 +252,12 @@ impl Judge<'_> {
         }
 
         // 4. Wait for the money of other sites, while it may still come.
-        if holds_out || !is_cut_off && silent.is_none() && !waited.has_asked_enough {
+        let will_borrow = is_cut_off && !gives_up && self.can_borrow_rest_after_fetching(divided);
+        if holds_out || will_borrow || !is_cut_off && silent.is_none() && !waited.has_asked_enough {
             let wanted = [Some(anywhere), reached.as_ref()].into_iter().flatten();
             let wanted = wanted.filter(|division| division.short.is_none() && missing.is_none());
             let mut needs: Vec<_> = wanted.flat_map(Division::needs).collect();
-            if waited.is_hedging && here.is_partial && !needs.is_empty() {
+            if (will_borrow || waited.is_hedging && here.is_partial) && !needs.is_empty() {
                 needs.extend(self.needs_for_whole_prices(bills));
             }
             return Attempt::Waits(largest_needs(needs));
@@ -340,7 +341,13 @@ impl Judge<'_> {
 
     /// Returns what a payer can spend here, if the other sites that were heard send their money.
     fn reachable(&self, bills: &[Bill<'_>], payer: AccountId, not_heard: &BTreeSet<NodeId>) -> Amount {
-        let has = self.local.whole_spendable(payer, not_heard).max(self.local.spendable(payer).unwrap_or_default());
+        let mut has = self.local.whole_spendable(payer, not_heard);
+        if !not_heard.is_empty() {
+            // A debt at a silent site can leave the whole account with less, and no site is asked for more (A6).
+            has = has.min(self.local.whole_spendable(payer, &BTreeSet::new()));
+        }
+
+        let has = has.max(self.local.spendable(payer).unwrap_or_default());
         pay_out::cap_after_debts(self.local, bills, payer, has, not_heard)
     }
 

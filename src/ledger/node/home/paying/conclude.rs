@@ -37,6 +37,10 @@ impl Home {
         }
 
         let stage = if self.waits_in_vain(&order) { Stage::Over } else { Stage::Patience };
+        if stage == Stage::Over && self.is_heir_without_funds_for(&order) {
+            self.gather_inherited_funds(step, &order);
+        }
+
         let waited = Waited { stage, ..Waited::default() };
         let may_wait = order.legs[0].payment.until != Deadline::AT_ONCE;
         match self.judge().attempt(&order, waited) {
@@ -63,6 +67,12 @@ impl Home {
     /// Returns true if an order may be approved locally, and no block can arrive in time for it (A10).
     fn waits_in_vain(&self, order: &AdmittedOrder<'_>) -> bool {
         order.is_alone() && !self.links.expects_blocks(&self.local)
+    }
+
+    /// Returns true if this node has taken over another one's accounts, and an order would wait for money if it could.
+    fn is_heir_without_funds_for(&self, order: &AdmittedOrder<'_>) -> bool {
+        self.local.bank.members().heirs().values().any(|heir| heir.node == self.local.me)
+            && matches!(self.judge().attempt(order, Waited::default()), Attempt::Waits(_))
     }
 
     fn time_limits(&self, order: &AdmittedOrder<'_>) -> TimeLimits {

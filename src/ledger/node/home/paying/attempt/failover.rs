@@ -1,15 +1,17 @@
-//! Approves a till's order at once if its money is at sites that are known to be unreachable (A11). Changes nothing.
+//! Decides how long a till's order waits if its money is at sites that are known to be unreachable (A11). Changes
+//! nothing.
 //!
 //! A *collection* gets the unsettled logs of all nodes for the next block. An order that lacks money normally waits for
 //! one, to learn what the other sites have. While a customer's own site is down, each of her orders would wait, and
 //! learn nothing.
 
-use super::{Attempt, Plan, find_over_limit};
+use super::{Attempt, DividedOrder, Plan, find_over_limit};
 use crate::ledger::Leg;
 use crate::ledger::node::home::advances::Advance;
 use crate::ledger::node::home::paying::AdmittedOrder;
+use crate::ledger::node::home::paying::bill::Bill;
 use crate::ledger::node::home::paying::rules::Judge;
-use crate::types::sum;
+use crate::types::{Amount, sum};
 
 impl Judge<'_> {
     /// Returns the entries that pay an order in full, if the connected sites cannot fund it. Refusals and partial
@@ -40,6 +42,21 @@ impl Judge<'_> {
             Attempt::Approved(plan) => Some(plan),
             _ => None,
         }
+    }
+
+    /// Returns true if the connected sites have money for an order, and advances can cover whatever it lacks then.
+    pub(super) fn can_borrow_rest_after_fetching(&self, divided: &DividedOrder<'_>) -> bool {
+        let DividedOrder { bills, anywhere, missing, last_not_heard, .. } = divided;
+        let ([Bill { leg, .. }], Some(silent)) = (&bills[..], last_not_heard) else { return false };
+        if self.floats.also.is_empty() || missing.is_some() || anywhere.short.is_some() {
+            return false;
+        }
+
+        let here = |payer| self.local.spendable(payer).unwrap_or_default();
+        let to_fetch =
+            sum(divided.payers().map(|payer| self.reachable(bills, payer, silent).saturating_sub(here(payer))));
+        let payable = sum([to_fetch, self.floats.payable_alone(self.local, leg)]);
+        to_fetch > Amount::ZERO && payable >= leg.payment.request.amount
     }
 
     /// Returns true if the payer's funds at unreachable sites cover an advance and all her debts. Her funds at connected
