@@ -4,6 +4,7 @@ use serde_json::Value;
 
 use crate::common::bank::{Bank, NAMES, Stores, node};
 use crate::common::commands::ends;
+use crate::common::proxy::Way;
 
 const CUSTOMERS: [(&str, u64); 5] = [("ann@A", 100), ("bob@A", 100), ("cy@A", 100), ("di@A", 30), ("more@A", 30)];
 const SITES: [(&str, u64); 5] = [("C", 100), ("used@B", 0), ("used@C", 0), ("float@B", 100), ("float@C", 100)];
@@ -81,14 +82,37 @@ async fn a11_a_site_fetches_the_funds_within_reach_if_it_can_lend_the_rest() {
     assert_eq!(owed_to(&bank, "float@B").await, 11 + 31);
 }
 
+/// Removes the dead site A, whose accounts go to B. From then on, B needs C for a quorum.
+async fn make_b_the_heir(bank: &Bank) {
+    ends(bank, 0, "members remove A --heir B --yes").await;
+    bank.until("B", |status| status.heirs.contains_key(&node("A")) && status.peers_up.contains(&node("C"))).await;
+    bank.ready("B").await;
+}
+
+#[tokio::test]
+async fn r18_an_heir_whose_quorum_hangs_moves_funds_both_ways_but_not_those_of_a_frozen_payer() {
+    let mut bank = bank().await;
+    kill(&mut bank, "A", "B").await;
+    ends(&bank, 0, "transfer di@A used 10 --till B --wait settled").await;
+    ends(&bank, 0, "freeze di@A --at B --wait settled").await;
+    make_b_the_heir(&bank).await;
+    bank.set_around("C", Way::Frozen);
+
+    // The refusal leaves all of Bob's money in a site balance that no block has opened.
+    ends(&bank, 0, "transfer ann@A used 30 --till B").await;
+    ends(&bank, 1, "transfer bob@A used 400 --till B").await;
+    ends(&bank, 0, "transfer bob@A used@B 100").await;
+
+    ends(&bank, 0, "transfer di@A,cy@A used 80 --till B").await;
+    assert_eq!(owed_to(&bank, "float@B").await, 10, "nobody collects from a frozen account");
+}
+
 #[tokio::test]
 async fn r18_an_offline_heir_lets_its_tills_spend_the_funds_that_it_has_taken_over() {
     let mut bank = bank().await;
     kill(&mut bank, "A", "B").await;
     ends(&bank, 0, "transfer ann@A used 10 --till B --wait settled").await;
-    ends(&bank, 0, "members remove A --heir B --yes").await;
-    bank.until("B", |status| status.heirs.contains_key(&node("A")) && status.peers_up.contains(&node("C"))).await;
-    bank.ready("B").await;
+    make_b_the_heir(&bank).await;
     kill(&mut bank, "C", "B").await;
 
     // Only Ann has paid at B before.

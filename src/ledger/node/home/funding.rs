@@ -13,7 +13,7 @@ use super::paying::attempt::PlannedEntry;
 use super::{Home, HomeAction, LACKS_MAX, Lack, Step, TransferAccounts, parts};
 use crate::ledger::chain::accounts::Place;
 use crate::ledger::node::effect::Effect;
-use crate::ledger::{Answer, Deadline, Described, Leg, Request, Ticket};
+use crate::ledger::{Answer, Deadline, Described, Leg, Price, Request, Ticket};
 use crate::types::{AccountId, Amount, NodeId, sum};
 
 /// Requests to other sites.
@@ -87,10 +87,16 @@ impl Home {
     }
 
     /// Moves the money that an order lacks out of its payers' other parts at this home, which only an heir has (R18).
-    /// This is for an order that cannot wait, because the others get that money with their first settlement.
+    /// This needs no block, so it also works while the heir is offline.
     pub(super) fn gather_inherited_funds(&mut self, step: &mut Step, order: &AdmittedOrder<'_>) {
         let mut prices = BTreeMap::new();
-        for (_, Described { request, .. }) in order.parts().filter(|(_, part)| !part.details.ends_hold()) {
+        for (leg, Described { request, details, .. }) in order.parts() {
+            // A list skips a frozen payer, whose money would only repay a thief's debt (A6). A pay-out takes it (L18).
+            let may_pay = self.local.state_of(request.from).is_open() || order.legs[leg].price == Price::All;
+            if !may_pay || self.local.has_expired(request.from) || details.ends_hold() {
+                continue;
+            }
+
             let price = prices.entry(request.from).or_default();
             *price = sum([*price, request.amount]);
 

@@ -143,9 +143,9 @@ pub(super) fn inherited_move(local: &LocalBank, request: &Request, price: Amount
     let to = request.from;
     let lacks = sum([price, local.owed_by(to)]).saturating_sub(local.spendable(to).unwrap_or_default());
 
-    // The parts at this home come first, and the richest of them is the first.
-    let (from, _) = givers_of(local, to).next()?;
-    let amount = lacks.min(local.spendable(from)?);
+    let others = local.usable_parts(to).filter(|(part, _)| *part != to);
+    let (most, from) = others.filter_map(|(part, _)| Some((local.spendable(part)?, part))).max()?;
+    let amount = lacks.min(most);
     (amount > Amount::ZERO).then(|| OwnEntry::transfer(from, to, amount).for_payment(request.id))
 }
 

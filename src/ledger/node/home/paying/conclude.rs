@@ -36,11 +36,11 @@ impl Home {
             self.open_payee(step, &part.request);
         }
 
-        let stage = if self.waits_in_vain(&order) { Stage::Over } else { Stage::Patience };
-        if stage == Stage::Over && self.is_heir_without_funds_for(&order) {
+        if self.is_heir_without_funds_for(&order) {
             self.gather_inherited_funds(step, &order);
         }
 
+        let stage = if self.waits_in_vain(&order) { Stage::Over } else { Stage::Patience };
         let waited = Waited { stage, ..Waited::default() };
         let may_wait = order.legs[0].payment.until != Deadline::AT_ONCE;
         match self.judge().attempt(&order, waited) {
