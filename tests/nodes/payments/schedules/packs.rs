@@ -194,7 +194,8 @@ async fn e8_the_debt_of_a_swept_pack_account_is_paid_only_out_of_the_sweeps_duri
     demo.prompt("advance 20d; heal; advance 0s; advance 0s").await;
 
     let doctor = demo.text("paxbank doctor || true").await;
-    assert!(doctor.contains("owe an advance: 1, such as packs-ann@A") && !doctor.contains("wrong clock"), "{doctor}");
+    assert!(doctor.contains("owe an advance: 1, such as packs-ann@A"), "{doctor}");
+    assert_eq!(doctor.matches("expiry --repair").count(), 1, "an advance is no wrongly dated pack: {doctor}");
     let repairs = demo.json("expiry --repair --yes").await["repairs"].take();
     assert_eq!([&repairs[0]["finding"], &repairs[1]["finding"]], ["swept_debt", "bad_debt"], "{repairs}");
 
