@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::cli::CommandFailure;
-use crate::client::{Client, Status};
+use crate::client::{Client, Status, StatusReport};
 use crate::ledger::level::program_for;
 use crate::ledger::voters::NODES_EVER_MAX;
 use crate::ledger::{Details, LEVEL_WITH_METADATA};
@@ -31,7 +31,7 @@ impl LinesWithMetadata {
     }
 
     /// Fails if the metadata of a line could be lost, or would be rejected. Error messages call the file `shown`.
-    pub(super) async fn check(&self, client: &Client, shown: &str) -> Result<(), CommandFailure> {
+    pub(super) fn check(&self, client: &Client, report: &StatusReport, shown: &str) -> Result<(), CommandFailure> {
         // The id of a line ignores its texts. If an edited file is resumed, only a reference keeps a line from being
         // taken for a neighbour with the same accounts and amount.
         if let Some(line) = self.first_without_reference {
@@ -40,11 +40,7 @@ impl LinesWithMetadata {
                  it for a similar one. Fill the column reference, or pass --reference. Nothing was sent."
             )));
         }
-        if self.by_site.is_empty() {
-            return Ok(());
-        }
 
-        let report = client.status().await?;
         let heirs = client.heirs();
         for (site, line) in &self.by_site {
             let site = heirs.get(site).unwrap_or(site);

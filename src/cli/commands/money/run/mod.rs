@@ -57,7 +57,7 @@ use crate::cli::commands::shared::respelling::SpellingGuard;
 use crate::cli::commands::{DeadlineArgs, NodesArgs, confirm_hidden_cells};
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, Output, count, remark};
-use crate::client::{Client, ClientOptions, ClockLead, State, Status};
+use crate::client::{Client, ClientOptions, ClockLead, State, Status, StatusReport};
 use crate::input::approvals;
 use crate::input::table::{TableOptions, as_text};
 use crate::ledger::LEVEL_WITH_EXTRAS;
@@ -195,7 +195,7 @@ impl RunFile {
             return self.replay(&client, input, &options, &shown, output).await;
         }
 
-        let (checked, records_details) = self.check(&client, input, options, &shown).await?;
+        let (checked, report) = self.check(&client, input, options, &shown).await?;
         if checked.has_read_hidden && !self.dry_run {
             confirm_hidden_cells()?;
         }
@@ -204,7 +204,7 @@ impl RunFile {
             self.dry_run.then(|| Preview::new(output, self.flags.clone(), checked.columns(), &checked.skipped));
         let total = checked.count();
         let referenced = checked.referenced();
-        let (homes, mut lines) = self.begin(client, checked, records_details).await?;
+        let (homes, mut lines) = self.begin(client, checked, &report)?;
         let edit = Box::pin(self.check_resume(&homes, &mut lines, id_file.as_ref(), &shown)).await?;
         let flags_file = self.check_kept_flags(id_file.as_ref(), referenced, &shown)?;
         let may_be_copy = self.run_id.is_none()
@@ -308,14 +308,14 @@ impl RunFile {
         }
     }
 
-    /// Reads and checks all lines. Also returns true if the chain has room for their references and notes.
+    /// Reads and checks all lines. Also returns the status of the nodes, which takes seconds to get if one hangs.
     async fn check(
         &mut self,
         client: &Client,
         input: impl Read,
         options: TableOptions,
         shown: &str,
-    ) -> Result<(Checked, bool), CommandFailure> {
+    ) -> Result<(Checked, StatusReport), CommandFailure> {
         let within = self.deadline.deadline;
         // `--history` excludes `--at` and `--alone`, which are the defaults of a till, and lists of payers.
         let has_history = self.history.is_some();
@@ -338,9 +338,9 @@ impl RunFile {
 
         let mut checked = Checked::read(input, shown, options, self.flags.clone())?;
         checked.check_homes(&nodes).map_err(|error| invalid_line(&error, shown))?;
-        let records_details = may_hold_details(client).await?;
-        checked.with_metadata.check(client, shown).await?;
-        checked.check_recordable(records_details, shown)?;
+        let report = client.status().await?;
+        checked.with_metadata.check(client, &report, shown)?;
+        checked.check_recordable(may_hold_details(&report), shown)?;
 
         // A spreadsheet rounds long numbers. With a rounded reference, an earlier payment would be made again.
         checked.check_round_numbers(client, within, shown).await?;
@@ -348,25 +348,25 @@ impl RunFile {
             let guard = SpellingGuard { client, within, file: shown };
             std::mem::take(&mut checked.respelled).check(&guard, self.run_id.is_some()).await?;
         }
-        Ok((checked, records_details))
+        Ok((checked, report))
     }
 
     /// Begins a new run, or resumes that of `--run-id`.
-    async fn begin(
+    fn begin(
         &self,
         client: Client,
         checked: Checked,
-        records_details: bool,
+        report: &StatusReport,
     ) -> Result<(Homes, TransferLines), CommandFailure> {
         // If a home has forgotten an id, its payment is searched for in the blocks after this height.
         let (run, height_before_run) = match self.run_id {
             Some(run) => (run, Height(0)),
             None if self.dry_run => (client.new_id(), client.seen()),
             // Existing blocks cannot have entries of a run that begins now.
-            None => (new_id(&client).await, client.seen()),
+            None => (new_id(&client, report), client.seen()),
         };
 
-        let mut lines = checked.into_lines(Ids::new(run), records_details)?;
+        let mut lines = checked.into_lines(Ids::new(run), may_hold_details(report))?;
         if self.run_id.is_none() {
             lines.ids = Ids::new(self.marked_id(run, &lines));
         }
@@ -399,14 +399,13 @@ fn confirm_new_run(
 
 /// Returns false if the nodes report that the chain has no room for references and notes, and will not get it when the
 /// first is used.
-async fn may_hold_details(client: &Client) -> Result<bool, CommandFailure> {
-    let report = client.status().await?;
+fn may_hold_details(report: &StatusReport) -> bool {
     let statuses = || report.nodes.values().flatten();
     let has_room = |status: &Status| status.levels.as_ref().is_some_and(|levels| levels.may_hold(LEVEL_WITH_EXTRAS));
 
     // A node that is not ready may lack the block that raised the level. In doubt the details are sent, because a site
     // rejects those that it cannot record, whereas a line without its reference could be paid twice.
-    Ok(statuses().any(has_room) || statuses().all(|status| status.state != State::Ready))
+    statuses().any(has_room) || statuses().all(|status| status.state != State::Ready)
 }
 
 /// Largest difference between clocks without a warning, in milliseconds. Homes accept ids that are this far ahead.
@@ -415,8 +414,7 @@ const CLOCKS_APART_MAX: u64 = 60_000;
 /// Returns the id of a run that begins now.
 ///
 /// Its time is that of the slowest clock of all homes, because a home rejects ids that are far ahead of its clock.
-async fn new_id(client: &Client) -> TransferId {
-    let clocks = client.status().await.map(|report| report.clocks).unwrap_or_default();
+fn new_id(client: &Client, StatusReport { clocks, .. }: &StatusReport) -> TransferId {
     for (node, clock) in clocks.iter().filter(|(_, clock)| clock.apart_ms() > CLOCKS_APART_MAX) {
         let side = if clock.least_ms > 0 { "ahead of" } else { "behind" };
         let seconds = clock.apart_ms() / 1_000;

@@ -57,9 +57,9 @@ pub async fn run_file(
 
     let client = command.nodes.till.into_iter().fold(connect(command.client_options()), Client::till_at);
     let options = command.table.clone();
-    let (checked, records_details) = command.check(&client, text.as_bytes(), options, "the file").await?;
+    let (checked, report) = command.check(&client, text.as_bytes(), options, "the file").await?;
 
-    let (homes, mut lines) = command.begin(client, checked, records_details).await?;
+    let (homes, mut lines) = command.begin(client, checked, &report)?;
     Box::pin(command.check_resume(&homes, &mut lines, None, "the file")).await?;
 
     let mut output = RunOutput { run_id: homes.ids.run(), lines: Vec::new() };
