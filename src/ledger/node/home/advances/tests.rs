@@ -22,8 +22,12 @@ fn account(text: &str) -> AccountId {
 }
 
 fn genesis() -> Genesis {
+    genesis_with(&[])
+}
+
+fn genesis_with(more: &[(&str, u64)]) -> Genesis {
     let opening = [("A", 100), ("float@A", 30), ("shop@A", 0), ("ann@B", 50), ("bob@B", 50), ("poor@B", 8)];
-    let remote_parts = [("float..A@B", 90)];
+    let remote_parts = [("float..A@B", 90)].into_iter().chain(more.iter().copied());
     let opening = opening.into_iter().chain(remote_parts).map(|(name, amount)| (account(name), Amount::new(amount)));
     Genesis::new(["A", "B", "C"].map(node), opening).unwrap()
 }
@@ -36,7 +40,11 @@ struct Site {
 
 impl Site {
     fn at_level(level: u8, limits: HomeLimits) -> Self {
-        let mut bank = Bank::new(&genesis());
+        Self::of(&genesis(), level, limits)
+    }
+
+    fn of(genesis: &Genesis, level: u8, limits: HomeLimits) -> Self {
+        let mut bank = Bank::new(genesis);
         let raise = Block::of_change(Height(1), bank.tip(), bank.state(), Change::Level(level)).unwrap();
         bank.advance(bank.check(&raise).unwrap());
         let (mut home, _) = Home::new(node("A"), 2, limits, HomeStart { bank, ..start() }).unwrap();

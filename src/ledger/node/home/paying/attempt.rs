@@ -252,11 +252,11 @@ impl Judge<'_> {
         }
 
         // 4. Wait for the money of other sites, while it may still come.
-        let will_borrow = is_cut_off && !gives_up && self.can_borrow_rest_after_fetching(divided);
-        if holds_out || will_borrow || !is_cut_off && silent.is_none() && !waited.has_asked_enough {
+        if holds_out || !is_cut_off && silent.is_none() && !waited.has_asked_enough {
             let wanted = [Some(anywhere), reached.as_ref()].into_iter().flatten();
             let wanted = wanted.filter(|division| division.short.is_none() && missing.is_none());
             let mut needs: Vec<_> = wanted.flat_map(Division::needs).collect();
+            let will_borrow = holds_out && self.can_borrow_rest_after_fetching(divided);
             if (will_borrow || waited.is_hedging && here.is_partial) && !needs.is_empty() {
                 needs.extend(self.needs_for_whole_prices(bills));
             }
@@ -291,11 +291,12 @@ impl Judge<'_> {
 
     /// Returns true if a till's order goes on waiting rather than be refused or paid in part (A10).
     fn holds_out(&self, divided: &DividedOrder<'_>, silent: Option<&BTreeSet<NodeId>>, waited: Waited<'_>) -> bool {
+        let can_improve = || self.has_money_within_reach(divided) || self.can_borrow_rest_after_fetching(divided);
         match waited.stage {
             _ if waited.has_asked_enough => false,
             // A connected site that has missed one collection may only be slow.
-            Stage::Patience | Stage::Budget => silent.is_none() || self.has_money_within_reach(divided),
-            Stage::Extension => self.has_money_within_reach(divided),
+            Stage::Patience | Stage::Budget => silent.is_none() || can_improve(),
+            Stage::Extension => can_improve(),
             Stage::Over => false,
         }
     }

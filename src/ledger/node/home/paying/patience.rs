@@ -6,7 +6,7 @@
 //! |---|---|---|
 //! | patience | 1.5 s, or 5 s | Another site may change the result. |
 //! | budget | 2.6 s after the request's arrival | The whole price cannot be paid here, not even with an advance. |
-//! | extension | 7.6 s after the request's arrival | The chain also shows the missing money at a connected site. |
+//! | extension | 7.6 s after the request's arrival | The chain also shows enough money at a connected site. |
 //! | over | | None |
 //!
 //! The extension does not depend on the measured round trip, because a large block can fill a fast connection at any

@@ -19,6 +19,22 @@ impl Site {
         self
     }
 
+    /// Returns a site that lends to holds while C is down. Ann has 100 at C, besides her 50 at B.
+    fn beside_dead_funds() -> Self {
+        let genesis = genesis_with(&[("ann..B@C", 100)]);
+        let mut site = Self::of(&genesis, crate::ledger::LEVEL_WITH_ADVANCES, HomeLimits::default());
+        site.home.set_advance_also(HOLDS);
+        site.without("C")
+    }
+
+    /// Ends a collection that has missed C at this time, and returns the answers.
+    fn collect_at(&mut self, now_ms: u64) -> Vec<String> {
+        self.home.set_now(Deadline(now_ms));
+        let mut effects = self.home.pass_deadlines();
+        effects.extend(self.home.collection_done(u64::MAX - 1, Some(&[node("C")].into())));
+        outcomes(&effects)
+    }
+
     fn limited_to(mut self, daily: &str) -> Self {
         let limits = SiteLimits { parts: vec!["*@*".parse().unwrap()], daily: vec![daily.into()], entries: 100 };
         self.home.limit_site(node("A"));
@@ -131,6 +147,34 @@ fn a11_a_later_payer_pays_at_once_if_the_first_has_its_funds_at_an_unreachable_s
 
     assert!(site.approves(&hold));
     assert_eq!((site.state(), site.home.spendable(account("A"))), ([0, 0, 30], Some(Amount::new(60))));
+}
+
+#[test]
+fn a11_an_order_that_will_borrow_the_rest_waits_for_the_funds_of_a_slow_site() {
+    let mut site = Site::beside_dead_funds();
+    let hold = site.hold(ANN, 70);
+    assert_eq!(answer(&site.submit(&[hold])), None);
+    site.settle(&[]);
+
+    for now_ms in [1_000, 2_000, 7_000] {
+        assert_eq!(site.collect_at(now_ms), [""; 0], "{now_ms}");
+    }
+    assert_eq!(outcomes(&site.settle(&[50])), ["approved"]);
+    assert_eq!(site.state(), [0, 20, 10]);
+}
+
+#[test]
+fn a11_the_wait_for_a_slow_site_is_bounded_and_only_for_orders_that_could_pass() {
+    for (amount, also, refused_ms) in [(70, HOLDS, 7_600), (71, HOLDS, 1_000), (70, AdvanceAlso::default(), 1_000)] {
+        let mut site = Site::beside_dead_funds();
+        site.home.set_advance_also(also);
+        let sale = site.sale(ANN, amount);
+        assert_eq!(answer(&site.submit(&[sale])), None);
+        site.settle(&[]);
+
+        let answered = [1_000, 7_599, 7_600].into_iter().find(|now_ms| site.collect_at(*now_ms) == ["cut_off"]);
+        assert_eq!(answered, Some(refused_ms), "{amount}");
+    }
 }
 
 #[test]

@@ -11,7 +11,7 @@ use crate::ledger::node::home::advances::Advance;
 use crate::ledger::node::home::paying::AdmittedOrder;
 use crate::ledger::node::home::paying::bill::Bill;
 use crate::ledger::node::home::paying::rules::Judge;
-use crate::types::{Amount, sum};
+use crate::types::sum;
 
 impl Judge<'_> {
     /// Returns the entries that pay an order in full, if the connected sites cannot fund it. Refusals and partial
@@ -44,19 +44,23 @@ impl Judge<'_> {
         }
     }
 
-    /// Returns true if the connected sites have money for an order, and advances can cover whatever it lacks then.
+    /// Returns true if the connected sites have a part of an order's price, and advances can cover the rest.
     pub(super) fn can_borrow_rest_after_fetching(&self, divided: &DividedOrder<'_>) -> bool {
         let DividedOrder { bills, anywhere, missing, last_not_heard, .. } = divided;
-        let ([Bill { leg, .. }], Some(silent)) = (&bills[..], last_not_heard) else { return false };
+        let [Bill { leg, .. }] = &bills[..] else { return false };
         if self.floats.also.is_empty() || missing.is_some() || anywhere.short.is_some() {
             return false;
         }
 
-        let here = |payer| self.local.spendable(payer).unwrap_or_default();
-        let to_fetch =
-            sum(divided.payers().map(|payer| self.reachable(bills, payer, silent).saturating_sub(here(payer))));
-        let payable = sum([to_fetch, self.floats.payable_alone(self.local, leg)]);
-        to_fetch > Amount::ZERO && payable >= leg.payment.request.amount
+        let price = leg.payment.request.amount;
+        let here = sum(divided.payers().filter_map(|payer| self.local.spendable(payer)));
+
+        // A site that hangs still counts as connected, but has missed the last collection.
+        [Some(self.links.unheard()), *last_not_heard].into_iter().flatten().any(|silent| {
+            let reachable = sum(divided.payers().map(|payer| self.reachable(bills, payer, silent)));
+            let payable = || sum([reachable.saturating_sub(here), self.floats.payable_alone(self.local, leg)]);
+            here < reachable && reachable < price && price <= payable()
+        })
     }
 
     /// Returns true if the payer's funds at unreachable sites cover an advance and all her debts. Her funds at connected
