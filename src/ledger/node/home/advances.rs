@@ -152,26 +152,44 @@ impl Floats {
 
     /// Returns how much a payer may borrow: the funds that back a loan, within the limit.
     fn credit_of(&self, local: &LocalBank, payer: AccountId, float: AccountId, limit: Amount) -> Amount {
+        self.gain_of(local, payer, float, limit, Amount::ZERO)
+    }
+
+    /// Returns how much a payer can gain from funds that are `incoming` from other sites, and from a loan on top of them.
+    /// Her debt counts only once, because whatever she repays of it she may borrow again.
+    fn gain_of(
+        &self,
+        local: &LocalBank,
+        payer: AccountId,
+        float: AccountId,
+        limit: Amount,
+        incoming: Amount,
+    ) -> Amount {
         // The credits at other sites may expire during the outage, and valid ones would then repay the advance (P8).
-        if !self.also.packs && local.has_packs(payer) {
-            return Amount::ZERO;
-        }
+        let limit = if !self.also.packs && local.has_packs(payer) { Amount::ZERO } else { limit };
 
         // A node that has taken over another node's accounts can have several parts of one account (R18).
         let parts = local.usable_parts(local.bank.whole_of(payer));
         let owed = sum(parts.map(|(part, _)| local.own_debts().between(part, float)));
-        backing_of(local, payer).min(limit.saturating_sub(owed))
+        backing_of(local, payer).min(sum([incoming, limit]).saturating_sub(owed))
     }
 
     /// Returns the most that the payers of a leg can pay without other sites: their money here, and what they may still
     /// borrow.
     pub(super) fn payable_alone(&self, local: &LocalBank, leg: &Leg) -> Amount {
+        self.payable_with(local, leg, |_| Amount::ZERO)
+    }
+
+    /// Like `payable_alone`, once each payer has got the funds that are `incoming` from other sites. Those count only
+    /// for a leg that may borrow.
+    pub(super) fn payable_with(&self, local: &LocalBank, leg: &Leg, incoming: impl Fn(AccountId) -> Amount) -> Amount {
         let payers = || usable_payers(local, leg);
         let here = sum(payers().filter_map(|payer| local.spendable(payer)));
         let Ok((float, limit)) = self.lender_for(local, leg, payers()) else { return here };
 
-        let credit = sum(payers().map(|payer| self.credit_of(local, payer, float, limit)));
-        sum([here, credit.min(local.spendable(float).unwrap_or_default())])
+        let gain = sum(payers().map(|payer| self.gain_of(local, payer, float, limit, incoming(payer))));
+        let at_hand = sum(payers().map(&incoming).chain(local.spendable(float)));
+        sum([here, gain.min(at_hand)])
     }
 
     /// Returns the float for the unit of an account.

@@ -19,12 +19,19 @@ impl Site {
         self
     }
 
-    /// Returns a site that lends to holds while C is down. Ann has 100 at C, besides her 50 at B.
+    /// Returns a site that lends to holds while C is down. Two customers have 100 at C, besides what they have at B.
     fn beside_dead_funds() -> Self {
-        let genesis = genesis_with(&[("ann..B@C", 100)]);
+        let genesis = genesis_with(&[("ann..B@C", 100), ("poor..B@C", 100)]);
         let mut site = Self::of(&genesis, crate::ledger::LEVEL_WITH_ADVANCES, HomeLimits::default());
         site.home.set_advance_also(HOLDS);
         site.without("C")
+    }
+
+    /// Lends the whole limit to a customer while B is down too.
+    fn owed_by(mut self, debtor: &str) -> Self {
+        drop(self.home.set_link(node("B"), false));
+        assert!(self.sells(debtor, 20));
+        self.without("C")
     }
 
     /// Ends a collection that has missed C at this time, and returns the answers.
@@ -174,6 +181,47 @@ fn a11_the_wait_for_a_slow_site_is_bounded_and_only_for_orders_that_could_pass()
 
         let answered = [1_000, 7_599, 7_600].into_iter().find(|now_ms| site.collect_at(*now_ms) == ["cut_off"]);
         assert_eq!(answered, Some(refused_ms), "{amount}");
+    }
+}
+
+#[test]
+fn a11_fetched_funds_repay_a_debt_and_so_free_the_limit() {
+    let mut site = Site::beside_dead_funds().owed_by(ANN);
+    let hold = site.hold(ANN, 50);
+    assert_eq!(answer(&site.submit(&[hold])), None);
+    site.settle(&[]);
+
+    assert_eq!(site.collect_at(1_000), [""; 0]);
+    assert_eq!(outcomes(&site.settle(&[50])), ["approved"]);
+    assert_eq!(site.state(), [0, 20, 10]);
+}
+
+#[test]
+fn a11_the_wait_counts_each_debt_and_each_fund_once() {
+    const POOR: &str = "poor..B@A";
+
+    // Each case has a debtor who owes 20, the payers, and the most that they can pay with their funds at B.
+    let cases: [(&str, &[&str], u64); 4] = [
+        (ANN, &[ANN], 50),
+        // Her 8 at B only lower the debt.
+        (POOR, &[POOR], 8),
+        // The float has only 10 left.
+        (POOR, &[ANN], 60),
+        // Once his 50 are here, nothing backs a loan to Bob.
+        (POOR, &["bob..B@A", POOR], 58),
+    ];
+
+    for (debtor, payers, most) in cases {
+        for (amount, is_refused) in [(most, false), (most + 1, true)] {
+            let mut site = Site::beside_dead_funds().owed_by(debtor);
+            let mut sale = site.sale(payers[0], amount);
+            let by = |payer: &&str| Request { from: account(payer), ..sale.payment.request };
+            sale.others = payers[1..].iter().map(|payer| described(by(payer), Details::default())).collect();
+            assert_eq!(answer(&site.submit(&[sale])), None);
+            site.settle(&[]);
+
+            assert_eq!(site.collect_at(1_000) == ["cut_off"], is_refused, "{payers:?} pay {amount}");
+        }
     }
 }
 

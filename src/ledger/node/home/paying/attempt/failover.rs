@@ -11,7 +11,7 @@ use crate::ledger::node::home::advances::Advance;
 use crate::ledger::node::home::paying::AdmittedOrder;
 use crate::ledger::node::home::paying::bill::Bill;
 use crate::ledger::node::home::paying::rules::Judge;
-use crate::types::sum;
+use crate::types::{Amount, sum};
 
 impl Judge<'_> {
     /// Returns the entries that pay an order in full, if the connected sites cannot fund it. Refusals and partial
@@ -53,13 +53,15 @@ impl Judge<'_> {
         }
 
         let price = leg.payment.request.amount;
-        let here = sum(divided.payers().filter_map(|payer| self.local.spendable(payer)));
 
         // A site that hangs still counts as connected, but has missed the last collection.
         [Some(self.links.unheard()), *last_not_heard].into_iter().flatten().any(|silent| {
             let reachable = sum(divided.payers().map(|payer| self.reachable(bills, payer, silent)));
-            let payable = || sum([reachable.saturating_sub(here), self.floats.payable_alone(self.local, leg)]);
-            here < reachable && reachable < price && price <= payable()
+            let not_asked = silent.iter().copied().chain([self.local.me]).collect();
+            let incoming = |payer| self.local.whole_spendable(payer, &not_asked);
+
+            let has_incoming = divided.payers().any(|payer| incoming(payer) > Amount::ZERO);
+            has_incoming && reachable < price && price <= self.floats.payable_with(self.local, leg, incoming)
         })
     }
 
