@@ -125,7 +125,8 @@ impl ReasonJson {
 
     /// Explains the refusal of a hold whose end is unknown. A site does not record why the hold came too late.
     pub(super) fn of_recorded_hold(self) -> Self {
-        let message = "Nothing is held, because the request timed out, or the hold's expiry date had already passed.";
+        let message =
+            "Nothing is held. The request timed out or was given up, or the hold's expiry date had already passed.";
         if *self.code == *Refusal::TooLate.code() { Self { message: Some(message.to_owned()), ..self } } else { self }
     }
 

@@ -190,7 +190,8 @@ impl Explanation<'_> {
         let voters = &self.receipt.not_heard;
         let quorum = if voters.is_empty() { String::new() } else { format!(" {}", no_quorum_text(voters)) };
         format!(
-            "The request timed out, and will never be executed.{available}{quorum} To try again, send a new request."
+            "The request timed out or was given up, and will never be executed.{available}{quorum} \
+             To try again, send a new request."
         )
     }
 
