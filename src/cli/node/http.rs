@@ -162,7 +162,6 @@ mod served {
         }
     }
 
-    #[expect(clippy::unused_async, reason = "as with HTTP")]
     pub(in crate::cli) async fn serve_demo(_: &Demo, _: &Path) -> Result<BTreeMap<NodeId, Served>, CommandFailure> {
         Ok(BTreeMap::new())
     }
