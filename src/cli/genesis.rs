@@ -7,7 +7,9 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use super::{CommandFailure, Finished, Report, remark};
+use crate::cli::Output;
 use crate::cli::commands::{confirm_hidden_cells, opened, shown};
+use crate::cli::consent::Consent;
 use crate::input::genesis_table::{GenesisTable, Renamed};
 use crate::input::table::TableOptions;
 use crate::output::render::set_totals;
@@ -53,6 +55,9 @@ pub(super) struct MakeGenesis {
     /// An additional unit and its accounts, such as 'pts-*=PTS:0'. May be repeated.
     #[arg(long, value_name = "WORD-*=NAME:DECIMALS", value_parser = parse_further_unit)]
     further_unit: Vec<FurtherUnit>,
+    /// Answer all questions with yes, such as whether hidden cells are meant. A rejected file stays rejected.
+    #[arg(long)]
+    yes: bool,
     #[command(flatten)]
     table: TableOptions,
 }
@@ -64,7 +69,7 @@ fn parse_further_unit(text: &str) -> Result<FurtherUnit, String> {
 }
 
 impl MakeGenesis {
-    pub(super) fn run(self) -> Result<Finished, CommandFailure> {
+    pub(super) fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         let nodes: BTreeSet<NodeId> = self.nodes.into_iter().collect();
         let units = UnitTable::new(self.unit.unwrap_or_default()).with(self.further_unit);
         units.map_err(|error| CommandFailure::usage(format!("--further-unit: {error}")))?.make_current();
@@ -80,7 +85,7 @@ impl MakeGenesis {
 
         report_reading(&table, "the file has each old name in a comment");
         if table.has_read_hidden {
-            confirm_hidden_cells()?;
+            confirm_hidden_cells(Consent::new(self.yes, output))?;
         }
         if !table.notes.is_empty() {
             remark("the notes are left out, because an opening balance has none");

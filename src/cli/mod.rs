@@ -13,6 +13,7 @@ mod certs;
 mod check;
 mod commands;
 mod config;
+mod consent;
 mod csv;
 mod demo;
 mod genesis;
@@ -334,7 +335,7 @@ fn execute(Arguments { command, output, decimal_mark }: Arguments) -> ExitCode {
         CliCommand::Node(node) => node.run(output).map(Finished::from),
         CliCommand::Init(init) => init.run().map(Finished::from),
         CliCommand::Config(config) => config.run(),
-        CliCommand::Genesis(genesis) => genesis.run(),
+        CliCommand::Genesis(genesis) => genesis.run(output),
         CliCommand::Bank(ask) => ask.run(output),
         CliCommand::Certs(certs) => certs.run().map(Finished::from),
         CliCommand::Check(check) => check.run().map(Finished::from),

@@ -30,12 +30,11 @@ use self::checking::{check_history, doctor, export, import, restore, verify};
 use self::history::archive;
 pub(super) use self::history::progress::ChainProgress;
 pub use self::money::run::simulated as simulated_run;
-pub(super) use self::money::run::{opened, repeat_approvals, shown};
+pub(super) use self::money::run::{confirm_hidden_cells, opened, repeat_approvals, shown};
 use self::money::{cancel, drain, hold, outcome, run, settle, short, supply, transfer, unit};
 use self::reading::{
     accounts, balance, chain, clearing, debts, find, follow, journal, log, payments, report, statement, status,
 };
-pub(super) use self::shared::confirm::confirm_hidden_cells;
 use self::shared::flags::parse_duration;
 pub(super) use self::shared::flags::{DeadlineArgs, KnownBy, NodesArgs, WaitArg};
 pub(super) use self::shared::giving_up::set_typed_words;
@@ -200,7 +199,7 @@ impl BankCommand {
             Self::Freeze(command) => Box::pin(command.run(AccountState::Frozen)),
             Self::Close(command) => Box::pin(command.run(AccountState::Closed)),
             Self::Reopen(command) => Box::pin(command.run(AccountState::Open)),
-            Self::Expiry(command) => Box::pin(command.run()),
+            Self::Expiry(command) => Box::pin(command.run(output)),
             Self::Expire(command) => Box::pin(command.run()),
             Self::Refill(command) => Box::pin(command.run()),
             Self::Outcome(command) => Box::pin(command.run()),
@@ -220,9 +219,9 @@ impl BankCommand {
             Self::Settle(command) => Box::pin(command.run()),
             Self::Drain(command) => Box::pin(command.run()),
             Self::Upgrade(command) => Box::pin(command.run()),
-            Self::Unit(command) => Box::pin(command.run()),
+            Self::Unit(command) => Box::pin(command.run(output)),
             Self::Supply(command) => Box::pin(command.run()),
-            Self::Members(command) => Box::pin(command.run()),
+            Self::Members(command) => Box::pin(command.run(output)),
             Self::Invite(command) => Box::pin(command.run()),
             Self::Status(command) => Box::pin(command.run()),
             Self::Run(command) => Box::pin(command.run(output)),

@@ -15,10 +15,10 @@ use serde_json::json;
 use tokio::time::{sleep, timeout};
 
 use crate::cli::commands::history::lost_blocks::LostBlocks;
-use crate::cli::commands::shared::confirm::confirm;
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
+use crate::cli::consent::Consent;
 use crate::cli::signals::unless_interrupted;
-use crate::cli::{CommandFailure, Finished, Report, remark};
+use crate::cli::{CommandFailure, Finished, Output, Report, remark};
 use crate::client::members::Departure;
 use crate::client::{Client, FromNode, StatusReport};
 use crate::ledger::voters::{FIFTH_LEVEL_SITES_MAX, NODES_MAX};
@@ -123,7 +123,7 @@ struct Remove {
 }
 
 impl Remove {
-    async fn run(self) -> Result<Finished, CommandFailure> {
+    async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         let client = self.nodes.client()?;
         let gone = self.node;
         let successor = self.heir;
@@ -131,11 +131,10 @@ impl Remove {
         let report = client.status().await?;
         let is_running = report.is_running(gone);
         let has_settled = report.last_heard(gone).is_some_and(|last| last.is_closed);
-        if !self.yes {
-            match is_running {
-                true => confirm(&format!("{gone} will leave permanently."), "Remove it?")?,
-                false => confirm(&loss_warning(gone), "Is it permanently offline?")?,
-            }
+        let consent = Consent::new(self.yes, output);
+        match is_running {
+            true => consent.confirm(&format!("{gone} will leave permanently."), "Remove it?")?,
+            false => consent.confirm(&loss_warning(gone), "Is it permanently offline?")?,
         }
 
         let (FromNode { node, told }, departure) =
@@ -210,7 +209,7 @@ struct Add {
 }
 
 impl Add {
-    async fn run(self) -> Result<Finished, CommandFailure> {
+    async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         let client = self.nodes.client()?;
         let within = self.deadline.deadline;
         let funding = self.funding.check(&client, &self.new, within).await?;
@@ -222,12 +221,10 @@ impl Add {
         for &new in &self.new {
             // If no node answers, the addition reports that.
             let report = client.direct_status().await.unwrap_or_default();
-            if !self.yes
-                && let Some((most, release)) = outgrown_clients(&report, new)
-            {
+            if let Some((most, release)) = outgrown_clients(&report, new) {
                 let what =
                     format!("Clients of release {release} and earlier cannot use a bank of more than {most} nodes.");
-                confirm(&what, "Are all of them updated?")?;
+                Consent::new(self.yes, output).confirm(&what, "Are all of them updated?")?;
             }
 
             let FromNode { node, told } = unless_interrupted(client.add(new, within), INTERRUPTED).await?;
@@ -340,12 +337,12 @@ impl MembersArgs {
         matches!(self.change, None | Some(MembersCommand::Lost(_)))
     }
 
-    pub(in crate::cli::commands) async fn run(self) -> Result<Finished, CommandFailure> {
+    pub(in crate::cli::commands) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         match self.change {
-            Some(MembersCommand::Replace(replace)) => replace.run().await,
-            Some(MembersCommand::Add(add)) => add.run().await,
-            Some(MembersCommand::Remove(remove)) if remove.stolen => remove.shut_out().await,
-            Some(MembersCommand::Remove(remove)) => remove.run().await,
+            Some(MembersCommand::Replace(replace)) => replace.run(output).await,
+            Some(MembersCommand::Add(add)) => add.run(output).await,
+            Some(MembersCommand::Remove(remove)) if remove.stolen => remove.shut_out(output).await,
+            Some(MembersCommand::Remove(remove)) => remove.run(output).await,
             Some(MembersCommand::Voters(voters)) => voters.run().await,
             Some(MembersCommand::Lost(lost)) => lost.run().await,
             None => list::show(&self.nodes.client()?, self.deadline.deadline).await,
@@ -354,11 +351,11 @@ impl MembersArgs {
 }
 
 impl Replace {
-    async fn run(self) -> Result<Finished, CommandFailure> {
+    async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         let client = self.nodes.client()?;
         let lost = match self.node {
             Some(node) if !self.waiting => node,
-            _ => return self.bring_back_waiting(&client).await,
+            _ => return self.bring_back_waiting(&client, output).await,
         };
         if returning::is_returning(&client, lost, self.deadline.deadline).await {
             let status = client.direct_status().await.unwrap_or_default();
@@ -368,9 +365,7 @@ impl Replace {
             return returning::bring_back(&client, lost, self.deadline.deadline).await;
         }
 
-        if !self.yes {
-            confirm(&loss_warning(lost), "Is its old store permanently lost?")?;
-        }
+        Consent::new(self.yes, output).confirm(&loss_warning(lost), "Is its old store permanently lost?")?;
         let FromNode { node, told } =
             match unless_interrupted(client.replace(lost, self.deadline.deadline), INTERRUPTED).await {
                 Err(failure) if failure.status == 3 && is_alone(&client, lost).await => {

@@ -10,9 +10,10 @@ use serde_json::json;
 
 use super::schedule::rule_of;
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
+use crate::cli::consent::Consent;
 use crate::cli::moment::OtherZone;
 use crate::cli::signals::unless_interrupted;
-use crate::cli::{CommandFailure, Finished, Report, remark};
+use crate::cli::{CommandFailure, Finished, Output, Report, remark};
 use crate::client::{AccountsQuery, Client, millis};
 use crate::ledger::{ExpiryRule, Term, ZoneName};
 use crate::output::json::RuleJson;
@@ -87,11 +88,11 @@ impl SetRule {
         self.accounts.is_none() && !self.repair
     }
 
-    pub(in crate::cli::commands) async fn run(self) -> Result<Finished, CommandFailure> {
+    pub(in crate::cli::commands) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         let client = self.nodes.client()?;
         let within = self.deadline.deadline;
         if self.repair {
-            return repair::run(&client, self.yes, within).await;
+            return repair::run(&client, Consent::new(self.yes, output), within).await;
         }
         let Some((accounts, rest_to)) = self.accounts.zip(self.rest_to) else {
             let rules = client.expiry_rules(within).await?;

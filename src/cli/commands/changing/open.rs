@@ -27,9 +27,9 @@ use self::schedules::Schedules;
 use self::table::{SEARCHES_IN_FLIGHT, TableOpener};
 use super::schedule::{end_of, rule_of};
 use crate::cli::commands::money::transfer::{checked_reference, finished, parse_text};
-use crate::cli::commands::shared::confirm::can_ask;
 use crate::cli::commands::shared::sending::{Typed, nothing_sent, send_change};
 use crate::cli::commands::{DeadlineArgs, NodesArgs, WaitArg};
+use crate::cli::consent::Consent;
 use crate::cli::moment::{Moment, OtherZone, moment};
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, Output, remark};
@@ -125,6 +125,9 @@ pub(in crate::cli) struct OpenAccount {
     /// With --update: also pays the balances of accounts that have already had money from another source.
     #[arg(long, requires = "update")]
     load_anyway: bool,
+    /// Answer all questions with yes, such as whether hidden cells are meant. A rejected file stays rejected.
+    #[arg(long)]
+    yes: bool,
     #[command(flatten)]
     table: TableOptions,
     /// The id of the opening, a ULID. To retry an earlier request safely, pass its id [default: a new id].
@@ -235,7 +238,7 @@ impl OpenAccount {
                     are_spellings_distinct: self.distinct_spellings,
                     updates: self.update,
                     loads_anyway: self.load_anyway,
-                    can_ask: can_ask(output),
+                    consent: Consent::new(self.yes, output).with_dry_run(dry_run),
                     has_unread_accounts: Cell::new(false),
                     silent_homes: RefCell::default(),
                     searches,

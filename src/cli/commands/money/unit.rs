@@ -3,10 +3,10 @@
 use clap::Args;
 use serde_json::json;
 
-use crate::cli::commands::shared::confirm::confirm;
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
+use crate::cli::consent::Consent;
 use crate::cli::signals::unless_interrupted;
-use crate::cli::{CommandFailure, Finished, Report};
+use crate::cli::{CommandFailure, Finished, Output, Report};
 use crate::client::FromNode;
 use crate::output::json::FurtherUnitJson;
 use crate::types::{Amount, FurtherUnit, Unit, UnitTable, UnitWord};
@@ -57,7 +57,7 @@ impl NameUnit {
         self.unit.is_none()
     }
 
-    pub(in crate::cli::commands) async fn run(self) -> Result<Finished, CommandFailure> {
+    pub(in crate::cli::commands) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         let client = self.nodes.client()?;
         let within = self.deadline.deadline;
         let known = client.units(within).await?;
@@ -69,13 +69,13 @@ impl NameUnit {
                 if !known.further().contains(&further) {
                     // A unit that does not fit the known ones is rejected before the user is asked to confirm it.
                     known.with([further]).map_err(|error| CommandFailure::usage(error.to_string()))?;
-                    self.confirm(unit)?;
+                    self.confirm(unit, output)?;
                 }
                 (further.to_string(), unless_interrupted(client.add_unit(further, within), consequence).await?)
             }
             (Some(unit), None) if unit != known.own() => {
                 if known.own().is_none() {
-                    self.confirm(unit)?;
+                    self.confirm(unit, output)?;
                 }
                 (unit.to_string(), unless_interrupted(client.name_unit(unit, within), consequence).await?)
             }
@@ -98,10 +98,7 @@ impl NameUnit {
         Ok(Report { human, json }.into())
     }
 
-    fn confirm(&self, unit: Unit) -> Result<(), CommandFailure> {
-        if self.yes {
-            return Ok(());
-        }
+    fn confirm(&self, unit: Unit, output: Output) -> Result<(), CommandFailure> {
         let (accounts, warning) = match self.accounts {
             Some(word) => (format!(" on the accounts {}", word.pattern()), "It can never be changed or removed."),
             None => (String::new(), "No other unit can follow."),
@@ -114,7 +111,7 @@ impl NameUnit {
             standard.unwrap_or_default(),
             total_max_text(unit)
         );
-        confirm(&what, &format!("{warning} Is it the right one?"))
+        Consent::new(self.yes, output).confirm(&what, &format!("{warning} Is it the right one?"))
     }
 }
 

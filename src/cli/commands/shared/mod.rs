@@ -2,7 +2,6 @@
 
 pub(super) mod clocks;
 pub(super) mod columns;
-pub(super) mod confirm;
 pub(super) mod flags;
 pub(super) mod giving_up;
 pub(super) mod listing;

@@ -2,21 +2,21 @@
 
 use serde_json::json;
 
-use super::{INTERRUPTED, Remove, confirm, loss_warning, stopped_following, unless_interrupted};
-use crate::cli::{CommandFailure, Finished, Report};
+use super::{INTERRUPTED, Remove, loss_warning, stopped_following, unless_interrupted};
+use crate::cli::consent::Consent;
+use crate::cli::{CommandFailure, Finished, Output, Report};
 use crate::client::FromNode;
 use crate::types::UnitTable;
 use crate::wire::client::SiteRemains;
 
 impl Remove {
-    pub(super) async fn shut_out(self) -> Result<Finished, CommandFailure> {
+    pub(super) async fn shut_out(self, output: Output) -> Result<Finished, CommandFailure> {
         let client = self.nodes.client()?;
         let gone = self.node;
         let successor = self.heir;
         let deadline = self.deadline.deadline;
-        if !self.yes {
-            confirm(&loss_warning(gone), "Shut it out permanently?")?;
-        }
+        Consent::new(self.yes, output).confirm(&loss_warning(gone), "Shut it out permanently?")?;
+
         let units = client.units(deadline).await?;
         let FromNode { node, told } =
             unless_interrupted(client.shut_out(gone, successor, deadline), INTERRUPTED).await?;

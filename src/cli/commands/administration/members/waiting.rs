@@ -8,8 +8,8 @@ use serde_json::{Value, json};
 use super::Replace;
 use super::returning::bring_back;
 use crate::cli::commands::history::lost_blocks::LostBlocks;
-use crate::cli::commands::shared::confirm::confirm;
-use crate::cli::{CommandFailure, Finished, Report, remark};
+use crate::cli::consent::Consent;
+use crate::cli::{CommandFailure, Finished, Output, Report, remark};
 use crate::client::{Client, MemberStatus, State, StatusReport};
 use crate::ledger::members::ENDED_STORE;
 use crate::types::{NodeId, nodes_text};
@@ -21,7 +21,7 @@ const AT_ONCE: usize = 4;
 const INTERRUPTED: u8 = 130;
 
 impl Replace {
-    pub(super) async fn bring_back_waiting(&self, client: &Client) -> Result<Finished, CommandFailure> {
+    pub(super) async fn bring_back_waiting(&self, client: &Client, output: Output) -> Result<Finished, CommandFailure> {
         let within = self.deadline.deadline;
         let members = client.members(within).await?.told;
         if let Some(unknown) = self.except.iter().find(|name| members.iter().all(|member| member.node != **name)) {
@@ -41,13 +41,13 @@ impl Replace {
             remark(warning);
         }
 
-        if !self.yes && !waiting.is_empty() {
+        if !waiting.is_empty() {
             let what = format!(
                 "These shops ask to return: {}. The restore has undone all removals since the backup, so a stolen \
                  server may be among them. Exclude it with --except.",
                 nodes_text(&waiting)
             );
-            confirm(&what, "Are all of them yours?")?;
+            Consent::new(self.yes, output).confirm(&what, "Are all of them yours?")?;
         }
 
         let mut lines = Vec::from_iter(waiting.is_empty().then(|| "No shop waits to be let in.".to_owned()));

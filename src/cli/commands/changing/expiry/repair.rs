@@ -8,7 +8,7 @@ use futures_util::stream::iter;
 use serde_json::{Value, json};
 
 use super::findings::{Finding, Harm, Search, SweepLimit};
-use crate::cli::commands::shared::confirm::confirm;
+use crate::cli::consent::Consent;
 use crate::cli::moment::{OtherZone, Zone};
 use crate::cli::signals::unless_interrupted;
 use crate::cli::{CommandFailure, Finished, Report, remark};
@@ -35,8 +35,8 @@ enum Repair {
     Failed(String),
 }
 
-/// Shows the plan, asks unless it `is_confirmed`, and carries it out.
-pub(super) async fn run(client: &Client, is_confirmed: bool, within: Duration) -> Result<Finished, CommandFailure> {
+/// Shows the plan, asks for consent, and carries it out.
+pub(super) async fn run(client: &Client, consent: Consent, within: Duration) -> Result<Finished, CommandFailure> {
     let report = client.status().await?;
     let silent: Vec<_> = report.nodes.iter().filter(|(_, status)| status.is_none()).map(|(node, _)| node).collect();
     if !silent.is_empty() {
@@ -45,9 +45,9 @@ pub(super) async fn run(client: &Client, is_confirmed: bool, within: Duration) -
     let search = Search::new(client, &report, within);
     let findings = search.find(SweepLimit::All).await?;
     let time = time_text(search.bank_ms);
-    if !is_confirmed && findings.iter().any(Finding::can_be_repaired) {
+    if findings.iter().any(Finding::can_be_repaired) {
         let plan = shortened(findings.iter().map(Finding::text).collect());
-        confirm(
+        consent.confirm(
             &format!("{time}\n{plan}\nA site names 100 accounts at a time; its others follow."),
             "Is that time right?",
         )?;

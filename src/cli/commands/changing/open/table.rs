@@ -26,8 +26,8 @@ use super::spelling::{Customer, Spelling};
 use super::summary::{Done, RowResult, summary};
 use crate::cli::commands::confirm_hidden_cells;
 use crate::cli::commands::money::run::{DoubtfulPayment, opened, progress, shown};
-use crate::cli::commands::shared::confirm::confirm_sending;
 use crate::cli::commands::shared::long_reference::fit_reference;
+use crate::cli::consent::Consent;
 use crate::cli::genesis::report_reading;
 use crate::cli::moment::OtherZone;
 use crate::cli::{CommandFailure, Finished, remark};
@@ -65,8 +65,7 @@ pub(super) struct TableOpener {
     pub(super) updates: bool,
     /// True if an update also loads accounts that have had money.
     pub(super) loads_anyway: bool,
-    /// True if a user at a terminal can be asked whether to import the table despite a warning.
-    pub(super) can_ask: bool,
+    pub(super) consent: Consent,
     /// True if an account that exists could not be compared with its row.
     pub(super) has_unread_accounts: Cell<bool>,
     /// Homes that did not answer. They get no further requests, each of which would take the whole time limit.
@@ -152,15 +151,13 @@ impl TableOpener {
         for warning in note_warnings(&table) {
             remark(warning);
         }
-        if table.has_read_hidden && !is_preview {
-            confirm_hidden_cells()?;
+        if table.has_read_hidden {
+            confirm_hidden_cells(self.consent)?;
         }
         if let Some(warning) = &missing_packs {
             remark(warning);
         }
-        if self.can_ask && !is_preview {
-            confirm_import(may_repeat_import, missing_packs.is_some())?;
-        }
+        confirm_import(self.consent, may_repeat_import, missing_packs.is_some())?;
         Ok(table)
     }
 
@@ -422,7 +419,7 @@ impl TableOpener {
 }
 
 /// Asks one question about all warnings that need an answer.
-fn confirm_import(may_repeat_import: bool, lacks_packs: bool) -> Result<(), CommandFailure> {
+fn confirm_import(consent: Consent, may_repeat_import: bool, lacks_packs: bool) -> Result<(), CommandFailure> {
     let without_packs = "without packs, instead of using the recipe for packs or another prefix";
     let question = match (may_repeat_import, lacks_packs) {
         (false, false) => return Ok(()),
@@ -435,7 +432,7 @@ fn confirm_import(may_repeat_import: bool, lacks_packs: bool) -> Result<(), Comm
                       --prefix and --column.";
     let advice = [may_repeat_import.then_some(same_names), lacks_packs.then_some(WAYS_TO_KEEP_DATES)];
     let advice: Vec<_> = advice.into_iter().flatten().collect();
-    confirm_sending(&question, &advice.join(" ")).map(drop)
+    consent.confirm(&advice.join(" "), &question)
 }
 
 pub(super) fn load_reference(account: impl Display) -> String {

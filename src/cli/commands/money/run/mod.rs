@@ -52,9 +52,9 @@ use clap::Args;
 use indicatif::{ProgressBar, ProgressStyle};
 use tokio::time::Instant;
 
-use crate::cli::commands::shared::confirm::{can_ask, confirm_sending};
 use crate::cli::commands::shared::respelling::SpellingGuard;
-use crate::cli::commands::{DeadlineArgs, NodesArgs, confirm_hidden_cells};
+use crate::cli::commands::{DeadlineArgs, NodesArgs};
+use crate::cli::consent::Consent;
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, Output, count, remark};
 use crate::client::{Client, ClientOptions, ClockLead, State, Status, StatusReport};
@@ -149,6 +149,9 @@ pub(in crate::cli) struct RunFile {
     /// Confirm that other spellings of a number, such as 571 and 000571, are the references of other payments.
     #[arg(long)]
     distinct_spellings: bool,
+    /// Answer all questions with yes, such as whether hidden cells are meant. A rejected file stays rejected.
+    #[arg(long)]
+    yes: bool,
     /// The id of an earlier run to resume, a ULID [default: a new id].
     #[arg(long, value_name = "ULID", value_parser = run_id)]
     run_id: Option<TransferId>,
@@ -196,8 +199,8 @@ impl RunFile {
         }
 
         let (checked, report) = self.check(&client, input, options, &shown).await?;
-        if checked.has_read_hidden && !self.dry_run {
-            confirm_hidden_cells()?;
+        if checked.has_read_hidden {
+            confirm_hidden_cells(self.consent(output))?;
         }
 
         let preview =
@@ -217,11 +220,10 @@ impl RunFile {
             };
         }
 
-        let is_at_terminal = can_ask(output);
-        let mut refusals_file = id_file.as_ref().map(|id_file| KeptRefusals::read(id_file, is_at_terminal));
+        let mut refusals_file = id_file.as_ref().map(|id_file| KeptRefusals::read(id_file, true));
         let is_confirmed = match &refusals_file {
-            Some(file) if is_at_terminal && self.run_id.is_none() && total > 0 => {
-                confirm_new_run(file, referenced, may_be_copy, &shown)?
+            Some(file) if self.run_id.is_none() && total > 0 => {
+                confirm_new_run(self.consent(output), file, referenced, may_be_copy, &shown)?
             }
             _ => false,
         };
@@ -298,6 +300,10 @@ impl RunFile {
             checked => checked?,
         }
         Ok(())
+    }
+
+    fn consent(&self, output: Output) -> Consent {
+        Consent::new(self.yes, output).with_dry_run(self.dry_run)
     }
 
     fn client_options(&self) -> ClientOptions {
@@ -381,20 +387,24 @@ impl RunFile {
 /// Asks once whether to begin a run that could pay lines again. Returns true if the user has confirmed it, and false if
 /// nobody was asked. `may_be_copy` is true after the warning about another file's unfinished run.
 fn confirm_new_run(
+    consent: Consent,
     refusals_file: &KeptRefusals,
     referenced: Referenced,
     may_be_copy: bool,
     shown: &str,
 ) -> Result<bool, CommandFailure> {
-    let advice = match refusals_file.run_at_risk(referenced == Referenced::All) {
-        Some(earlier) => {
-            remark(earlier.warning(shown));
-            earlier.advice()
-        }
+    let cause = match refusals_file.run_at_risk(referenced == Referenced::All) {
+        Some(earlier) => format!("{} {}", earlier.warning(shown), earlier.advice()),
         None if may_be_copy => "To continue the unfinished run instead, pass its id to --run-id.".to_owned(),
         None => return Ok(false),
     };
-    confirm_sending(&format!("Pay the lines of {shown} as new payments?"), &advice)
+    consent.confirm(&cause, &format!("Pay the lines of {shown} as new payments?"))?;
+    Ok(true)
+}
+
+/// Asks whether the hidden cells of a workbook are meant, after a warning has listed them.
+pub(in crate::cli) fn confirm_hidden_cells(consent: Consent) -> Result<(), CommandFailure> {
+    consent.confirm("The workbook has hidden cells, which are read like all others.", "Continue with the hidden cells?")
 }
 
 /// Returns false if the nodes report that the chain has no room for references and notes, and will not get it when the

@@ -20,7 +20,6 @@ use self::missed::RepeatedSales;
 use self::report::{ReplayReport, RowEnd};
 use self::revived::RevivedCards;
 use super::RunFile;
-use crate::cli::commands::confirm_hidden_cells;
 use crate::cli::{CommandFailure, Finished, Output, remark};
 use crate::client::{Client, HoldState};
 use crate::input::approvals::{self, ApprovalKind, LostApproval};
@@ -75,6 +74,7 @@ impl RunFile {
             window: _,
             run_id: _,
             distinct_spellings: _,
+            yes: _,
             nodes: _,
         } = self;
         if *together || home.is_some() || history.is_some() || !flags.is_empty() || table.names_columns() {
@@ -87,11 +87,11 @@ impl RunFile {
         for warning in &lost.warnings {
             remark(warning);
         }
+        if lost.has_read_hidden {
+            super::confirm_hidden_cells(self.consent(output))?;
+        }
         if *dry_run {
             return Ok(report::preview(&lost.approvals, &lost.skipped).into());
-        }
-        if lost.has_read_hidden {
-            confirm_hidden_cells()?;
         }
 
         let within = deadline.deadline;
