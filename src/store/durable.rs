@@ -7,8 +7,10 @@ use std::fs::{self, File};
 use std::io::{self, ErrorKind, Write as _};
 use std::path::Path;
 
+use tempfile::NamedTempFile;
+
 use crate::platform::files::{FileId, sync_all, sync_directory, sync_file};
-use crate::platform::permissions::copy_owner;
+use crate::platform::permissions::{copy_owner, set_mode};
 
 /// Makes the name of a new or renamed file durable, by syncing its directory.
 pub(crate) fn sync_name(path: &Path) -> io::Result<()> {
@@ -28,6 +30,31 @@ pub(crate) fn create_new(path: &Path, text: &str) -> io::Result<()> {
     sync_name(path)
 }
 
+/// Writes a file atomically and durably. An existing file keeps its permissions, and a new one gets `mode`.
+pub(crate) fn replace(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
+    let new = write_beside(path, bytes, mode)?;
+    sync_all(new.as_file())?;
+    new.persist(path)?;
+    sync_name(path)
+}
+
+/// Like [`replace`], for a file that a power failure may damage.
+pub(crate) fn replace_unsynced(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
+    write_beside(path, bytes, mode)?.persist(path)?;
+    Ok(())
+}
+
+/// Writes the temporary file that is going to replace the file at `path`.
+fn write_beside(path: &Path, bytes: &[u8], mode: u32) -> io::Result<NamedTempFile> {
+    let mut new = NamedTempFile::new_in(directory_of(path))?;
+    if !inherit_access(new.as_file(), path)? {
+        // Some file systems, such as FAT, have no modes. Elsewhere, a failure leaves the file private.
+        drop(set_mode(new.as_file(), mode));
+    }
+    new.write_all(bytes)?;
+    Ok(new)
+}
+
 /// Makes a file durable that another process may have left half synced.
 pub(crate) fn sync(path: &Path) -> io::Result<()> {
     sync_file(path)?;
@@ -36,7 +63,6 @@ pub(crate) fn sync(path: &Path) -> io::Result<()> {
 
 /// Gives a new file the permissions and the owner of the file at `path`, which it is going to replace. Returns false if
 /// there is no such file.
-#[cfg(feature = "cli")]
 pub(crate) fn inherit_access(new: &File, path: &Path) -> io::Result<bool> {
     let Ok(old) = path.metadata() else { return Ok(false) };
     copy_owner(&old, new);
@@ -90,4 +116,24 @@ pub(crate) fn create_parents(path: &Path) -> io::Result<()> {
 /// Returns the directory that contains a file.
 pub(crate) fn directory_of(path: &Path) -> &Path {
     path.parent().filter(|directory| !directory.as_os_str().is_empty()).unwrap_or(Path::new("."))
+}
+
+#[cfg(all(test, unix))]
+mod tests {
+    use super::*;
+    use crate::platform::permissions::mode_of;
+
+    #[test]
+    fn a_replaced_file_keeps_its_mode_and_leaves_nothing_beside_it() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("file");
+        let found = || (fs::read_to_string(&path).unwrap(), mode_of(&path.metadata().unwrap()).unwrap() & 0o777);
+
+        replace(&path, b"first", 0o640).unwrap();
+        assert_eq!(found(), ("first".to_owned(), 0o640));
+
+        replace(&path, b"second", 0o600).unwrap();
+        assert_eq!(found(), ("second".to_owned(), 0o640));
+        assert_eq!(fs::read_dir(directory.path()).unwrap().count(), 1);
+    }
 }

@@ -72,17 +72,12 @@ pub(crate) struct Absences {
 }
 
 fn save(path: &Path, cluster: Hash, contacts: &Contacts) -> std::io::Result<()> {
-    let new = path.with_extension("sites-new");
     let mut bytes = Vec::new();
     codec::encode_into(&mut bytes, &(cluster, contacts));
-    std::fs::write(&new, bytes)?;
+
     // Without its backlog, a site could be removed together with its sales (T5).
-    if contacts.values().all(|contact| contact.backlog.is_none()) {
-        return std::fs::rename(&new, path);
-    }
-    durable::sync(&new)?;
-    std::fs::rename(&new, path)?;
-    durable::sync_name(path)
+    let has_backlog = contacts.values().any(|contact| contact.backlog.is_some());
+    if has_backlog { durable::replace(path, &bytes, 0o600) } else { durable::replace_unsynced(path, &bytes, 0o600) }
 }
 
 impl Absences {

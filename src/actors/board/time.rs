@@ -40,13 +40,9 @@ pub(crate) struct TimeKeeper {
 }
 
 fn save(path: &Path, time: &SavedTime) -> std::io::Result<()> {
-    let new = path.with_extension("time-new");
     let mut bytes = Vec::new();
     codec::encode_into(&mut bytes, time);
-    std::fs::write(&new, bytes)?;
-    durable::sync(&new)?;
-    std::fs::rename(&new, path)?;
-    durable::sync_name(path)
+    durable::replace(path, &bytes, 0o600)
 }
 
 impl TimeKeeper {

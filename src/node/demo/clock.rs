@@ -5,7 +5,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
-use std::io::{self, Write as _};
 use std::path::Path;
 use std::str::FromStr;
 use std::time::Duration;
@@ -15,14 +14,13 @@ use jiff::civil::Date;
 use jiff::tz::TimeZone;
 use jiff::{Span, Timestamp};
 use serde_json::json;
-use tempfile::NamedTempFile;
 use tokio::time::{sleep, timeout};
 
 use super::{Demo, DemoError};
 use crate::actors::ledger::{DoDueWork, ShareClock};
 use crate::ledger::{BlockedChore, DueProgress};
 use crate::output::json::time;
-use crate::store::durable::sync_name;
+use crate::store::durable;
 use crate::types::NodeId;
 use crate::wire::clock::{set_test_clock_offset, test_clock_offset_ms};
 use crate::wire::wall_clock_ms;
@@ -157,14 +155,8 @@ pub(crate) fn kept_offset_ms(directory: &Path) -> Result<i64, DemoError> {
 
 fn keep(directory: &Path, name: &str, value: impl Display) -> Result<(), DemoError> {
     let path = directory.join(name);
-    let write = || -> io::Result<()> {
-        let mut file = NamedTempFile::new_in(directory)?;
-        writeln!(file, "{value}")?;
-        file.as_file().sync_all()?;
-        file.persist(&path)?;
-        sync_name(&path)
-    };
-    write().map_err(|error| DemoError::ClockFile(path.display().to_string(), error.to_string()))
+    durable::replace(&path, format!("{value}\n").as_bytes(), 0o600)
+        .map_err(|error| DemoError::ClockFile(path.display().to_string(), error.to_string()))
 }
 
 impl Demo {
