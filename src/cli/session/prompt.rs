@@ -5,19 +5,20 @@
 //! run or discard it. The editor has no other way to hand out its buffer than to read further lines, which are not shown.
 
 use std::cell::{Cell, RefCell};
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rustyline::completion::Completer;
 use rustyline::error::ReadlineError;
 use rustyline::highlight::Highlighter;
 use rustyline::hint::Hinter;
-use rustyline::history::MemHistory;
+use rustyline::history::FileHistory;
 use rustyline::validate::Validator;
 use rustyline::{CompletionType, Config, Context, Editor};
 use tokio::time::Instant;
 
 use super::KnownNames;
-use super::history::{HISTORY_MAX, PromptHistory};
+use super::history::history_file;
 use super::lines::ReadLine;
 use crate::cli::shell::{Grammar, complete};
 use crate::cli::{remark, typed_ahead};
@@ -29,20 +30,23 @@ const PADDING: &str = " ";
 /// No person presses two keys within this time.
 const KEY_INTERVAL_MIN: Duration = Duration::from_millis(10);
 
-type LineEditor = Editor<EditorHooks, MemHistory>;
+/// Number of remembered lines.
+const HISTORY_MAX: usize = 1_000;
+
+type LineEditor = Editor<EditorHooks, FileHistory>;
 
 /// A prompt at the terminal.
 pub(super) struct Prompt {
     text: String,
     editor: Result<LineEditor, String>,
-    history: PromptHistory,
+    history_file: Option<PathBuf>,
 }
 
 impl Prompt {
     pub(super) fn new(program: &str, completion: Completion) -> Self {
-        let history = PromptHistory::of(program);
-        let editor = editor(&history, completion).map_err(|error| error.to_string());
-        Self { text: format!("{program}> "), editor, history }
+        let history_file = history_file(program);
+        let editor = editor(history_file.as_deref(), completion).map_err(|error| error.to_string());
+        Self { text: format!("{program}> "), editor, history_file }
     }
 
     /// Shows the prompt and reads a line, or several pasted ones.
@@ -69,11 +73,14 @@ impl Prompt {
             return ReadLine::Cleared;
         }
 
+        // The prompt also works without its history, so errors are ignored.
         for line in &lines {
-            // A history in memory cannot fail.
-            drop(editor.add_history_entry(line.as_str()));
-            self.history.add(line);
+            drop(editor.add_history_entry(line.trim()));
         }
+        if let Some(file) = &self.history_file {
+            drop(editor.append_history(file));
+        }
+
         match lines.len() > 1 {
             true => ReadLine::Pasted(lines),
             false => ReadLine::Line(lines.pop().unwrap_or_default()),
@@ -131,7 +138,7 @@ fn discard_rest(count: usize) {
     }
 }
 
-fn editor(history: &PromptHistory, completion: Completion) -> rustyline::Result<LineEditor> {
+fn editor(history_file: Option<&Path>, completion: Completion) -> rustyline::Result<LineEditor> {
     let config = Config::builder()
         .completion_type(CompletionType::List)
         .max_history_size(HISTORY_MAX)?
@@ -139,16 +146,15 @@ fn editor(history: &PromptHistory, completion: Completion) -> rustyline::Result<
         // With the terminal's marks around pasted text, the user can read that text before it runs.
         .bracketed_paste(true)
         .build();
-    let remembered = MemHistory::with_config(&config);
-    let mut editor = Editor::with_history(config, remembered)?;
+    let mut editor = LineEditor::with_config(config)?;
     editor.set_helper(Some(EditorHooks {
         completion,
         mode: ReadMode::Typing,
         line: RefCell::default(),
         changed_at: Cell::default(),
     }));
-    for line in history.lines() {
-        editor.add_history_entry(line.as_str())?;
+    if let Some(file) = history_file {
+        drop(editor.load_history(file));
     }
     Ok(editor)
 }
