@@ -6,17 +6,14 @@
 mod reader;
 
 use std::borrow::Cow;
-use std::time::{Duration, UNIX_EPOCH};
 
 pub(crate) use self::reader::{peek, read};
 use crate::input::read_back::to_read_back;
 use crate::ledger::{AccountState, Details, End, PaymentPart, Refill, Schedule};
 use crate::output::csv::{Dialect, marked};
 use crate::output::json::{self, MetadataJson};
+use crate::types::time::timestamp;
 use crate::types::{AccountId, Amount, Height, TransferId, Unit, sum};
-
-/// The last time that can be written, at the end of the year 9999. An id can have a later one.
-const TIME_MAX_MS: u64 = 253_402_300_799_999;
 
 /// The cell `until` of an account that does not expire.
 const NEVER: &str = "never";
@@ -177,7 +174,7 @@ impl LostApproval {
             Field::Hold => id(*from_hold),
             Field::Until => until_ms.map(time_text).unwrap_or_default().into(),
             Field::PaidTo => paid_to.as_ref().map(ToString::to_string).unwrap_or_default().into(),
-            Field::Time => time_text(self.time_ms.min(TIME_MAX_MS)).into(),
+            Field::Time => time_text(self.time_ms).into(),
             Field::Metadata => self.metadata_cell().into(),
             Field::To | Field::Amount | Field::Parts => "".into(),
         }
@@ -200,12 +197,12 @@ impl LostApproval {
 /// Returns the note of a refill's row, such as `month Europe/Berlin up-to next 2027-01-31T23:00:00Z`.
 fn periods_text(refill: &Refill) -> String {
     let up_to = if refill.up_to { " up-to" } else { "" };
-    let next = refill.wanted_next_ms.map(|ms| format!(" next {}", time_text(ms.min(TIME_MAX_MS)))).unwrap_or_default();
+    let next = refill.wanted_next_ms.map(|ms| format!(" next {}", time_text(ms))).unwrap_or_default();
     format!("{} {}{up_to}{next}", refill.every.name(), refill.zone)
 }
 
 fn time_text(unix_ms: u64) -> String {
-    humantime::format_rfc3339_millis(UNIX_EPOCH + Duration::from_millis(unix_ms)).to_string().replace(".000", "")
+    format!("{:.3}", timestamp(unix_ms)).replace(".000", "")
 }
 
 /// Formats the table, without a last line feed. It has the column `metadata` only if a row needs it.

@@ -6,7 +6,7 @@
 //! - [`Height`], [`Seq`], [`Hash`](struct@Hash): the position of a block and of an entry, and the identity of a block.
 //! - [`Ballot`], [`CollectionNumber`]: rounds of Paxos. [`Incarnation`], [`Epoch`]: a node's store, and its process.
 //! - [`entropy`]: the one source of randomness. `codec`: values as bytes. `text`, `text_file`: untrusted text.
-//! - `shell`: commands for people to copy.
+//! - `shell`: commands for people to copy. `time`: durations and times as text.
 //!
 //! All of them are small, ordered and hashable, and are checked when they are created. They do not depend on messages
 //! or stores.
@@ -31,6 +31,7 @@ pub mod text;
 #[cfg(feature = "client")]
 #[doc(hidden)]
 pub mod text_file;
+pub(crate) mod time;
 mod transfer_id;
 pub(crate) mod unit;
 mod unit_table;

@@ -1,12 +1,10 @@
 //! The last contact with a site that is off. It tells whether that site may have unsettled entries (V10).
 
 use std::fmt;
-use std::time::{Duration, UNIX_EPOCH};
 
 use serde::{Deserialize, Serialize};
 
-/// The last moment that RFC 3339 can write.
-const YEAR_9999_MS: u64 = 253_402_300_799_000;
+use crate::types::time::time_text;
 
 /// The last contact with a site to which a node has no link.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -29,7 +27,7 @@ impl LastHeard {
 
 impl fmt::Display for LastHeard {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let time = humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_millis(self.at_ms.min(YEAR_9999_MS)));
+        let time = time_text(self.at_ms);
         match self.is_closed {
             true => write!(f, "stopped with everything settled at {time}"),
             false => write!(f, "last contact at {time}, and may have unsettled entries"),

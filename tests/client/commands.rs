@@ -48,7 +48,7 @@ async fn wrong_use_is_status_2_and_json_where_json_was_asked_for() {
         (&["transfer", "A", "B", "1.5.2", "--nodes", "localhost:1"], "whole number"),
         (&["transfer", "A", "B"], "<AMOUNT>"),
         (&["transfer", "A", "B", "5", "--id", "7"], "is not a transfer id"),
-        (&["balance", "A", "--deadline", "10"], "such as 500ms or 10s"),
+        (&["balance", "A", "--deadline", "10"], "such as 500ms, 10s"),
         (&["chain", "--from", "3", "--to", "1", "--nodes", "localhost:1"], "lower height first"),
         (&["status", "--nodes", ""], "expected HOST:PORT"),
         (&["follow", "--from", "0"], "a whole number of at least 1"),

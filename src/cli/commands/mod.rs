@@ -35,7 +35,6 @@ use self::money::{cancel, drain, hold, outcome, run, settle, short, supply, tran
 use self::reading::{
     accounts, balance, chain, clearing, debts, find, follow, journal, log, payments, report, statement, status,
 };
-use self::shared::flags::parse_duration;
 pub(super) use self::shared::flags::{DeadlineArgs, KnownBy, NodesArgs, WaitArg};
 pub(super) use self::shared::giving_up::set_typed_words;
 use self::shared::{sending, suggestions};

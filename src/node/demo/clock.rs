@@ -10,9 +10,9 @@ use std::str::FromStr;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use jiff::Span;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
-use jiff::{Span, Timestamp};
 use serde_json::json;
 use tokio::time::{sleep, timeout};
 
@@ -22,6 +22,7 @@ use crate::ledger::{BlockedChore, DueProgress};
 use crate::output::json::time;
 use crate::store::durable;
 use crate::types::NodeId;
+use crate::types::time::{parse_span, timestamp};
 use crate::wire::clock::{set_test_clock_offset, test_clock_offset_ms};
 use crate::wire::wall_clock_ms;
 
@@ -57,41 +58,29 @@ impl FromStr for Jump {
     type Err = &'static str;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        const SYNTAX: &str = "write a whole number followed by s, m (minutes), h, d, w, mo or y, such as 31d";
         if text.starts_with('-') {
             return Err("the clock only moves forward");
         }
-
-        let (count, unit) = text.split_at(text.find(|c: char| !c.is_ascii_digit()).ok_or(SYNTAX)?);
-        let count: i64 = count.parse().map_err(|_| SYNTAX)?;
-        let span = match unit {
-            "ms" => Span::new().try_milliseconds(count),
-            "s" => Span::new().try_seconds(count),
-            "m" => Span::new().try_minutes(count),
-            "h" => Span::new().try_hours(count),
-            "d" => Span::new().try_days(count),
-            "w" => Span::new().try_weeks(count),
-            "mo" => Span::new().try_months(count),
-            "y" => Span::new().try_years(count),
-            _ => return Err(SYNTAX),
-        };
-        span.map(Self).map_err(|_| "the clock can be at most 1,000 years ahead")
+        parse_span(text).map(Self)
     }
 }
 
 impl Jump {
     /// Returns the length in milliseconds of this jump if it starts at `from_ms`, and the step that replaces `last`.
     fn measure(self, from_ms: u64, last: Option<MonthStep>) -> Option<(i64, Option<MonthStep>)> {
-        let from = Timestamp::from_millisecond(from_ms.try_into().ok()?).ok()?.to_zoned_datetime(TimeZone::UTC);
-        let mut to = from.checked_add(self.0).ok()?;
+        let from = timestamp(from_ms).to_zoned_datetime(TimeZone::UTC);
+        let months = Span::new().years(self.0.get_years()).months(self.0.get_months());
+        let mut to = from.checked_add(months).ok()?;
 
         let mut step = None;
-        if self.0.get_months() > 0 || self.0.get_years() > 0 {
+        if !months.is_zero() {
             let continued = last.filter(|last| last.reached == from.date());
             let wanted_day = continued.map_or(from.day(), |last| last.wanted_day);
             to = to.with().day(wanted_day.clamp(to.day(), to.days_in_month())).build().ok()?;
             step = Some(MonthStep { reached: to.date(), wanted_day });
         }
+
+        let to = to.checked_add(self.0.years(0).months(0)).ok()?;
         Some((to.timestamp().as_millisecond() - from.timestamp().as_millisecond(), step))
     }
 }

@@ -2,18 +2,17 @@
 
 use std::borrow::Cow;
 
-use jiff::Timestamp;
 use jiff::tz::TimeZone;
 
 use super::Dialect;
 use crate::client::{ListedAccount, ListedPayment, Metadata, Pack, PeriodReport, PeriodSums, ReportLine, TotalsLine};
 use crate::ledger::metadata::MetadataKeys;
+use crate::types::time::timestamp;
 use crate::types::{AccountId, Unit};
 
 /// Formats a time for people and spreadsheets: `2026-11-30 17:00:00`.
 pub(crate) fn time_in(zone: &TimeZone, unix_ms: u64) -> String {
-    let time = i64::try_from(unix_ms).ok().and_then(|ms| Timestamp::from_millisecond(ms).ok());
-    time.unwrap_or(Timestamp::MAX).to_zoned_datetime(zone.clone()).strftime("%Y-%m-%d %H:%M:%S").to_string()
+    timestamp(unix_ms).to_zoned_datetime(zone.clone()).strftime("%Y-%m-%d %H:%M:%S").to_string()
 }
 
 /// Number of the columns of figures that every report has. In a table, the unit follows them.

@@ -43,8 +43,6 @@ mod statement;
 mod totals;
 mod unit;
 
-use std::time::{Duration, UNIX_EPOCH};
-
 use serde::{Serialize, Serializer};
 
 pub(crate) use account::{BalanceJson, HoldJson};
@@ -78,6 +76,7 @@ pub(crate) use unit::{FurtherUnitJson, UnitJson};
 use crate::types::Amount;
 #[cfg(feature = "http")]
 use crate::types::AmountError;
+pub(crate) use crate::types::time::time_text as time;
 
 /// An amount that is written as a string.
 #[derive(Clone, Copy, Debug)]
@@ -156,16 +155,6 @@ fn whole(written: &str) -> Option<u64> {
     let units = real as u64;
     let digits = written.split(['e', 'E']).next()?.replace('.', "");
     (digits.trim_matches('0') == units.to_string().trim_end_matches('0')).then_some(units)
-}
-
-/// The last millisecond of the year 9999.
-const SHOWN_MAX_MS: u64 = 253_402_300_799_999;
-
-/// Formats a time to the second: `2026-11-30T17:00:00Z`.
-pub(crate) fn time(unix_ms: u64) -> String {
-    // Ids can have later times than the formatter accepts.
-    let time = UNIX_EPOCH + Duration::from_millis(unix_ms.min(SHOWN_MAX_MS));
-    humantime::format_rfc3339_seconds(time).to_string()
 }
 
 /// Returns a sum of amounts as a number and as a text. A sum may be negative, or larger than any amount. The number is

@@ -6,15 +6,12 @@
 //! Figures follow, and advice comes last. Block heights and homes are left to the JSON fields.
 
 use std::collections::BTreeSet;
-use std::time::{Duration, UNIX_EPOCH};
 
 use crate::client::{Outcome, Receipt, Refusal};
 use crate::ledger::{AccountState, AdvanceAdvice, Cause, Obstacle, Reason, ReceiptAccount};
+use crate::types::time::time_text;
 use crate::types::{AccountId, Amount, NodeId, Unit, unreachable_text, unresponsive_text};
 use crate::wire::remarks::waiting_text;
-
-/// The last second of the year 9999. Later times cannot be formatted.
-const LAST_SECOND: u64 = 253_402_300_799;
 
 /// Returns the reason for a refusal as text. Amounts are in the bank's own unit.
 pub fn reason_text(reason: &Reason) -> String {
@@ -38,7 +35,7 @@ pub(crate) fn explain_refusal(reason: &Reason, receipt: &Receipt, unit: Unit) ->
 
 /// Returns advice for a site that accepts only ids with a time from `ids_from_ms` on.
 pub(crate) fn new_ids_advice(ids_from_ms: u64) -> String {
-    let from = time_text(ids_from_ms.div_ceil(1_000));
+    let from = time_text(ids_from_ms.saturating_add(999));
     format!("The site accepts ids from {from} on. Wait until then, or omit the id.")
 }
 
@@ -179,7 +176,7 @@ impl Explanation<'_> {
 
     fn too_late(&self) -> String {
         if let Some(clock_ms) = self.receipt.site_clock_ms {
-            let now = time_text(clock_ms / 1_000);
+            let now = time_text(clock_ms);
             return format!(
                 "Nothing is held, because the hold's expiry date has already passed. The site's clock shows {now}. \
                  Choose a later date, or correct that clock (NTP)."
@@ -286,10 +283,6 @@ pub(crate) fn obstacle_text(obstacle: Obstacle) -> &'static str {
         }
         Obstacle::Other => "Upgrade paxbank for more details.",
     }
-}
-
-fn time_text(unix_seconds: u64) -> String {
-    humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(unix_seconds.min(LAST_SECOND))).to_string()
 }
 
 #[cfg(test)]

@@ -7,7 +7,7 @@ use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::str::FromStr;
 use std::sync::Arc;
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use rustls::RootCertStore;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
@@ -16,6 +16,7 @@ use super::party::{Party, is_limited};
 use super::pem::{self, KINDS_OF_KEYS, certificates, is_on_p521, pem_text, private_key};
 use super::tls;
 use crate::platform::permissions::mode_of;
+use crate::types::time::timestamp;
 use crate::wire::wall_clock_ms;
 
 /// The time before the end of a certificate from which its owner is reminded to renew it.
@@ -309,12 +310,8 @@ impl Identity {
 
 /// Formats the day of a time in seconds since 1970.
 pub(crate) fn day(unix_s: u64) -> String {
-    let time = humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(unix_s.min(LAST_SECOND))).to_string();
-    time.split('T').next().unwrap_or_default().to_owned()
+    timestamp(unix_s.saturating_mul(1_000)).strftime("%F").to_string()
 }
-
-/// The last second with a year of four digits.
-const LAST_SECOND: u64 = 253_402_300_799;
 
 fn is_self_signed(authority: &CertificateDer<'_>) -> bool {
     webpki::EndEntityCert::try_from(authority).is_ok_and(|authority| authority.issuer() == authority.subject())

@@ -99,7 +99,7 @@ async fn kept_stores_continue_from_their_time() {
     let keep = ["--keep", temporary.path().to_str().unwrap()];
 
     results_with(&keep, "advance 31d").await;
-    assert_eq!(results_with(&keep, "advance 1d").await[0]["offset_ms"], json!(32 * DAY_MS));
+    assert_eq!(results_with(&keep, "advance 1day").await[0]["offset_ms"], json!(32 * DAY_MS));
 }
 
 #[tokio::test]

@@ -88,6 +88,21 @@ async fn pasted_lines_run_until_one_fails_and_never_confirm() {
 }
 
 #[tokio::test]
+async fn a_later_session_recalls_the_lines_of_an_earlier_one() {
+    let bank = Bank::start(Stores::Redb, 100).await;
+    let mut first = Shell::start(&bank, "A B 7\r");
+    first.shows("A→B 7  approved").await;
+
+    let mut second = Shell::start(&bank, "");
+    second.shows(MARKS_ON).await;
+    second.press("\x1b[A\r");
+    second.shows("A→B 7  approved").await;
+
+    let history = std::fs::metadata(bank.store_directory("state").join("paxbank/history")).unwrap();
+    assert_eq!(std::os::unix::fs::MetadataExt::mode(&history) & 0o777, 0o600);
+}
+
+#[tokio::test]
 async fn an_interrupted_line_discards_the_rest_of_a_paste() {
     let bank = Bank::start(Stores::Redb, 100).await;
     let mut shell = Shell::start(&bank, "");

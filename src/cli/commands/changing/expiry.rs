@@ -18,6 +18,7 @@ use crate::client::{AccountsQuery, Client, millis};
 use crate::ledger::{ExpiryRule, Term, ZoneName};
 use crate::output::json::RuleJson;
 use crate::output::render::rule_text;
+use crate::types::time::parse_duration;
 use crate::types::{AccountId, Unit};
 
 const EXAMPLES: &str = "Examples:
@@ -67,7 +68,7 @@ pub(in crate::cli) struct SetRule {
     #[arg(long, requires = "after", conflicts_with = "renew")]
     packs: bool,
     /// The grace period between an account's expiry and the sweep of its funds, such as 0s, 12h or 30d [default: 1d].
-    #[arg(long, value_name = "TIME", requires = "accounts", value_parser = humantime::parse_duration)]
+    #[arg(long, value_name = "TIME", requires = "accounts", value_parser = parse_duration)]
     grace: Option<Duration>,
     /// Correct the sweeps, expiry dates and refills that a wrong clock or a long outage has affected.
     #[arg(long, conflicts_with = "accounts")]

@@ -22,15 +22,16 @@ use tokio::time::sleep;
 use self::lines::{LinesArgs, LinesSetup, PaymentLines};
 use self::webhook::{Webhook, WebhookArgs, WebhookSetup};
 use super::balance::warn_of_unknown;
+use crate::cli::commands::NodesArgs;
 use crate::cli::commands::history::feed::{ChainFollower, FollowError};
 use crate::cli::commands::history::ready::ReadyBank;
-use crate::cli::commands::{NodesArgs, parse_duration};
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, count, remark, say};
 use crate::client::{Client, Status};
 use crate::ledger::{Block, Lineage};
 use crate::output::render::block_json;
 use crate::types::Height;
+use crate::types::time::parse_duration;
 
 const EXAMPLES: &str = "Examples:
   paxbank follow                       from now on, until Ctrl-C

@@ -10,6 +10,7 @@ use crate::cli::{CommandFailure, remark};
 use crate::client::{Client, ClientOptions};
 use crate::ledger::Wait;
 use crate::types::NodeId;
+use crate::types::time::parse_duration;
 use crate::wire::access::{Identity, Party};
 
 /// Addresses of the bank, and the identity to show there.
@@ -139,25 +140,10 @@ const DEADLINE_MAX: Duration = Duration::from_secs(24 * 60 * 60);
 
 fn duration(text: &str) -> Result<Duration, String> {
     match parse_duration(text)? {
-        Duration::ZERO => Err("the deadline must be at least 1ms".to_owned()),
+        duration if duration.as_millis() == 0 => Err("the deadline must be at least 1ms".to_owned()),
         duration if duration > DEADLINE_MAX => Err("the deadline must be at most 24h".to_owned()),
         duration => Ok(duration),
     }
-}
-
-pub(in crate::cli::commands) fn parse_duration(text: &str) -> Result<Duration, String> {
-    let wrong = || "expected a whole number followed by ms, s, m or h, such as 500ms or 10s".to_owned();
-    let digits = text.find(|c: char| !c.is_ascii_digit()).ok_or_else(wrong)?;
-    let (number, unit) = text.split_at(digits);
-    let number: u64 = number.parse().map_err(|_| wrong())?;
-    let unit_ms = match unit {
-        "ms" => 1,
-        "s" => 1_000,
-        "m" => 60_000,
-        "h" => 3_600_000,
-        _ => return Err(wrong()),
-    };
-    Ok(Duration::from_millis(number.checked_mul(unit_ms).ok_or_else(wrong)?))
 }
 
 /// Event that a command waits for.
@@ -199,9 +185,9 @@ mod tests {
         assert_eq!(duration("500ms"), Ok(Duration::from_millis(500)));
         assert_eq!(duration("10s"), Ok(Duration::from_secs(10)));
         assert_eq!(duration("2m"), Ok(Duration::from_secs(120)));
-        for wrong in ["", "10", "s", "-1s", "1.5s", "10 s", "10d", "99999999999999999999s", "18446744073709551615h"] {
-            assert!(duration(wrong).unwrap_err().contains("a whole number followed by ms"), "{wrong:?}");
+        assert_eq!(duration("1m30s"), Ok(Duration::from_secs(90)));
+        for wrong in ["10", "0s", "1us", "25h", "10d"] {
+            assert!(duration(wrong).is_err(), "{wrong:?}");
         }
-        assert!(duration("0s").is_err() && duration("25h").is_err());
     }
 }
