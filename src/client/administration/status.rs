@@ -109,12 +109,7 @@ impl StatusReport {
 
     /// Returns when any node was last in contact with `node`, or `None` if one is connected to it now.
     pub fn last_heard(&self, node: NodeId) -> Option<LastHeard> {
-        let statuses = || self.nodes.values().flatten();
-        let is_linked = statuses().any(|status| status.peers_up.contains(&node));
-        if is_linked {
-            return None;
-        }
-        statuses().filter_map(|status| status.last_heard(node)).max()
+        last_heard_by(self.nodes.values().flatten(), node)
     }
 
     /// Returns [`StatusReport::failed`] without the addresses of sites that are switched off.
@@ -164,6 +159,17 @@ impl ClockLead {
 }
 
 /// # Operate the bank
+/// Returns the last contact of any of these nodes with `node`, or `None` if one is connected to it now.
+pub(in crate::client) fn last_heard_by<'a>(
+    statuses: impl Iterator<Item = &'a Status> + Clone,
+    node: NodeId,
+) -> Option<LastHeard> {
+    if statuses.clone().any(|status| status.peers_up.contains(&node)) {
+        return None;
+    }
+    statuses.filter_map(|status| status.last_heard(node)).max()
+}
+
 impl Client {
     /// Asks all nodes for their status at the same time. Uses the given addresses and those that the nodes report.
     ///

@@ -51,7 +51,7 @@ pub(in crate::client) fn with_mark(random: u128) -> u128 {
     (random & !MARK_BITS) | MARK
 }
 
-/// Returns true if a client has probably generated this id. No site stands in for a silent home with any other.
+/// Returns true if a client has probably generated this id.
 pub(super) fn has_mark(id: TransferId) -> bool {
     u128::from(id) & MARK_BITS == MARK
 }
@@ -77,6 +77,13 @@ impl SiteRequest {
             }
             (None, _) => survey.can_decide(home, Ability::Money),
         }
+    }
+
+    /// Returns true if this is a routed payment that goes to `part` at its home, although that home cannot decide.
+    pub(super) fn waits_for_home(&self, part: AccountId, survey: &Survey) -> bool {
+        let home = self.account().home();
+        let is_down = !survey.can_decide(home, Ability::Log) && !survey.is_out_of_reach(home);
+        self.kind == SiteRequestKind::Order && part == self.account() && is_down
     }
 
     /// Returns true if a site that has the approval of another one in its chain would approve the request again. A
@@ -146,7 +153,15 @@ impl Client {
     pub(in crate::client) async fn survey_for(&self, requests: &[SiteRequest], patience: Duration) -> Survey {
         let questions = self.questions_for(requests, patience);
         let survey = self.survey(&questions, |survey| requests.iter().all(|request| request.can_route(survey))).await;
-        survey.among(self.directory.homes().into_keys().collect(), self.heirs())
+        let mut survey = survey.among(self.directory.homes().into_keys().collect(), self.heirs());
+
+        let needs_stand_in = |request: &SiteRequest| {
+            request.kind == SiteRequestKind::Order && !survey.can_decide(request.account().home(), Ability::Money)
+        };
+        if requests.iter().any(needs_stand_in) {
+            survey.closed = self.find_closed_shops(&survey, patience).await;
+        }
+        survey
     }
 
     fn questions_for(&self, requests: &[SiteRequest], patience: Duration) -> Questions {

@@ -1,7 +1,7 @@
 //! The rule for the site that decides a request (S10).
 //!
-//! For example, an account's home A is down, so B pays an order of 10 in its place. A returns before it has heard of
-//! that payment. An id counts at only one site (S2), so a retry that went to A would be paid again, or be refused
+//! For example, an account's home A is drained, so B pays an order of 10 in its place. A restarts before it has heard
+//! of that payment. An id counts at only one site (S2), so a retry that went to A would be paid again, or be refused
 //! although it is paid. The client therefore follows three rules:
 //!
 //! 1. A request whose id may have been sent goes to the site that has the id. If that site is silent, a block may have
@@ -50,9 +50,9 @@ pub(in crate::client) trait Sites {
 /// Chooses the site of a request, and judges that site's answer. It sends no request itself.
 pub(in crate::client) struct Router<'a, S> {
     sites: &'a S,
-    survey: &'a Survey,
+    pub(super) survey: &'a Survey,
     /// The time limit for one question to `sites`.
-    patience: Duration,
+    pub(super) patience: Duration,
 }
 
 /// The way to the outcome of a request.
@@ -192,8 +192,8 @@ impl<S: Sites> Router<'_, S> {
         }
     }
 
-    /// Chooses the home of the account, because a reference belongs to all its parts. If the home cannot decide,
-    /// chooses the first site by name that can.
+    /// Chooses the home of the account, because a reference belongs to all its parts. If the home is known to be
+    /// unable to decide, chooses the first site by name that can.
     async fn site_for_order(&self, request: SiteRequest) -> Route {
         let named = request.named;
         let account = request.account();
@@ -222,12 +222,14 @@ impl<S: Sites> Router<'_, S> {
             return Route::ended(Err(self.survey.error(home)));
         }
 
-        // No site stands in for the home in these four cases:
+        // No site stands in for the home in these five cases:
         // - The home can decide. That includes a limited home whose entries wait: no stand-in could see them (T7).
+        // - The home is silent. It may have approved the reference under another id just before it failed.
         // - The home rejects this client. It still decides for other clients, and could pay the same reference.
         // - The home is drained, but has kept the money, because the account has no remote parts.
         // - A suspect may have paid the order already.
         if self.survey.can_decide(home, Ability::Money)
+            || self.survey.is_silent(home)
             || self.survey.is_out_of_reach(home)
             || (self.survey.can_decide(home, Ability::Log) && !self.may_have_remote_parts(account).await)
             || !self.suspects(request).await.is_empty()
@@ -238,6 +240,13 @@ impl<S: Sites> Router<'_, S> {
         let Some(stand_in) = self.stand_in(account, Ability::Money) else {
             return Route::To(account);
         };
+
+        // A silent site with an earlier name may have stood in for an earlier attempt, just before it failed too.
+        for earlier in self.survey.parts_elsewhere(account).into_iter().take_while(|part| *part != stand_in) {
+            if self.survey.is_silent(earlier.home()) && self.may_exist(earlier).await {
+                return Route::To(account);
+            }
+        }
         if stand_in == named {
             return Route::To(named);
         }

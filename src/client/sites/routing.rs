@@ -16,6 +16,7 @@ use tokio::time::Instant;
 
 use super::deciding::{SiteRequest, SiteRequestKind};
 use super::router::{Conclusion, Route, Router};
+use super::silent_home::advise_on_silent_home;
 use crate::client::paying::checked_leg::CheckedLeg;
 use crate::client::paying::checked_leg::SiteChoice;
 use crate::client::paying::delivery::Delivery;
@@ -78,7 +79,7 @@ impl Client {
             let routed_by = Instant::now() + patience.max(delivery.left() / 2);
             let route = |index: usize| async move {
                 match requests[index] {
-                    Some(request) => router_until(routed_by).route(request).await,
+                    Some(request) => self.route(&router_until(routed_by), request, &legs[index]).await,
                     None => Route::To(legs[index].payment.from),
                 }
             };
@@ -105,6 +106,9 @@ impl Client {
                         Route::To(part) => {
                             let (at_site, answer) = self.or_as_named(leg, part, answer, delivery).await;
                             match self.conclude(&router_until(concluded_by), request, part, &answer).await {
+                                Conclusion::Stands if request.waits_for_home(part, survey) => {
+                                    (at_site, advise_on_silent_home(answer, part.home()))
+                                }
                                 Conclusion::Stands => (at_site, answer),
                                 Conclusion::Overruled(fate) => self.answer_from_chain(leg, fate, delivery).await,
                                 Conclusion::Unknown(receipt) => (at_site, Ok(*receipt)),
@@ -123,6 +127,16 @@ impl Client {
             let (at_sites, results): (Vec<_>, _) = concluded.unzip().await;
             (at_sites.into(), results)
         })
+    }
+
+    /// Like [`Router::route`], but sends a repeated payment to a site that has its reference if its home is down.
+    async fn route(&self, router: &Router<'_, Self>, request: SiteRequest, leg: &CheckedLeg) -> Route {
+        match router.route(request).await {
+            Route::To(part) if request.sent_id.is_none() && request.waits_for_home(part, router.survey) => {
+                Route::To(self.part_with_reference(leg, part, router.survey, router.patience).await.unwrap_or(part))
+            }
+            route => route,
+        }
     }
 
     /// Returns the result of a leg for which the router has searched the chain, with the leg at the site of its entry.
@@ -160,7 +174,8 @@ impl Client {
             let request = router.best_known(&requests).unwrap_or(requests[0]);
 
             let mut own_results = Vec::new();
-            let of_lead = match router.route(request).await {
+            let with_reference = legs.iter().find(|leg| leg.payment.details.is_invoice()).unwrap_or(&legs[lead]);
+            let of_lead = match self.route(&router, request, with_reference).await {
                 Route::To(mut part) => {
                     own_results = self.decide_at(legs, part, delivery).await;
                     // A site that has only cancelled an id takes it for a conflict with a paid reference of another leg.
@@ -172,6 +187,10 @@ impl Client {
                     }
 
                     match self.conclude(&router, request, part, &own_results[lead]).await {
+                        Conclusion::Stands if request.waits_for_home(part, &survey) => {
+                            let results = own_results.into_iter().map(|one| advise_on_silent_home(one, part.home()));
+                            return (at_site_of(legs, part).into(), results.collect());
+                        }
                         Conclusion::Stands => return (at_site_of(legs, part).into(), own_results),
                         Conclusion::Overruled(fate) => self.answer_from_chain(&legs[lead], fate, delivery).await.1,
                         Conclusion::Unknown(receipt) => Ok(*receipt),

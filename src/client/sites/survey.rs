@@ -107,6 +107,8 @@ pub(in crate::client) struct Survey {
     /// The nodes of the bank, and the heirs of those that have left. Only [`Survey::among`] sets them.
     nodes: BTreeSet<NodeId>,
     heirs: BTreeMap<NodeId, NodeId>,
+    /// The shops that have stopped with everything settled (V10). Empty unless the home of a payment cannot decide.
+    pub(super) closed: BTreeSet<NodeId>,
 }
 
 impl Survey {
@@ -157,6 +159,15 @@ impl Survey {
         }
     }
 
+    /// Returns true if a site may have approved payments that no other site knows, and cannot report them now.
+    pub(super) fn is_silent(&self, site: NodeId) -> bool {
+        match self.reports.get(&site).map(|report| report.condition) {
+            Some(Condition::Ready | Condition::Drained | Condition::CannotWrite) => false,
+            Some(Condition::Starting | Condition::Stopped) => true,
+            None => !self.closed.contains(&self.serving_node(site)),
+        }
+    }
+
     /// Returns true if the site of a remote part can decide now, and its program can do that in place of the account's
     /// home.
     pub(super) fn can_stand_in(&self, remote_part: AccountId, need: Ability) -> bool {
@@ -193,10 +204,15 @@ impl Survey {
         self.reports.get(&site).is_some_and(|report| report.may_be_limited)
     }
 
-    /// Returns the first voter by name that can decide now, and can have its entries settled.
-    pub(super) fn able_voter(&self) -> Option<NodeId> {
+    /// Returns the named voters that can decide now, and can have their entries settled, by name.
+    pub(super) fn able_voters(&self) -> impl Iterator<Item = NodeId> {
         let nodes = self.reports.len();
-        self.able_sites().find(|site| self.reports[site].voters.contains(site) && !self.is_outvoted(*site, nodes))
+        self.able_sites().filter(move |site| self.reports[site].voters.contains(site) && !self.is_outvoted(*site, nodes))
+    }
+
+    /// Returns the first of the [`Survey::able_voters`].
+    pub(super) fn able_voter(&self) -> Option<NodeId> {
+        self.able_voters().next()
     }
 
     /// Returns true if a site says that it has stopped.

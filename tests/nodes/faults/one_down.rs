@@ -251,21 +251,24 @@ async fn choose_another_site(down: Down) {
     // The HTTP server keeps its connection with A.
     assert_eq!(http.post("/v1/transfers?wait=settled", &order("before")).await.1["origin"], "A");
     take_down(&bank, down).await;
-    let (status, paid) = http.post("/v1/transfers", &order("http")).await;
-    assert_eq!((status, &paid["origin"]), (200, &json!("B")), "{paid}");
+    let (status, answer) = http.post("/v1/transfers?within_ms=3000", &order("http")).await;
     let at_b = async |line: String| {
         let answer = ends(&bank, 0, &line).await;
         assert_eq!(answer["origin"], "B", "{line}: {answer}");
         answer["id"].as_str().unwrap().to_owned()
     };
     let new_id = || bank.client().new_id();
-    at_b("transfer card@A B 1 --reference order --at C".to_owned()).await;
-    at_b("transfer card@A B 1 --reference part --at C --up-to".to_owned()).await;
+    let with_own_id = format!("transfer card@A B 1 --reference own --at B --id {}", new_id());
     if matches!(down, Down::Drained | Down::CannotWrite) {
-        // The home can still say that it does not have the id.
-        at_b(format!("transfer card@A B 1 --reference own --at B --id {}", new_id())).await;
+        // The home can still say that it decides nothing, and that it does not have the id.
+        assert_eq!((status, &answer["origin"]), (200, &json!("B")), "{answer}");
+        at_b("transfer card@A B 1 --reference order --at C".to_owned()).await;
+        at_b("transfer card@A B 1 --reference part --at C --up-to".to_owned()).await;
+        at_b(with_own_id).await;
     } else {
-        ends(&bank, 3, &format!("transfer card@A B 1 --reference own --at B --id {} --deadline 3s", new_id())).await;
+        assert!(status >= 503 && answer.to_string().contains("from a till, or with `alone`"), "{status}: {answer}");
+        ends(&bank, 3, &format!("{with_own_id} --deadline 3s")).await;
+        at_b("transfer card@A B 1 --reference order --at B --alone".to_owned()).await;
     }
     let hold = at_b(format!("hold card@A B 5 --at B --id {}", new_id())).await;
     let hold = at_b(format!("hold card@A B 6 --instead-of {hold}")).await;

@@ -117,6 +117,27 @@ impl Shops {
 }
 
 #[tokio::test]
+async fn s10_a_voter_stands_in_only_for_a_shop_that_has_stopped_with_everything_settled() {
+    let mut bank = Shops::start().await;
+    bank.add("S").await;
+    bank.all_ready().await;
+    bank.ok("transfer A card@S 10 --open --to-at A --wait settled").await;
+    let order = |reference| format!("transfer card@S A 1 --at A --reference {reference} --deadline 3s");
+
+    bank.nodes.remove("S").unwrap().terminate().await;
+    bank.all_ready().await;
+    bank.ends(&order("at-night"), 0, "A approved this payment in place of S").await;
+
+    bank.run("S", &[]).await;
+    bank.all_ready().await;
+    bank.kill(&["S"]).await;
+    bank.all_ready().await;
+    bank.ends(&order("after-a-crash"), 3, "from a till, or with `alone`").await;
+    bank.ok(&order("at-night")).await;
+    assert_eq!(bank.json("balance card@S").await["total"], 9);
+}
+
+#[tokio::test]
 async fn v10_head_office_knows_which_shops_have_stopped_with_everything_settled() {
     const REPORT: &str = "report --from 2020-01-01 --to 2099-12-31";
     let mut bank = Shops::start().await;

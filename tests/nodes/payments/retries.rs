@@ -12,7 +12,7 @@ use paxos_banking::types::{Amount, TransferId};
 use serde_json::{Value, json};
 
 use crate::common::bank::{Bank, account, node};
-use crate::common::commands::ends;
+use crate::common::commands::{ends, run_json};
 use crate::common::process::PATIENCE;
 use crate::common::proxy::Way;
 use crate::http::requests::Http;
@@ -39,12 +39,54 @@ async fn heal(bank: &Bank, site: &'static str) {
     bank.settled().await;
 }
 
+/// Moves the funds that an account has at A to C, and drains A, so that B stands in for it.
+async fn drain_home(bank: &Bank, name: &str, amount: u64) {
+    ends(bank, 0, &format!("transfer {name}@A {name}..A@C {amount} --wait settled")).await;
+    ends(bank, 0, "drain A").await;
+    bank.settled().await;
+}
+
+#[tokio::test]
+async fn s10_no_site_pays_a_reference_that_a_silent_home_or_stand_in_may_have_paid() {
+    let mut bank = bank().await;
+    let http = Http::of(&bank, "B").await;
+    let order = json!({ "from": "card@A", "at": "C", "to": "B", "amount": 5, "reference": "at the home" });
+    bank.set_around("A", Way::Cut);
+    let (_, first) = http.post("/v1/transfers", &order).await;
+    assert_eq!(first["origin"], "A", "{first}");
+    bank.kill("A").await;
+    let (status, retry) = http.post("/v1/transfers?within_ms=2000", &order).await;
+    assert!(status == 503 && retry.to_string().contains("from a till, or with `alone`"), "{status}: {retry}");
+    ends(&bank, 0, "transfer card@A B 1 --reference next --at C --alone").await;
+
+    bank.run("A").await;
+    heal(&bank, "A").await;
+    assert_eq!(http.post("/v1/transfers", &order).await.1["paid_before"], first["id"]);
+
+    drain_home(&bank, "card", 35).await;
+    let order = "transfer card@A B 5 --reference stand-in --at C --deadline 3s";
+    bank.set_around("B", Way::Cut);
+    let first = ends(&bank, 0, order).await;
+    assert_eq!(first["origin"], "B");
+    bank.client_way("B").set(Way::Cut);
+    let (_, retry) = run_json(&bank, order).await;
+    assert_ne!(retry["outcome"], "approved", "{retry}");
+
+    // Only B's log has the payment, and the home is down.
+    bank.kill("A").await;
+    bank.client_way("B").set(Way::Open);
+    assert_eq!(ends(&bank, 0, order).await["paid_before"], first["id"]);
+    bank.run("A").await;
+    heal(&bank, "B").await;
+    assert_eq!(ends(&bank, 0, "balance B").await["settled"], 1_000 + 5 + 1 + 5);
+}
+
 #[tokio::test]
 async fn s10_an_order_that_a_site_decided_in_place_of_the_home_stays_with_that_site() {
     let mut bank = bank().await;
     let http = Http::of(&bank, "B").await;
+    drain_home(&bank, "card", 40).await;
     bank.set_around("B", Way::Cut);
-    bank.kill("A").await;
     let (paid, part) = ("transfer card@A B 25 --reference paid", "transfer card@A B 9 --up-to --reference part");
     let refused = "transfer card@A B 35 --reference refused";
     let first = ends(&bank, 4, &format!("{paid} --at C --wait settled --deadline 2s")).await;
@@ -55,9 +97,10 @@ async fn s10_an_order_that_a_site_decided_in_place_of_the_home_stays_with_that_s
     let refused = format!("{refused} --id {} --at C", id(&refusal));
     // The home may have paid an attempt in between, so a repeated refusal is in doubt while the home is down.
     assert_eq!(refusal["reason"]["code"], "too_late");
+    bank.kill("A").await;
     is_unknown(&bank, &refused, "A").await;
 
-    // The home is back, and has the money. Only B knows the three ids.
+    // The home is back, and can fetch the money. Only B knows the three ids.
     bank.run("A").await;
     bank.ready("A").await;
     assert_eq!(entry(&ends(&bank, 0, &format!("{paid} --at C")).await), entry(&first));
@@ -103,12 +146,14 @@ async fn s10_a_home_that_lacks_the_block_with_a_new_share_does_not_pay_its_order
         ends(&bank, 0, &format!("transfer A {part} 50")).await;
     }
     bank.settled().await;
-    bank.kill("A").await;
+    drain_home(&bank, "new", 50).await;
+    bank.set_around("A", Way::Cut);
     let order = "transfer new@A B 25 --at B --reference first";
     let first = ends(&bank, 0, order).await;
     assert_eq!(first["origin"], "B");
-    bank.kill("B").await;
-    bank.kill("C").await;
+    for name in ["A", "B", "C"] {
+        bank.kill(name).await;
+    }
     bank.run("A").await;
     bank.ready("A").await;
     is_unknown(&bank, &format!("{order} --id {}", id(&first)), "B").await;
@@ -156,9 +201,11 @@ async fn s10_a_hold_and_its_end_stay_with_the_site_that_made_them() {
 #[tokio::test]
 async fn s10_the_settled_approval_of_a_silent_home_counts_more_than_the_refusal_of_a_site() {
     let mut bank = bank().await;
-    bank.kill("A").await;
+    ends(&bank, 0, "transfer card@A A 40").await;
+    ends(&bank, 0, "drain A").await;
     let order = "transfer card@A B 70 --at C --reference order";
     let again = format!("{order} --id {}", id(&ends(&bank, 1, order).await));
+    bank.kill("A").await;
     bank.run("A").await;
     bank.all_ready().await;
     ends(&bank, 0, "transfer A card@A 70").await;

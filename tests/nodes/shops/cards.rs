@@ -150,6 +150,10 @@ async fn an_order_is_paid_once_while_its_home_is_up_or_down_and_reported_if_two_
     bank.kill("A").await;
     let again = ends(&bank, 0, &order(1, "C")).await;
     assert_eq!((&again["paid_before"], &again["origin"]), (&again["id"], &json!("A")), "{again}");
+
+    bank.run("A").await;
+    bank.all_ready().await;
+    ends(&bank, 0, "drain A").await;
     let (status, paid) = http
         .post_with(
             "/v1/transfers?wait=settled",
@@ -160,13 +164,12 @@ async fn an_order_is_paid_once_while_its_home_is_up_or_down_and_reported_if_two_
     assert_eq!((status, &paid["origin"]), (200, &json!("B")), "the first site by name decides: {paid}");
     assert_eq!(ends(&bank, 0, &order(2, "B")).await["paid_before"], paid["id"]);
 
-    // B and C cannot reach each other, and each has a client that reaches no other site.
+    // B and C cannot reach each other, and each approves the order locally.
+    bank.kill("A").await;
     bank.set_between("B", "C", Way::Cut);
-    let first = ends(&bank, 0, &order(3, "B")).await;
-    bank.client_way("B").set(Way::Cut);
-    let second = ends(&bank, 0, &order(3, "C")).await;
+    let first = ends(&bank, 0, &format!("{} --alone", order(3, "B"))).await;
+    let second = ends(&bank, 0, &format!("{} --alone", order(3, "C"))).await;
     assert_eq!([&first["origin"], &second["origin"]], ["B", "C"]);
-    bank.client_way("B").set(Way::Open);
     bank.set_between("B", "C", Way::Open);
     bank.run("A").await;
     bank.all_ready().await;
@@ -210,10 +213,14 @@ async fn the_id_of_an_order_stays_with_the_site_that_paid_it() {
     let printed = text(&bank, "transfer C,card@A B 1 --reference order-8 --at B").await;
     assert!(printed.contains("approved as entry A:") && !printed.contains("in place of"), "{printed}");
 
-    // For all that a client knows, A has approved an id that the user gives.
+    // For all that a client knows, a silent A has approved the order.
     bank.client_way("A").set(Way::Cut);
     let id = bank.client().new_id();
     ends(&bank, 3, &format!("{} --id {id} --deadline 3s", order(2))).await;
+    ends(&bank, 3, &format!("{} --deadline 3s", order(2))).await;
+
+    bank.client_way("A").set(Way::Open);
+    ends(&bank, 0, "drain A").await;
     let paid = ends(&bank, 0, &order(2)).await;
     assert_eq!([&paid["origin"], &paid["paid_before"]], [&json!("B"), &Value::Null], "{paid}");
     let again = ends(&bank, 0, &format!("{} --id {}", order(2), paid["id"].as_str().unwrap())).await;

@@ -4,6 +4,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use paxos_banking::actors::message::AdminCommand;
 use paxos_banking::client::{Client, HoldState, Order, Outcome, Receipt};
 use paxos_banking::ledger::HomeLimits;
 use paxos_banking::types::{AccountId, Amount, NodeId};
@@ -118,23 +119,26 @@ fn a_hold_whose_site_is_silent_has_no_state() {
     });
 }
 
-/// Has B pay an order in place of its home A, which comes back while B is cut off. All money of the payer but `at_home` is
-/// at B.
+/// Has B pay an order in place of its drained home A, which restarts while B is cut off. All money of the payer but
+/// `at_home` is at B.
 async fn paid_by_stand_in(world: &mut World, context: &ClientContext, at_home: u64) -> Order {
     let [home, stand_in, named] = sites();
     let (bank, payer) = (client(world), account("bought@A"));
     approved(&bank, Order::pay(AccountId::of_node(stand_in), payer, Amount::new(100)).to_at(stand_in)).await;
-    approved(&bank, Order::pay(payer, account("shop@A"), Amount::new(OPENING - at_home))).await;
+    approved(&bank, Order::pay(payer, account("shop@A"), Amount::new(OPENING))).await;
     settle_all(world).await;
-    world.kill(home).await;
-    context.update_accesses(world);
+    world.node(home).unwrap().change(AdminCommand::Drain, WITHIN).await.unwrap();
     let others = [home, named].into_iter().flat_map(|site| [(site, stand_in), (stand_in, site)]);
     world.set(Set::Cut(others.collect())).await;
     let order = Order::pay(payer, account("shop@C"), Amount::new(10)).reference("S").at(named).id(bank.new_id());
     assert_eq!(site_of(&approved(&bank, order.clone()).await), Some(stand_in));
+    world.kill(home).await;
     world.revive(home).await;
     context.update_accesses(world);
     sleep(Duration::from_secs(20)).await;
+    if at_home > 0 {
+        approved(&bank, Order::pay(AccountId::of_node(named), payer, Amount::new(at_home)).settled()).await;
+    }
     order
 }
 
@@ -154,6 +158,23 @@ fn no_refusal_counts_while_a_stand_in_is_silent() {
         context.update_accesses(world);
         let receipt = client(world).send(&order).await.unwrap();
         assert!(matches!(receipt.outcome, Outcome::Unknown(_)), "{receipt:?}");
+    });
+}
+
+#[test]
+fn no_site_pays_the_reference_of_a_home_that_has_failed() {
+    play("no_site_pays_the_reference_of_a_home_that_has_failed", async |world, context| {
+        let [home, other, named] = sites();
+        let (bank, payer) = (client(world), account("bought@A"));
+        approved(&bank, Order::pay(AccountId::of_node(other), payer, Amount::new(100)).to_at(other)).await;
+        settle_all(world).await;
+        let order = Order::pay(payer, account("shop@C"), Amount::new(10)).reference("S").at(named);
+        assert_eq!(site_of(&approved(&bank, order.clone()).await), Some(home));
+
+        world.kill(home).await;
+        context.update_accesses(world);
+        let retry = client(world).send(&order).await;
+        assert!(retry.as_ref().is_err_and(|error| error.to_string().contains("`alone`")), "{retry:?}");
     });
 }
 

@@ -339,11 +339,6 @@ fn describe(leg: &CheckedLeg, action: Action) -> String {
 /// Returns a line of advice for a request that was interrupted, or whose deadline passed without an answer.
 fn advice_on_ending(leg: &CheckedLeg, id: TransferId, why: &Why, typed: Typed) -> String {
     let details = &leg.payment.details;
-    let risk = if leg.is_order_at_site() {
-        "\nDo not retry the reference without --id while that site is unreachable, or another site would pay it again."
-    } else {
-        ""
-    };
 
     // Cancelling covers only one id, and an earlier attempt with the same reference has another.
     let is_release = RequestKind::of(details, leg.payment.amount).is_release();
@@ -352,7 +347,7 @@ fn advice_on_ending(leg: &CheckedLeg, id: TransferId, why: &Why, typed: Typed) -
         true => give_up_command(id),
         false => paxbank("cancel").arg(id).account(leg.action().account()).to_string(),
     };
-    format!("\nTo prevent the payment, unless it is already made: {remedy}{risk}")
+    format!("\nTo prevent the payment, unless it is already made: {remedy}")
 }
 
 /// Returns the remote part that an approved request has used, if a site other than the account's home approved it.
@@ -368,8 +363,7 @@ fn stand_in_warning(order: &CheckedLeg, site: NodeId) -> Option<String> {
         return None;
     }
     Some(format!(
-        "\n{site} approved this payment in place of {home}. If {home} had already approved the same reference, it is \
-         paid twice. Check with paxbank find --reference when {home} is back."
+        "\n{site} approved this payment in place of {home}. Repeat it only with its id and --at {site}."
     ))
 }
 
