@@ -10,6 +10,7 @@ mod questions;
 use std::collections::VecDeque;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use actix::{
@@ -20,7 +21,6 @@ use tokio::time::Instant;
 use tracing::{info, warn};
 
 use super::message::{Applied, BlocksRead, BlocksReader, ReadBlocks, ReadHead};
-use super::shared::counts::{CountWith, Counts};
 use super::shared::time_left::BlockProgress;
 use crate::ledger::{Block, Genesis};
 use crate::paxos::BlocksRequest;
@@ -117,7 +117,8 @@ pub(crate) struct IndexActor {
     pause: Duration,
     /// Questions that wait for blocks that the index will have shortly.
     waiting: Vec<ReadPast>,
-    counts: Option<Arc<Counts>>,
+    /// Number of duplicate payments that the index has found since the node started (S11).
+    paid_twice: Arc<AtomicU64>,
 }
 
 impl IndexActor {
@@ -140,12 +141,12 @@ impl IndexActor {
             state: watch::Sender::new(IndexState::Building(Instant::now(), None)),
             pause: RETRY_DELAY,
             waiting: Vec::new(),
-            counts: None,
+            paid_twice: Arc::default(),
         }
     }
 
     pub(crate) fn health(&self) -> IndexHealth {
-        IndexHealth(self.state.subscribe())
+        IndexHealth { state: self.state.subscribe(), paid_twice: self.paid_twice.clone() }
     }
 
     pub(crate) fn filter(&self) -> ReferenceFilter {
@@ -303,8 +304,8 @@ impl IndexActor {
     }
 
     fn count_paid_twice(&self) {
-        if let (Some(counts), Some(thread)) = (&self.counts, &self.thread) {
-            counts.add_paid_twice(thread.take_paid_twice());
+        if let Some(thread) = &self.thread {
+            self.paid_twice.fetch_add(thread.take_paid_twice(), Ordering::Relaxed);
         }
     }
 
@@ -344,15 +345,6 @@ impl Handler<Feed> for IndexActor {
             actor.retry_waiting();
         });
         self.open(ctx);
-    }
-}
-
-impl Handler<CountWith> for IndexActor {
-    type Result = ();
-
-    fn handle(&mut self, CountWith(counts): CountWith, _: &mut Context<Self>) {
-        self.counts = Some(counts);
-        self.count_paid_twice();
     }
 }
 

@@ -99,6 +99,12 @@ impl Monitor {
         &self.counts
     }
 
+    /// Returns the number of duplicate payments that the node has found since it started.
+    #[cfg(feature = "http")]
+    pub(crate) fn paid_twice(&self) -> u64 {
+        self.index.as_ref().map_or(0, IndexHealth::paid_twice)
+    }
+
     /// Returns the node's status without its log and its ballot. Works in every state of the node.
     ///
     /// # Errors

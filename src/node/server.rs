@@ -120,7 +120,6 @@ pub struct Server {
     board: Addr<Board>,
     network: Addr<TcpNetwork>,
     listener: Addr<ListenerActor>,
-    index: Option<Addr<IndexActor>>,
     index_health: Option<IndexHealth>,
     peer_address: SocketAddr,
     client_address: SocketAddr,
@@ -226,7 +225,6 @@ impl Server {
         board.do_send(WhenReplaysKnown(network.clone().recipient()));
         network.do_send(ServeCalls(listener.clone().recipient()));
         addresses.log(id);
-        let index = index.ok();
         let peer_address = addresses.peer;
         let client_address = addresses.client;
         let mut server = Self {
@@ -234,7 +232,6 @@ impl Server {
             board,
             network,
             listener,
-            index,
             index_health,
             peer_address,
             client_address,
@@ -295,9 +292,6 @@ impl Server {
         self.node.ledger.do_send(CountWith(counts.clone()));
         self.node.proposer.do_send(CountWith(counts.clone()));
         self.node.persistence.do_send(CountWith(counts.clone()));
-        if let Some(index) = &self.index {
-            index.do_send(CountWith(counts.clone()));
-        }
         self.monitor_with(counts)
     }
 

@@ -6,6 +6,7 @@
 //! A *shop* is a site without a vote, and a *limited site* is a shop whose spending the voters limit.
 
 use std::collections::BTreeSet;
+use std::num::NonZeroU64;
 
 use serde::{Deserialize, Serialize};
 
@@ -99,7 +100,7 @@ pub(crate) fn waiting_text(sites: &BTreeSet<NodeId>) -> String {
     format!("entries of {} wait for {} limits", nodes_text(sites), if sites.len() == 1 { "its" } else { "their" })
 }
 
-/// The conditions that the `reason` of a status has in words.
+/// The conditions of a node in a form for programs. The `reason` of its status has most of them in words.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Conditions {
@@ -112,6 +113,9 @@ pub(crate) struct Conditions {
     /// Why the shop could not repeat all of its lost approvals, for people.
     #[serde(deserialize_with = "text::deserialize_option")]
     pub(crate) not_repeated: Option<String>,
+    /// The number of payments whose reference another site had paid, as found since the node started (S11).
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub(crate) paid_twice: Option<NonZeroU64>,
 }
 
 impl Status {
@@ -124,6 +128,7 @@ impl Status {
             lacks_limits: after(NO_LIMITS).is_some(),
             is_repeating: after(REPEATING).is_some(),
             not_repeated: detail(NOT_REPEATED).map(str::to_owned),
+            paid_twice: None,
         })
     }
 

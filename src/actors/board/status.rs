@@ -4,6 +4,7 @@
 //! and a *zombie* until it has learned which blocks it missed. `voters` is empty if all nodes vote.
 
 use std::collections::BTreeSet;
+use std::num::NonZeroU64;
 
 use actix::{Context, Handler, Message as ActixMessage, MessageResult};
 use tokio::time::Instant;
@@ -98,7 +99,8 @@ impl Board {
         levels.voters.clone_from(&self.voters);
         let is_repeating = matches!(self.remark, Remark::Repeating);
         let not_repeated = if let Remark::NotRepeated(why) = &self.remark { Some(why.clone()) } else { None };
-        levels.conditions = Some(Conditions { is_repeating, not_repeated, ..Conditions::default() });
+        let paid_twice = self.index_health.as_ref().map(IndexHealth::paid_twice).and_then(NonZeroU64::new);
+        levels.conditions = Some(Conditions { is_repeating, not_repeated, paid_twice, ..Conditions::default() });
         if let Some(totals) = &self.money {
             levels.set_totals(totals);
         }

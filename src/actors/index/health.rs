@@ -1,6 +1,8 @@
 //! The health of the index, for the status and for monitors. A node makes payments with a reference only while its
 //! index is usable.
 
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use tokio::sync::watch;
@@ -24,13 +26,21 @@ pub(super) enum IndexState {
 
 /// Reads the state of an index.
 #[derive(Clone)]
-pub(crate) struct IndexHealth(pub(super) watch::Receiver<IndexState>);
+pub(crate) struct IndexHealth {
+    pub(super) state: watch::Receiver<IndexState>,
+    pub(super) paid_twice: Arc<AtomicU64>,
+}
 
 impl IndexHealth {
+    /// Returns the number of settled payments whose reference another site had used for the same account (S11).
+    pub(crate) fn paid_twice(&self) -> u64 {
+        self.paid_twice.load(Ordering::Relaxed)
+    }
+
     /// Returns true if the index is usable. Waits for one that has just begun to open.
     #[cfg(feature = "http")]
     pub(crate) async fn is_usable(&self) -> bool {
-        let mut state = self.0.clone();
+        let mut state = self.state.clone();
         let since = match *state.borrow() {
             IndexState::Building(since, _) => since,
             ref other => return *other == IndexState::Usable,
@@ -42,7 +52,7 @@ impl IndexHealth {
     /// Returns the reason why the node makes no payments with a reference.
     pub(crate) fn trouble(&self) -> Option<String> {
         const EFFECT: &str = "payments with a reference, refunds and statements fail here";
-        match &*self.0.borrow() {
+        match &*self.state.borrow() {
             IndexState::Building(since, progress) if since.elapsed() >= OPENED_WITHIN => {
                 let progress = progress.map(|progress| format!(" ({})", progress.text())).unwrap_or_default();
                 Some(format!("its index is being built: {EFFECT} until that is done{progress}"))

@@ -38,7 +38,6 @@ pub struct Counts {
     syncs: Latencies,
     rounds: AtomicU64,
     ballots_lost: AtomicU64,
-    paid_twice: AtomicU64,
     /// The settled payments, by the site that approved them.
     settled: Mutex<BTreeMap<NodeId, u64>>,
 }
@@ -140,10 +139,6 @@ impl Counts {
         add(&self.ballots_lost, 1);
     }
 
-    pub(crate) fn add_paid_twice(&self, count: u64) {
-        add(&self.paid_twice, count);
-    }
-
     pub(crate) fn add_settled(&self, site: NodeId, count: u64) {
         *self.settled.lock().unwrap_or_else(PoisonError::into_inner).entry(site).or_default() += count;
     }
@@ -151,11 +146,6 @@ impl Counts {
     #[cfg(feature = "http")]
     pub(crate) fn settled(&self, site: NodeId) -> u64 {
         self.settled.lock().unwrap_or_else(PoisonError::into_inner).get(&site).copied().unwrap_or_default()
-    }
-
-    /// Returns the number of settled payments whose reference another site had used for the same account (S11).
-    pub fn paid_twice(&self) -> u64 {
-        read(&self.paid_twice)
     }
 
     /// Returns the number of payments for each [`Wait`], by their outcome in [`ENDS`].

@@ -18,6 +18,7 @@ pub(crate) enum Fault {
     LinkDown,
     NoQuorum,
     ChainsDiffer,
+    PaidTwice,
     ClockWrong,
     AccessFileInvalid,
     AccessFilesDiffer,

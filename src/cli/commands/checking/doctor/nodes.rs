@@ -16,6 +16,8 @@ use crate::types::shell::paxbank;
 use crate::types::{Height, NodeId, nodes_text};
 use crate::wire::remarks;
 
+const DUPLICATES_ADVICE: &str = "Search that node's log for \"two sites have paid\". For each reference there, \
+                                 paxbank find --reference shows both payments, and prints the refund that is due.";
 const UNREACHABLE_ADVICE: &str = "Start the node, or check that its client port is reachable from here.";
 const VERSION_ADVICE: &str = "Use the same version of paxbank as the nodes.";
 const OTHER_BANK_ADVICE: &str = "Correct the addresses in --nodes. If it should be the same bank, compare its \
@@ -88,6 +90,7 @@ fn check_bank(report: &StatusReport, findings: &mut CheckResults) {
     }
 
     check_tips(&statuses, findings);
+    check_duplicates(&statuses, findings);
     check_versions(&statuses, findings);
     check_level(report, &statuses, findings);
     check_clocks(report, findings);
@@ -431,4 +434,14 @@ fn check_clocks(report: &StatusReport, findings: &mut CheckResults) {
     if findings.0.len() == findings_before {
         findings.ok("bank", "the clocks of the nodes that report them agree with this machine's");
     }
+}
+
+/// Reports the orders that two sites have paid (S11). All nodes find the same ones, but each counts since its start.
+fn check_duplicates(statuses: &[&Status], findings: &mut CheckResults) {
+    let counts = statuses.iter().filter_map(|status| Some((status.conditions().paid_twice?, status.node)));
+    let Some((count, node)) = counts.max() else { return };
+
+    let payments = if count.get() == 1 { "payment" } else { "payments" };
+    let message = format!("node {node} has found {count} duplicate {payments} at two sites since it started");
+    findings.warning(Fault::PaidTwice, "bank", message, DUPLICATES_ADVICE);
 }
