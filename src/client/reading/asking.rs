@@ -17,6 +17,7 @@ use crate::client::{Client, moment_after};
 use crate::types::{AccountId, NodeId};
 use crate::wire::calls::CallHandler;
 use crate::wire::client::{CallBody, Failure, FailureCode, ReplyBody};
+use crate::wire::remarks::is_about_credentials;
 
 /// Time limit for the remaining nodes once an answer is certain. They may still know the block of a transfer, or
 /// another transfer with the same id.
@@ -328,7 +329,7 @@ pub(in crate::client) fn too_old(node: NodeId) -> ClientError {
 /// Returns true if a call about a remote part has failed because the node or its chain has no room for the name. The
 /// node has neither money nor payments of the remote part then (N2).
 pub(in crate::client) fn is_impossible_part(remote_part: AccountId, error: &ClientError) -> bool {
-    remote_part.is_extended_part() && error.code() == FailureCode::Version.name()
+    remote_part.is_extended_part() && is_too_old(error)
 }
 
 /// Returns true if a node has not responded. One that answers with a failure has.
@@ -336,7 +337,11 @@ pub(in crate::client) fn is_unreachable(error: &ClientError) -> bool {
     matches!(error.code(), "no_node" | "timed_out")
 }
 
-/// Returns true if a node lacks a call.
+/// Returns true if a node or its chain lacks what a call needs.
+///
+/// A node that rejects the client itself uses the same code, but that says nothing about its accounts or payments.
 pub(in crate::client) fn is_too_old(error: &ClientError) -> bool {
-    matches!(error.node_error().as_deref(), Some(NodeError::Failed { failure, .. }) if failure.code == FailureCode::Version)
+    let error = error.node_error();
+    let Some(NodeError::Failed { failure, .. }) = error.as_deref() else { return false };
+    failure.code == FailureCode::Version && !is_about_credentials(&failure.message)
 }

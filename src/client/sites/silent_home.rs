@@ -49,7 +49,8 @@ impl Client {
         let key = &Details { reference: leg.payment.details.reference.clone(), ..Details::default() };
         let has_reference = async |part: AccountId| {
             for payer in leg.payers().filter_map(|payer| payer.whole().at(part.home()).ok()) {
-                let reply = self.try_once(part.home(), until, CallBody::Used { account: payer, key: key.clone() }).await;
+                let reply =
+                    self.try_once(part.home(), until, CallBody::Used { account: payer, key: key.clone() }).await;
                 if let Ok(ReplyBody::Used(Some(_))) = reply {
                     return Some(part);
                 }
@@ -74,8 +75,12 @@ pub(super) fn advise_on_silent_home(result: LegResult, home: NodeId) -> LegResul
                 failure.message = followed_by(&failure.message, &advice);
                 NodeError::Failed { node, failure }
             }
-            NodeError::Unreachable { address, why } => NodeError::Unreachable { address, why: followed_by(&why, &advice) },
-            other => NodeError::Unreachable { address: home.to_string(), why: followed_by(&other.to_string(), &advice) },
+            NodeError::Unreachable { address, why } => {
+                NodeError::Unreachable { address, why: followed_by(&why, &advice) }
+            }
+            other => {
+                NodeError::Unreachable { address: home.to_string(), why: followed_by(&other.to_string(), &advice) }
+            }
         })
     };
 
@@ -85,7 +90,9 @@ pub(super) fn advise_on_silent_home(result: LegResult, home: NodeId) -> LegResul
             Err(ClientError::NotReady(advised(&error)))
         }
         Ok(mut receipt) => {
-            if let Receipt { outcome: Outcome::Unknown(Unknown { why: Why::Deadline { last, .. }, .. }), .. } = &mut receipt {
+            if let Receipt { outcome: Outcome::Unknown(Unknown { why: Why::Deadline { last, .. }, .. }), .. } =
+                &mut receipt
+            {
                 *last = Some(advised(last.as_deref().unwrap_or(&NodeError::Silent { node: home })));
             }
             Ok(receipt)

@@ -207,7 +207,8 @@ impl Survey {
     /// Returns the named voters that can decide now, and can have their entries settled, by name.
     pub(super) fn able_voters(&self) -> impl Iterator<Item = NodeId> {
         let nodes = self.reports.len();
-        self.able_sites().filter(move |site| self.reports[site].voters.contains(site) && !self.is_outvoted(*site, nodes))
+        self.able_sites()
+            .filter(move |site| self.reports[site].voters.contains(site) && !self.is_outvoted(*site, nodes))
     }
 
     /// Returns the first of the [`Survey::able_voters`].

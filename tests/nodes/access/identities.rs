@@ -141,6 +141,38 @@ async fn bank_with_shares(access: &str) -> SecuredBank {
 }
 
 #[tokio::test]
+async fn a_cancellation_is_unknown_while_the_paying_site_rejects_the_client() {
+    const CARD: &str = "card-01JQ8Z3N5V7W9X2Y4Z6A8B0C1D@A";
+    let admin = "[client.admin]\nread = ['*@*']\ndebit = ['*@*']\nopen = ['*@*']\nmay = ['settle', 'members']\n";
+    let with_shop = format!("{admin}[client.shop]\nread = ['*@*']\ndebit = ['*@*']\n");
+    let mut known = SecuredBank::prepared().await;
+    for name in NAMES {
+        let access = known.file(&format!("access-{name}.toml"));
+        write(Path::new(&access), &with_shop);
+        let credentials = ["--identity".to_owned(), known.file(&format!("{name}.pem")), "--access".to_owned(), access];
+        let arguments = [&known.bank.arguments(name)[..], &credentials[..]].concat();
+        known.bank.run_with(name, &arguments).await;
+    }
+    known.until(&known.client("admin"), all_ready).await;
+    let id = known.client("admin").new_id();
+    let sale = format!("transfer {CARD} B 10 --at B --id {id}");
+    for line in [format!("transfer A {CARD} 30 --open --wait settled"), sale] {
+        let output = known.paxbank("admin", &line.split(' ').collect::<Vec<_>>()).await;
+        assert!(output.status.success(), "{}", text_of(&output));
+    }
+
+    // One client is connected when B stops accepting it, and the other one greets B afterwards.
+    let connected = known.client("shop");
+    known.until(&connected, all_ready).await;
+    write(Path::new(&known.file("access-B.toml")), admin);
+    known.until(&known.client("shop"), |report| !all_ready(report)).await;
+    for client in [connected, known.client("shop")] {
+        let receipt = client.cancel(id, CARD.parse().unwrap(), PATIENCE).await;
+        assert!(!matches!(receipt.as_ref().map(|receipt| &receipt.outcome), Ok(Outcome::Refused(_))), "{receipt:?}");
+    }
+}
+
+#[tokio::test]
 async fn s3_a_share_that_is_excepted_is_in_no_answer_about_its_account() {
     let access = "[client.admin]\ndebit = ['*@*']\n\n[client.shop]\nexcept = ['alice..A@B']\nread = ['alice@A']\n";
     let known = bank_with_shares(access).await;

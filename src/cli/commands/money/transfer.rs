@@ -362,9 +362,7 @@ fn stand_in_warning(order: &CheckedLeg, site: NodeId) -> Option<String> {
     if site == home {
         return None;
     }
-    Some(format!(
-        "\n{site} approved this payment in place of {home}. Repeat it only with its id and --at {site}."
-    ))
+    Some(format!("\n{site} approved this payment in place of {home}. Repeat it only with its id and --at {site}."))
 }
 
 /// Returns a line of advice for an account that does not exist.

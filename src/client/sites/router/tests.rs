@@ -158,7 +158,11 @@ impl Attempt {
         };
 
         // A new id says nothing about earlier attempts with the same reference, which went to the first site that could decide.
-        assert!(!self.is_new || !(0..site).any(|earlier| self.is_silent(earlier)), "{} stands in: {self:?}", SITES[site]);
+        assert!(
+            !self.is_new || !(0..site).any(|earlier| self.is_silent(earlier)),
+            "{} stands in: {self:?}",
+            SITES[site]
+        );
 
         // Even a silent site may be back in time to decide. It repeats an approval that it has made, or that a block has.
         let known = self.before.known[site];
