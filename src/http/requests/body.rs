@@ -9,7 +9,7 @@ use std::time::Duration;
 use actix_web::dev::Payload;
 use actix_web::error::PayloadError;
 use actix_web::http::StatusCode;
-use actix_web::http::header::{CONTENT_ENCODING, CONTENT_LENGTH, CONTENT_TYPE, TRANSFER_ENCODING};
+use actix_web::http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use actix_web::web::{Bytes, PayloadConfig};
 use actix_web::{FromRequest, HttpMessage as _, HttpRequest};
 use futures_util::FutureExt as _;
@@ -39,7 +39,13 @@ impl<T: DeserializeOwned + 'static> FromRequest for Body<T> {
     type Future = LocalBoxFuture<'static, Result<Self, Problem>>;
 
     fn from_request(request: &HttpRequest, payload: &mut Payload) -> Self::Future {
-        receive(request, payload).map(|text| parse(&text?).map(Self)).boxed_local()
+        let readable = check_content_type(request);
+        let text = receive(request, payload);
+        async move {
+            readable?;
+            parse(&text.await?).map(Self)
+        }
+        .boxed_local()
     }
 }
 
@@ -51,14 +57,16 @@ impl<T: Default + DeserializeOwned + 'static> FromRequest for OptionalBody<T> {
     type Future = LocalBoxFuture<'static, Result<Self, Problem>>;
 
     fn from_request(request: &HttpRequest, payload: &mut Payload) -> Self::Future {
-        let headers = request.headers();
-        if !headers.contains_key(TRANSFER_ENCODING) && headers.get(CONTENT_LENGTH).is_none_or(|length| length == "0") {
-            return std::future::ready(Ok(Self(T::default()))).boxed_local();
-        }
-
+        let readable = check_content_type(request);
         let text = receive(request, payload);
         async move {
+            // The headers do not show whether a chunked body is empty. An empty body needs no type.
             let text = text.await?;
+            if text.is_empty() {
+                return Ok(Self(T::default()));
+            }
+            readable?;
+
             // Go and Java write a missing object as `null`, and PHP writes an empty one as `[]`.
             match text.trim_ascii() {
                 b"null" | b"[]" => Ok(Self(T::default())),
@@ -71,10 +79,8 @@ impl<T: Default + DeserializeOwned + 'static> FromRequest for OptionalBody<T> {
 
 /// Receives the body of a request, and returns it in UTF-8.
 fn receive(request: &HttpRequest, payload: &mut Payload) -> impl Future<Output = Result<Bytes, Problem>> + use<> {
-    let readable = check_content_type(request);
     let bytes = Bytes::from_request(request, payload);
     async move {
-        readable?;
         let late =
             || format!("The request body did not arrive within {BODY_WITHIN:?}. Nothing was done. Send it again.");
         let late = |_| Problem::new(StatusCode::REQUEST_TIMEOUT, FailureCode::TimedOut, late());

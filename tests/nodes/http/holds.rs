@@ -81,6 +81,25 @@ async fn null_and_an_empty_list_mean_no_body_only_where_the_body_is_optional() {
 }
 
 #[tokio::test]
+async fn an_empty_chunked_body_releases_a_hold_whatever_its_type() {
+    let bank = bank(100, &["A"]).await;
+    let http = Http::of(&bank, "A").await;
+
+    // curl omits a header without a value.
+    for kind in ["Content-Type:", "Content-Type: application/json", "Content-Type: text/plain"] {
+        let (_, held) = http.post("/v1/holds", &transfer("A", "B", 60)).await;
+        let release = format!("/v1/holds/{}/release", held["id"].as_str().unwrap());
+        let chunked = |body| ["--header", "Transfer-Encoding: chunked", "--header", kind, "--data", body];
+
+        if !kind.ends_with("json") {
+            assert_eq!(http.ask(&release, &chunked("{}")).await.0, 415, "a body with content needs its type");
+        }
+        let (status, released) = http.ask(&release, &chunked("")).await;
+        assert_eq!((status, spendable(&http, "A").await), (200, 100), "{kind}: {released}");
+    }
+}
+
+#[tokio::test]
 async fn a_hold_that_is_sent_again_after_its_end_time_gets_its_first_answer() {
     let bank = bank(100, &["A"]).await;
     let http = Http::of(&bank, "A").await;
