@@ -6,7 +6,7 @@ use tokio::time::Instant;
 use utoipa::ToSchema;
 
 use super::holds::{HoldTerms, make_hold};
-use super::new_payment::NewPayment;
+use super::new_payment::{AmountField, NewPayment, given_amount};
 use super::payments::{outcome_response, pay, send};
 use super::short_bodies::Release;
 use crate::client::keys::reference_for;
@@ -70,7 +70,8 @@ pub(in crate::http) async fn charge_hold(
     charge: Body<NewCharge>,
 ) -> Result<HttpResponse, Problem> {
     let NewCharge { amount, unit, reference, note, id, at, metadata } = charge.0;
-    let charge = NewPayment { amount: Some(amount), unit, reference, note, id, at, metadata, ..NewPayment::default() };
+    let amount = AmountField::Given(amount.0);
+    let charge = NewPayment { amount, unit, reference, note, id, at, metadata, ..NewPayment::default() };
     pay(caller, &request, waiting.terms(&request), Box::new(NewPayment { from_hold: Some(*hold), ..charge })).await
 }
 
@@ -78,8 +79,10 @@ pub(in crate::http) async fn charge_hold(
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(in crate::http) struct NewReplacement {
-    /// The amount, as a whole number of the minor unit. If it is omitted or `null`, it is the whole amount of the old
-    /// hold.
+    /// The amount, as a whole number of the minor unit. If it is omitted, it is the whole amount of the old hold. It
+    /// cannot be `null`.
+    #[serde(default, deserialize_with = "given_amount")]
+    #[schema(nullable = false)]
     amount: Option<json::Units>,
     /// Name of the unit in which the amount is meant. The request fails if the hold has another one.
     unit: Option<String>,
@@ -126,8 +129,7 @@ pub(in crate::http) async fn replace_hold(
     new: Body<NewReplacement>,
 ) -> Result<HttpResponse, Problem> {
     let NewReplacement { amount, unit, until_ms, reference, note, id, at, up_to } = new.0;
-    let amount = amount.map(json::UnitsOrZero);
-    let payment = NewPayment { amount, unit, reference, note, id, at, up_to, ..NewPayment::default() };
+    let payment = NewPayment { amount: amount.into(), unit, reference, note, id, at, up_to, ..NewPayment::default() };
     let terms = HoldTerms { key: replacement_key(&request, *hold)?, until_ms, instead_of: Some(*hold) };
     make_hold(caller, &request, settling.terms(&request), payment, terms).await
 }

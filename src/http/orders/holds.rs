@@ -7,7 +7,7 @@ use actix_web::{HttpRequest, HttpResponse, get, post, web};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
-use super::new_payment::{NewPayment, given_flag, unsent};
+use super::new_payment::{AmountField, NewPayment, given_flag, unsent};
 use super::payments::{check_given_up, outcome_response, send, sharing_for};
 use super::units::{check_unambiguous, check_units};
 use crate::client::keys::reference_for;
@@ -105,7 +105,7 @@ pub(in crate::http) async fn hold_money(
         from: Some(from),
         at,
         to: Some(ShortList(to.0.into())),
-        amount: Some(json::UnitsOrZero(amount)),
+        amount: AmountField::Given(amount),
         unit,
         id,
         reference,

@@ -18,6 +18,36 @@ pub(super) fn given_flag<'de, D: Deserializer<'de>>(deserializer: D) -> Result<O
     bool::deserialize(deserializer).map(Some)
 }
 
+const NULL_AMOUNT: &str = "the amount is null, which is also how JavaScript writes NaN. Send a whole number, or leave \
+                           the field out for the full amount";
+
+/// Reads an amount whose omission means the full amount, and that therefore cannot be `null`.
+pub(super) fn given_amount<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<json::Units>, D::Error> {
+    Option::deserialize(deserializer)?.map(Some).ok_or_else(|| de::Error::custom(NULL_AMOUNT))
+}
+
+/// The field `amount` of a payment. Whether it may be `null` depends on the other fields.
+#[derive(Clone, Copy, Debug, Default)]
+pub(in crate::http) enum AmountField {
+    #[default]
+    Omitted,
+    Null,
+    Given(json::Units),
+}
+
+impl From<Option<json::Units>> for AmountField {
+    fn from(units: Option<json::Units>) -> Self {
+        units.map_or(Self::Omitted, Self::Given)
+    }
+}
+
+impl<'de> Deserialize<'de> for AmountField {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let amount = Option::<json::UnitsOrZero>::deserialize(deserializer)?;
+        Ok(amount.map_or(Self::Null, |amount| Self::Given(amount.0)))
+    }
+}
+
 /// A payment to make. One with `of` or `from_hold` may leave out `from`, `to` and `amount`.
 #[derive(Clone, Debug, Default, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields, remote = "Self")]
@@ -39,11 +69,11 @@ pub(in crate::http) struct NewPayment {
     #[serde(default)]
     pub(in crate::http) to_at: Option<NodeId>,
     /// The amount, as a whole number of the minor unit. Required, unless `fill_to` or `all` replaces it. It can be 0
-    /// only with `from_hold`, and then releases the hold. With `of`, an omitted or `null` amount refunds all that is
-    /// left of the payment. With `from_hold` and no accounts, it charges the whole hold.
+    /// only with `from_hold`, and then releases the hold. With `of`, an omitted amount refunds all that is left of the
+    /// payment. With `from_hold` and no accounts, it charges the whole hold. Both reject `null`.
     #[serde(default)]
-    #[schema(nullable = false)]
-    pub(in crate::http) amount: Option<json::UnitsOrZero>,
+    #[schema(value_type = Option<json::UnitsOrZero>, nullable = false)]
+    pub(in crate::http) amount: AmountField,
     /// Top the payee up to this total across all sites. The payment may be 0, which still uses up the reference.
     /// Requires permission to read the payee.
     #[serde(default)]
@@ -109,11 +139,14 @@ impl<'de> Deserialize<'de> for Box<NewPayment> {
             return Err(de::Error::custom(json::AT_LEAST_ONE));
         }
 
-        match (payment.amount, payment.fill_to, payment.all) {
+        let has_amount = matches!(payment.amount, AmountField::Given(_));
+        let is_null = matches!(payment.amount, AmountField::Null);
+        match (has_amount, payment.fill_to, payment.all) {
             _ if payment.from.is_none() && !is_short => Err(de::Error::missing_field("from")),
             _ if payment.to.is_none() && !is_short => Err(de::Error::missing_field("to")),
-            (None, None, false) if !is_short => Err(de::Error::missing_field("amount")),
-            (_, None, false) | (None, Some(_), false) | (None, None, true) => Ok(payment),
+            (false, None, false) if !is_short => Err(de::Error::missing_field("amount")),
+            (false, None, false) if is_null => Err(de::Error::custom(NULL_AMOUNT)),
+            (_, None, false) | (false, Some(_), false) | (false, None, true) => Ok(payment),
             _ => Err(de::Error::custom("send only one of `amount`, `fill_to` and `all`")),
         }
     }
@@ -139,7 +172,10 @@ impl NewPayment {
 
     /// Returns the amount or the total, unless everything is paid.
     pub(in crate::http) fn units(&self) -> Option<&json::Units> {
-        self.amount.as_ref().map(|amount| &amount.0).or(self.fill_to.as_ref())
+        match &self.amount {
+            AmountField::Given(units) => Some(units),
+            AmountField::Omitted | AmountField::Null => self.fill_to.as_ref(),
+        }
     }
 
     /// Returns true if a text has more characters than it may have bytes.

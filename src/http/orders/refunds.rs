@@ -4,7 +4,7 @@ use actix_web::{HttpRequest, HttpResponse, post, web};
 use serde::Deserialize;
 use utoipa::ToSchema;
 
-use super::new_payment::NewPayment;
+use super::new_payment::{NewPayment, given_amount};
 use super::payments::pay;
 use crate::http::attempts::key::AnyKey;
 use crate::http::callers::clients::HttpCaller;
@@ -24,8 +24,10 @@ pub(in crate::http) struct NewRefund {
     /// The refund's own reference, up to 64 bytes. Required, unless the header `Idempotency-Key` replaces it.
     #[schema(max_length = 64)]
     reference: Option<String>,
-    /// The amount, as a whole number of the minor unit. If it is omitted or `null`, all that is left of the payment is
-    /// refunded. Check a calculated amount first, because `JSON.stringify` writes `null` for `NaN`.
+    /// The amount, as a whole number of the minor unit. If it is omitted, all that is left of the payment is refunded.
+    /// It cannot be `null`.
+    #[serde(default, deserialize_with = "given_amount")]
+    #[schema(nullable = false)]
     amount: Option<json::Units>,
     /// Name of the unit in which the amount is meant. The request fails if the payment has another one.
     unit: Option<String>,
@@ -76,7 +78,7 @@ pub(in crate::http) async fn refund_payment(
     let refund = NewPayment {
         of: Some(of),
         reference,
-        amount: amount.map(json::UnitsOrZero),
+        amount: amount.into(),
         unit,
         note,
         id,

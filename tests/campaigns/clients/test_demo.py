@@ -187,7 +187,7 @@ def test_a_refill_tops_up_through_the_last_valid_day_and_never_resets() -> None:
         assert bank.balance("plan@A").total == 150
 
 
-def test_a_null_amount_means_everything_and_a_calculation_cannot_send_it() -> None:
+def test_a_failed_calculation_refunds_nothing_and_a_void_refunds_everything() -> None:
     script = """
         import assert from 'node:assert';
         import { Client } from 'paxbank';
@@ -198,6 +198,7 @@ def test_a_null_amount_means_everything_and_a_calculation_cannot_send_it() -> No
             await assert.rejects(bank.refund({ ...refund, amount }), TypeError);
         }
         await assert.rejects(bank.void({ ...refund, amount: NaN }), TypeError);
+        await assert.rejects(bank.void({ ...refund, amount: null }), /amount is null/);
         await assert.rejects(bank.post('refunds', { ...refund, amount: NaN }), TypeError);
         await assert.rejects(bank.post('batches', { transfers: [{ ...refund, amount: 1 / 0 }] }), TypeError);
     """
@@ -212,15 +213,8 @@ def test_a_null_amount_means_everything_and_a_calculation_cannot_send_it() -> No
                 bank.refund("sale", amount, reference="back")
         with pytest.raises(PaxbankError):
             bank.post("refunds", {"of": "sale", "amount": math.nan, "reference": "back"})
+        with pytest.raises(PaxbankError, match="amount is null"):
+            bank.post("refunds", {"of": "sale", "amount": None, "reference": "back"})
 
-        def with_null(path: str, **fields: Any) -> Any:
-            return httpx.post(f"{demo.url}/v1/{path}", json={"amount": None, **fields}, timeout=PATIENCE).json()
-
-        assert with_null("refunds", of="sale", reference="back", **{"from": None})["amount"] == 40
-
-        hold = bank.hold("A", "B", 30, reference="stay")
-        assert isinstance(hold, Done)
-        longer = with_null(f"holds/{hold.id}/replace", reference="longer stay")
-        assert longer["amount"] == 30
-        assert with_null("transfers", from_hold=longer["id"], reference="bill")["amount"] == 30
-        assert with_null("transfers", of="bill", reference="bill back")["amount"] == 30
+        voided = bank.void("sale", reference="back")
+        assert isinstance(voided, Paid) and voided.amount == 40

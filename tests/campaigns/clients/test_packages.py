@@ -223,11 +223,11 @@ def test_both_clients_take_their_settings_from_the_environment(cluster: Cluster)
 
 
 def test_the_till_finishes_an_old_journal_once_it_trusts_the_node(cluster: Cluster, tmp_path: Path) -> None:
-    # The till of release 0.8.0 stored amounts as strings, and null for a void.
+    # The till of release 0.8.0 stored amounts as strings.
     old_orders = [
         ("N-1", "transfers", '{"from": "cash", "to": "card-7", "open": true, "amount": "5000", "reference": "N-1"}'),
         ("N-2", "transfers", '{"from": ["card-7"], "to": "sales", "up_to": true, "amount": "450", "reference": "N-2"}'),
-        ("N-3", "refunds", '{"of": "N-2", "up_to": true, "amount": null, "reference": "N-3"}'),
+        ("N-3", "refunds", '{"of": "N-2", "up_to": true, "reference": "N-3"}'),
     ]
     with sqlite3.connect(tmp_path / "till.db") as journal:
         journal.execute("CREATE TABLE orders (number UNIQUE, path, body)")

@@ -8,5 +8,6 @@ mod next_steps;
 mod openapi;
 mod payments;
 pub mod requests;
+mod safeguards;
 mod slow_orders;
 mod store_down;
