@@ -43,8 +43,9 @@ const TILL_PATHS: [&str; 7] =
     ["/v1/accounts", "/v1/batches", "/v1/holds", "/v1/payments", "/v1/refunds", "/v1/transfers", "/v1/turnover"];
 
 /// Ends the description of each operation that moves or holds money.
-const REFERENCE_ADVICE: &str = "Always send a `reference`, even if your program never retries, because HTTP libraries \
-                                and proxies may silently repeat a POST.";
+const REFERENCE_ADVICE: &str = "HTTP libraries and proxies may silently repeat a POST, so each order needs a \
+    `reference`, an `id` or an `Idempotency-Key`, or gets status 400. Only the end of a hold needs none, because a \
+    repetition is then refused with `not_held`.";
 
 /// Returns the document for all routes.
 pub(super) fn document() -> OpenApi {
@@ -59,8 +60,9 @@ pub(super) fn document() -> OpenApi {
              a string, because JavaScript rounds numbers above 2^53, and requests may use either form. A till \
              identifies its site with its token, or with the Paxbank-Till header. Every outcome and error has a \
              next_step, and a successful read has it in the Paxbank-Next-Step header unless it is final. \
-             HTTP libraries and proxies may silently repeat a POST, so give every payment a reference. To generate a \
-             client for Go, Java, PHP or C#, use the simpler document at /openapi.json?simple=true.",
+             HTTP libraries and proxies may silently repeat a POST, so every payment needs a reference, an id or an \
+             Idempotency-Key. To generate a client for Go, Java, PHP or C#, use the simpler document at \
+             /openapi.json?simple=true.",
         ))
         .build();
 

@@ -189,6 +189,8 @@ impl Frames {
         append(&[br#"{"from":""#, from, br#"","to":""#, to]);
         if self.has_references {
             append(&[br#"","reference":""#, &uuid(self.entropy.wide())]);
+        } else {
+            append(&[br#"","id":""#, TransferId::from(self.ids.take(1)).to_string().as_bytes()]);
         }
         append(&[br#"","amount":1}"#]);
     }

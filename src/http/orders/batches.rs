@@ -12,6 +12,7 @@ use utoipa::ToSchema;
 
 use super::new_payment::{NewPayment, is_failed_search, key_conflict, unsendable_row};
 use super::payments::{OTHER_ORDER, asked, check_given_up, json_response, outcome_of_receipt, status_of};
+use super::repeats;
 use super::short_bodies::BatchPayment;
 use super::units::{check_unambiguous, check_units};
 use crate::client::{
@@ -103,6 +104,7 @@ pub(in crate::http) async fn make_transfers(
     let reference = checked_reference(reference.as_deref())?.map(|text| Key::Reference(text.into()));
     let key = Key::of_any_age(&request)?;
     check_limits(&transfers, together)?;
+    repeats::check_batch(&transfers, reference.as_ref().or(key.as_ref()), terms)?;
 
     let turn = caller.queue(&transfers, reference.as_ref().or(key.as_ref()), terms.deadline);
     let timed = timing::start(&transfers, reference.as_ref().or(key.as_ref()), terms);

@@ -9,6 +9,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::new_payment::{AmountField, NewPayment, given_flag, unsent};
 use super::payments::{check_given_up, outcome_response, send, sharing_for};
+use super::repeats;
 use super::units::{check_unambiguous, check_units};
 use crate::client::keys::reference_for;
 use crate::client::{Client, Details, FromNode, LegKind, OneLeg, PreparedLeg};
@@ -132,6 +133,11 @@ pub(super) async fn make_hold(
     payment: NewPayment,
     HoldTerms { key, until_ms, instead_of }: HoldTerms,
 ) -> Result<HttpResponse, Problem> {
+    // A replacement ends the old hold, so its copy is refused.
+    if instead_of.is_none() {
+        repeats::check_order(&payment, key.as_ref(), terms)?;
+    }
+
     let mut payment = Box::new(payment);
     #[expect(
         clippy::cast_possible_truncation,

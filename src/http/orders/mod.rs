@@ -8,6 +8,7 @@ pub(super) mod holds;
 pub(super) mod new_payment;
 pub(super) mod payments;
 pub(super) mod refunds;
+mod repeats;
 pub(super) mod schedules;
 mod short_bodies;
 pub(super) mod states;

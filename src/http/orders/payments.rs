@@ -10,6 +10,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::IntoParams;
 
 use super::new_payment::{NewPayment, unsendable};
+use super::repeats;
 use super::units::{check_unambiguous, check_units};
 use crate::client::{self, AccountChange, CheckedLeg, Client, ClientError, Details, Order, PreparedLeg, Receipt};
 use crate::http::attempts::key::{AnyKey, DAY_MS, Key};
@@ -39,8 +40,8 @@ pub(super) const OTHER_ORDER: &str = "The reference or id belongs to a different
 ///
 /// Send the same `reference` and the same `id` for as long as `next_step` is `repeat`. To try again after a
 /// refusal, keep the reference and take a new id. A site makes the payment only once, however often it gets the same
-/// `id`, `reference` or `Idempotency-Key` header. Without any of these, each request is a new payment. Retry at the same
-/// site, because the tills of two sites can each pay one reference.
+/// `id`, `reference` or `Idempotency-Key` header. Retry at the same site, because the tills of two sites can each pay
+/// one reference.
 #[utoipa::path(
     tag = "payments",
     params(WaitParams, AnyKey),
@@ -74,6 +75,8 @@ pub(in crate::http) async fn pay(
         (Some(Key::Id(key)), Some(hold)) if key == hold || payment.is_short() => Key::as_reference(request)?,
         (key, _) => key,
     };
+    repeats::check_order(&payment, key.as_ref(), terms)?;
+
     let caller = caller.in_time_unless_settling(terms.wait);
     let turn = caller.queue(std::slice::from_ref(&payment), key.as_ref(), terms.deadline);
     let timed = timing::start(std::slice::from_ref(&payment), key.as_ref(), terms);

@@ -109,7 +109,7 @@ export function letThemPay(bank, again) {
         const [from, to] = [any(names.filter((name) => bank.nodes[name].state === 'ready')), any(names)];
         if (!paying || !from || from === to) return;
         // A refusal is not an error here, because the page shows it as well.
-        ask('/v1/transfers?within_ms=2000', { from, to, amount: 1 + Math.floor(Math.random() * 30) }).catch(() => {});
+        ask('/v1/transfers?within_ms=2000', { id: newId(), from, to, amount: 1 + Math.floor(Math.random() * 30) }).catch(() => {});
     });
     return button;
 }

@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::access::identities::{SecuredBank, all_ready};
 use crate::access::rights::token;
 use crate::common::bank::NAMES;
-use crate::http::requests::{Http, transfer};
+use crate::http::requests::{Http, new_transfer};
 
 /// More tokens than the server keeps idle clients.
 const TOKENS: usize = 140;
@@ -30,14 +30,15 @@ async fn tokens_that_take_turns_keep_one_connection_each() {
     // Each token reads, some make a sale, and each reads again.
     let http = Http::of(&known.bank, "A").await;
     let authority = known.file("bank.pem");
-    let sale = transfer("A", "B", 1).to_string();
-    let post = ["--header", "Content-Type: application/json", "--data", &sale];
-    let rounds = [(TOKENS, "accounts/A", &[][..]), (20, "transfers", &post[..]), (TOKENS, "accounts/A", &[][..])];
+    let rounds = [(TOKENS, "accounts/A"), (20, "transfers"), (TOKENS, "accounts/A")];
     let mut curl = http.curl("/livez", &["--fail-early", "--cacert", &authority]);
-    for (count, path, arguments) in rounds {
+    for (count, path) in rounds {
         for name in &names[..count] {
             curl.args(["--next", "--fail", "--cacert", &authority, "--oauth2-bearer", &token(name)]);
-            curl.args(arguments).arg(format!("{}/v1/{path}", http.at));
+            if path == "transfers" {
+                curl.args(["--json", &new_transfer("A", "B", 1)]);
+            }
+            curl.arg(format!("{}/v1/{path}", http.at));
         }
     }
     let output = curl.output().await.unwrap();

@@ -132,8 +132,8 @@ pub const REQUESTS: &[(&str, Needs, &str, &str)] = &[
     ("get /readyz/caught-up", Nothing, "/readyz/caught-up", ""),
     ("get /readyz/caught-up-or-alone", Nothing, "/readyz/caught-up-or-alone", ""),
     ("get /metrics", Nothing, "/metrics", ""),
-    ("post /v1/transfers", Debit, "/v1/transfers", r#"{"from": "A", "to": "B", "amount": 1}"#),
-    ("post /v1/batches", Debit, "/v1/batches", r#"{"transfers": [{"from": "A", "to": "B", "amount": 1}]}"#),
+    ("post /v1/transfers", Debit, "/v1/transfers", r#"{"from": "A", "to": "B", "amount": 1, "id": "NEW"}"#),
+    ("post /v1/batches", Debit, "/v1/batches", r#"{"transfers": [{"from": "A", "to": "B", "amount": 1, "id": "NEW"}]}"#),
     ("get /v1/transfers", Nothing, "/v1/transfers?reference=R-1", ""),
     ("get /v1/transfers/{id}", Nothing, "/v1/transfers/NEW", ""),
     ("get /v1/payments", Nothing, "/v1/payments?account=A", ""),
@@ -146,7 +146,7 @@ pub const REQUESTS: &[(&str, Needs, &str, &str)] = &[
     ("get /v1/turnover", All, "/v1/turnover?from_ms=0&to_ms=900000", ""),
     ("get /v1/report.csv", Nothing, "/v1/report.csv?from_ms=0&to_ms=1&unsettled=true", ""),
     ("post /v1/transfers/{id}/cancel", Debit, "/v1/transfers/NEW/cancel", r#"{"from": "A"}"#),
-    ("post /v1/holds", Debit, "/v1/holds", r#"{"from": "A", "to": "B", "amount": 1}"#),
+    ("post /v1/holds", Debit, "/v1/holds", r#"{"from": "A", "to": "B", "amount": 1, "id": "NEW"}"#),
     ("get /v1/accounts/{account}/holds", Read, "/v1/accounts/A/holds", ""),
     ("post /v1/refunds", Nothing, "/v1/refunds", r#"{"of": "R-1", "reference": "R-2"}"#),
     ("post /v1/holds/{id}/charge", Nothing, "/v1/holds/NEW/charge", r#"{"amount": 1}"#),
@@ -306,7 +306,7 @@ async fn each_request_is_denied_to_those_who_lack_its_right_and_to_nobody_else()
 
     for (name, needs, path, body) in REQUESTS {
         let checks = CLIENTS.iter().map(async |(client, _, rights)| {
-            let path = path.replace("NEW", &admin.new_id().to_string());
+            let [path, body] = [path, body].map(|text| text.replace("NEW", &admin.new_id().to_string()));
             let (body, bearer) = (body.replace("CLIENT", client), format!("Authorization: Bearer {}", token(client)));
             let mut arguments = vec!["--header", &bearer];
             if name.starts_with("post") {

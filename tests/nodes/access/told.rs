@@ -18,7 +18,7 @@ use crate::common::bank::account;
 use crate::common::certificates::tls_client;
 use crate::common::orders::send_request;
 use crate::common::process::PATIENCE;
-use crate::http::requests::{Http, transfer};
+use crate::http::requests::{Http, new_transfer, transfer};
 
 /// Runs a command as this client. Returns its exit status and the JSON value.
 async fn run_json(known: &SecuredBank, client: &str, arguments: &str, lines: &str) -> (i32, Value) {
@@ -149,7 +149,7 @@ async fn a_client_that_half_closes_its_tls_connection_gets_its_answer() {
     let socket = tokio::net::TcpStream::connect(address).await.unwrap();
     let connector = tokio_rustls::TlsConnector::from(Arc::new(config));
     let mut stream = connector.connect("127.0.0.1".try_into().unwrap(), socket).await.unwrap();
-    let body = transfer("A", "B", 1).to_string();
+    let body = new_transfer("A", "B", 1);
     let request = format!(
         "POST /v1/transfers?wait=settled HTTP/1.1\r\nHost: {address}\r\nAuthorization: Bearer {}\r\n\
          Content-Type: application/json\r\nContent-Length: {}\r\n\r\n{body}",

@@ -12,7 +12,7 @@ use tokio::time::Instant;
 use crate::common::bank::{Bank, Stores};
 use crate::common::disk::FaultyDisk;
 use crate::common::process::{PATIENCE, Place};
-use crate::http::requests::{Http, bank, transfer};
+use crate::http::requests::{Http, bank, new_transfer};
 
 /// A time limit that is much shorter than the waiting time of calls and of silent streams.
 const SOON: Duration = Duration::from_secs(10);
@@ -56,7 +56,7 @@ impl Http {
     }
 
     async fn pay_one(&self) -> u16 {
-        status_of(self.send("POST", "/v1/transfers", &transfer("A", "B", 1).to_string()).await).await
+        status_of(self.send("POST", "/v1/transfers", &new_transfer("A", "B", 1)).await).await
     }
 }
 
@@ -98,7 +98,7 @@ async fn a_client_that_disconnects_frees_its_slot() {
     }
 
     let settled = ("POST", "/v1/transfers?wait=settled&within_ms=60000");
-    let calls = http.send_many(1_024, settled, |_| transfer("A", "B", 1).to_string()).await;
+    let calls = http.send_many(1_024, settled, |_| new_transfer("A", "B", 1)).await;
     bank.until("A", |status| status.log == Some(2 + 1_024)).await;
     assert_eq!(http.pay_one().await, 503);
     http.until("/v1/accounts/A", 200, SOON).await;
@@ -114,7 +114,7 @@ async fn a_client_that_has_closed_its_sending_side_gets_its_response() {
     let mut bank = bank(100, &["A"]).await;
     let http = Http::of(&bank, "A").await;
     let pay = async |from: &str, query: &str| {
-        let mut call = http.send("POST", &format!("/v1/transfers{query}"), &transfer(from, "C", 1).to_string()).await;
+        let mut call = http.send("POST", &format!("/v1/transfers{query}"), &new_transfer(from, "C", 1)).await;
         call.shutdown().await.unwrap();
         call
     };
@@ -170,7 +170,7 @@ async fn metrics_report_a_node_whose_disk_hangs() {
     bank.all_ready().await;
     let http = Http::of(&bank, "A").await;
     disk.syncs_in(60 * PATIENCE);
-    let payment = transfer("A", "B", 1).to_string();
+    let payment = new_transfer("A", "B", 1);
     let _waits = http.curl("/v1/transfers", &["--json", &payment]).stdout(Stdio::null()).spawn().unwrap();
     loop {
         // Prometheus waits for ten seconds by default.
@@ -226,7 +226,7 @@ async fn a_chunked_request_that_is_refused_before_its_end_loses_its_connection()
             "POST /v1/transfers HTTP/1.1\r\nHost: {host}\r\nContent-Type: {kind}\r\nTransfer-Encoding: chunked\r\n\r\n"
         )
     };
-    let sale = transfer("A", "B", 1).to_string();
+    let sale = new_transfer("A", "B", 1);
     let complete = format!("{}{:x}\r\n{sale}\r\n0\r\n\r\n", head(at, "application/json"), sale.len());
     for (host, kind, status) in [("other.example", "application/json", 403), (at, "text/plain", 415)] {
         let mut connection = TcpStream::connect(at).await.unwrap();

@@ -55,7 +55,10 @@ async fn a_hold_ends_with_one_payment_out_of_it_or_with_its_release() {
     }
     assert_eq!(status_and_code(&http.post(&release, &ends).await), (409, "not_held"));
     assert_eq!(spendable(&http, "A").await, 75);
-    let over = json!({ "from": "A", "to": "B", "amount": 1, "until_ms": 1_700_000_000_000_u64 });
+
+    let mut over = json!({ "from": "A", "to": "B", "amount": 1, "until_ms": 1_700_000_000_000_u64 });
+    assert_eq!(status_and_code(&http.post("/v1/holds", &over).await), (409, "too_late"));
+    over["instead_of"] = http.post("/v1/holds", &transfer("A", "B", 1)).await.1["id"].take();
     assert_eq!(status_and_code(&http.post("/v1/holds", &over).await), (409, "until"));
 }
 
@@ -178,7 +181,8 @@ async fn programs_count_in_the_smallest_unit_and_there_can_be_more_money() {
     assert_eq!((&rights["unit"], &rights["supply"]), (&json!({ "name": "EUR", "decimals": 2 }), &json!(true)));
     for path in ["/v1/transfers", "/v1/holds"] {
         // This can mean 20.00 or 20 cents.
-        assert_eq!(http.ask(path, &["--json", r#"{"from": "A", "to": "B", "amount": 20.0}"#]).await.0, 400, "{path}");
+        let body = r#"{"from": "A", "to": "B", "amount": 20.0, "reference": "R-1"}"#;
+        assert_eq!(http.ask(path, &["--json", body]).await.0, 400, "{path}");
     }
     for _ in 0..2 {
         let (status, reply) = http.post("/v1/supply", &json!({ "total": 350, "account": "A" })).await;

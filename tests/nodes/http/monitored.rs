@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use crate::common::bank::{Bank, NAMES, Stores};
 use crate::common::process::PATIENCE;
 use crate::common::proxy::Way;
-use crate::http::requests::{Http, bank, transfer};
+use crate::http::requests::{Http, bank, new_transfer};
 
 impl Http {
     /// Waits until a load balancer and Prometheus both see the node in this state. Returns all metrics.
@@ -68,7 +68,7 @@ async fn a_node_whose_redis_is_full_or_away_is_not_ready_and_says_why() {
     assert_eq!(reason(&http.until_state("ready").await), None);
 
     bank.redis["A"].cli(&["CONFIG", "SET", "maxmemory", "1"]);
-    let payment = transfer("A", "B", 1).to_string();
+    let payment = new_transfer("A", "B", 1);
     let _waits = http.curl("/v1/transfers", &["--json", &payment]).stdout(Stdio::null()).spawn().unwrap();
     let metrics = http.until_state("cannot_write").await;
     assert!(reason(&metrics).unwrap().starts_with("this node cannot write to its store ("), "{metrics}");

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use crate::common::process::PATIENCE;
 use crate::common::proxy::Way;
-use crate::http::requests::{Http, bank, transfer};
+use crate::http::requests::{Http, bank, new_transfer, transfer};
 
 #[tokio::test]
 async fn an_idempotency_key_that_differs_from_the_id_is_refused() {
@@ -66,7 +66,7 @@ async fn an_amount_with_a_fraction_pays_nothing() {
         ("9007199254740993", 200),
         ("20.0", 200),
     ] {
-        let body = format!(r#"{{"from": "A", "to": "B", "amount": {amount}}}"#);
+        let body = format!(r#"{{"from": "A", "to": "B", "amount": {amount}, "reference": "{amount}"}}"#);
         let (status, reply) = http.ask("/v1/transfers", &["--json", &body]).await;
         assert_eq!(status, expected, "{amount}: {reply}");
     }
@@ -110,7 +110,7 @@ async fn an_unsettled_payment_is_found_and_unreachable_nodes_are_named() {
 async fn a_transfer_that_was_sent_and_not_waited_for_is_made() {
     let bank = bank(100, &["A"]).await;
     let http = Http::of(&bank, "A").await;
-    let mut sent = http.send("POST", "/v1/transfers", &transfer("A", "B", 7).to_string()).await;
+    let mut sent = http.send("POST", "/v1/transfers", &new_transfer("A", "B", 7)).await;
     sent.shutdown().await.unwrap();
     drop(sent);
     let began = Instant::now();

@@ -1,10 +1,12 @@
 //! Tests of the HTTP interface with curl, as programs in other languages use it.
 
 use std::process::{Output, Stdio};
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use paxos_banking::client::{Client, Outcome};
 use paxos_banking::ledger::{Request, Wait};
 use paxos_banking::types::{Amount, TransferId};
+use paxos_banking::wire::wall_clock_ms;
 use serde_json::{Value, json};
 use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
 use tokio::process::{Child, ChildStdout, Command};
@@ -58,7 +60,15 @@ impl Http {
         self.post_with(path, body, &[]).await
     }
 
+    /// Sends a body with these headers. An order that nothing identifies gets a new id, because the node requires one.
     pub async fn post_with(&self, path: &str, body: &Value, headers: &[&str]) -> Response {
+        let mut body = body.clone();
+        let is_order = ["/v1/transfers", "/v1/holds", "/v1/batches"].contains(&path.split('?').next().unwrap());
+        let has_key = headers.iter().any(|header| header.starts_with("Idempotency-Key"));
+        if is_order && !has_key && !path.contains("give_up=true") {
+            add_missing_ids(&mut body);
+        }
+
         let body = body.to_string();
         let mut arguments = vec!["--header", "Content-Type: application/json", "--data", &body];
         for header in headers {
@@ -66,6 +76,23 @@ impl Http {
         }
         self.ask(path, &arguments).await
     }
+}
+
+fn add_missing_ids(order: &mut Value) {
+    let Some(fields) = order.as_object_mut() else { return };
+    if ["id", "reference", "of", "from_hold", "instead_of"].iter().any(|name| fields.contains_key(*name)) {
+        return;
+    }
+    match fields.get_mut("transfers").and_then(Value::as_array_mut) {
+        Some(rows) => rows.iter_mut().for_each(add_missing_ids),
+        None => order["id"] = json!(new_id()),
+    }
+}
+
+/// Returns an id that is greater than all earlier ones of this process.
+pub fn new_id() -> TransferId {
+    static COUNT: AtomicU64 = AtomicU64::new(1);
+    TransferId::from_parts(wall_clock_ms(), COUNT.fetch_add(1, Ordering::Relaxed).into())
 }
 
 /// Starts three nodes. Those in `serving` serve HTTP, each at its own port.
@@ -84,6 +111,11 @@ pub async fn bank(opening: u64, serving: &[&'static str]) -> Bank {
 
 pub fn transfer(from: &str, to: &str, amount: impl Into<Value>) -> Value {
     json!({ "from": from, "to": to, "amount": amount.into() })
+}
+
+/// Returns the text of a payment with a new id, for tests that send it without [`Http::post`].
+pub fn new_transfer(from: &str, to: &str, amount: u64) -> String {
+    json!({ "from": from, "to": to, "amount": amount, "id": new_id() }).to_string()
 }
 
 #[tokio::test]

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use crate::http::requests::{Http, Response, bank};
+use crate::http::requests::{Http, Response, bank, new_id, transfer};
 use crate::shops::tills::{assert_has, payment};
 
 /// Sends exactly this body, without the id that [`Http::post`] would add.
@@ -19,6 +19,91 @@ async fn rejection(http: &Http, path: &str, body: &Value) -> String {
 
 async fn assert_funds(http: &Http, total: u64, held: u64) {
     assert_has(&http.get("/v1/accounts/A?read=fresh").await, 200, &json!({ "total": total, "held": held }));
+}
+
+#[tokio::test]
+async fn an_order_that_could_be_executed_twice_needs_a_key() {
+    let bank = bank(100, &["A"]).await;
+    let http = Http::of(&bank, "A").await;
+    let (_, sale) = post(&http, "/v1/transfers?wait=settled", &payment("A", "B", 10, "sale")).await;
+
+    for (path, order) in [
+        ("/v1/transfers", transfer("A", "B", 1)),
+        ("/v1/transfers", payment("A", "B", 1, " ")),
+        ("/v1/transfers", json!({ "from": "A", "to": "B", "amount": 1, "reference": null, "id": null })),
+        ("/v1/transfers", json!({ "from": "A", "to": "B", "all": true })),
+        ("/v1/transfers", json!({ "from": "A", "to": "B", "fill_to": 150 })),
+        ("/v1/transfers", json!({ "from": "A", "to": "card@A", "amount": 1, "open": true })),
+        ("/v1/transfers", json!({ "from": "A", "to": "B", "amount": 1, "at": "C", "alone": true })),
+        ("/v1/transfers", json!({ "from": "B", "to": "A", "amount": 1, "refund_of": sale["id"] })),
+        ("/v1/holds", transfer("A", "B", 1)),
+        ("/v1/batches", json!({ "transfers": [payment("A", "B", 1, "row"), transfer("A", "B", 1)] })),
+        ("/v1/batches", json!({ "transfers": [transfer("A", "B", 1)], "reference": "", "together": true })),
+    ] {
+        let message = rejection(&http, path, &order).await;
+        assert!(message.contains(r#"such as "reference": ""#), "{order}: {message}");
+    }
+
+    let at_site = json!({ "from": "A", "to": "B", "amount": 1, "at": "C" });
+    let batch = json!({ "transfers": [transfer("A", "B", 1), at_site] });
+    for (path, order) in [("/v1/transfers", &at_site), ("/v1/holds", &at_site), ("/v1/batches", &batch)] {
+        let message = rejection(&http, path, order).await;
+        assert!(message.contains(r#"Add an "id""#) && message.contains(r#""alone": true"#), "{order}: {message}");
+    }
+
+    let refund = json!({ "of": "sale", "amount": 1 });
+    let batch = json!({ "transfers": [payment("A", "B", 1, "row"), refund] });
+    for (path, order) in [("/v1/refunds", &refund), ("/v1/transfers", &refund), ("/v1/batches", &batch)] {
+        assert!(rejection(&http, path, order).await.contains("needs its own reference"), "{path}");
+    }
+    assert_funds(&http, 90, 0).await;
+}
+
+#[tokio::test]
+async fn any_key_suffices_and_equal_sales_with_different_keys_are_all_paid() {
+    let bank = bank(100, &["A"]).await;
+    let http = Http::of(&bank, "A").await;
+    let plain = transfer("A", "B", 1);
+    let with_id = || json!({ "from": "A", "to": "B", "amount": 1, "id": new_id() });
+
+    let requests: [(&str, Value, &[&str]); 6] = [
+        ("/v1/transfers", payment("A", "B", 1, "first"), &[]),
+        ("/v1/transfers", with_id(), &[]),
+        ("/v1/transfers", plain.clone(), &["--header", "Idempotency-Key: second"]),
+        ("/v1/batches", json!({ "transfers": [with_id(), payment("A", "B", 1, "row")] }), &[]),
+        ("/v1/batches", json!({ "transfers": [plain, plain], "reference": "third" }), &[]),
+        ("/v1/batches", json!({ "transfers": [plain, plain] }), &["--header", "Idempotency-Key: fourth"]),
+    ];
+    for (path, body, headers) in requests.iter().chain(&requests) {
+        let body = body.to_string();
+        assert_eq!(http.ask(path, &[&["--json", body.as_str()], *headers].concat()).await.0, 200, "{body}");
+    }
+    assert_funds(&http, 91, 0).await;
+}
+
+#[tokio::test]
+async fn the_end_of_a_hold_needs_no_key_because_its_copy_is_refused() {
+    let bank = bank(100, &["A"]).await;
+    let http = Http::of(&bank, "A").await;
+
+    let ends = [
+        ("/v1/holds/HOLD/release", "{}"),
+        ("/v1/holds/HOLD/charge", r#"{"amount": 1}"#),
+        ("/v1/transfers", r#"{"from_hold": "HOLD", "amount": 1}"#),
+        ("/v1/transfers", r#"{"from": "A", "to": "B", "from_hold": "HOLD", "amount": 1}"#),
+        ("/v1/batches", r#"{"transfers": [{"from_hold": "HOLD", "amount": 1}], "together": true}"#),
+        ("/v1/holds/HOLD/replace", r#"{"amount": 3}"#),
+        ("/v1/holds", r#"{"from": "A", "to": "B", "instead_of": "HOLD", "amount": 3}"#),
+    ];
+    for (path, body) in ends {
+        let (_, held) = http.post("/v1/holds", &transfer("A", "B", 10)).await;
+        let [path, body] = [path, body].map(|text| text.replace("HOLD", held["id"].as_str().unwrap()));
+
+        assert_eq!(http.ask(&path, &["--json", &body]).await.0, 200, "{path} {body}");
+        let (status, copy) = http.ask(&path, &["--json", &body]).await;
+        assert!(status == 409 && copy.to_string().contains("not_held"), "{path} {body}: {copy}");
+    }
+    assert_funds(&http, 96, 6).await;
 }
 
 #[tokio::test]

@@ -89,8 +89,7 @@ async fn refused_payments_holds_and_refunds_have_the_codes_of_http() {
     let body = json!({ "together": true, "transfers": [transfer("A", "B", 1), transfer("A", "C", 500)] });
     assert_eq!(callers.http.post("/v1/batches", &body).await.1["outcomes"][0]["reason"]["code"], "together");
 
-    // Without an id, HTTP would reject this date before it asks the site.
-    let body = with(with(transfer("A", "B", 1), "until_ms", 1_000), "id", json!(client.new_id()));
+    let body = with(transfer("A", "B", 1), "until_ms", 1_000);
     callers.refuse(Refusal::TooLate, pay("A", "B", 1).until(1_000), "holds", body).await;
     let hold = client.send(&Order::hold(account("A"), account("B"), Amount::new(5))).await.unwrap().id.unwrap();
     let charge = |amount| Order::charge_hold(hold, Amount::new(amount));

@@ -145,7 +145,8 @@ async fn d4_a_shop_that_is_added_interrupts_no_sale_at_another() {
     let sell = r#"sales=0
         until [ -e closed ]; do
             sales=$((sales + 1))
-            sale='{"from": "H2", "to": "north", "amount": 1, "at": "north"}'
+            id=$(printf '%012x-7000-8000-%012d' "$(date +%s%3N)" $sales | sed 's/.\{8\}/&-/')
+            sale='{"from": "H2", "to": "north", "amount": 1, "at": "north", "id": "'$id'"}'
             http /v1/transfers?wait=settled --data "$sale" > answer
             grep -q '"approved"' answer || { cat answer; exit 1; }
         done

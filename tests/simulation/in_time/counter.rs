@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use paxos_banking::entropy::Entropy;
 use paxos_banking::ledger::{Float, LEVEL_NEWEST};
-use paxos_banking::types::{AccountId, Amount, Height, NodeId};
+use paxos_banking::types::{AccountId, Amount, Height, NodeId, TransferId};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
@@ -109,8 +109,9 @@ impl Counter {
         Reply { status: response.status, body: response.body, took: began.elapsed() }
     }
 
-    /// Sends an order that must be approved, and returns its id.
-    async fn approved(&self, site: NodeId, path: &str, body: Value) -> String {
+    /// Sends a new order that must be approved, and returns its id.
+    async fn approved(&self, site: NodeId, path: &str, mut body: Value) -> String {
+        body["reference"] = json!(self.new_reference());
         let reply = self.send(site, path, Some(&body)).await;
         assert_eq!(reply.body["outcome"], "approved", "{body}: {reply}");
         reply.body["id"].as_str().unwrap().to_owned()
@@ -174,7 +175,8 @@ impl Counter {
                 "other_unsold" => self.new_card(self.other),
                 "spare" => self.sell_card(self.site).await,
                 "float" => "float".to_owned(),
-                "order" => format!("order-{}", self.new_number()),
+                "order" => self.new_reference(),
+                "id" => TransferId::from_parts(now_ms(), self.new_number().into()).to_string(),
                 "sale" => self.sell(self.site, card, 5).await,
                 "other_sale" => self.sell(self.other, card, 5).await,
                 "hold" => self.hold(self.site, card).await,
@@ -189,6 +191,10 @@ impl Counter {
 
     fn new_card(&self, home: NodeId) -> String {
         format!("card-{}@{home}", self.new_number())
+    }
+
+    fn new_reference(&self) -> String {
+        format!("order-{}", self.new_number())
     }
 
     fn new_number(&self) -> u64 {

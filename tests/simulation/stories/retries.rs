@@ -330,7 +330,7 @@ fn r10_a_changed_request_gets_the_same_verdict_whether_its_id_is_remembered_or_f
 fn r19_every_order_that_a_lost_store_may_have_approved_is_unknown_and_expired_at_once() {
     for is_removed in [false, true] {
         play(async |scene| {
-            let funds = json!({ "from": "B", "to": "card@A", "to_at": "B", "amount": 50 });
+            let funds = scene.with_id(json!({ "from": "B", "to": "card@A", "to_at": "B", "amount": 50 }));
             assert_eq!(scene.post("transfers?wait=settled", &funds).await["outcome"], "approved");
             settle_all(scene.nemesis.world).await;
             scene.cut_home_off().await;
@@ -407,7 +407,7 @@ fn s10_giving_up_takes_its_ids_from_the_clock_of_the_deciding_home() {
 }
 
 async fn retry_a_replacement_at_the_home(scene: &mut Scene<'_>) {
-    let funds = json!({ "from": "A", "to": "card@B", "to_at": "A", "amount": 50 });
+    let funds = scene.with_id(json!({ "from": "A", "to": "card@B", "to_at": "A", "amount": 50 }));
     assert_eq!(scene.post("transfers?wait=settled", &funds).await["outcome"], "approved");
     let hold = scene.approve("hold", "holds", sale(&json!({ "at": "A", "alone": true }))).await;
     let replacement = sale(&json!({ "at": "A", "alone": true, "instead_of": hold }));

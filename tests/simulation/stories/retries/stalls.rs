@@ -12,7 +12,7 @@ use crate::stories::sites;
 impl Scene<'_> {
     /// Lets A forward a sale to B, which stalls beyond the deadline. Returns the sale, and the next step of its answer.
     async fn sell_during_a_stall(&mut self, more: &Value) -> (Value, Value) {
-        assert_eq!(self.post("transfers", &sale(&json!({}))).await["outcome"], "approved");
+        assert_eq!(self.post("transfers", &self.with_id(sale(&json!({})))).await["outcome"], "approved");
         let sale = self.with_id(sale(more));
 
         let answer = self.post_during_a_stall("transfers", &sale).await;
