@@ -142,6 +142,16 @@ pub struct CommandFailure {
 pub type Failure = CommandFailure;
 
 impl CommandFailure {
+    /// Returns the field `error` of the JSON output.
+    fn to_json(&self) -> serde_json::Value {
+        let mut error = serde_json::json!({ "code": self.code, "message": self.message });
+        // Only an account whose home is unreachable has this status. The released type has no field for the obstacle.
+        if self.code == "unknown_account" && self.status == 3 {
+            error["obstacle"] = "may_be_new".into();
+        }
+        error
+    }
+
     const DAMAGE_STATUS: u8 = 5;
 
     /// Creates an error for wrong use or configuration.
@@ -352,14 +362,14 @@ fn execute(Arguments { command, output, decimal_mark }: Arguments) -> ExitCode {
     ExitCode::from(if status == 0 && is_read_only && printed == Printed::Failed { 2 } else { status })
 }
 
-fn fail(CommandFailure { code, status, message }: CommandFailure, output: Output) -> ExitCode {
+fn fail(failure: CommandFailure, output: Output) -> ExitCode {
     match output {
-        Output::Human => remark(message),
+        Output::Human => remark(failure.message),
         Output::Json => {
-            conclude(&serde_json::json!({ "error": { "code": code, "message": message } }).to_string());
+            conclude(&serde_json::json!({ "error": failure.to_json() }).to_string());
         }
     }
-    ExitCode::from(status)
+    ExitCode::from(failure.status)
 }
 
 /// The result of a command, in both forms.

@@ -142,6 +142,24 @@ impl ClientError {
         matches!(&**error, NodeError::Failed { failure, .. } if failure.says_id_ahead())
     }
 
+    /// Returns true if an account is unknown, but its home site could not confirm that.
+    pub(crate) fn may_be_new(&self) -> bool {
+        let Self::Failed(error) = self else { return false };
+        matches!(&**error, NodeError::Failed { failure, .. } if failure.says_may_be_new())
+    }
+
+    /// Adds to the error for an unknown account that its home has not responded. Returns other errors unchanged.
+    pub(super) fn unconfirmed_by(self, home: NodeId) -> Self {
+        let cause = self.node_error();
+        let Some(NodeError::Failed { node, failure }) = cause.as_deref() else { return self };
+        if failure.code != FailureCode::UnknownAccount || self.may_be_new() {
+            return self;
+        }
+
+        let message = format!("{} The account may be new, because {home} did not respond in time.", failure.message);
+        Self::Failed(Arc::new(NodeError::Failed { node: *node, failure: Failure { code: failure.code, message } }))
+    }
+
     /// Returns the error of the node that was asked last.
     pub fn node_error(&self) -> Option<Arc<NodeError>> {
         match self {

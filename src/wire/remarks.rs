@@ -185,6 +185,12 @@ impl Failure {
         self.message == MAY_BE_LOST
     }
 
+    /// Returns true if an account is unknown, but its home may have opened it. Older nodes use the same words.
+    pub(crate) fn says_may_be_new(&self) -> bool {
+        let doubts = ["The account may be new", "Its opening may not be settled yet"];
+        self.code == FailureCode::UnknownAccount && doubts.iter().any(|doubt| self.message.contains(doubt))
+    }
+
     /// Returns the failure of a node that cannot answer yet because of its index. `state` continues "The index is".
     pub(crate) fn index_is(state: &str) -> Self {
         Self { code: FailureCode::NotReady, message: format!("The index is {state}") }

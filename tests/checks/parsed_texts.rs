@@ -108,6 +108,15 @@ const READERS: &[(&str, &[Text])] = &[
         ],
     ),
     (
+        "Clients and HTTP servers recognise an unknown account that may be new, also in the failure of another release",
+        &[
+            (REMARKS, r#"["The account may be new", "Its opening may not be settled yet"]"#),
+            ("output/render/reasons.rs", r#""The account may be new"#),
+            ("service/reading/accounts.rs", "Its opening may not be settled yet"),
+            ("client/error.rs", "The account may be new"),
+        ],
+    ),
+    (
         "Released nodes do not log a peer's refusal of their new store as a new problem",
         &[
             ("paxos/handshake/refusal.rs", r#""{peer} has a new or replaced store"#),

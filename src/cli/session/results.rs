@@ -74,11 +74,10 @@ impl Session {
     }
 
     fn print_failure(&self, failure: &CommandFailure, position: &Position) {
-        let CommandFailure { code, message, .. } = failure;
         if self.output == Output::Human {
-            return remark_at(self.place(position), message);
+            return remark_at(self.place(position), &failure.message);
         }
-        let mut error = json!({ "code": code, "message": message });
+        let mut error = failure.to_json();
         for (key, number) in [("line", position.named_line()), ("command", position.command)] {
             if let Some(number) = number {
                 error[key] = json!(number);

@@ -291,6 +291,8 @@ impl Client {
             let is_cut_short = matches!(*error, NodeError::Silent { .. })
                 && Instant::now() >= until
                 && matches!(ask(Duration::ZERO).row().route, CallHandler::Lookup);
+            // A node that hangs keeps its links for a while, so the node that answers instead has no doubt of its own.
+            let late_node = node.filter(|_| wanted != node && matches!(previous, Some(ClientError::Late(_))));
             // A reachable node's error explains more than an unreachable node's.
             let last = match (ClientError::of(error), previous.take()) {
                 (ClientError::NoNode(_), Some(late @ ClientError::Late(_))) => late,
@@ -298,7 +300,10 @@ impl Client {
                 (last, _) => last,
             };
             if matches!(last, ClientError::Failed(_)) {
-                return Err(last);
+                return Err(match late_node {
+                    Some(home) => last.unconfirmed_by(home),
+                    None => last,
+                });
             }
 
             let resume = Instant::now() + delays.next().unwrap_or(self.options.retry_delay_max);

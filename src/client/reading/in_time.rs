@@ -17,7 +17,7 @@ use crate::client::{
     AccountsPage, Client, ClientError, FromNode, NodeError, PaymentsPage, StatementPage, TurnoverPage, moment_after,
 };
 use crate::types::{Height, NodeId};
-use crate::wire::client::{CallBody, Failure, FailureCode, ReplyBody};
+use crate::wire::client::{CallBody, FailureCode, ReplyBody};
 use crate::wire::delays::{Delay, DelayTimer};
 use crate::wire::reach::{Awaited, Budget};
 
@@ -159,8 +159,9 @@ impl Client {
             };
             match self.ask_one(home, question, left()).await {
                 Ok(told) => Ok(FromNode { node: home, told }),
+                Err(confirmed) if confirmed.code() == error.code() => Err(confirmed),
                 Err(ClientError::Failed(_)) => Err(error),
-                Err(_) => Err(with_doubt(error, home)),
+                Err(_) => Err(error.unconfirmed_by(home)),
             }
         })
     }
@@ -168,15 +169,6 @@ impl Client {
 
 fn unanswered(node: NodeId) -> Missed {
     (ClientError::Late(Arc::new(NodeError::Silent { node })), Retry::Never)
-}
-
-/// Adds to the error for an unknown account that its home could not confirm it.
-fn with_doubt(error: ClientError, home: NodeId) -> ClientError {
-    let cause = error.node_error();
-    let Some(NodeError::Failed { node, failure }) = cause.as_deref() else { return error };
-
-    let message = format!("{} The account may be new, because {home} did not respond in time.", failure.message);
-    ClientError::Failed(Arc::new(NodeError::Failed { node: *node, failure: Failure { code: failure.code, message } }))
 }
 
 /// Marks an answer of the till's site as incomplete, if that lacks some blocks which the till has seen.

@@ -25,7 +25,8 @@ const NEXT_STEP: HeaderName = HeaderName::from_static("paxbank-next-step");
 /// Time for which a node that is cut off still demands a height that it has seen at another node.
 const HEIGHT_KEPT_FOR: Duration = Duration::from_secs(1);
 
-/// Marks a read, and any answer that something does not exist, if the node of this server may lack blocks.
+/// Marks a read, and any answer that something does not exist, if the node of this server may lack blocks, or the home
+/// of an unknown account is unreachable.
 pub(in crate::http) async fn mark(response: &mut ServiceResponse) {
     let is_missing = response.status() == StatusCode::NOT_FOUND;
     let is_read = response.request().method() == Method::GET;
@@ -34,15 +35,19 @@ pub(in crate::http) async fn mark(response: &mut ServiceResponse) {
     if !is_from_chain || !response.request().match_pattern().is_some_and(|route| route.starts_with("/v1/")) {
         return;
     }
-    let Some(gaps) = server_state(response.request()).streams.feed.gaps().await else { return };
+    let gaps = server_state(response.request()).streams.feed.gaps().await;
 
-    let vantage = vantage_while_cut_off(response.request());
+    let vantage = if gaps.is_some() { vantage_while_cut_off(response.request()) } else { Vantage::Connected };
     match response.response().error().and_then(|error| error.as_error::<Problem>()).cloned() {
-        Some(problem) => *response.response_mut() = problem.seen_from(vantage).error_response(),
+        Some(problem) => {
+            let problem = if is_read { problem.of_read() } else { problem };
+            *response.response_mut() = problem.seen_from(vantage).error_response();
+        }
         None => add_next_step(response.headers_mut(), NextStep::Final.seen_from(vantage)),
     }
 
     if is_read
+        && let Some(gaps) = gaps
         && !response.headers().contains_key(INCOMPLETE)
         && let Ok(text) = HeaderValue::try_from(gaps.text(gaps.node))
     {

@@ -25,6 +25,7 @@ pub(in crate::http) struct Problem {
     message: String,
     allow: Option<String>,
     is_id_ahead: bool,
+    may_be_new: bool,
 }
 
 /// An error response, in the format of `paxbank --output json`.
@@ -52,6 +53,9 @@ pub(in crate::http) struct FailureBody {
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     #[schema(required = false)]
     id_ahead: bool,
+    /// With `unknown_account`: `may_be_new` if the account's home site is unreachable, and may have opened it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    obstacle: Option<&'static str>,
 }
 
 impl Problem {
@@ -68,12 +72,18 @@ impl Problem {
             message: message.into(),
             allow: None,
             is_id_ahead: false,
+            may_be_new: false,
         }
     }
 
     /// Returns this problem for something that was not found, and that a node with more blocks may have.
     pub(in crate::http) fn seen_from(self, vantage: Vantage) -> Self {
         Self { next_step: self.next_step.seen_from(vantage), ..self }
+    }
+
+    /// Returns this problem as the answer to a read, which another node can improve if the account may be new.
+    pub(in crate::http) fn of_read(self) -> Self {
+        if self.may_be_new { Self { next_step: NextStep::OtherNode, ..self } } else { self }
     }
 
     /// Returns the problem with an invalid request.
@@ -144,7 +154,8 @@ impl From<ClientError> for Problem {
             _ if error.code() == FailureCode::Version.name() => StatusCode::FORBIDDEN,
             _ => StatusCode::SERVICE_UNAVAILABLE,
         };
-        Self { is_id_ahead: error.is_id_ahead(), ..Self::new(status, &error, error.to_string()) }
+        let problem = Self::new(status, &error, error.to_string());
+        Self { is_id_ahead: error.is_id_ahead(), may_be_new: error.may_be_new(), ..problem }
     }
 }
 
@@ -208,7 +219,8 @@ impl ResponseError for Problem {
 
         let outcome = (self.status == StatusCode::GATEWAY_TIMEOUT).then_some("unknown");
         let Self { code, next_step, is_id_ahead: id_ahead, .. } = *self;
-        let error = FailureBody { code, message: self.message.clone(), next_step, id_ahead };
+        let obstacle = self.may_be_new.then_some("may_be_new");
+        let error = FailureBody { code, message: self.message.clone(), next_step, id_ahead, obstacle };
         response.json(Failed { error, outcome, next_step })
     }
 }

@@ -176,13 +176,12 @@ impl Service {
         }
 
         let mut message = format!("Unknown account: {account}.");
-        if let Ok(status) = self.board_status().await
-            && home != self.node
-        {
-            if status.waiting_sites().contains(&home) {
+        if let Ok(status) = self.board_status().await {
+            let home = status.heirs.get(&home).copied().unwrap_or(home);
+            if home != self.node && status.waiting_sites().contains(&home) {
                 let reason = waiting_text(&[home].into());
                 message = format!("{message} Its opening may not be settled yet, because {reason}.");
-            } else if status.homes.contains_key(&home) && !status.peers_up.contains(&home) {
+            } else if status.unlinked_sites().contains(&home) {
                 message = format!("{message} {}. {}", unreachable_text(&[home]), obstacle_text(Obstacle::MayBeNew));
             }
         }

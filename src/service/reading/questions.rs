@@ -200,13 +200,14 @@ impl Answerer {
         if let Some(height) = query.unsettled_at {
             return self.service.unsettled_statement(&query, height).await.map(ReplyBody::Statement);
         }
+        let account = query.account;
         let (reply_to, page) = oneshot::channel();
         self.ask_index(index::Question::Statement(Statement { query, reply_to })).await?;
         match await_reply(page, SEARCH).await? {
             // The account may be opened by a block that this node lacks. In this case, clients ask another node.
             Err(failure) if failure.code == FailureCode::UnknownAccount => {
                 self.service.check_ready().await?;
-                Err(failure)
+                Err(self.service.unknown_account(account, None).await)
             }
             page => page.map(ReplyBody::Statement),
         }

@@ -133,7 +133,12 @@ pub const REQUESTS: &[(&str, Needs, &str, &str)] = &[
     ("get /readyz/caught-up-or-alone", Nothing, "/readyz/caught-up-or-alone", ""),
     ("get /metrics", Nothing, "/metrics", ""),
     ("post /v1/transfers", Debit, "/v1/transfers", r#"{"from": "A", "to": "B", "amount": 1, "id": "NEW"}"#),
-    ("post /v1/batches", Debit, "/v1/batches", r#"{"transfers": [{"from": "A", "to": "B", "amount": 1, "id": "NEW"}]}"#),
+    (
+        "post /v1/batches",
+        Debit,
+        "/v1/batches",
+        r#"{"transfers": [{"from": "A", "to": "B", "amount": 1, "id": "NEW"}]}"#,
+    ),
     ("get /v1/transfers", Nothing, "/v1/transfers?reference=R-1", ""),
     ("get /v1/transfers/{id}", Nothing, "/v1/transfers/NEW", ""),
     ("get /v1/payments", Nothing, "/v1/payments?account=A", ""),

@@ -95,6 +95,47 @@ async fn a_stall_costs_a_request_only_the_time_since_it_was_sent_and_then_only_i
 }
 
 #[tokio::test]
+async fn an_unknown_account_is_final_only_while_its_home_is_reachable() {
+    let mut bank = bank(100, &["A", "B"]).await;
+    let http = Http::of(&bank, "B").await;
+    let till = Http { at: http.at.clone(), more: vec!["--header".into(), "Paxbank-Till: B".into()] };
+    let unknown = |step, obstacle: Option<&str>| json!({ "error/code": "unknown_account", "error/obstacle": obstacle, "error/next_step": step, "next_step": step });
+    assert_has(&http.get("/v1/accounts/card@A").await, 404, &unknown("final", None));
+
+    bank.set_around("A", Way::Cut);
+    let sale = json!({ "from": "A", "to": "card", "amount": 30, "open": true, "reference": "sold" });
+    let sold = Http::of(&bank, "A").await.post_with("/v1/transfers", &sale, &["Paxbank-Till: A"]).await;
+    assert_has(&sold, 200, &json!({ "outcome": "approved" }));
+    bank.kill("A").await;
+    bank.until("B", |status| status.peers_up.len() == 1).await;
+
+    let may_be_new = unknown("other_node", Some("may_be_new"));
+    for caller in [&http, &till] {
+        for read in ["", "?read=settled", "/holds", "/statement"] {
+            assert_has(&caller.get(&format!("/v1/accounts/card@A{read}")).await, 404, &may_be_new);
+        }
+        assert_has(&caller.get("/v1/accounts/card@C").await, 404, &unknown("final", None));
+    }
+    assert_eq!(ends(&bank, 3, "balance card@A").await["error"]["obstacle"], "may_be_new");
+    assert_eq!(ends(&bank, 1, "balance card@C").await["error"]["obstacle"], Value::Null);
+
+    let refused = till.post("/v1/transfers", &payment("card@A", "B", 1, "sale")).await;
+    assert_has(&refused, 409, &json!({ "reason/obstacle": "may_be_new", "next_step": "final" }));
+}
+
+#[tokio::test]
+async fn an_unknown_account_may_be_new_as_soon_as_its_home_hangs() {
+    let bank = bank(100, &["B"]).await;
+    let http = Http::of(&bank, "B").await;
+    assert_eq!(http.get("/v1/accounts/A").await.0, 200);
+
+    bank.nodes["A"].signal("-STOP");
+    let read = http.get("/v1/accounts/card@A?within_ms=30000").await;
+    bank.nodes["A"].signal("-CONT");
+    assert_has(&read, 404, &json!({ "error/obstacle": "may_be_new", "next_step": "other_node" }));
+}
+
+#[tokio::test]
 async fn an_offline_node_sends_everybody_but_its_own_tills_to_another_node() {
     let bank = bank(100, &["A", "C"]).await;
     let connected = Http::of(&bank, "A").await;

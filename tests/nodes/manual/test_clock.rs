@@ -126,7 +126,8 @@ async fn clients_in_other_processes_use_the_time_of_the_demo() {
     let output = shell(script, temporary.path(), &[("PAXBANK_NODES", &demo.nodes)]).await;
     assert!(String::from_utf8_lossy(&output.stdout).contains("problems: 0, warnings: 0"), "{output:?}");
 
-    let (status, held) = http.post("/v1/holds", &json!({ "from": "A", "to": "B", "amount": 1, "reference": "R-1" })).await;
+    let (status, held) =
+        http.post("/v1/holds", &json!({ "from": "A", "to": "B", "amount": 1, "reference": "R-1" })).await;
     assert!(status == 200 && held["until_ms"].as_u64() > Some(later_ms), "{held}");
 }
 
