@@ -16,6 +16,7 @@ import traceback
 import uuid
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
 from typing import Any
 
 import freezegun
@@ -328,6 +329,17 @@ def test_certificates_are_loaded_once_and_only_for_tls(url: str, cluster: Cluste
     monkeypatch.setenv("SSL_CERT_FILE", "missing.pem")
     with pytest.raises(CertificateError):
         Client(north["url"]).balance("sales")
+
+
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "iso-8859-2"])
+def test_the_ca_file_may_have_accents_in_its_comments(cluster: Cluster, tmp_path: Path, encoding: str) -> None:
+    north = cluster.settings("north")
+    comment = "# NetLock Arany (Class Gold) Főtanúsítvány\n"
+    bundle = tmp_path / "bundle.crt"
+    bundle.write_text(comment + Path(cluster.ca).read_text() + comment, encoding)
+
+    with Client(north["url"], token=north["token"], ca=bundle) as bank:
+        assert bank.balance("cash").account == "cash@north"
 
 
 def test_the_second_address_of_a_name_is_reached(url: str, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -137,7 +137,8 @@ class Config:
 
         ca = settings.get("ca") or os.environ.get("PAXBANK_CA")
         self.transport = settings.get("transport")
-        self._ca = Path(ca).read_text() if ca else None
+        # `ssl` accepts only ASCII, but the comments between the certificates of a bundle may have accents.
+        self._ca = Path(ca).read_text("ascii", errors="ignore") if ca else None
         # gevent replaces the class of contexts in a worker, and one of the earlier class cannot wrap gevent's sockets.
         self._trusted_by_class = {ssl.SSLContext: self._load_authorities()} if ca else {}
         # A forked process can deadlock in OpenSSL if it makes a context, so plain connections share this one.
