@@ -59,7 +59,7 @@ def new_box(bank: Bank) -> None:
 
     def sells_card() -> bool:
         # Release 0.7.0 may wait for a further block before its index has the last one.
-        bank.send("hq", "POST", "/v1/transfers", {"from": "hq", "to": "breakage@hq", "amount": 1})
+        bank.send("hq", "POST", "/v1/transfers", {"from": "hq", "to": "breakage@hq", "amount": 1, "reference": new_uuid()})
         return bank.send("shop", "POST", "/v1/transfers?within_ms=2000", order)[0] == 200
 
     with bank.meter.job("shop: a new box, until a sale"):
@@ -209,10 +209,11 @@ def writing_routes(bank: Bank) -> None:
     bank.request("POST /v1/refunds", {"of": bank.facts["first_reference"], "amount": 1, "reference": new_uuid()}, node="shop")
     bank.request(f"POST /v1/transfers/{new_id()}/cancel", {"from": card, "at": SHOP})
     hold = {"from": card, "to": SALES, "amount": 100, "until_ms": tomorrow_ms}
-    held = bank.request("POST /v1/holds", hold)
+    held = bank.request("POST /v1/holds", hold | {"id": new_id()})
     adjusted = bank.request(f"POST /v1/holds/{held.get('id')}/replace", {"amount": 150})
     bank.request(f"POST /v1/holds/{adjusted.get('id')}/charge", {"amount": 80})
-    bank.request(f"POST /v1/holds/{bank.send('hq', 'POST', '/v1/holds', hold)[1].get('id')}/release", {})
+    _, second = bank.send("hq", "POST", "/v1/holds", hold | {"id": new_id()})
+    bank.request(f"POST /v1/holds/{second.get('id')}/release", {})
     bank.request(f"POST /v1/accounts/{card}/expiry", {"expires_ms": tomorrow_ms})
     bank.request(f"POST /v1/accounts/{plan}/refill", {"total": 100, "from": "hq", "every": "month"})
     bank.request(f"POST /v1/accounts/{card}/state", {"state": "frozen"})

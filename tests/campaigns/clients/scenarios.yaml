@@ -452,10 +452,16 @@ a call waits for settlement beyond one attempt:
 
 a general request is not repeated:
   - *sell
-  - post: &without-key {path: transfers, body: {from: card-$n, to: sales, amount: 400}}
+  - post: {path: transfers, body: &without-key {from: card-$n, to: sales, amount: 400}}
+    expect: {raised: PaxbankError, code: usage}
+  - post: {path: transfers, body: {<<: *without-key, reference: $n-first}}
     expect: {outcome: approved}
-  - {post: *without-key, faults: [drop], requests: 1, expect: {status: unknown}}
-  - {post: *without-key, expect: {outcome: refused}}
+  - post: {path: transfers, body: {<<: *without-key, reference: $n-second}}
+    faults: [drop]
+    requests: 1
+    expect: {status: unknown}
+  - post: {path: transfers, body: {<<: *without-key, reference: $n-third}}
+    expect: {outcome: refused}
   - {post: {path: nowhere}, expect: {raised: PaxbankError, code: path}}
 
 amounts are parsed in the unit of the ledger:

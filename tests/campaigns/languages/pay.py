@@ -11,9 +11,9 @@ from paxbank_client.models import NewPayment
 
 bank = Client(sys.argv[1], raise_on_unexpected_status=True)
 
-paid = make_transfer.sync(client=bank, body=NewPayment(from_="A", to="B", amount=20))
+paid = make_transfer.sync(client=bank, body=NewPayment(from_="A", to="B", amount=20, reference="R-1"))
 assert paid.outcome == "approved" and paid.origin == "A", paid
-refused = make_transfer.sync(client=bank, body=NewPayment(from_="A", to="B", amount="90"))
+refused = make_transfer.sync(client=bank, body=NewPayment(from_="A", to="B", amount="90", reference="R-2"))
 assert refused.outcome == "refused" and refused.reason.spendable == 80, refused
 balance = get_balance.sync("A", client=bank)
 assert balance.spendable_text == "80", balance

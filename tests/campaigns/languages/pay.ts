@@ -6,7 +6,7 @@ type Outcome = components["schemas"]["Outcome"];
 
 const bank = createClient<paths>({ baseUrl: process.argv[2] });
 
-const paid = await bank.POST("/v1/transfers", { body: { from: "B", to: "A", amount: 20 } });
+const paid = await bank.POST("/v1/transfers", { body: { from: "B", to: "A", amount: 20, reference: "R-3" } });
 const outcome: Outcome | undefined = paid.data;
 if (outcome?.outcome !== "approved" || outcome.origin !== "B") throw new Error(JSON.stringify(paid.error ?? outcome));
 

@@ -140,7 +140,26 @@ export async function open(test, url, options = {}, otherOrigins = []) {
 export const says = (locator, text) => locator.filter({ hasText: text }).first().waitFor();
 
 export const get = async (at, path) => (await fetch(at + path)).json();
-export const post = async (at, path, body) => (await fetch(at + path, { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) })).json();
+
+let ids = 0;
+
+/** Returns a UUID of version 7 that is greater than all earlier ones. */
+export function newId() {
+    const time = Date.now().toString(16).padStart(12, '0');
+    return `${time.slice(0, 8)}-${time.slice(8)}-7000-8000-${String(ids += 1).padStart(12, '0')}`;
+}
+
+/** Gives a payment, a hold or each row of a batch an id, unless it has a reference. A node requires one of them. */
+function identified(body) {
+    if (body?.reference) return body;
+    if (body?.transfers) return { ...body, transfers: body.transfers.map(identified) };
+    return body?.amount && body.to ? { id: newId(), ...body } : body;
+}
+
+export async function post(at, path, body) {
+    const request = { method: 'POST', headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(identified(body)) };
+    return (await fetch(at + path, request)).json();
+}
 
 export const close = () => browser?.close();
 

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
-import { close, demo, get, open, paxbank, post, says, shoot } from './bank.mjs';
+import { close, demo, get, newId, open, paxbank, post, says, shoot } from './bank.mjs';
 import { invitedShops, signIn } from './chain.mjs';
 import { audit, chooseMore, fill, PHONE, press, storedOrders, TABLET, timezoneId, until, visit } from './clerk.mjs';
 import { runShift } from './counter/browser.mjs';
@@ -138,7 +138,7 @@ test('the day of an invited shop', async (test) => {
     await admin('transfer hq cash@north 8000.00 --wait settled');
     const frozen = { stolen: '7001', lost: '7002', successor: '700388' };
     for (const number of [frozen.stolen, frozen.lost]) {
-        await asTill('/v1/transfers', { from: 'cash', to: `card-${number}`, amount: 5000, open: true });
+        await asTill('/v1/transfers', { id: newId(), from: 'cash', to: `card-${number}`, amount: 5000, open: true });
         await asTill(`/v1/accounts/card-${number}/state`, { state: 'frozen' });
     }
     await asTill('/v1/accounts', { account: `card-${frozen.successor}` });
@@ -155,7 +155,7 @@ test('the day of an invited shop', async (test) => {
         await test.test(`a seeded cashier works at ${device}`, async (test) => {
             const cards = cardsFrom(3001 + 10 * seed, 50_000);
             for (const [number, amount] of Object.entries(cards)) {
-                await asTill('/v1/transfers', { from: 'cash', to: `card-${number}`, amount, open: true });
+                await asTill('/v1/transfers', { id: newId(), from: 'cash', to: `card-${number}`, amount, open: true });
             }
             await admin('settle');
 

@@ -282,14 +282,18 @@ def test_https_works_while_the_ca_is_being_replaced(order: Order, cluster: Clust
 
 
 def test_the_client_also_sends_batches_refunds_and_releases_and_reads_lists_and_tables(order: Order, example: Example) -> None:
-    """Each program pays 7 with metadata and 9 with an empty map, refunds the first payment, and releases a hold."""
+    """Each program pays 7 with metadata and 9 with an empty map, and releases a hold.
+
+    It also refunds the first payment, replaces a hold and charges it, all without an amount, which must not become null.
+    """
     command = f"{example.language.routes} {order.number} {order.payee} {order.payers[0]}"
     assert example.shell(command, **order.settings).splitlines() == [
         "filtered: 7",
         "refund of 0: 400",
         "refunded: 7",
         "released: approved",
-        "available: 91",
+        "charged: 30",
+        "available: 61",
         "rows: 1",
     ]
 

@@ -108,7 +108,7 @@ public final class Operations {
     show("too late to cancel", api.cancelTransfer(id, payer, null, null).getOutcome());
 
     var row = new BatchPayment().from(List.of("ann@A")).to(List.of("B")).amount(7L);
-    var batch = new PaymentsRequest().transfers(List.of(row));
+    var batch = new PaymentsRequest().transfers(List.of(row)).reference("day");
     var paid = api.makeTransfers(batch, null, null, null, null, null, null);
     show("batch", paid.getOutcomes().get(0).getAmount());
 
@@ -119,7 +119,9 @@ public final class Operations {
   private static void hold() throws ApiException {
     var api = new HoldsApi(CLIENT);
     var request = new HoldRequest().from(List.of("ann@A")).to("B").amount(20L);
+    request.reference("first");
     var first = api.holdMoney(request, null, null, null, null, null, null).getId();
+    request.reference("second");
     var second = api.holdMoney(request, null, null, null, null, null, null).getId();
     show("released", api.releaseHold(first, null, null, null, null).getOutcome());
 

@@ -19,7 +19,7 @@ var tagged = new BatchPayment(from: [payer], to: [payee], amount: 7)
     Metadata = new() { ["model"] = "a=b, c&d", ["order"] = order },
 };
 var plain = new BatchPayment(from: [payer], to: [payee], amount: 9) { Metadata = [] };
-var batch = new PaymentsRequest(transfers: [tagged, plain]);
+var batch = new PaymentsRequest(transfers: [tagged, plain], reference: order);
 var paid = payments.MakeTransfers(batch, wait: "settled", giveUp: false);
 
 foreach (var payment in payments.ListPayments(metadata: ["model=a=b, c&d", $"order={order}"]).Payments)
@@ -39,8 +39,12 @@ catch (ApiException e)
 var refund = payments.RefundPayment(new RefundRequest(of: sale, reference: order), wait: "settled");
 Console.WriteLine($"refunded: {refund.Amount}");
 
-var hold = holds.HoldMoney(new HoldRequest(from: [payer], to: payee, amount: 30));
+var hold = holds.HoldMoney(new HoldRequest(from: [payer], to: payee, amount: 30, reference: $"{order}-room"));
 Console.WriteLine($"released: {holds.ReleaseHold(hold.Id).VarOutcome}");
+
+hold = holds.HoldMoney(new HoldRequest(from: [payer], to: payee, amount: 30, reference: $"{order}-stay"));
+hold = holds.ReplaceHold(hold.Id, new ReplacementRequest());
+Console.WriteLine($"charged: {payments.MakeTransfer(new PaymentRequest(fromHold: hold.Id)).Amount}");
 
 Console.WriteLine($"available: {accounts.GetBalance(payer).Available}");
 

@@ -6,8 +6,10 @@ import paxbank.api.HoldsApi;
 import paxbank.api.PaymentsApi;
 import paxbank.model.BatchPayment;
 import paxbank.model.HoldRequest;
+import paxbank.model.PaymentRequest;
 import paxbank.model.PaymentsRequest;
 import paxbank.model.RefundRequest;
+import paxbank.model.ReplacementRequest;
 
 /** Calls the routes that the example leaves out. */
 public final class Routes {
@@ -22,7 +24,7 @@ public final class Routes {
     tagged.metadata(Map.of("model", "a=b, c&d", "order", args[0]));
     var plain = new BatchPayment().from(List.of(args[2])).to(List.of(args[1])).amount(9L);
     plain.metadata(Map.of());
-    var batch = new PaymentsRequest().transfers(List.of(tagged, plain));
+    var batch = new PaymentsRequest().transfers(List.of(tagged, plain)).reference(args[0]);
     var paid = payments.makeTransfers(batch, "settled", null, null, null, false, null);
 
     var filter = List.of("model=a=b, c&d", "order=" + args[0]);
@@ -41,8 +43,17 @@ public final class Routes {
 
     var holds = new HoldsApi(client);
     var hold = new HoldRequest().from(List.of(args[2])).to(args[1]).amount(30L);
+    hold.reference(args[0] + "-room");
     var id = holds.holdMoney(hold, null, null, null, null, null, null).getId();
     System.out.println("released: " + holds.releaseHold(id, null, null, null, null).getOutcome());
+
+    hold.reference(args[0] + "-stay");
+    id = holds.holdMoney(hold, null, null, null, null, null, null).getId();
+    var same = new ReplacementRequest();
+    id = holds.replaceHold(id, same, null, null, null, null, null, null).getId();
+    var bill = new PaymentRequest().fromHold(id);
+    var charged = payments.makeTransfer(bill, null, null, null, null, null, null);
+    System.out.println("charged: " + charged.getAmount());
 
     var balance = new AccountsApi(client).getBalance(args[2], null, null, null);
     System.out.println("available: " + balance.getAvailable());

@@ -106,6 +106,7 @@ func pay() {
 	row := paxbank.BatchPayment{From: []string{"ann@A"}, To: []string{"B"}}
 	row.SetAmount(7)
 	batch := paxbank.PaymentsRequest{Transfers: []paxbank.BatchPayment{row}}
+	batch.SetReference("day")
 	show("batch", must(api.MakeTransfers(ctx).PaymentsRequest(batch).Execute()).Outcomes[0].GetAmount())
 
 	refund := paxbank.RefundRequest{Of: &id}
@@ -118,8 +119,8 @@ func hold() {
 	api := bank.HoldsAPI
 	request := paxbank.HoldRequest{From: []string{"ann@A"}, To: paxbank.PtrString("B")}
 	request.SetAmount(20)
-	first := must(api.HoldMoney(ctx).HoldRequest(request).Execute()).GetId()
-	second := must(api.HoldMoney(ctx).HoldRequest(request).Execute()).GetId()
+	first := must(api.HoldMoney(ctx).HoldRequest(request).IdempotencyKey("first").Execute()).GetId()
+	second := must(api.HoldMoney(ctx).HoldRequest(request).IdempotencyKey("second").Execute()).GetId()
 	show("released", must(api.ReleaseHold(ctx, first).Execute()).GetOutcome())
 
 	var larger paxbank.ReplacementRequest

@@ -33,6 +33,7 @@ func main() {
 	plain.SetAmount(9)
 	plain.SetMetadata(map[string]*string{})
 	batch := paxbank.PaymentsRequest{Transfers: []paxbank.BatchPayment{tagged, plain}}
+	batch.SetReference(order)
 	paid := must(bank.PaymentsAPI.MakeTransfers(ctx).PaymentsRequest(batch).Wait("settled").GiveUp(false).Execute())
 
 	filter := []string{"model=a=b, c&d", "order=" + order}
@@ -50,8 +51,16 @@ func main() {
 
 	hold := paxbank.HoldRequest{From: []string{payer}, To: &payee}
 	hold.SetAmount(30)
+	hold.SetReference(order + "-room")
 	held := must(bank.HoldsAPI.HoldMoney(ctx).HoldRequest(hold).Execute())
 	fmt.Println("released:", must(bank.HoldsAPI.ReleaseHold(ctx, held.GetId()).Execute()).GetOutcome())
+
+	hold.SetReference(order + "-stay")
+	held = must(bank.HoldsAPI.HoldMoney(ctx).HoldRequest(hold).Execute())
+	held = must(bank.HoldsAPI.ReplaceHold(ctx, held.GetId()).ReplacementRequest(paxbank.ReplacementRequest{}).Execute())
+	var bill paxbank.PaymentRequest
+	bill.SetFromHold(held.GetId())
+	fmt.Println("charged:", must(bank.PaymentsAPI.MakeTransfer(ctx).PaymentRequest(bill).Execute()).GetAmount())
 
 	fmt.Println("available:", must(bank.AccountsAPI.GetBalance(ctx, payer).Execute()).GetAvailable())
 

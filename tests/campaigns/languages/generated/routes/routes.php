@@ -11,8 +11,10 @@ use Paxbank\ApiException;
 use Paxbank\Configuration;
 use Paxbank\Model\BatchPayment;
 use Paxbank\Model\HoldRequest;
+use Paxbank\Model\PaymentRequest;
 use Paxbank\Model\PaymentsRequest;
 use Paxbank\Model\RefundRequest;
+use Paxbank\Model\ReplacementRequest;
 
 require __DIR__ . '/../vendor/autoload.php';
 
@@ -23,7 +25,7 @@ $payments = new PaymentsApi(config: $config);
 $accounts = ['from' => [$payer], 'to' => [$payee]];
 $tagged = new BatchPayment($accounts + ['amount' => 7, 'metadata' => ['model' => 'a=b, c&d', 'order' => $order]]);
 $plain = new BatchPayment($accounts + ['amount' => 9, 'metadata' => []]);
-$batch = new PaymentsRequest(['transfers' => [$tagged, $plain]]);
+$batch = new PaymentsRequest(['transfers' => [$tagged, $plain], 'reference' => $order]);
 $paid = $payments->makeTransfers($batch, wait: 'settled', give_up: false);
 
 foreach ($payments->listPayments(metadata: ['model=a=b, c&d', "order=$order"])->getPayments() as $payment) {
@@ -39,8 +41,13 @@ try {
 echo "refunded: {$payments->refundPayment(new RefundRequest($refund), wait: 'settled')->getAmount()}\n";
 
 $holds = new HoldsApi(config: $config);
-$hold = $holds->holdMoney(new HoldRequest(['from' => [$payer], 'to' => $payee, 'amount' => 30]));
+$terms = ['from' => [$payer], 'to' => $payee, 'amount' => 30];
+$hold = $holds->holdMoney(new HoldRequest($terms + ['reference' => "$order-room"]));
 echo "released: {$holds->releaseHold($hold->getId())->getOutcome()}\n";
+
+$hold = $holds->holdMoney(new HoldRequest($terms + ['reference' => "$order-stay"]));
+$hold = $holds->replaceHold($hold->getId(), new ReplacementRequest(['reference' => "$order-longer"]));
+echo "charged: {$payments->makeTransfer(new PaymentRequest(['from_hold' => $hold->getId()]))->getAmount()}\n";
 
 $balance = (new AccountsApi(config: $config))->getBalance($payer);
 echo "available: {$balance->getAvailable()}\n";
