@@ -105,7 +105,7 @@ def test_a_secret_link_shows_the_balance_of_its_card(voters: Voters, monkeypatch
         unknown = 404, "This card is unknown. Please ask at the counter."
         assert shown(recipe["new_link"]("card-1@C")) == unknown
 
-        # The other nodes report an unknown account too, although its home may have sold the card.
+        # A home that does not respond may have sold the card.
         voters.nodes["C"].send_signal(signal.SIGSTOP)
         try:
             assert shown(recipe["new_link"]("card-1@C")) == (503, "Please try again later.")
