@@ -539,6 +539,7 @@ impl Node {
             floats: Default::default(),
             peer_floats: None,
             site_news: None,
+            settled_logs: None,
             earlier: self.earlier.clone(),
             blocks: self.persistence.clone().recipient(),
             head: self.persistence.clone().recipient(),

@@ -125,6 +125,7 @@ pub struct Server {
     client_address: SocketAddr,
     service: Service,
     _keeping_id_ranges: Task,
+    _collecting: Task,
     _following_floats: Task,
     _following_limits: Option<Task>,
     /// Reports to the voters, if the node is a shop.
@@ -207,6 +208,7 @@ impl Server {
             ports.own_client = more.own_client;
             ports.calls = Some(network.clone().recipient());
             ports.site_news = Some(board.clone().recipient());
+            ports.settled_logs = Some(board.clone().recipient());
             ports.peer_floats = Some(board.clone().recipient());
             ports.floats = floats;
         }
@@ -236,6 +238,7 @@ impl Server {
             peer_address,
             client_address,
             _keeping_id_ranges: Task::spawn(service.clone().keep_id_ranges(ids_file)),
+            _collecting: Task::spawn(service.clone().collect_regularly()),
             service,
             _following_floats: following_floats,
             _following_limits: following_limits,

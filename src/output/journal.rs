@@ -123,6 +123,10 @@ impl Journal {
         &self.pages.coverage
     }
 
+    pub(crate) fn coverage_mut(&mut self) -> &mut Coverage {
+        &mut self.pages.coverage
+    }
+
     /// Returns the next records, which may be none, or `None` at the end of the journal.
     pub(crate) async fn next(&mut self, client: &Client) -> Result<Option<Vec<Record>>, ClientError> {
         let entries = match self.stage {

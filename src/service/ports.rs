@@ -7,7 +7,7 @@ use std::sync::atomic::AtomicU8;
 use actix::Recipient;
 
 use super::{ChainSearches, GivenUpOrders, OwnClient, SlowOrders};
-use crate::actors::board::{ReadPeerFloats, ReadSiteNews, ReadStatus};
+use crate::actors::board::{LogsSettled, ReadPeerFloats, ReadSiteNews, ReadStatus};
 use crate::actors::ledger::{
     AddUnit, CheckExpiryRule, FindAccountOf, ProposeChange, ReadAllowances, ReadDebts, ReadLeftBehind, ReadSchedules,
     SetExpiryRule, SubmitChecked, TurnsAway, UseLevel,
@@ -77,6 +77,7 @@ pub struct ClientPorts {
     pub(crate) floats: FloatSources,
     pub(crate) peer_floats: Option<Recipient<ReadPeerFloats>>,
     pub(crate) site_news: Option<Recipient<ReadSiteNews>>,
+    pub(crate) settled_logs: Option<Recipient<LogsSettled>>,
     /// The earlier cluster ids of the bank (B5). `None` until the node has the block that restored it.
     pub(crate) earlier: Option<Arc<[Fork]>>,
     pub blocks: Recipient<ReadBlocks>,

@@ -34,7 +34,7 @@ pub struct Gaps {
     /// The shops that have sales to replay. The answering node may be one of them.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) replaying: BTreeSet<NodeId>,
-    /// The connected sites that did not respond in time to a till's read. Only a client finds these.
+    /// The connected sites that did not respond in time to a till's read or a settlement. Only a client finds these.
     #[serde(skip)]
     pub(crate) slow: BTreeSet<NodeId>,
     /// The connected sites that a till's read has not asked, because its site is offline or its time was over.
@@ -66,14 +66,13 @@ impl Gaps {
         Self::during(status, &(from_ms..u64::MAX))
     }
 
-    /// Like [`Gaps::of`], for an answer about a period. A site that has stopped with everything settled on the period's
-    /// last day or later is no gap. After an earlier stop, it may have opened again without a connection (V10).
+    /// Like [`Gaps::of`], for an answer about a period. An absent site is no gap if its entries of that period are
+    /// known to be settled.
     pub(crate) fn during(status: &Status, period_ms: &Range<u64>) -> Option<Self> {
         let mut gaps = Self::of(status)?;
-        let last_day_ms = start_of_last_day(period_ms, status.clock_ms.unwrap_or_else(wall_clock_ms));
-        let has_closed = |site| status.last_heard(site).is_some_and(|last| last.is_closed && last.at_ms >= last_day_ms);
-        gaps.not_heard
-            .retain(|site| gaps.waiting.contains(site) || gaps.replaying.contains(site) || !has_closed(*site));
+        let unsettled = status.sites_unsettled_in(period_ms);
+        gaps.not_heard.retain(|site| [&gaps.waiting, &gaps.replaying, &unsettled].iter().any(|set| set.contains(site)));
+        gaps.is_cut_off &= !unsettled.is_empty();
         (gaps != Self::default()).then_some(gaps)
     }
 
@@ -111,6 +110,9 @@ impl Gaps {
     fn text_about_links(&self, node: NodeId, unlinked: &BTreeSet<NodeId>) -> String {
         let sites = nodes_text(unlinked);
         match self {
+            Self { is_cut_off: true, .. } if sites.is_empty() => {
+                format!("node {node} is offline, so the entries that are not settled yet are missing")
+            }
             Self { is_cut_off: true, .. } => {
                 format!("node {node} is offline, so entries of {sites} may be missing, and its own are not settled")
             }
@@ -122,6 +124,21 @@ impl Gaps {
             }
             _ => format!("node {node} cannot reach {sites}, so entries made there may be missing"),
         }
+    }
+}
+
+impl Status {
+    /// Returns the sites, including this node, that may have entries of a period which the node's chain lacks.
+    pub(crate) fn sites_unsettled_in(&self, period_ms: &Range<u64>) -> BTreeSet<NodeId> {
+        // A shop that has stopped before the period's last day may have opened again without a connection (V10).
+        let last_day_ms = start_of_last_day(period_ms, self.clock_ms.unwrap_or_else(wall_clock_ms));
+        let has_closed = |site| self.last_heard(site).is_some_and(|last| last.is_closed && last.at_ms >= last_day_ms);
+
+        let settled_before_ms = |site| self.levels.as_ref()?.settled_before_ms.get(&site).copied();
+        let is_settled = |site| {
+            settled_before_ms(site) >= Some(period_ms.end) || has_closed(site) || site == self.node && self.log == Some(0)
+        };
+        self.homes.keys().copied().filter(|site| !self.heirs.contains_key(site) && !is_settled(*site)).collect()
     }
 }
 

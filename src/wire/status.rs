@@ -227,6 +227,9 @@ pub struct Levels {
     /// Version 10.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) conditions: Option<Conditions>,
+    /// The time before which the node's chain has all entries of a site, for each site where that is known (V11).
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub(crate) settled_before_ms: BTreeMap<NodeId, u64>,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks with a reference")]
@@ -250,6 +253,7 @@ impl Levels {
             due: DueWork::default(),
             has_packs: false,
             conditions: None,
+            settled_before_ms: BTreeMap::new(),
         }
     }
 

@@ -1,5 +1,6 @@
 //! Tests of `paxbank journal` with nodes of an earlier release or without an index, and with a node that fails halfway.
 
+use paxos_banking::types::Height;
 use paxos_banking::wire::client::{
     CLIENT_PROTOCOL_NEWEST, Call, CallBody, FailureCode, JournalCursor, JournalPage, ReplyBody, ReportPage, Welcome,
 };
@@ -10,9 +11,14 @@ use crate::node::{Act, Bank, Node, failed};
 /// The client protocol of release 0.8.0.
 const WITHOUT_JOURNAL: u32 = 10;
 
+/// Starts a node that has nothing to settle, and whose script answers the calls for the books.
 fn start(bank: &mut Bank, name: &str, newest: u32, script: fn(&Call) -> Vec<Act>) -> Node {
     let welcome = Welcome { newest, ..bank.welcome(name) };
-    bank.start_as(name, welcome, script)
+    bank.start_as(name, welcome, move |call| match call.ask {
+        CallBody::Accounts(_) => vec![failed(FailureCode::Store)],
+        CallBody::Settle { .. } => vec![Act::Send(ReplyBody::Settled { height: Height(0), not_heard: [].into() })],
+        _ => script(call),
+    })
 }
 
 fn start_old(bank: &mut Bank, name: &str) -> Node {

@@ -1,10 +1,12 @@
 //! Remembers when each peer was last heard, whether it stopped with everything settled (V10), its floats (A9), and
-//! whether its entries wait (T7). `reports.rs` adds the last report of each shop (D6).
+//! whether its entries wait (T7). `reports.rs` adds the last report of each shop (D6), and `settled.rs` the time up to
+//! which each log is settled (V11).
 //!
-//! A bank with named voters keeps this in a small file, because voters may restart while shops are off. The file is
-//! synced only while entries wait. Without it, a site counts as not heard.
+//! A bank with named voters keeps this in a small file, because voters may restart while shops are off. Other banks
+//! keep only those times. The file is synced only while entries wait. Without it, a site counts as not heard.
 
 mod reports;
+mod settled;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -16,6 +18,8 @@ use serde::{Deserialize, Serialize};
 use tracing::debug;
 
 pub(crate) use self::reports::{ReadSiteNews, SiteEvent};
+pub(crate) use self::settled::LogsSettled;
+use self::settled::SettledMark;
 use super::Board;
 use crate::actors::message::{Happened, HelloHeard, LinkChanged};
 use crate::ledger::{Backlog, Backlogs, Change, Float};
@@ -58,6 +62,8 @@ struct Contact {
     backlog: Option<Backlog>,
     #[serde(default)]
     news: SiteNews,
+    #[serde(default)]
+    settled: Option<SettledMark>,
 }
 
 type Contacts = BTreeMap<NodeId, Contact>;
@@ -167,11 +173,19 @@ impl Absences {
         self.saved_ms = None;
     }
 
-    fn save_if_due(&mut self) {
+    fn save_if_due(&mut self, has_named_voters: bool) {
         let now_ms = wall_clock_ms();
         let is_due =
             self.saved_ms.is_none_or(|saved_ms| Duration::from_millis(now_ms.abs_diff(saved_ms)) >= SAVE_INTERVAL);
-        if is_due && self.writer.as_ref().is_some_and(|writer| writer.try_send(self.contacts.clone()).is_ok()) {
+        let Some(writer) = self.writer.as_ref().filter(|_| is_due) else { return };
+
+        let mut contacts = self.contacts.clone();
+        if !has_named_voters {
+            for contact in contacts.values_mut() {
+                *contact = Contact { settled: contact.settled, ..Contact::default() };
+            }
+        }
+        if writer.try_send(contacts).is_ok() {
             self.saved_ms = Some(now_ms);
         }
     }
@@ -185,14 +199,19 @@ impl Board {
     }
 
     pub(super) fn record_contact(&mut self, event: &Happened) {
-        self.change_absences(|absences| absences.record(event));
+        self.change_absences(|absences| {
+            absences.record(event);
+            absences.record_settlements(event);
+        });
     }
 
     fn change_absences(&mut self, change: impl FnOnce(&mut Absences)) {
         let Some(absences) = &mut self.absences else { return };
         change(absences);
-        if !self.voters.is_empty() {
-            absences.save_if_due();
+
+        // A save before the Board knows the voters would drop what an earlier process has saved.
+        if self.money.is_some() {
+            absences.save_if_due(!self.voters.is_empty());
         }
     }
 }
@@ -201,7 +220,10 @@ impl Handler<SiteClosed> for Board {
     type Result = ();
 
     fn handle(&mut self, SiteClosed(peer, height): SiteClosed, _: &mut Context<Self>) {
-        self.change_absences(|absences| absences.set(peer, Some(height)));
+        self.change_absences(|absences| {
+            absences.set(peer, Some(height));
+            absences.advance_mark(peer, SettledMark { before_ms: wall_clock_ms(), height });
+        });
     }
 }
 

@@ -91,12 +91,16 @@ impl Board {
         join_reasons([troubles, remark])
     }
 
-    /// Returns the format level that each node can read. `Levels` also carries the voters and the totals of money.
+    /// Returns the format level that each node can read. `Levels` also carries the voters, the totals of money,
+    /// and the times up to which the logs are settled.
     fn format_levels(&self) -> Levels {
         let readable_levels = self.peer_versions.iter().map(|(peer, newest)| (*peer, level_read_by(*newest)));
         // `LEVEL_FIRST` is a placeholder for the level of the chain, which the store knows and the Board does not.
         let mut levels = Levels::new(LEVEL_FIRST, readable_levels.chain([(self.status.node, LEVEL_NEWEST)]).collect());
         levels.voters.clone_from(&self.voters);
+        if let Some(absences) = &self.absences {
+            levels.settled_before_ms = absences.settled_before_ms(self.status.height);
+        }
         let is_repeating = matches!(self.remark, Remark::Repeating);
         let not_repeated = if let Remark::NotRepeated(why) = &self.remark { Some(why.clone()) } else { None };
         let paid_twice = self.index_health.as_ref().map(IndexHealth::paid_twice).and_then(NonZeroU64::new);

@@ -7,7 +7,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::asking::MoreAnswers;
-use crate::client::Client;
+use crate::client::{Client, ClientError};
 use crate::types::{Height, NodeId};
 use crate::wire::client::{CallBody, ReplyBody, State, Status};
 
@@ -31,6 +31,28 @@ impl Heights {
         // A zombie is catching up, but has a chain to read.
         let is_serving = |status: &&Status| matches!(status.state, State::Ready | State::Zombie);
         self.0.values().filter(is_serving).max_by_key(rank).map(|status| status.node)
+    }
+
+    /// Returns the status of the node `at`, or else of the node that can best collect the logs of all sites.
+    #[cfg(feature = "cli")]
+    pub(super) fn settler(&self, at: Option<NodeId>) -> Option<&Status> {
+        let rank = |status: &&Status| {
+            let is_able = status.state == State::Ready && status.can_settle();
+            (is_able, !status.is_shop(status.node), status.peers_up.len())
+        };
+        self.0.values().filter(|status| at.is_none_or(|at| at == status.node)).max_by_key(rank)
+    }
+
+    /// Adds to `status` the times up to which other voters know the logs to be settled, if its chain includes theirs.
+    pub(super) fn add_settled_times(&self, status: &mut Status) {
+        let voters = self.0.values().filter(|other| other.height <= status.height && !status.is_shop(other.node));
+        let times: Vec<_> = voters.flat_map(|other| &other.levels).flat_map(|levels| &levels.settled_before_ms).collect();
+
+        let Some(levels) = &mut status.levels else { return };
+        for (site, before_ms) in times {
+            let known_ms = levels.settled_before_ms.entry(*site).or_default();
+            *known_ms = (*known_ms).max(*before_ms);
+        }
     }
 
     /// Returns true if the nodes that have responded have links to no others. These may be offline.
@@ -60,6 +82,20 @@ impl Client {
     pub(crate) async fn learn_heights(&self, deadline: Duration) -> Heights {
         // All pages of a till come from the chain of its own site.
         if self.attempt.budget.is_some() { Heights::default() } else { self.read_heights(deadline).await }
+    }
+
+    /// Returns the status of a node, with all that `heights` knows about settled logs.
+    ///
+    /// Read it before the books of a period, so that these have all entries that the status shows as settled.
+    pub(super) async fn status_for_books(
+        &self,
+        node: NodeId,
+        heights: &Heights,
+        within: Duration,
+    ) -> Result<Status, ClientError> {
+        let mut status = self.status_of(node, within).await?;
+        heights.add_settled_times(&mut status);
+        Ok(status)
     }
 
     /// Asks the nodes for their heights, and waits only 500 ms for those that the others cannot reach (A7).

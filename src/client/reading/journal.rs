@@ -56,16 +56,15 @@ impl Client {
         period_ms: Range<u64>,
         page_within: Duration,
     ) -> Result<MovementPages, ClientError> {
-        let longest = self.node_with_longest_chain(page_within).await?;
+        let (longest, heights) = self.node_with_longest_chain(page_within).await?;
         let seen = self.status_of(longest, page_within).await?.height;
         let empty_period = || CallBody::Journal(JournalCall { seen, ..JournalCall::default() });
         let node = self.ask_any(Some(longest), empty_period, page_within).await?.node;
         let call = JournalCall { from_ms: period_ms.start, to_ms: period_ms.end, seen, after: None };
-        self.movements_at(&self.status_of(node, page_within).await?, call, page_within).await
+        self.movements_at(&self.status_for_books(node, &heights, page_within).await?, call, page_within).await
     }
 
-    /// Reads the first page at the node of `status`. The status must be older than the page, so that the journal has
-    /// all entries of a site that the status shows as stopped with everything settled.
+    /// Reads the first page at the node of `status`.
     async fn movements_at(
         &self,
         status: &Status,

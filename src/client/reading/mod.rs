@@ -29,4 +29,6 @@ pub(super) mod journal;
 mod older_nodes;
 pub(super) mod pages;
 #[cfg(feature = "cli")]
+mod settling;
+#[cfg(feature = "cli")]
 mod till_balance;

@@ -10,6 +10,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use self::tally::{NameFilter, PeriodTally};
+use super::heights::Heights;
 use crate::client::{Client, ClientError, FromNode, Gaps, LastHeard, PeriodSums, moment_after};
 use crate::types::{Height, NodeId, Seq, Unit, UnitTable};
 use crate::wire::client::{CallBody, ReplyBody, ReportCall, ReportPage};
@@ -105,6 +106,8 @@ impl PeriodReport {
 impl Client {
     /// Returns the sums of a period for the accounts that this client may read. Each page may take `page_within`.
     ///
+    /// The report covers settled entries, so call [`Client::settle`] first to include the latest payments.
+    ///
     /// If the node has no index or runs release 0.5.0 or older, the client reads its whole chain, which needs the
     /// permission to read all accounts.
     ///
@@ -115,14 +118,12 @@ impl Client {
         query: &ReportQuery,
         page_within: Duration,
     ) -> Result<FromNode<PeriodReport>, ClientError> {
-        let node = match query.unsettled {
-            true => self.own_site(page_within).await?,
+        let (node, heights) = match query.unsettled {
+            true => (self.own_site(page_within).await?, Heights::default()),
             false => self.node_with_longest_chain(page_within).await?,
         };
 
-        // A site that has stopped with everything settled is no gap. The status is read first, so that the sums have
-        // all entries of such a site.
-        let status = self.status_of(node, page_within).await?;
+        let status = self.status_for_books(node, &heights, page_within).await?;
         let filter = NameFilter::new(query, status.homes.keys().chain(status.heirs.keys()));
         let tally = match self.tally_pages(node, query, &filter, page_within).await {
             Ok(tally) => tally,
@@ -236,11 +237,12 @@ impl Client {
     }
 
     /// Prefers the node with the longest chain, because others may lack the last blocks of a period that just ended.
-    pub(super) async fn node_with_longest_chain(&self, within: Duration) -> Result<NodeId, ClientError> {
+    pub(super) async fn node_with_longest_chain(&self, within: Duration) -> Result<(NodeId, Heights), ClientError> {
         self.nodes(within).await?;
-        match self.learn_heights(within).await.longest() {
-            Some(longest) => Ok(longest),
-            None => self.own_site(within).await,
+        let heights = self.learn_heights(within).await;
+        match heights.longest() {
+            Some(longest) => Ok((longest, heights)),
+            None => Ok((self.own_site(within).await?, heights)),
         }
     }
 }

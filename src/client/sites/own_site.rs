@@ -30,7 +30,7 @@ pub(crate) struct SiteStatement {
 
 impl Client {
     /// Returns the node at the first given address, or any other one if that does not respond.
-    pub(in crate::client) async fn own_site(&self, within: Duration) -> Result<NodeId, ClientError> {
+    pub(crate) async fn own_site(&self, within: Duration) -> Result<NodeId, ClientError> {
         if let Some(site) = self.attempt.own_site() {
             return Ok(site);
         }

@@ -10,7 +10,7 @@ use actix::Recipient;
 use tokio::sync::{OwnedSemaphorePermit, mpsc, oneshot};
 
 use super::search::TraceScope;
-use crate::actors::board::ReadStatus;
+use crate::actors::board::{LogsSettled, ReadStatus};
 use crate::actors::index::{NO_INDEX, ReadPast, Statements};
 use crate::actors::message::{
     AccountView, AddConditions, AdminCommand, BlocksReader, ClockView, Collect, Collected, ReadAccount, ReadBlocks,
@@ -414,9 +414,27 @@ impl Service {
     }
 
     pub(in crate::service) async fn collect(&self, within: Duration) -> Result<Collected, Failure> {
+        let requested_ms = wall_clock_ms();
         let (reply_to, collected) = oneshot::channel();
         self.ports.collect.send(Collect(reply_to)).await.map_err(|_| stopped())?;
-        self.explain_timeout(await_reply(collected, within).await).await
+        let collected = self.explain_timeout(await_reply(collected, within).await).await?;
+
+        if let Some(board) = &self.ports.settled_logs {
+            board.do_send(LogsSettled { requested_ms, collected: collected.clone() });
+        }
+        Ok(collected)
+    }
+
+    /// Makes a voter collect all logs once an hour, which is how it learns that idle sites have empty logs (V11).
+    pub(crate) async fn collect_regularly(self) {
+        const INTERVAL: Duration = Duration::from_secs(3_600);
+        loop {
+            tokio::time::sleep(INTERVAL).await;
+            let Ok(status) = self.board_status().await else { return };
+            if status.state == State::Ready && !status.is_shop(self.node) && status.reaches_majority() {
+                drop(self.collect(PATIENCE).await);
+            }
+        }
     }
 
     /// Replaces the failure `timed_out` by one that names the missing nodes.

@@ -7,6 +7,7 @@ mod followers;
 mod incomplete;
 mod journal;
 mod pages;
+mod periods;
 mod sales;
 mod statements;
 mod summaries;

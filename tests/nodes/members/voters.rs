@@ -90,8 +90,12 @@ impl Shops {
     }
 
     async fn json(&self, line: &str) -> Value {
+        self.json_with_status(line, 0).await
+    }
+
+    async fn json_with_status(&self, line: &str, status: i32) -> Value {
         // Warnings from stderr may follow the value.
-        let output = self.ok(&format!("{line} --output json")).await;
+        let output = self.ends(&format!("{line} --output json"), status, "").await;
         serde_json::Deserializer::from_str(&output).into_iter().next().unwrap().unwrap()
     }
 
@@ -155,7 +159,7 @@ async fn v10_head_office_knows_which_shops_have_stopped_with_everything_settled(
     for command in [REPORT, "status", "doctor"] {
         bank.ends(command, 0, ": stopped with everything settled at 20").await;
     }
-    let later = bank.json("report --from 2099-01-01 --to 2099-01-01").await;
+    let later = bank.json_with_status("report --from 2099-01-01 --to 2099-01-01", 4).await;
     assert_eq!(later["incomplete"]["not_heard"], json!(["S"]), "it may have started without a line");
 
     bank.kill(&["A"]).await;
@@ -167,9 +171,25 @@ async fn v10_head_office_knows_which_shops_have_stopped_with_everything_settled(
     bank.all_ready().await;
     bank.kill(&["S"]).await;
     bank.all_ready().await;
-    assert_eq!(bank.json(REPORT).await["incomplete"]["not_heard"], json!(["S"]));
-    for command in [REPORT, "status", "doctor"] {
-        bank.ends(command, 0, "Z, and may have unsettled entries").await;
+    assert_eq!(bank.json_with_status(REPORT, 4).await["incomplete"]["not_heard"], json!(["S"]));
+    for (command, status) in [(REPORT, 4), ("status", 0), ("doctor", 0)] {
+        bank.ends(command, status, "Z, and may have unsettled entries").await;
+    }
+}
+
+#[tokio::test]
+async fn the_books_have_the_sales_that_a_shop_would_settle_only_on_the_next_beat() {
+    let mut bank = Shops::start().await;
+    bank.add("S").await;
+    bank.all_ready().await;
+    bank.ok("open cash@S").await;
+    bank.ok("transfer A cash@S 10 --wait settled").await;
+
+    for (reference, book) in [("one", "report"), ("two", "journal"), ("three", "clearing"), ("four", "payments --group-by a")] {
+        bank.ok(&format!("transfer cash@S A 1 --reference {reference}")).await;
+        let height = bank.json(&format!("{book} --from 2020-01-01 --to 2099-12-31")).await["height"].take();
+        let sale = bank.json(&format!("payments --reference {reference}")).await["payments"][0].take();
+        assert!(sale["height"].is_u64() && sale["height"].as_u64() <= height.as_u64(), "{book}: {height} {sale}");
     }
 }
 

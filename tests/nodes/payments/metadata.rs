@@ -137,7 +137,7 @@ async fn r21_the_largest_metadata_reads_back_offline_after_settling_and_from_a_r
     bank.until("A", |status| status.peers_up.len() == 1).await;
     pay_in_every_way(&bank).await;
     assert_lookups_agree(&bank).await;
-    let totals = succeeds(&bank, &format!("payments --group-by k10 --nodes {}", bank.client_address("A"))).await;
+    let totals = ends(&bank, 4, &format!("payments --group-by k10 --nodes {}", bank.client_address("A"))).await;
     assert_eq!(totals["incomplete"]["not_heard"], json!(["C"]), "{totals}");
 
     bank.set_around("C", Way::Open);

@@ -3,7 +3,7 @@
 use clap::Args;
 use serde_json::{Value, json};
 
-use crate::cli::commands::shared::listing::Listing;
+use crate::cli::commands::shared::listing::{Listing, with_status_of_gaps};
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::csv::{CsvArgs, Dialect};
 use crate::cli::moment::{Moment, Zone, moment};
@@ -22,9 +22,10 @@ net sum. The column owes offsets the opposite direction: it is what the first si
 the second site owes the first. Advances, repayments and sweeps are left out. The client needs the permission to read
 all accounts.
 
-If entries may be missing, for example because a site is offline, stderr says so, and JSON has the field incomplete.
+The command first settles the payments of all reachable sites, if there is a quorum. If payments may still be missing,
+for example because a site is offline, stderr says so, and JSON has the field incomplete.
 
-Exit status: 0 success, 2 usage error, 3 no node could answer.";
+Exit status: 0 success, 2 usage error, 3 no node could answer, 4 the lines were printed, but are incomplete.";
 
 const COLUMNS: [&str; 7] = ["from", "to", "paid", "refunded", "net", "owes", "unit"];
 
@@ -48,7 +49,7 @@ pub(in crate::cli) struct ShowClearing {
     csv: CsvArgs,
     #[command(flatten)]
     zone: Zone,
-    /// How long to keep trying for each page of payments, such as 500ms, 10s or 2m.
+    /// How long to keep trying for the settlement and for each page of payments, such as 500ms, 10s or 2m.
     #[command(flatten)]
     deadline: DeadlineArgs,
     #[command(flatten)]
@@ -60,7 +61,13 @@ impl ShowClearing {
         let csv = self.csv.dialect(output)?;
         let period_ms = self.zone.period(Some(&self.from), Some(&self.to))?;
         let query = ClearingQuery { period_ms, site: self.site, contains: self.contains };
-        let clearing = self.nodes.client()?.clearing(&query, self.deadline.deadline).await?;
+
+        let client = self.nodes.client()?;
+        let settlement = client.settle_for_period(&query.period_ms, None, self.deadline.deadline).await?;
+        let mut clearing = client.clearing(&query, self.deadline.deadline).await?;
+        settlement.add_gaps(&mut clearing.coverage.gaps, clearing.coverage.height);
+        let gaps = clearing.coverage.gaps.as_ref();
+
         let mut listing = Listing::begin_period(output, &clearing.coverage, "lines");
         let notice = clearing.lines.is_empty().then_some(if query.site.is_some() || query.contains.is_some() {
             "No payment between sites in this period matches the filter."
@@ -71,7 +78,8 @@ impl ShowClearing {
             for line in &clearing.lines {
                 listing.item(String::new, || json::clearing_line(line));
             }
-            return Ok(listing.end_with(notice.map(|notice| ("notice", json!(notice))).as_slice(), ""));
+            let finished = listing.end_with(notice.map(|notice| ("notice", json!(notice))).as_slice(), "");
+            return Ok(with_status_of_gaps(finished, gaps));
         }
         if let Some(notice) = notice {
             remark(notice);
@@ -83,7 +91,7 @@ impl ShowClearing {
         for row in rows {
             listing.item(|| row, Value::default);
         }
-        Ok(listing.end(""))
+        Ok(with_status_of_gaps(listing.end(""), gaps))
     }
 }
 

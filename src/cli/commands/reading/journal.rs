@@ -3,7 +3,7 @@
 use clap::Args;
 use serde_json::Value;
 
-use crate::cli::commands::shared::listing::Listing;
+use crate::cli::commands::shared::listing::{Listing, with_status_of_gaps};
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::csv::{CsvArgs, Dialect};
 use crate::cli::moment::{Moment, Zone, moment};
@@ -22,9 +22,11 @@ The journal has the opening balances and every settled movement of value, oldest
 and credits its payee. Moves between the site balances of one account are left out. The client needs the permission to
 read all accounts.
 
-If entries may be missing, for example because a site is offline, stderr says so, and JSON has the field incomplete.
+The command first settles the payments of all reachable sites, if there is a quorum. If payments may still be missing,
+for example because a site is offline, stderr says so, and JSON has the field incomplete.
 
-Exit status: 0 the journal was written to its end, 2 usage error, 3 no node could answer.";
+Exit status: 0 the journal was written to its end, 2 usage error, 3 no node could answer, 4 the journal was written,
+but is incomplete.";
 
 /// Writes the double-entry journal of a period, as CSV or for hledger or Beancount.
 #[derive(Args)]
@@ -53,7 +55,7 @@ pub(in crate::cli) struct WriteJournal {
     metadata_columns: Option<MetadataKeys>,
     #[command(flatten)]
     zone: Zone,
-    /// How long to keep trying for each page of the journal, such as 500ms, 10s or 2m.
+    /// How long to keep trying for the settlement and for each page of the journal, such as 500ms, 10s or 2m.
     #[command(flatten)]
     deadline: DeadlineArgs,
     #[command(flatten)]
@@ -68,8 +70,13 @@ impl WriteJournal {
             zone: self.zone.rules().clone(),
             summary: self.summary.then_some(self.prefix),
         };
+
         let client = self.nodes.client()?;
+        let settlement = client.settle_for_period(&query.period_ms, None, self.deadline.deadline).await?;
         let mut journal = Journal::open(&client, query, self.deadline.deadline).await?;
+        let coverage = journal.coverage_mut();
+        settlement.add_gaps(&mut coverage.gaps, coverage.height);
+
         let mut listing = Listing::begin_period(output, journal.coverage(), "entries");
         if output == Output::Human {
             print_lines(&mut listing, &writer.header(&journal));
@@ -90,7 +97,7 @@ impl WriteJournal {
                 }
             }
         }
-        Ok(listing.end(""))
+        Ok(with_status_of_gaps(listing.end(""), journal.coverage().gaps.as_ref()))
     }
 
     fn writer(&self, output: Output) -> Result<JournalWriter, CommandFailure> {

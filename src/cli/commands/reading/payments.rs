@@ -8,7 +8,7 @@ use serde_json::Value;
 use super::balance::warn_of_unknown;
 use super::totals;
 use crate::cli::commands::money::transfer::parse_text;
-use crate::cli::commands::shared::listing::{ListLimit, ListPage, PagedList, RowForm, UnsettledArgs};
+use crate::cli::commands::shared::listing::{ListLimit, ListPage, PagedList, RowForm, UnsettledArgs, with_status_of_gaps};
 use crate::cli::commands::shared::metadata::MetadataArgs;
 use crate::cli::commands::shared::sending::{TypedAmount, parse_amount};
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
@@ -38,13 +38,14 @@ bank's own unit.
 A payment is listed once it is settled. With --unsettled, the list starts with the newer payments that the first node
 in --nodes has approved. To find an unsettled payment at any site, use paxbank find with its reference.
 
-With --group-by, the command prints a line of totals for each combination of values. A refund counts under the metadata
-and the date of its sale, so a later refund changes the totals of a past period.
+With --group-by, the command first settles the payments of all reachable sites, as paxbank report does, and prints a
+line of totals for each combination of values. A refund counts under the metadata and the date of its sale, so a later
+refund changes the totals of a past period.
 
 If the list may be incomplete, a warning on stderr says why and names the sites (incomplete in JSON).
 
 Exit status: 0 success (even if no payment matches); 2 usage error, no node has an index, or the position is beyond
-the chain; 3 no node could answer.";
+the chain; 3 no node could answer; 4 the totals of --group-by were printed, but are incomplete.";
 
 /// Lists or totals settled payments by period, account, metadata or other filters.
 #[derive(Args)]
@@ -111,7 +112,8 @@ impl ListPayments {
             if totals.told.lines.is_empty() && totals.told.gaps.is_none() {
                 self.warn_of_unknown_accounts(&client).await;
             }
-            return Ok(totals::show(totals, group_by, output, csv));
+            let gaps = totals.told.gaps.clone();
+            return Ok(with_status_of_gaps(totals::show(totals, group_by, output, csv), gaps.as_ref()));
         }
 
         let fetch = async |next: Option<PaymentCursor>, count| {

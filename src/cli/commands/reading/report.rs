@@ -3,7 +3,7 @@
 use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 
-use crate::cli::commands::shared::listing::{Listing, UnsettledArgs, report_gaps};
+use crate::cli::commands::shared::listing::{Listing, UnsettledArgs, report_gaps, with_status_of_gaps};
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::csv::CsvArgs;
 use crate::cli::moment::{Moment, Zone, moment};
@@ -28,12 +28,13 @@ Advances and their repayments count as neither credits nor debits, and their net
 columns refills and breakage (the funds of expired accounts) work the same way, if the period has any. With
 --unsettled, two more columns show the credits and debits that are not settled yet.
 
-If the report may be incomplete, a warning on stderr says why and names the sites (incomplete in JSON). A site that
-stopped with everything settled does not count as missing if it did so on or after the period's last day, or today.
-Stderr also shows the last contact with each offline site (sites_off), and the sites that had to estimate the time of
-sales (guessed_time).
+The command first settles the payments of all reachable sites, if there is a quorum. If payments may still be missing,
+stderr says why and lists the sites (incomplete in JSON). An absent site does not count as missing if it was settled
+after the period's end, or if it stopped with everything settled on the period's last day or today. Stderr also shows
+the last contact with each offline site (sites_off), and the sites that had to estimate the time of sales
+(guessed_time).
 
-Exit status: 0 success, 2 usage error, 3 no node could answer.";
+Exit status: 0 success, 2 usage error, 3 no node could answer, 4 the report was printed, but is incomplete.";
 
 /// Narrowest column of names, and of figures.
 const NAME_WIDTH_MIN: usize = 24;
@@ -68,7 +69,7 @@ pub(in crate::cli) struct MakeReport {
     csv: CsvArgs,
     #[command(flatten)]
     zone: Zone,
-    /// How long to keep trying for each page of the report, such as 500ms, 10s or 2m.
+    /// How long to keep trying for the settlement and for each page of the report, such as 500ms, 10s or 2m.
     #[command(flatten)]
     deadline: DeadlineArgs,
     #[command(flatten)]
@@ -93,7 +94,13 @@ impl MakeReport {
             contains: self.contains.map(Into::into),
             moved: self.moved,
         };
-        let FromNode { node, told: report } = self.nodes.client()?.report(&query, self.deadline.deadline).await?;
+
+        let client = self.nodes.client()?;
+        let within = self.deadline.deadline;
+        let at = if query.unsettled { Some(client.own_site(within).await?) } else { None };
+        let settlement = client.settle_for_period(&query.period_ms, at, within).await?;
+        let FromNode { node, told: mut report } = client.report(&query, within).await?;
+        settlement.add_gaps(&mut report.gaps, report.height);
 
         let from = &self.from.text;
         let to = &self.to.text;
@@ -134,7 +141,8 @@ impl MakeReport {
                 for line in &report.lines {
                     listing.item(String::new, || json::value(&ReportLineJson::new(&report, line)));
                 }
-                return Ok(listing.end_with(&[("totals", json!(ReportLineJson::totals(&report)))], ""));
+                let finished = listing.end_with(&[("totals", json!(ReportLineJson::totals(&report)))], "");
+                return Ok(with_status_of_gaps(finished, report.gaps.as_ref()));
             }
             (Output::Human, Some(dialect)) => {
                 remark(period);
@@ -146,7 +154,7 @@ impl MakeReport {
         for row in rows {
             listing.item(|| row, || Value::Null);
         }
-        Ok(listing.end(""))
+        Ok(with_status_of_gaps(listing.end(""), report.gaps.as_ref()))
     }
 }
 

@@ -19,10 +19,13 @@ pub(in crate::cli::commands) async fn read(
     page_within: Duration,
 ) -> Result<FromNode<PaymentTotals>, CommandFailure> {
     let keys: Vec<_> = group_by.iter().collect();
-    client.payment_totals(query, &keys, page_within).await.map_err(|error| match error {
+    let settlement = client.settle_for_period(&(query.from_ms..query.to_ms), None, page_within).await?;
+    let mut totals = client.payment_totals(query, &keys, page_within).await.map_err(|error| match error {
         TotalsError::Client(error) => error.into(),
         error => CommandFailure::usage(error.to_string()),
-    })
+    })?;
+    settlement.add_gaps(&mut totals.told.gaps, totals.told.height);
+    Ok(totals)
 }
 
 /// Returns the output of the command. For people and CSV, the warnings go to stderr.

@@ -78,6 +78,11 @@ pub(in crate::cli::commands) fn report_gaps(
     Some(("incomplete", json!(GapsJson::of(node, Some(gaps)))))
 }
 
+/// Gives the books of a period the exit status 4 if entries may be missing, because CSV has no place for that warning.
+pub(in crate::cli::commands) fn with_status_of_gaps(finished: Finished, gaps: Option<&Gaps>) -> Finished {
+    if finished.status == 0 && gaps.is_some() { Finished { status: 4, ..finished } } else { finished }
+}
+
 /// The form in which the rows of a [`PagedList`] are printed.
 pub(in crate::cli::commands) trait RowForm {
     type Row;

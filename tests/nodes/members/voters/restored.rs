@@ -158,7 +158,7 @@ async fn a7_totals_are_incomplete_at_every_site_while_a_shop_has_sales_to_replay
     }
     let period = "--from 2000-01-01 --to 2099-12-31";
     for command in ["payments --group-by cashier", "report", "clearing", "journal"] {
-        let incomplete = bank.json(&format!("{command} {period}")).await["incomplete"].take();
+        let incomplete = bank.json_with_status(&format!("{command} {period}"), 4).await["incomplete"].take();
         assert_eq!(incomplete["not_heard"], serde_json::json!(["S"]), "{command}");
         assert_eq!(incomplete["message"], "sales of S that a restore has lost are not replayed yet", "{command}");
     }
