@@ -31,6 +31,10 @@ pub(super) struct OtherZone {
 }
 
 impl OtherZone {
+    pub(super) fn is_given(&self) -> bool {
+        self.zone.is_some()
+    }
+
     /// Returns the zone that the user gave, or else the usual one.
     pub(super) fn or(&self, usual: &ZoneName) -> Zone {
         Zone { zone: self.zone.clone().or_else(|| time_zone(usual.as_str()).ok()).unwrap_or(TimeZone::UTC) }

@@ -131,6 +131,8 @@ pub(crate) use administration::faults::Fault;
 #[cfg(feature = "cli")]
 pub(crate) use administration::members;
 pub(crate) use administration::shops::Concern;
+#[cfg(feature = "cli")]
+pub(crate) use administration::rule_resets::{RuleResets, RuleSetting};
 pub use administration::status::{ClockLead, STATUS_WITHIN, StatusReport};
 use attempt::Attempt;
 pub(crate) use connections::connection::{OwnNode, locked};

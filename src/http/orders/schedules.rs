@@ -1,15 +1,17 @@
 //! Requests for the bank's rules of expiry, and for the end and the refill of an account.
 
 use std::iter::once;
+use std::time::Duration;
 
 use actix_web::{HttpRequest, HttpResponse, get, post, web};
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
+use tokio::time::Instant;
 use utoipa::{IntoResponses, ToSchema};
 
 use super::changes::change_account;
 use super::payments::{outcome_response, send_change};
 use super::units::check_unambiguous;
-use crate::client::{AccountChange, Client, Order};
+use crate::client::{AccountChange, Client, Order, RuleSetting};
 use crate::http::attempts::key::{AnyKey, names_of};
 use crate::http::callers::clients::HttpCaller;
 use crate::http::callers::till::PathAccount;
@@ -35,16 +37,78 @@ pub(in crate::http) struct NewRule {
     /// The account that gets their money when they have expired.
     rest_to: AccountId,
     /// Accounts that are opened from now on expire after this time, at the end of the day: `90d`, `2w`, `18mo`, `3y`.
-    after: Option<String>,
+    #[serde(default, deserialize_with = "given")]
+    #[schema(value_type = Option<String>)]
+    after: Setting<String>,
     /// The time zone of that day, such as `Europe/Berlin` [default: UTC].
-    zone: Option<String>,
+    #[serde(default, deserialize_with = "given")]
+    #[schema(value_type = Option<String>)]
+    zone: Setting<String>,
     /// The grace period between an account's expiry and the sweep of its funds, in milliseconds [default: a day].
-    grace_ms: Option<u64>,
+    #[serde(default, deserialize_with = "given")]
+    #[schema(value_type = Option<u64>)]
+    grace_ms: Setting<u64>,
     /// If true, each top-up extends its account's expiry date to `after` from that day [default: false].
-    renew: Option<bool>,
+    #[serde(default, deserialize_with = "given")]
+    #[schema(value_type = Option<bool>)]
+    renew: Setting<bool>,
     /// If true, new accounts do not expire as a whole. Instead, each load expires `after` its own day, and the earliest
     /// is spent first. Existing accounts get no packs. This needs `after`, and excludes `renew` [default: false].
-    packs: Option<bool>,
+    #[serde(default, deserialize_with = "given")]
+    #[schema(value_type = Option<bool>)]
+    packs: Setting<bool>,
+}
+
+/// A field whose absence differs from `null`, which asks for the default.
+#[derive(Debug, Default)]
+struct Setting<T> {
+    is_given: bool,
+    value: Option<T>,
+}
+
+fn given<'de, D: Deserializer<'de>, T: Deserialize<'de>>(deserializer: D) -> Result<Setting<T>, D::Error> {
+    Ok(Setting { is_given: true, value: Option::deserialize(deserializer)? })
+}
+
+impl NewRule {
+    fn to_rule(&self) -> Result<ExpiryRule, Problem> {
+        let mut rule = ExpiryRule::for_pattern(&self.accounts, self.rest_to).map_err(wrong("accounts"))?;
+        rule.after = self.after.value.as_deref().map(str::parse).transpose().map_err(wrong("after"))?;
+        rule.zone = zone_name(self.zone.value.clone())?.unwrap_or_default();
+        rule.grace_ms = self.grace_ms.value.unwrap_or(rule.grace_ms);
+        rule.renew = self.renew.value.unwrap_or_default();
+        rule.packs = self.packs.value.unwrap_or_default();
+        rule.check_options().map_err(Problem::usage)?;
+        Ok(rule)
+    }
+
+    /// Returns the name of a setting's field, unless the request has that field.
+    fn omitted_field(&self, setting: RuleSetting) -> Option<&'static str> {
+        let (name, is_given) = match setting {
+            RuleSetting::After => ("after", self.after.is_given),
+            RuleSetting::Zone => ("zone", self.zone.is_given),
+            RuleSetting::Grace => ("grace_ms", self.grace_ms.is_given),
+            RuleSetting::Renew => ("renew", self.renew.is_given),
+            RuleSetting::Packs => ("packs", self.packs.is_given),
+        };
+        (!is_given).then_some(name)
+    }
+
+    /// Fails if `rule` would reset a setting of a stored rule only because this request omits it.
+    async fn check_resets(&self, client: &Client, rule: &ExpiryRule, within: Duration) -> Result<(), Problem> {
+        let stored = client.expiry_rules(within).await.map_err(not_possible)?;
+        let is_given = |setting| self.omitted_field(setting).is_none();
+        let Some(resets) = client.rule_resets(&stored, rule, is_given, within).await else { return Ok(()) };
+
+        let fields: Vec<_> = resets.settings.iter().filter_map(|setting| self.omitted_field(*setting)).collect();
+        Err(Problem::usage(format!(
+            "The request omits settings of the rule for {}*, which would return to their defaults: {}.{} Send their \
+             present values to keep them, or null to reset them.",
+            resets.old.prefix,
+            fields.join(", "),
+            resets.effect_on_packs()
+        )))
+    }
 }
 
 /// Rules of expiry.
@@ -75,6 +139,9 @@ pub(in crate::http) async fn get_rules(
 }
 
 /// Sets the rule by which some accounts expire. It replaces an earlier one with the same `accounts`.
+///
+/// A change is rejected if it omits a setting whose stored value is not the default. To reset a setting, send `null`
+/// or `false`.
 #[utoipa::path(
     tag = "accounts",
     params(TimeoutParams),
@@ -87,15 +154,13 @@ pub(in crate::http) async fn set_rule(
     timeout: web::Query<TimeoutParams>,
     new: Body<NewRule>,
 ) -> Result<web::Json<RuleList>, Problem> {
-    let NewRule { accounts, rest_to, after, zone, grace_ms, renew, packs } = new.0;
-    let mut rule = ExpiryRule::for_pattern(&accounts, rest_to).map_err(wrong("accounts"))?;
-    rule.after = after.map(|after| after.parse()).transpose().map_err(wrong("after"))?;
-    rule.zone = zone_name(zone)?.unwrap_or_default();
-    rule.grace_ms = grace_ms.unwrap_or(rule.grace_ms);
-    rule.renew = renew.unwrap_or_default();
-    rule.packs = packs.unwrap_or_default();
-    rule.check_options().map_err(Problem::usage)?;
-    caller.client().await?.set_expiry_rule(rule.clone(), timeout.within_ms.0).await.map_err(not_possible)?;
+    let rule = new.0.to_rule()?;
+    let client = caller.client().await?;
+    let within = timeout.within_ms.0;
+    let began = Instant::now();
+
+    new.0.check_resets(&client, &rule, within / 2).await?;
+    client.set_expiry_rule(rule.clone(), within.saturating_sub(began.elapsed())).await.map_err(not_possible)?;
     Ok(web::Json(RuleList { rules: vec![RuleJson::from(&rule)], incomplete: None }))
 }
 

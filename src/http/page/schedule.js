@@ -183,7 +183,7 @@ async function saveRule(accounts, changed, site, task) {
 
     const rest_to = changed.rest ? await task.oneAccount(accountOf(changed.rest, site)) : old.rest_to;
     const grace_ms = changed.grace ? Math.round(Number(changed.grace) * DAY_MS) : old.grace_ms;
-    const rule = { accounts, after: after || null, zone, renew: Boolean(renew), ...(packs && { packs: true }), rest_to, grace_ms };
+    const rule = { accounts, after: after || null, zone, renew: Boolean(renew), packs: Boolean(packs), rest_to, grace_ms };
 
     const risks = old === NEW_RULE ? [] : shortenings(old, rule);
     if (risks.length) await task.confirm(risks.join(' '), 'Change the rule');

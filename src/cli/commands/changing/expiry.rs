@@ -5,7 +5,7 @@ mod repair;
 
 use std::time::Duration;
 
-use clap::Args;
+use clap::{ArgGroup, Args};
 use serde_json::json;
 
 use super::schedule::rule_of;
@@ -14,12 +14,13 @@ use crate::cli::consent::Consent;
 use crate::cli::moment::OtherZone;
 use crate::cli::signals::unless_interrupted;
 use crate::cli::{CommandFailure, Finished, Output, Report, remark};
-use crate::client::{AccountsQuery, Client, millis};
+use crate::client::{AccountsQuery, Client, RuleResets, RuleSetting, millis};
 use crate::ledger::{ExpiryRule, Term, ZoneName};
 use crate::output::json::RuleJson;
 use crate::output::render::rule_text;
 use crate::types::time::parse_duration;
-use crate::types::{AccountId, Unit};
+use crate::types::AccountId;
+use crate::types::shell::option;
 
 const EXAMPLES: &str = "Examples:
   paxbank expiry                                            shows the rules
@@ -32,14 +33,14 @@ const EXAMPLES: &str = "Examples:
 const NOTES: &str = "\
 When an account has expired, a sweep moves its remaining funds to the account in --rest-to. A rule covers only
 accounts in the unit of that account. If several rules cover an account, the one with the longest prefix applies. A
-new rule with the same --for replaces the old one completely, but existing accounts keep their expiry dates.
+new rule with the same --for replaces the old one, but existing accounts keep their expiry dates. If the change omits
+a setting that is not at its default, the command asks before it resets that setting, and a script needs --yes.
 
 With --renew, a site extends a card with each top-up, even while it is offline. The sweep of such a card therefore
 waits until every site has been online since the card expired.
 
 With --packs, new accounts do not expire as a whole. Instead, each payment into them expires on its own date, the
-earliest credits are spent first, and only expired credits are swept. Accounts that exist already get no packs. Repeat
---after and --packs when you change such a rule, because new loads never expire under a rule without a term.
+earliest credits are spent first, and only expired credits are swept. Accounts that exist already get no packs.
 
 --repair undoes the damage of a wrong clock: it refunds early sweeps, corrects expiry dates and refills, loads wrongly
 dated packs again, and repays the advances of swept accounts from their sweeps. Correct the clocks first. The command
@@ -50,6 +51,7 @@ Exit status: 0 success, 1 a repair failed, 2 usage error or a node is too old, 3
 /// Shows or sets the rules for which accounts can expire.
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
+#[command(group = ArgGroup::new("change").args(["accounts", "repair"]))]
 pub(in crate::cli) struct SetRule {
     /// The accounts that can expire, as a prefix followed by a star, such as 'gift-*'.
     #[arg(long = "for", value_name = "NAME*", requires = "rest_to")]
@@ -73,8 +75,8 @@ pub(in crate::cli) struct SetRule {
     /// Correct the sweeps, expiry dates and refills that a wrong clock or a long outage has affected.
     #[arg(long, conflicts_with = "accounts")]
     repair: bool,
-    /// With --repair, do not ask for confirmation.
-    #[arg(long, requires = "repair")]
+    /// Repair, or reset the settings that a changed rule omits, without being asked.
+    #[arg(long, requires = "change")]
     yes: bool,
     #[command(flatten)]
     zone: OtherZone,
@@ -92,33 +94,43 @@ impl SetRule {
     pub(in crate::cli::commands) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         let client = self.nodes.client()?;
         let within = self.deadline.deadline;
+        let consent = Consent::new(self.yes, output);
         if self.repair {
-            return repair::run(&client, Consent::new(self.yes, output), within).await;
+            return repair::run(&client, consent, within).await;
         }
-        let Some((accounts, rest_to)) = self.accounts.zip(self.rest_to) else {
+        let Some((accounts, rest_to)) = self.accounts.as_deref().zip(self.rest_to) else {
             let rules = client.expiry_rules(within).await?;
             return Ok(report(&rules).with_gaps(client.chain_gaps(None).await).into());
         };
-        let mut rule = ExpiryRule::for_pattern(&accounts, rest_to).map_err(CommandFailure::usage)?;
+        let mut rule = ExpiryRule::for_pattern(accounts, rest_to).map_err(CommandFailure::usage)?;
         rule.after = self.after;
         rule.renew = self.renew;
         rule.packs = self.packs;
         rule.zone = self.zone.or(&ZoneName::default()).bank_name()?;
         rule.grace_ms = self.grace.map_or(rule.grace_ms, millis);
 
-        let left = self.deadline.start();
-        let replace = async {
-            // The old rules are only for the remarks, so the change goes ahead even if they cannot be read.
-            let old_rules = client.expiry_rules(left() / 2).await.unwrap_or_default();
-            client.set_expiry_rule(rule.clone(), left()).await.map(|_| old_rules)
-        };
+        let mut left = self.deadline.start();
+        let old_rules = unless_interrupted(client.expiry_rules(left()), "Nothing was changed.").await?;
+        let is_given = |setting| self.is_given(setting);
+        if let Some(resets) = client.rule_resets(&old_rules, &rule, is_given, left() / 2).await {
+            confirm_resets(&resets, consent)?;
+            // The time that a person takes to answer does not count.
+            left = self.deadline.start();
+        }
+
         let consequence = "The rule may still be set. Check with paxbank expiry.";
-        let old_rules = unless_interrupted(replace, consequence).await?;
+        unless_interrupted(client.set_expiry_rule(rule.clone(), left()), consequence).await?;
 
         if let Some(old) = old_rules.iter().find(|old| old.prefix == rule.prefix && **old != rule) {
             remark(format_args!("The previous rule was: {}.", rule_text(old)));
         }
-        warn_if_packs_stop_expiring(&old_rules, &rule);
+        if let Some(term) = rule.overridden_packs(&old_rules).and_then(|old| old.after) {
+            remark(format_args!(
+                "This rule has no term, so new loads into {}* will never expire, and new accounts will get no packs. \
+                 To keep packs expiring, repeat the command now with --after '{term}' --packs.",
+                rule.prefix
+            ));
+        }
 
         if rule.after.is_some() {
             remark(format_args!(
@@ -139,22 +151,37 @@ impl SetRule {
         }
         Ok(report(&[rule]).into())
     }
+
+    fn is_given(&self, setting: RuleSetting) -> bool {
+        match setting {
+            RuleSetting::After => self.after.is_some(),
+            RuleSetting::Zone => self.zone.is_given(),
+            RuleSetting::Grace => self.grace.is_some(),
+            RuleSetting::Renew => self.renew,
+            RuleSetting::Packs => self.packs,
+        }
+    }
 }
 
-/// Warns if a rule without a term has taken the place of a rule with packs, for all of its accounts or for some (P10).
-fn warn_if_packs_stop_expiring(old_rules: &[ExpiryRule], new: &ExpiryRule) {
-    let covers =
-        |old: &&ExpiryRule| new.prefix.starts_with(&*old.prefix) && Unit::of(old.rest_to) == Unit::of(new.rest_to);
-    if new.after.is_none()
-        && let Some(ExpiryRule { packs: true, after: Some(term), .. }) = old_rules.iter().rfind(covers)
-    {
-        remark(format_args!(
-            "Warning: this rule has no term, so new loads into {}* will never expire, and new accounts will get no \
-             packs. A later rule cannot change those loads and accounts. Earlier packs keep their dates. To keep packs \
-             expiring, repeat the command now with --after '{term}' --packs.",
-            new.prefix
-        ));
-    }
+/// Asks before a change resets settings that its flags omit.
+fn confirm_resets(resets: &RuleResets<'_>, consent: Consent) -> Result<(), CommandFailure> {
+    let old = resets.old;
+    let flag = |setting: &RuleSetting| match setting {
+        RuleSetting::After => old.after.map(|term| option("after", term)).unwrap_or_default(),
+        RuleSetting::Zone => option("zone", &old.zone),
+        RuleSetting::Grace => option("grace", humantime::format_duration(Duration::from_millis(old.grace_ms))),
+        RuleSetting::Renew => "--renew".to_owned(),
+        RuleSetting::Packs => "--packs".to_owned(),
+    };
+    let flags: Vec<_> = resets.settings.iter().map(flag).collect();
+
+    let cause = format!(
+        "This command omits settings of the rule for {}*, which would return to their defaults.{} To keep them, add {}.",
+        old.prefix,
+        resets.effect_on_packs(),
+        flags.join(" ")
+    );
+    consent.confirm(&cause, "Reset them?")
 }
 
 /// Returns an account that a rule covers, and that has no packs. The result is only for a remark, so errors are ignored.

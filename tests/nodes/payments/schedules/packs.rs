@@ -93,7 +93,7 @@ async fn each_entrance_shows_the_packs_and_only_the_expired_one_becomes_breakage
     assert!(text.contains("packs: 350 through 2101-01-31, 300 through") && !text.contains("expires"), "{text}");
 
     // Pack accounts outlast the rule that has opened them.
-    for term in ["--after 30d --packs", ""] {
+    for term in ["--after 30d --packs", "--yes"] {
         demo.text(&format!("paxbank expiry --for 'packs-*' --rest-to C {term}")).await;
         let csv = demo.text(&format!("paxbank {reminders} --csv")).await;
         let download = http.get(&format!("/v1/accounts.csv?expires_before_ms={first_ms}")).await.1;
@@ -173,8 +173,8 @@ async fn p10_a_rule_without_a_term_warns_that_new_loads_never_expire() {
         assert_eq!(warning(harmless).await, None, "{harmless}");
     }
 
-    for accounts in ["packs-vip-*", "packs-*"] {
-        let text = warning(&format!("--for '{accounts}' --grace 1h")).await.unwrap();
+    for (accounts, consent) in [("packs-vip-*", ""), ("packs-*", "--yes")] {
+        let text = warning(&format!("--for '{accounts}' --grace 1h {consent}")).await.unwrap();
         assert!(text.contains(&format!("new loads into {accounts} will never expire")), "{text}");
 
         let (_, advice) = text.trim_end_matches('.').split_once("now with ").unwrap();
@@ -246,6 +246,7 @@ async fn p10_bad_combinations_are_rejected_and_change_nothing() {
         ("expiry --for new-* --rest-to C --packs", "--after"),
         ("expiry --for new-* --rest-to C --after 1y --packs --renew", "--renew"),
         ("expiry --for packs-* --rest-to C --after 2y", "keep packs"),
+        ("expiry --for packs-* --rest-to C --after 2y --yes", "keep packs"),
         ("expiry --for gift-new-* --rest-to C --after 1y --packs", "new prefix"),
         ("expiry --for new-* --rest-to packs-ann@A", "has packs"),
         ("supply 5 --at packs-ann@A", "has packs"),
@@ -278,7 +279,7 @@ async fn p12_a_rejected_rule_leaves_the_format_level_as_it_is() {
     let before = level().await;
     assert!(before < 10, "{before}");
 
-    let rejected = bank.shell("paxbank expiry --for 'gift-*' --rest-to C --after 1y --packs").await;
+    let rejected = bank.shell("paxbank expiry --for 'gift-*' --rest-to C --after 1y --packs --yes").await;
     assert_eq!(rejected.status.code(), Some(2));
 
     bank.settled().await;

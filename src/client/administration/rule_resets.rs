@@ -1,0 +1,86 @@
+//! Finds the settings of an expiry rule that a change would reset only because it omits them.
+
+use std::time::Duration;
+
+use crate::client::{AccountsQuery, Client};
+use crate::ledger::ExpiryRule;
+use crate::types::Unit;
+
+/// A setting of an expiry rule that has a default.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum RuleSetting {
+    After,
+    Zone,
+    Grace,
+    Renew,
+    Packs,
+}
+
+impl RuleSetting {
+    const ALL: [Self; 5] = [Self::After, Self::Zone, Self::Grace, Self::Renew, Self::Packs];
+
+    fn differs(self, old: &ExpiryRule, new: &ExpiryRule) -> bool {
+        match self {
+            Self::After => old.after != new.after,
+            Self::Zone => old.zone != new.zone,
+            Self::Grace => old.grace_ms != new.grace_ms,
+            Self::Renew => old.renew != new.renew,
+            Self::Packs => old.packs != new.packs,
+        }
+    }
+}
+
+/// The settings of a stored rule that a new rule omits, and that would thereby return to their defaults.
+pub(crate) struct RuleResets<'a> {
+    pub(crate) old: &'a ExpiryRule,
+    pub(crate) settings: Vec<RuleSetting>,
+}
+
+impl RuleResets<'_> {
+    /// Returns a sentence about the effect on packs, with a leading space, or nothing (P10).
+    pub(crate) fn effect_on_packs(&self) -> &'static str {
+        match (self.settings.contains(&RuleSetting::Packs), self.settings.contains(&RuleSetting::After)) {
+            (true, true) => " New loads would never expire, and a later rule could not change that.",
+            (true, false) => " A rule with a term must keep packs.",
+            (false, _) => "",
+        }
+    }
+}
+
+impl Client {
+    /// Compares a new rule with the stored one that it replaces. `is_given` returns false for the omitted settings.
+    pub(crate) async fn rule_resets<'a>(
+        &self,
+        stored: &'a [ExpiryRule],
+        new: &ExpiryRule,
+        is_given: impl Fn(RuleSetting) -> bool,
+        within: Duration,
+    ) -> Option<RuleResets<'a>> {
+        // A rule for a longer prefix is a new rule, unless it takes the term from pack accounts that exist.
+        let old = match (stored.iter().find(|old| old.prefix == new.prefix), new.overridden_packs(stored)) {
+            (Some(old), _) => old,
+            (None, Some(old)) if self.has_pack_account(&new.prefix, within).await => old,
+            (None, _) => return None,
+        };
+
+        let is_reset = |setting: &RuleSetting| !is_given(*setting) && setting.differs(old, new);
+        let settings: Vec<_> = RuleSetting::ALL.into_iter().filter(is_reset).collect();
+        (!settings.is_empty()).then_some(RuleResets { old, settings })
+    }
+
+    /// Returns true if the first accounts with this prefix include one with packs, as far as this client can list them.
+    async fn has_pack_account(&self, prefix: &str, within: Duration) -> bool {
+        let Ok(query) = AccountsQuery::with_prefix(prefix) else { return false };
+        let page = self.list_accounts(&query, within).await;
+        page.is_ok_and(|page| page.accounts.iter().any(|listed| listed.packs.is_some()))
+    }
+}
+
+impl ExpiryRule {
+    /// Returns the stored rule with packs from which this rule takes some or all accounts, if this rule has no term.
+    pub(crate) fn overridden_packs<'a>(&self, stored: &'a [Self]) -> Option<&'a Self> {
+        let covers =
+            |old: &&Self| self.prefix.starts_with(&*old.prefix) && Unit::of(old.rest_to) == Unit::of(self.rest_to);
+        stored.iter().rfind(covers).filter(|old| old.packs && self.after.is_none())
+    }
+}
