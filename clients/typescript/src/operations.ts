@@ -145,6 +145,14 @@ export function milliseconds(time?: Date): number | undefined {
     return time?.getTime();
 }
 
+/** Rejects a local midnight that has another date in UTC, because the request has only the instant. */
+function checkDateInUtc(name: string, time?: Date): void {
+    if (!time || new Date(time).setHours(0, 0, 0, 0) !== time.getTime() || time.getDate() === time.getUTCDate()) return;
+
+    throw new TypeError(`\`${name}\` is on ${time.toISOString().slice(0, 10)} in UTC, which is the default time zone of a refill. `
+        + "Pass `zone`, such as 'Europe/Berlin', so that the periods follow your calendar.");
+}
+
 export function digits(amount: Amount): string {
     if (typeof amount === 'bigint' || Number.isSafeInteger(amount)) return String(amount);
     throw new TypeError(`The amount must be a bigint or a safe integer in minor units, and is ${amount}.`);
@@ -270,6 +278,11 @@ export abstract class Operations<P, C, O = CallOptions> {
     /** Tops an account up in each period. */
     setRefill({ account, amount, source, start, next, ...rest }: RefillParams, options?: O): C {
         return this.submit(() => {
+            if (!rest.zone && (rest.every === 'month' || rest.every === 'year')) {
+                checkDateInUtc('start', start);
+                checkDateInUtc('next', next);
+            }
+
             const terms = { total: digits(amount), start_ms: milliseconds(start), next_ms: milliseconds(next) };
             return build(`accounts/${segment(account)}/refill`, { ...rest, from: source, ...terms });
         }, options) as C;

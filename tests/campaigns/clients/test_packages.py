@@ -9,7 +9,6 @@ import sqlite3
 import subprocess
 import sys
 import typing
-import warnings
 from collections.abc import Iterator, Mapping, Sequence
 from datetime import datetime, timedelta, timezone
 from http.client import parse_headers
@@ -194,21 +193,33 @@ def test_a_python_result_cannot_be_used_as_a_condition() -> None:
         bool(paxbank.Unknown(code="timed_out", message="", raw={}))
 
 
-def test_python_warns_of_a_plan_that_starts_on_another_date_in_utc_and_sends_the_same_request() -> None:
+def test_python_rejects_a_plan_that_starts_on_another_date_in_utc() -> None:
     def sign_up(**terms: Any) -> Any:
         return json.loads(paxbank.prepare.set_refill("plan@A", 100, source="A", reference="1", **terms).body)
 
     midnight = datetime(2027, 3, 1, tzinfo=timezone(timedelta(hours=1)))
     for name, every in ("start", "month"), ("next", "year"):
-        with pytest.warns(UserWarning, match=f"`{name}` is on 2027-03-01, but on 2027-02-28 in UTC.*`zone`") as caught:
-            body = sign_up(every=every, **{name: midnight})
-        assert [warning.filename for warning in caught] == [__file__]
-        assert body[f"{name}_ms"] == 1_803_855_600_000 and "zone" not in body
+        with pytest.raises(ValueError, match=f"`{name}` is on 2027-03-01, but on 2027-02-28 in UTC.*`zone`"):
+            sign_up(every=every, **{name: midnight})
 
-    with warnings.catch_warnings(action="error"):
-        sign_up(every="month", start=midnight, zone="Europe/Berlin")
-        sign_up(every="month", start=midnight.replace(hour=12))
-        sign_up(every="week", start=midnight)
+    assert sign_up(every="month", start=midnight, zone="Europe/Berlin")["start_ms"] == 1_803_855_600_000
+    assert "zone" not in sign_up(every="month", start=midnight.replace(hour=12))
+    assert "zone" not in sign_up(every="week", start=midnight)
+
+
+def test_typescript_rejects_a_plan_whose_local_midnight_has_another_date_in_utc() -> None:
+    script = """
+        import assert from 'node:assert';
+        import { prepare } from 'paxbank';
+        const plan = { account: 'plan@A', amount: 100, source: 'A', every: 'month', reference: '1' };
+        const midnight = new Date(2027, 2, 1);
+        assert.throws(() => prepare.setRefill({ ...plan, start: midnight }), /`start` is on 2027-02-28 in UTC/);
+        assert.throws(() => prepare.setRefill({ ...plan, every: 'year', next: midnight }), /`next`.*`zone`/);
+        prepare.setRefill({ ...plan, start: midnight, zone: 'Europe/Berlin' });
+        prepare.setRefill({ ...plan, start: midnight, every: 'week' });
+        prepare.setRefill({ ...plan, start: new Date('2027-02-28T23:30Z') });
+    """
+    run("node", "--input-type=module", "--eval", script, cwd="app", TZ="Europe/Berlin")
 
 
 def test_both_clients_take_their_settings_from_the_environment(cluster: Cluster) -> None:

@@ -2,7 +2,6 @@
 
 import json
 import re
-import warnings
 from abc import ABC, abstractmethod
 from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
@@ -64,19 +63,18 @@ def milliseconds(time: datetime | None) -> int | None:
     return None if time is None else round(time.timestamp() * 1000)
 
 
-def warn_of_other_date(name: str, time: datetime | None) -> None:
-    """Warns the caller of `set_refill` if a time has another date in UTC, because the request has only the instant.
+def check_date_in_utc(name: str, time: datetime | None) -> None:
+    """Rejects a time of `set_refill` that has another date in UTC, because the request has only the instant.
 
     Sending the time's own zone instead would make the retry of an earlier request a conflict.
     """
     if time is None or (date_in_utc := time.astimezone(UTC).date()) == time.date():
         return
 
-    message = (
+    raise ValueError(
         f"`{name}` is on {time.date()}, but on {date_in_utc} in UTC, which is the default time zone of a refill. "
         'Pass `zone`, such as "Europe/Berlin", so that the periods follow your calendar.'
     )
-    warnings.warn(message, stacklevel=3)
 
 
 def check_reference(body: Json) -> None:
@@ -249,11 +247,12 @@ class Operations(ABC, Generic[P, C]):
         A new refill is paid at once, and a changed one in the next period, unless `next` sets that time.
 
         Pass `zone`, such as "Europe/Berlin", because the time zones of `start` and `next` are not sent. Without it, a
-        new refill follows the calendar of UTC, in which 1 March in Berlin begins on the last day of February.
+        new refill follows the calendar of UTC, in which 1 March in Berlin begins on the last day of February. A
+        monthly or yearly plan raises `ValueError` if its date would change in that way.
         """
         if zone is None and every in ("month", "year"):
-            warn_of_other_date("start", start)
-            warn_of_other_date("next", next)
+            check_date_in_utc("start", start)
+            check_date_in_utc("next", next)
 
         path = f"accounts/{segment(account)}/refill"
         terms: Json = {"every": every, "start_ms": milliseconds(start), "next_ms": milliseconds(next), "zone": zone}

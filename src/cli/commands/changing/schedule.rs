@@ -44,6 +44,8 @@ The first refill is made immediately. A change takes effect in the next period, 
 --next to choose another time in either case. A changed refill keeps its time zone and start, unless you give new
 ones. The next due time is printed on stderr, and by paxbank balance.
 
+A monthly or yearly refill needs --zone if the offset in --start or --next puts that time on another date.
+
 Exit status: 0 success, 1 refused, 2 usage error, 3 no node reachable and nothing sent, 4 outcome unknown or not
 settled in time: retry with the printed id in --id.";
 
@@ -183,8 +185,8 @@ impl SetRefill {
         refill.wanted_next_ms = self.next.as_ref().map(|next| zone.of(next).0);
         refill.up_to = self.up_to;
         if matches!(every, Period::Month | Period::Year) {
-            warn_of_other_date("start", self.start.as_ref(), &zone);
-            warn_of_other_date("next", self.next.as_ref(), &zone);
+            check_date("start", self.start.as_ref(), &zone, self.zone.is_given())?;
+            check_date("next", self.next.as_ref(), &zone, self.zone.is_given())?;
         }
 
         let what = format!("refill {account} {}", refill_text(&refill));
@@ -212,19 +214,22 @@ pub(super) fn other_date(moment: &Moment, zone: &Zone) -> Option<String> {
     time.split(' ').next().filter(|date| !moment.text.starts_with(date)).map(str::to_owned)
 }
 
-/// Warns if a time falls on another date in the refill's zone, whose calendar counts.
-fn warn_of_other_date(flag: &str, moment: Option<&Moment>, zone: &Zone) {
-    if let Some(moment) = moment
-        && let Some(date) = other_date(moment, zone)
-    {
-        remark(format_args!(
-            "--{flag} {} is on {date} in {}, the time zone of this refill, so its periods follow that date. \
-             To use your own calendar, repeat the command with a zone, such as --zone Europe/Berlin, and without \
-             the --id or --reference of this one.",
-            moment.text,
-            zone.name()
-        ));
+/// Fails if a time falls on another date in the refill's zone, whose calendar counts, and the user has not named a zone.
+fn check_date(flag: &str, moment: Option<&Moment>, zone: &Zone, is_zone_given: bool) -> Result<(), CommandFailure> {
+    let Some((moment, date)) = moment.and_then(|moment| Some((moment, other_date(moment, zone)?))) else {
+        return Ok(());
+    };
+
+    let name = zone.name();
+    let fact = format!("--{flag} {} is on {date} in {name}, the time zone of this refill", moment.text);
+    if is_zone_given {
+        remark(format_args!("{fact}, so its periods follow that date."));
+        return Ok(());
     }
+    Err(CommandFailure::usage(format!(
+        "{fact}, so its periods would follow that date. Add the zone of your calendar, such as --zone Europe/Berlin, \
+         or confirm the date with --zone {name}."
+    )))
 }
 
 /// Returns the advice for a refill with a new period, whose old one was paid until `paid_until_ms`.

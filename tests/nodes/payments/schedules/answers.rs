@@ -81,17 +81,22 @@ async fn ends_that_nobody_has_asked_for_are_named_with_the_command_that_removes_
 }
 
 #[tokio::test]
-async fn a_plan_whose_date_differs_in_its_zone_gets_a_warning() {
+async fn a_plan_whose_date_differs_in_its_zone_is_rejected_unless_that_zone_is_given() {
     let bank = Bank::start(Stores::Redb, 1_000).await;
     run_all(&bank, &["open plan@A"]).await;
     let refill = async |flags: &str| remarks(&bank, &format!("refill plan@A --to 100 --from A {flags}")).await;
 
-    for start in ["2027-03-01T00:00+01:00", "'2027-03-01[Europe/Berlin]'"] {
-        let warning = refill(&format!("--every month --start {start}")).await;
-        assert!(warning.contains("is on 2027-02-28 in UTC") && warning.contains("--zone"), "{warning}");
+    let rejection = async |flags: &str| ends(&bank, 2, &format!("refill plan@A --to 100 --from A {flags}")).await;
+    for start in ["2027-03-01T00:00+01:00", "2027-03-01[Europe/Berlin]"] {
+        let error = rejection(&format!("--every month --start {start}")).await.to_string();
+        assert!(error.contains("is on 2027-02-28 in UTC") && error.contains("--zone"), "{error}");
     }
-    let warning = refill(&format!("--every year --next {}T23:00-05:00", day(10))).await;
-    assert!(warning.contains("--next") && warning.contains("in UTC, the time zone"), "{warning}");
+    let error = rejection(&format!("--every year --next {}T23:00-05:00", day(10))).await.to_string();
+    assert!(error.contains("--next") && error.contains("in UTC, the time zone"), "{error}");
+    assert_eq!(succeeds(&bank, "balance plan@A --read fresh").await["refill"], Value::Null);
+
+    let confirmed = refill("--every month --start 2027-03-01T00:00+01:00 --zone UTC").await;
+    assert!(confirmed.contains("is on 2027-02-28 in UTC"), "{confirmed}");
 
     // The last command has no flag for the zone, which the refill has kept.
     for flags in [
