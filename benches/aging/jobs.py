@@ -273,7 +273,7 @@ def audits(bank: Bank) -> None:
     (bank.directory / "genesis.toml").unlink(missing_ok=True)
     # A bank of up to 15 nodes begins again with all of them, and needs an odd number.
     spare = "--with spare" if bank.facts["shops"] in range(1, 15, 2) else ""
-    bank.command(f"restore bank.jsonl --out genesis.toml {spare}")
+    bank.command(f"restore bank.jsonl --out genesis.toml --yes {spare}")
     bank.stop("shop")
     bank.command(f"check --store {bank.store('shop')} {bank.archive_flag('shop')}")
     bank.command(f"doctor --store {bank.store('shop')}", expected=1)

@@ -228,7 +228,7 @@ impl BankCommand {
             Self::Shell(command) => Box::pin(command.run(output)),
             Self::Export(command) => Box::pin(command.run(output)),
             Self::Import(command) => Box::pin(command.run()),
-            Self::Restore(command) => Box::pin(command.run()),
+            Self::Restore(command) => Box::pin(command.run(output)),
             Self::CheckHistory(command) => Box::pin(command.run()),
             Self::Doctor(command) => Box::pin(command.run()),
         }

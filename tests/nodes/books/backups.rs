@@ -140,7 +140,7 @@ async fn a_truncated_backup_is_restored_on_request_and_the_report_lists_the_lost
     let height = succeeds(&bank, &format!("export {file}")).await["height"].as_u64().unwrap();
     let whole = std::fs::read(&file).unwrap();
     std::fs::write(&file, &whole[..whole.len() - 40]).unwrap();
-    for (out, flags) in [("genesis.toml", ""), ("restored.jsonl", " --continue --voters A")] {
+    for (out, flags) in [("genesis.toml", " --yes"), ("restored.jsonl", " --continue --voters A")] {
         let restore = format!("restore {file} --out {}{flags}", path(&directory, out));
         assert!(ends(&bank, 5, &restore).await.to_string().contains("--allow-truncated"));
         let report = succeeds(&bank, &format!("{restore} --allow-truncated")).await;

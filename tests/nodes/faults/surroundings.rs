@@ -172,7 +172,7 @@ async fn files_that_the_program_relies_on_later_keep_their_names_after_a_power_f
         ("certs", "certs new made/keys A=127.0.0.1 --client shop", ""),
         ("keys", "certs new made/keys A=127.0.0.1 --client shop", "made/keys"),
         ("export", "export chain.jsonl", ""),
-        ("restore", "restore ../export/chain.jsonl --out genesis.toml", ""),
+        ("restore", "restore ../export/chain.jsonl --out genesis.toml --yes", ""),
     ] {
         let here = root.join(name);
         fs::create_dir(&here).unwrap();

@@ -233,7 +233,9 @@ async fn v1_the_voters_settle_while_most_sites_are_off() {
 
     bank.ends("chain", 0, "the voters are A, B, C from here on").await;
     bank.ok("export chain.jsonl").await;
-    bank.ok("restore chain.jsonl --out genesis.toml").await;
+    bank.ends("restore chain.jsonl --out genesis.toml", 2, "use --continue").await;
+    assert!(!bank.directory.path().join("genesis.toml").exists());
+    bank.ok("restore chain.jsonl --out genesis.toml --yes").await;
 }
 
 #[tokio::test]
@@ -319,8 +321,8 @@ async fn the_balances_of_all_sites_are_restored(mut bank: Shops) {
     bank.ok("open sales@S2").await;
     bank.kill(&["S2"]).await;
     bank.ok("export bank.jsonl").await;
-    bank.ends("restore bank.jsonl --out missing/genesis.toml", 2, "cannot be written").await;
-    bank.ends("restore bank.jsonl --out genesis.toml", 0, "paxbank run genesis.S16.balances.csv").await;
+    bank.ends("restore bank.jsonl --out missing/genesis.toml --yes", 2, "cannot be written").await;
+    bank.ends("restore bank.jsonl --out genesis.toml --yes", 0, "paxbank run genesis.S16.balances.csv").await;
     bank.kill(&["A", "S16"]).await;
 
     let genesis = bank.directory.path().join("genesis.toml").display().to_string();

@@ -60,7 +60,7 @@ async fn a_lost_bank_is_restored_from_an_export_and_one_surviving_store() {
 
     let genesis = bank.store_directory("genesis.toml").display().to_string();
     let store = format!("redb:{}", bank.store_directory("C").display());
-    let (status, output) = bank.json(&["restore", &file, &store, "--out", &genesis]).await;
+    let (status, output) = bank.json(&["restore", &file, &store, "--out", &genesis, "--yes"]).await;
     assert_eq!((status, &output["height"], &output["added"]), (0, &2.into(), &1.into()), "{output}");
     assert_eq!(output["without_store"], serde_json::json!(["A", "B"]), "{output}");
     bank.set_around("C", Way::Open);

@@ -46,7 +46,7 @@ pub async fn resume(http: &Http, path: &str, last: &str) -> (u16, String) {
 /// Restarts all nodes from a backup. A client that has received this event last connects before the nodes have met.
 async fn restore(bank: &mut Bank, file: &str, last: u64) {
     let genesis = bank.store_directory("genesis.toml").display().to_string();
-    let (status, reply) = bank.json(&["restore", file, "--out", &genesis]).await;
+    let (status, reply) = bank.json(&["restore", file, "--out", &genesis, "--yes"]).await;
     assert_eq!(status, 0, "{reply}");
     for name in NAMES {
         bank.kill(name).await;

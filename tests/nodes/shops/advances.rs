@@ -123,7 +123,7 @@ async fn a5_strangers_pay_at_a_site_that_is_cut_off_and_it_collects_by_itself() 
     ends(&bank, 0, &format!("export {export}")).await;
     let lines = std::fs::read_to_string(&export).unwrap();
     assert!(lines.contains(r#""debt":"advance""#) && lines.contains(r#""debt":"repayment""#), "{lines}");
-    ends(&bank, 0, &format!("restore {export} --out {restored}")).await;
+    ends(&bank, 0, &format!("restore {export} --out {restored} --yes")).await;
     assert!(std::fs::read_to_string(restored).unwrap().contains("run: paxbank transfer bob@B float@C 7"));
 
     // Advances and repayments are no sales, and cannot be refunded.

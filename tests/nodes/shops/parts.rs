@@ -81,7 +81,7 @@ async fn a_drained_site_gives_nothing_to_one_that_is_off_and_a_restored_bank_has
     assert_eq!(balance["spendable"], json!(40 - at_c), "{balance}");
     let directory = tempfile::tempdir().unwrap();
     let [file, genesis] = ["bank.jsonl", "genesis.toml"].map(|name| directory.path().join(name).display().to_string());
-    for command in [format!("export {file}"), format!("restore {file} --out {genesis}")] {
+    for command in [format!("export {file}"), format!("restore {file} --out {genesis} --yes")] {
         let (status, answer) = run_json(&bank, &command).await;
         assert_eq!(status, 0, "{command}: {answer}");
     }

@@ -26,8 +26,9 @@ use crate::cli::check::audits;
 use crate::cli::commands::history::again::{hold_command, repay_command};
 use crate::cli::commands::history::archive::{ArchiveReader, VerifiedArchive};
 use crate::cli::commands::history::progress::ChainProgress;
+use crate::cli::consent::Consent;
 use crate::cli::signals::unless_interrupted;
-use crate::cli::{CommandFailure, Finished, RedisLogin, Report};
+use crate::cli::{CommandFailure, Finished, Output, RedisLogin, Report};
 use crate::input::genesis_file::beginning;
 use crate::ledger::restore::{Restored, SurvivingLog};
 use crate::ledger::voters::NODES_MAX;
@@ -61,13 +62,18 @@ folder back, and pass the backup together with exports from two shops. The comma
 and sets the owners and modes of the files. It is safe to repeat, and replaces an earlier restore only if that has
 admitted and paid nothing.
 
-Without either flag, the new bank knows none of the old ids and references, so a retried payment is made again. It has
-no holds or debts, and all accounts are open. The file lists the commands that recreate holds, collect debts, and
-freeze and close accounts. A bank of more than 15 nodes restarts with only its voters, and CSV files next to --out
-bring back the accounts of each other site once it is added.
+Without either flag, the command keeps only the balances, so it asks first, and a script needs --yes. The new bank
+knows none of the old ids and references, so a retried payment is made again. It has no holds or debts, and all
+accounts are open. The file lists the commands that recreate holds, collect debts, and freeze and close accounts. A
+bank of more than 15 nodes restarts with only its voters, and CSV files next to --out bring back the accounts of each
+other site once it is added.
 
 Exit status: 0 written, 2 usage error or the sources are from different banks, 5 a source is damaged or two differ,
 130 interrupted.";
+
+const ONLY_BALANCES: &str = "\
+This restore would forget the bank's history. Frozen and closed accounts could pay again, and a retried order would be \
+paid twice. To keep everything, use --continue, or --into for a head office.";
 
 /// Recovers a lost bank from its exports and remaining stores.
 #[derive(Args)]
@@ -104,6 +110,9 @@ pub(in crate::cli) struct Restore {
     /// Use a truncated export up to its last complete block. The report lists the blocks that it lacks.
     #[arg(long)]
     allow_truncated: bool,
+    /// Without --continue or --into, keep only the balances without being asked.
+    #[arg(long)]
+    yes: bool,
     #[command(flatten)]
     redis: RedisLogin,
 }
@@ -133,7 +142,7 @@ impl RestoreSource {
 }
 
 impl Restore {
-    pub(in crate::cli::commands) async fn run(self) -> Result<Finished, CommandFailure> {
+    pub(in crate::cli::commands) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         if let Some(folder) = &self.into {
             return Ok(unless_interrupted(self.restore_into(folder), "Run the command again.").await?.into());
         }
@@ -141,7 +150,7 @@ impl Restore {
         let out = self.out.as_deref().ok_or_else(|| CommandFailure::usage("Pass --out or --into."))?;
         match self.continues {
             true => Ok(unless_interrupted(self.continue_chain(out), "Nothing was written.").await?.into()),
-            false => self.keep_balances(out),
+            false => self.keep_balances(out, Consent::new(self.yes, output)),
         }
     }
 
@@ -189,7 +198,7 @@ impl Restore {
     }
 
     /// Writes the genesis of a new bank that begins with the balances of the old one.
-    fn keep_balances(&self, out: &Path) -> Result<Finished, CommandFailure> {
+    fn keep_balances(&self, out: &Path, consent: Consent) -> Result<Finished, CommandFailure> {
         let sources = self.read_sources()?;
         let longest = sources.iter().max_by_key(|source| source.bank.height());
         let longest = longest.ok_or_else(|| CommandFailure::usage("all sources are empty"))?;
@@ -214,6 +223,8 @@ impl Restore {
         let remarks = [steps, remarks(longest, &restored), lost_blocks].concat();
         let mut files = vec![(out.to_owned(), toml(&remarks, &restored, &genesis))];
         files.extend(tables);
+
+        consent.confirm(ONLY_BALANCES, "Keep only the balances?")?;
         create_all(&files)?;
 
         let mut report = report(longest, &restored, &genesis, &out.display().to_string(), &remarks);
