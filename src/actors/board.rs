@@ -12,7 +12,9 @@ use actix::{Actor, Context, Handler, Message as ActixMessage, Recipient};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-pub(crate) use absences::{Absences, BacklogsKnown, FloatsHeard, LogsSettled, ReadPeerFloats, ReadSiteNews, SiteClosed, SiteEvent};
+pub(crate) use absences::{
+    Absences, BacklogsKnown, FloatsHeard, LogsSettled, ReadPeerFloats, ReadSiteNews, SiteClosed, SiteEvent,
+};
 use backups::BackupDeadlines;
 pub(crate) use claims::ChainClaim;
 use claims::Claims;

@@ -130,9 +130,9 @@ use tokio::time::Instant;
 pub(crate) use administration::faults::Fault;
 #[cfg(feature = "cli")]
 pub(crate) use administration::members;
-pub(crate) use administration::shops::Concern;
 #[cfg(feature = "cli")]
 pub(crate) use administration::rule_resets::{RuleResets, RuleSetting};
+pub(crate) use administration::shops::Concern;
 pub use administration::status::{ClockLead, STATUS_WITHIN, StatusReport};
 use attempt::Attempt;
 pub(crate) use connections::connection::{OwnNode, locked};

@@ -136,7 +136,9 @@ impl Status {
 
         let settled_before_ms = |site| self.levels.as_ref()?.settled_before_ms.get(&site).copied();
         let is_settled = |site| {
-            settled_before_ms(site) >= Some(period_ms.end) || has_closed(site) || site == self.node && self.log == Some(0)
+            settled_before_ms(site) >= Some(period_ms.end)
+                || has_closed(site)
+                || site == self.node && self.log == Some(0)
         };
         self.homes.keys().copied().filter(|site| !self.heirs.contains_key(site) && !is_settled(*site)).collect()
     }

@@ -46,7 +46,8 @@ impl Heights {
     /// Adds to `status` the times up to which other voters know the logs to be settled, if its chain includes theirs.
     pub(super) fn add_settled_times(&self, status: &mut Status) {
         let voters = self.0.values().filter(|other| other.height <= status.height && !status.is_shop(other.node));
-        let times: Vec<_> = voters.flat_map(|other| &other.levels).flat_map(|levels| &levels.settled_before_ms).collect();
+        let times: Vec<_> =
+            voters.flat_map(|other| &other.levels).flat_map(|levels| &levels.settled_before_ms).collect();
 
         let Some(levels) = &mut status.levels else { return };
         for (site, before_ms) in times {

@@ -31,6 +31,12 @@ pub(crate) fn is_stdout_closed() -> bool {
     events.is_some_and(|events| events.intersects(PollFlags::POLLERR | PollFlags::POLLHUP))
 }
 
+/// Returns true if stdout is a pipe or a socket.
+pub(crate) fn is_stdout_pipe() -> bool {
+    let file_type = fstat(io::stdout()).map(|found| FileType::from_raw_mode(found.st_mode));
+    matches!(file_type, Ok(FileType::Fifo | FileType::Socket))
+}
+
 /// Returns stdout if it is a regular file.
 pub(crate) fn stdout_file() -> io::Result<Option<File>> {
     let file = File::from(io::stdout().as_fd().try_clone_to_owned()?);

@@ -45,6 +45,11 @@ pub(crate) fn is_stdout_closed() -> bool {
     false
 }
 
+pub(crate) fn is_stdout_pipe() -> bool {
+    let file = io::stdout().as_handle().try_clone_to_owned().map(File::from);
+    file.and_then(|file| typ(&file)).is_ok_and(|found| found.is_pipe())
+}
+
 pub(crate) fn stdout_file() -> io::Result<Option<File>> {
     let file = File::from(io::stdout().as_handle().try_clone_to_owned()?);
     // A console has no metadata, and that of a pipe looks like a file's.

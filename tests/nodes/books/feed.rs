@@ -54,8 +54,14 @@ async fn the_feed_has_each_payment_once_and_continues_from_any_position() {
         let after = pair[0]["position"].as_str().unwrap();
         assert_eq!(follow(&bank, &["--from", "1", "--after", after, "--count", "1"]).await, pair[1..]);
     }
-    assert_eq!(follow(&bank, &["--from", "1", "--position", &position, "--count", "3"]).await, all[..3]);
-    assert_eq!(follow(&bank, &["--from", "1", "--position", &position, "--count", "1"]).await, all[3..]);
+
+    // The output of this test is a pipe, which only the command of `--exec` may have.
+    let piped = bank.paxbank(&["follow", "--payments", "--from", "1", "--position", &position, "--count", "1"]).await;
+    assert_eq!((piped.status.code(), piped.stdout.len(), Path::new(&position).exists()), (Some(2), 0, false));
+    assert!(String::from_utf8(piped.stderr).unwrap().contains("--exec"));
+    let resuming = ["--from", "1", "--position", &position, "--exec", "cat", "--count"];
+    assert_eq!(follow(&bank, &[&resuming[..], &["3"]].concat()).await, all[..3]);
+    assert_eq!(follow(&bank, &[&resuming[..], &["1"]].concat()).await, all[3..]);
     assert_eq!(follow(&bank, &["--from", "1", "--account", "B", "--count", "1"]).await, all[1..2]);
 
     let foreign = bank.paxbank(&["follow", "--payments", "--after", "msg_0123456789abcdef_2_0"]).await;

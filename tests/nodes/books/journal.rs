@@ -158,7 +158,12 @@ async fn bank_with_all_movements() -> Bank {
     let offline = run(&bank, &format!("journal {ALWAYS} --format hledger")).await;
     assert!(String::from_utf8_lossy(&offline.stderr).contains("may be missing"), "{offline:?}");
     assert_eq!(offline.status.code(), Some(4));
-    assert!(String::from_utf8(offline.stdout).unwrap().lines().any(|line| line.starts_with("; Warning: ") && line.contains(" C")));
+    assert!(
+        String::from_utf8(offline.stdout)
+            .unwrap()
+            .lines()
+            .any(|line| line.starts_with("; Warning: ") && line.contains(" C"))
+    );
     bank.set_around("C", Way::Open);
     until(&bank, "debts float@C", |debts| debts["owed"] == 0).await;
     bank.settled().await;

@@ -185,7 +185,9 @@ async fn the_books_have_the_sales_that_a_shop_would_settle_only_on_the_next_beat
     bank.ok("open cash@S").await;
     bank.ok("transfer A cash@S 10 --wait settled").await;
 
-    for (reference, book) in [("one", "report"), ("two", "journal"), ("three", "clearing"), ("four", "payments --group-by a")] {
+    for (reference, book) in
+        [("one", "report"), ("two", "journal"), ("three", "clearing"), ("four", "payments --group-by a")]
+    {
         bank.ok(&format!("transfer cash@S A 1 --reference {reference}")).await;
         let height = bank.json(&format!("{book} --from 2020-01-01 --to 2099-12-31")).await["height"].take();
         let sale = bank.json(&format!("payments --reference {reference}")).await["payments"][0].take();

@@ -125,7 +125,10 @@ async fn a_changed_rule_date_or_refill_names_its_old_values_on_stderr() {
     run_all(&bank, &first).await;
 
     for (command, old) in [
-        ("expiry --for gift-* --rest-to C --after 5y --grace 30d", "after 3 years; their money goes to C, 30 days after"),
+        (
+            "expiry --for gift-* --rest-to C --after 5y --grace 30d",
+            "after 3 years; their money goes to C, 30 days after",
+        ),
         ("expire gift-1@A --never", "was valid through 2099-03-31"),
         ("refill gift-1@A --to 200 --from A --every month", "was to 100 from A every year"),
     ] {

@@ -18,9 +18,9 @@ use crate::client::{AccountsQuery, Client, RuleResets, RuleSetting, millis};
 use crate::ledger::{ExpiryRule, Term, ZoneName};
 use crate::output::json::RuleJson;
 use crate::output::render::rule_text;
-use crate::types::time::parse_duration;
 use crate::types::AccountId;
 use crate::types::shell::option;
+use crate::types::time::parse_duration;
 
 const EXAMPLES: &str = "Examples:
   paxbank expiry                                            shows the rules

@@ -50,8 +50,8 @@ are down, or the responding ones are offline or behind, it warns on stderr, and 
 
 With --payments, each line is a payment. Moves between the sites of one account are omitted. For exactly-once
 processing, store each line's position together with the line, and continue with --after. The file in --position
-records only what was printed, so after a kill some lines may be repeated, and lines that were still in a pipe are not
-printed again. If the output is a file, it is synced before the position advances.
+records what was printed, so after a kill some lines may be repeated. If the output is a file, it is synced before the
+position advances. A pipe cannot confirm its lines, so pass its reader in --exec instead.
 
 With --exec, a command receives up to 1,000 lines at a time, and the position advances when it exits with status 0. If
 it fails, it receives the same lines again. With --after, a failure ends paxbank follow instead, so that a script can

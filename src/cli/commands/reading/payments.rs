@@ -8,7 +8,9 @@ use serde_json::Value;
 use super::balance::warn_of_unknown;
 use super::totals;
 use crate::cli::commands::money::transfer::parse_text;
-use crate::cli::commands::shared::listing::{ListLimit, ListPage, PagedList, RowForm, UnsettledArgs, with_status_of_gaps};
+use crate::cli::commands::shared::listing::{
+    ListLimit, ListPage, PagedList, RowForm, UnsettledArgs, with_status_of_gaps,
+};
 use crate::cli::commands::shared::metadata::MetadataArgs;
 use crate::cli::commands::shared::sending::{TypedAmount, parse_amount};
 use crate::cli::commands::{DeadlineArgs, NodesArgs};

@@ -17,6 +17,7 @@ use crate::cli::commands::history::forks::beyond_fork;
 use crate::client::Client;
 use crate::ledger::Block;
 use crate::output::json::event::{entries_of, payment_event};
+use crate::platform::streams::is_stdout_pipe;
 use crate::types::{AccountId, Hash, Height};
 
 /// The flags for lines of payments.
@@ -97,6 +98,13 @@ impl LinesArgs {
         if !self.payments {
             return Ok(None);
         }
+        if position.is_some() && self.exec.is_none() && is_stdout_pipe() {
+            return Err(CommandFailure::usage(
+                "--position cannot be used with a pipe, because the payments in the pipe are lost if its reader ends. \
+                 Pass the reader in --exec, or append the output to a file.",
+            ));
+        }
+
         let (file, stored) = position.map(PositionFile::open).transpose()?.unzip();
         let outlet = match (self.exec.clone(), &file) {
             (Some(script), _) => Outlet::Command(BatchCommand { script, retries: self.after.is_none() }),
