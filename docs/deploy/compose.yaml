@@ -13,6 +13,8 @@ x-node: &node
 
 x-settings: &settings
   PAXBANK_NODE_PEER_LISTEN: 0.0.0.0:7001
+  # The nodes have no TLS, which is safe only because their ports are published on loopback.
+  PAXBANK_NODE_ACCEPT_OPEN_ACCESS: "true"
   PAXBANK_NODE_STORE: redb:/var/lib/paxbank
   # If you change the store to Redis, this keeps the node's index on its volume.
   TMPDIR: /var/lib/paxbank

@@ -142,7 +142,8 @@ impl Network {
     /// Returns the settings that start a node's process in its namespace.
     pub fn place(&self, name: &str) -> Place {
         let enter = ["ip", "netns", "exec", &namespace(name)].map(str::to_owned).into();
-        Place { enter, host: Some(host(name)), ..Place::default() }
+        let environment = vec![("PAXBANK_NODE_ACCEPT_OPEN_ACCESS".to_owned(), "true".to_owned())];
+        Place { environment, enter, host: Some(host(name)) }
     }
 
     /// Runs a function in the namespace of the bridge, from which all nodes can be reached. Its child processes are

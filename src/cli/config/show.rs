@@ -174,6 +174,7 @@ fn check_startup(node: &NodeFlags) -> Result<(), String> {
     let store = node.store().map_err(message)?;
     node.check_access().map_err(message)?;
     node.check_http().map_err(message)?;
+    node.check_open_access().map_err(message)?;
     node.redis.log_in(store).map(drop)
 }
 

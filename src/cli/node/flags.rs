@@ -88,6 +88,12 @@ pub(in crate::cli) struct NodeFlags {
     /// A TOML file with each client's permissions, or the word voters to use the file that a majority of voters have.
     #[arg(long, value_name = "FILE", env = "PAXBANK_NODE_ACCESS")]
     pub access: Option<PathBuf>,
+    /// Without --identity and --access, still accept peers and clients at addresses other than loopback. Anyone who can
+    /// reach those ports can then move all funds.
+    #[arg(long, env = "PAXBANK_NODE_ACCEPT_OPEN_ACCESS", value_name = "true|false", action = ArgAction::Set,
+          num_args = 0..=1, require_equals = true, default_missing_value = "true", default_value = "false",
+          hide_short_help = true)]
+    pub accept_open_access: bool,
     /// A TOML file with the bank's nodes, its accounts and their opening balances. Must be the same at all nodes.
     #[arg(long, value_name = "FILE", env = "PAXBANK_NODE_GENESIS", conflicts_with = "opening")]
     pub genesis: Option<PathBuf>,

@@ -1,13 +1,15 @@
 //! The sockets at which a node listens.
 
 use std::cell::RefCell;
+use std::fmt::Display;
 use std::io::{self, ErrorKind};
-use std::net::SocketAddr;
+use std::net::{SocketAddr, ToSocketAddrs as _};
 use std::rc::Rc;
 
 use tokio::net::TcpListener;
 use tracing::warn;
 
+use super::flags::NodeFlags;
 use crate::cli::CommandFailure;
 use crate::node::port::listen_at;
 use crate::platform::sockets::WILDCARD_TAKES_ALL_ADDRESSES;
@@ -118,18 +120,46 @@ fn are_overlapping(one: &str, other: &str) -> bool {
     a.port() == b.port() && a.port() != 0 && is_same_host
 }
 
-pub(super) fn warn_if_exposed(listeners: &[TcpListener]) -> Result<(), CommandFailure> {
-    for listener in listeners {
-        let at = local_address(listener)?;
-        if !at.ip().is_loopback() {
+impl NodeFlags {
+    /// Checks that a node would accept peers and clients at the configured addresses, without listening there.
+    pub(in crate::cli) fn check_open_access(&self) -> Result<(), CommandFailure> {
+        if self.access.is_some() || self.accept_open_access {
+            return Ok(());
+        }
+        for (flag, at) in [("--peer-listen", self.peer_listen()), ("--client-listen", self.client_listen.as_str())] {
+            // A name may resolve only on the node's own machine.
+            if at.to_socket_addrs().is_ok_and(|mut all| all.any(|address| !address.ip().is_loopback())) {
+                return Err(open_access_error(flag, at));
+            }
+        }
+        Ok(())
+    }
+
+    /// Rejects the sockets of a node without TLS that other machines can reach, or warns if open access is accepted.
+    pub(super) fn check_plain_listeners(&self, flag: &str, listeners: &[TcpListener]) -> Result<(), CommandFailure> {
+        for listener in listeners {
+            let at = local_address(listener)?;
+            if at.ip().is_loopback() {
+                continue;
+            }
+            if !self.accept_open_access {
+                return Err(open_access_error(flag, at));
+            }
             warn!(
                 %at,
                 "anyone who can reach this port has full access, because connections are neither encrypted nor \
                  authenticated; see paxbank certs for --identity and --access"
             );
         }
+        Ok(())
     }
-    Ok(())
+}
+
+fn open_access_error(flag: &str, at: impl Display) -> CommandFailure {
+    CommandFailure::usage(format!(
+        "{flag} {at} would give anyone on the network full access. Listen on 127.0.0.1, or pass --identity and \
+         --access (see paxbank certs). If only trusted programs can reach this address, pass --accept-open-access."
+    ))
 }
 
 pub(in crate::cli) fn local_address(listener: &TcpListener) -> Result<SocketAddr, CommandFailure> {

@@ -13,7 +13,7 @@ use super::http::Served;
 use super::kept::KeptSettings;
 use super::origin::BankOrigin;
 use super::room::watch_free_space;
-use super::sockets::{listen, local_address, warn_if_exposed};
+use super::sockets::{listen, local_address};
 use super::store_advice::{add_configured_bank, cannot_start, warn_of_another_store};
 use super::{PreviousRun, origin};
 use crate::actors::network::NetworkTiming;
@@ -61,8 +61,8 @@ pub(super) async fn start(
     let _allocator = super::memory::StartingAllocator::new(flags.dial_out);
     let http = flags.http_sockets(access.as_ref()).await?;
     if access.is_none() {
-        warn_if_exposed(&peer_listeners)?;
-        warn_if_exposed(&client_listeners)?;
+        flags.check_plain_listeners("--peer-listen", &peer_listeners)?;
+        flags.check_plain_listeners("--client-listen", &client_listeners)?;
     }
     let peer_listener = peer_listeners.remove(0);
     let client_listener = client_listeners.remove(0);

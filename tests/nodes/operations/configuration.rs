@@ -191,7 +191,7 @@ async fn a_misspelt_variable_gets_a_warning_and_stops_nothing() {
 async fn config_shows_invalid_settings_and_explains_the_error() {
     let directory = tempfile::tempdir().unwrap();
     let genesis = write(directory.path(), "genesis.toml", GENESIS);
-    let listens = ["--peer-listen", "h:7", "--client-listen", "h:8"];
+    let listens = ["--peer-listen", "h:7", "--client-listen", "h:8", "--accept-open-access"];
     let run = async |arguments: &[&str]| {
         let output = config(&[&listens, arguments, &["--output", "json"]].concat(), &[]).await;
         (output.status.code(), serde_json::from_slice::<Value>(&output.stdout).unwrap())
