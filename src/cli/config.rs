@@ -13,10 +13,11 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::parser::ValueSource;
 use clap::{Arg, ArgMatches, Args as _, CommandFactory as _, FromArgMatches as _};
 
-pub(super) use self::environment::unknown_variable_warnings;
+pub(super) use self::environment::unknown_variable_warning;
+use self::environment::unknown_variables;
 use self::file::{ConfigFile, Setting};
 pub(super) use self::show::ShowConfig;
-use super::node::NodeFlags;
+use super::node::{NodeFlags, SettingSources};
 use super::{Arguments, ArgumentsError, CliCommand, CommandFailure};
 use crate::input::toml_file::{TomlFileError, TomlText};
 
@@ -34,7 +35,9 @@ pub(super) fn parse(arguments: Vec<OsString>) -> Result<Arguments, ArgumentsErro
     let first = lenient.try_get_matches_from(&arguments)?;
     let strict = |command: clap::Command| Ok(Arguments::from_arg_matches(&command.try_get_matches_from(&arguments)?)?);
     let Some((name @ ("node" | "config"), given)) = first.subcommand() else { return strict(arguments_command()) };
-    let Some(path) = given.get_one::<PathBuf>("config") else { return strict(node_command(given, None)) };
+    let Some(path) = given.get_one::<PathBuf>("config") else {
+        return strict(node_command(given, None)).map(|parsed| with_sources(parsed, given, None));
+    };
     let flags = flags();
     let wrong = |error: TomlFileError| ArgumentsError::File(CommandFailure::usage(error.to_string()));
     let file = TomlText::read(path).and_then(|text| ConfigFile::parse(&text, &flags)).map_err(wrong)?;
@@ -42,11 +45,22 @@ pub(super) fn parse(arguments: Vec<OsString>) -> Result<Arguments, ArgumentsErro
     let command =
         node_command(given, Some(&file)).mut_subcommand(name, |command| with_defaults(command, &file, &flags));
     let second = command.try_get_matches_from(&arguments).map_err(|error| locate_in_file(error, &file))?;
-    let mut parsed = Arguments::from_arg_matches(&second)?;
-    if let CliCommand::Config(config) = &mut parsed.command {
-        config.mark_file_settings(&file);
+    Ok(with_sources(Arguments::from_arg_matches(&second)?, given, Some(&file)))
+}
+
+/// Tells `node` and `config` where their settings come from. `given` has only the flags and the environment.
+fn with_sources(mut parsed: Arguments, given: &ArgMatches, file: Option<&ConfigFile>) -> Arguments {
+    let has_store = file.is_some_and(|file| file.settings.contains_key("store"));
+    let sources = SettingSources {
+        is_store_from_file: has_store && given.value_source("store").is_none(),
+        unknown_variables: unknown_variables(),
+    };
+    match &mut parsed.command {
+        CliCommand::Node(node) => node.flags.sources = sources,
+        CliCommand::Config(config) => config.set_sources(sources, file),
+        _ => {}
     }
-    Ok(parsed)
+    parsed
 }
 
 /// Returns the command line's definition. Ignores an empty `PAXBANK_NODES` or `PAXBANK_TILL`.

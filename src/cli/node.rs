@@ -12,6 +12,7 @@ pub(super) mod http;
 pub(super) mod kept;
 #[cfg(feature = "http")]
 mod memory;
+mod new_ledger;
 mod origin;
 mod room;
 mod sockets;
@@ -30,6 +31,7 @@ use tracing::{Level, info, warn};
 use self::flags::LogFormat;
 pub(super) use self::flags::NodeFlags;
 use self::http::Served;
+pub(super) use self::new_ledger::SettingSources;
 pub(super) use self::origin::create_restored_store;
 use self::sockets::ClientSockets;
 pub(super) use self::sockets::open_listeners;
@@ -38,7 +40,7 @@ pub(super) use self::store_advice::cannot_start;
 pub use self::store_advice::check_stores_are_free;
 use self::supervisor::{KeepAlive, Supervisor};
 pub(super) use self::temporary::with_temporary_node;
-use super::config::unknown_variable_warnings;
+use super::config::unknown_variable_warning;
 use super::signals::Signals;
 use super::{CommandFailure, Output, Report, log};
 use crate::actors::network::AdmittedStore;
@@ -54,7 +56,7 @@ use crate::wire::client::{State, Status};
 #[command(before_long_help = flags::EXAMPLES, after_long_help = flags::NOTES)]
 pub(super) struct RunNode {
     #[command(flatten)]
-    flags: NodeFlags,
+    pub(super) flags: NodeFlags,
 }
 
 impl RunNode {
@@ -65,8 +67,8 @@ impl RunNode {
         // The narration tells the routine events better than the log, whose lines would interrupt it.
         let level = if flags.narrate { Level::WARN } else { Level::INFO };
         log::to_stderr(flags.log_format == LogFormat::Json, level)?;
-        for warning in unknown_variable_warnings() {
-            warn!(node = %flags.id, "{warning}");
+        for name in &flags.sources.unknown_variables {
+            warn!(node = %flags.id, "{}", unknown_variable_warning(name));
         }
         if flags.narrate {
             if output == Output::Json {

@@ -204,6 +204,17 @@ impl StoreAddress {
         super::recover::check_owner(store.as_mut(), node, cluster)
     }
 
+    /// Returns true if `node` has a store at this address. Creates nothing.
+    #[cfg(feature = "cli")]
+    pub(crate) fn exists(&self, node: NodeId) -> Result<bool, StoreError> {
+        match self {
+            // If the directory cannot be read, opening the store reports why.
+            Self::Redb(_) => Ok(self.file(node).try_exists().unwrap_or(true)),
+            Self::Redis(address) => Ok(RedisStore::look(address, node)?.read_field(super::field::IDENTITY)?.is_some()),
+            Self::Memory => Ok(false),
+        }
+    }
+
     fn file(&self, node: NodeId) -> PathBuf {
         match self {
             Self::Redb(directory) => directory.join(format!("{node}.redb")),

@@ -9,8 +9,8 @@ use clap::{ArgMatches, Args, Command, FromArgMatches};
 use serde_json::{Value, json};
 
 use super::file::{ConfigFile, SettingType};
-use super::{flags, unknown_variable_warnings};
-use crate::cli::node::NodeFlags;
+use super::{flags, unknown_variable_warning, unknown_variables};
+use crate::cli::node::{NodeFlags, SettingSources};
 use crate::cli::redis_login::PASSWORD_VARIABLE;
 use crate::cli::{CommandFailure, Finished, Report, remark};
 use crate::input::genesis_file;
@@ -118,9 +118,13 @@ impl FromArgMatches for ShowConfig {
 }
 
 impl ShowConfig {
-    /// Marks the settings of the file. Its values were parsed as defaults.
-    pub(super) fn mark_file_settings(&mut self, file: &ConfigFile) {
-        let keys: BTreeSet<&String> = file.settings.keys().collect();
+    /// Records the sources, and marks the settings of the file, whose values were parsed as defaults.
+    pub(super) fn set_sources(&mut self, sources: SettingSources, file: Option<&ConfigFile>) {
+        if let Ok(node) = &mut self.node {
+            node.sources = sources;
+        }
+
+        let keys: BTreeSet<&String> = file.into_iter().flat_map(|file| file.settings.keys()).collect();
         for row in self.rows.iter_mut().filter(|row| keys.contains(&row.name)) {
             if row.source == SettingSource::Default {
                 row.source = SettingSource::File;
@@ -129,7 +133,9 @@ impl ShowConfig {
     }
 
     pub(in crate::cli) fn run(self) -> Result<Finished, CommandFailure> {
-        unknown_variable_warnings().iter().for_each(remark);
+        for name in unknown_variables() {
+            remark(unknown_variable_warning(&name));
+        }
 
         let settings: BTreeMap<&str, Value> = self.rows.iter().map(|row| (row.name.as_str(), row.json())).collect();
         let mut report = Report { human: self.table(), json: json!({ "settings": settings }) };
@@ -170,12 +176,13 @@ fn check_startup(node: &NodeFlags) -> Result<(), String> {
     let message = |failure: CommandFailure| failure.message;
     node.check_addresses().map_err(message)?;
     node.peers().map_err(message)?;
-    node.origin().map_err(message)?;
+    let origin = node.origin().map_err(message)?;
     let store = node.store().map_err(message)?;
     node.check_access().map_err(message)?;
     node.check_http().map_err(message)?;
     node.check_open_access().map_err(message)?;
-    node.redis.log_in(store).map(drop)
+    node.redis.log_in(store)?;
+    node.check_new_ledger(&origin).map_err(message)
 }
 
 impl SettingRow {

@@ -7,6 +7,7 @@ use std::str::FromStr;
 
 use clap::{ArgAction, Args, ValueEnum};
 
+use super::SettingSources;
 use crate::cli::CommandFailure;
 use crate::cli::redis_login::RedisLogin;
 pub(in crate::cli) use crate::input::address::{address, peer};
@@ -68,7 +69,7 @@ pub(in crate::cli) struct NodeFlags {
     #[arg(long, value_name = "HOST:PORT", env = "PAXBANK_NODE_CLIENT_ADVERTISE", value_parser = address)]
     pub client_advertise: Option<String>,
     /// Where the node stores its data: redb:DIR, redis://HOST:PORT/DATABASE (rediss:// for TLS), unix:SOCKET (Redis) or
-    /// memory [default: redb in a directory named after the node].
+    /// memory. A single node needs it to create its ledger [default: redb in a directory named after the node].
     #[arg(long, value_name = "STORE", env = "PAXBANK_NODE_STORE", hide_env_values = true)]
     pub store: Option<StoreAddress>,
     /// Directory to which settled blocks are moved, so that they do not fill the memory of Redis. Created if it is
@@ -160,6 +161,8 @@ pub(in crate::cli) struct NodeFlags {
     /// Format of the log on stderr.
     #[arg(long, value_enum, default_value_t = LogFormat::Human, env = "PAXBANK_NODE_LOG_FORMAT")]
     pub log_format: LogFormat,
+    #[arg(skip)]
+    pub sources: SettingSources,
 }
 
 /// The value of `--force-admission`. A new store normally waits until every founder has confirmed it. These are the

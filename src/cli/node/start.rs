@@ -52,6 +52,7 @@ pub(super) async fn start(
     // An unfinished comeback may have to move the old store aside, so it resumes before the store is opened.
     let repeater = flags.comeback()?.map(Comeback::resume).transpose()?.flatten();
     let address = flags.redis.log_in(store).map_err(CommandFailure::usage)?;
+    flags.guard_new_ledger(&origin, &address).await?;
     if let Some(kept) = flags.kept_settings()? {
         kept.read_copy(&address).await?;
     }

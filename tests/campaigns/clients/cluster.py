@@ -97,7 +97,7 @@ class Cluster:
 
     def start_founder(self, name: str, flags: str) -> None:
         listen = f"--peer-listen 127.0.0.1:{self.peer_port[name]} --client-listen 127.0.0.1:{self.client_port[name]}"
-        self.spawn(name, f"--id {name} {listen} {flags}")
+        self.spawn(name, f"--id {name} --store redb:{name} {listen} {flags}")
 
     def start_shop(self, shop: str) -> None:
         self.spawn(shop, f"--config {shop}.toml")

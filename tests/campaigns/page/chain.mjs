@@ -46,7 +46,7 @@ export async function invitedShops(test) {
     const { token, fingerprint } = JSON.parse(await paxbank('certs', 'token', '--output', 'json'));
     appendFileSync('access.toml', `tokens = ["${fingerprint}"]\ndebit = ["*@*"]\n`);
     const door = await line(test);
-    const hq = { token, door, ...await node(test, '--id', 'hq', '--opening', '2000000', '--identity', 'hq.pem', '--access', 'access.toml', '--client-advertise', door.address) };
+    const hq = { token, door, ...await node(test, '--id', 'hq', '--store', 'redb:hq', '--opening', '2000000', '--identity', 'hq.pem', '--access', 'access.toml', '--client-advertise', door.address) };
     door.set({ to: Number(hq.clients.split(':')[1]) });
     const admin = (command) => paxbank(...command.split(' '), '--nodes', hq.clients, '--identity', 'admin.pem');
     await admin('members voters hq --deadline 60s');

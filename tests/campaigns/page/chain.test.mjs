@@ -163,7 +163,7 @@ test('head office sees how much of its allowance a shop has used, and what waits
     await paxbank('certs', 'new', keys, 'hq=127.0.0.1', '--client', 'admin');
     const { token, fingerprint } = JSON.parse(await paxbank('certs', 'token', '--output', 'json'));
     appendFileSync('access.toml', `tokens = ["${fingerprint}"]\ndebit = ["*@*"]\n`);
-    const { at, clients } = await node(test, '--id', 'hq', '--opening', '1000', '--identity', 'hq.pem', '--access', 'access.toml');
+    const { at, clients } = await node(test, '--id', 'hq', '--store', 'redb:hq', '--opening', '1000', '--identity', 'hq.pem', '--access', 'access.toml');
     const admin = (command) => paxbank(...command.split(' '), '--nodes', clients, '--identity', 'admin.pem');
     await admin('members voters hq --deadline 60s');
     await admin('invite . north --daily 100');

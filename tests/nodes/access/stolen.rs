@@ -218,7 +218,7 @@ async fn r19_the_right_members_repeats_the_approvals_of_a_lost_store_and_nothing
 #[tokio::test]
 async fn t3_a_single_voter_settles_what_waits_as_soon_as_the_limit_is_raised() {
     let mut office = Office::with_keys().await;
-    let flags = "--id A --opening 100 --peer-listen 127.0.0.1:0 --client-listen 127.0.0.1:0";
+    let flags = "--id A --store redb:A --opening 100 --peer-listen 127.0.0.1:0 --client-listen 127.0.0.1:0";
     office.run("A", &format!("{flags} --identity keys/A.pem --access keys/access.toml")).await;
     office.until("paxbank members voters A").await;
     office.ok("paxbank invite keys north --daily 50").await;

@@ -10,7 +10,7 @@ use tokio::process::Command;
 use tokio::time::timeout;
 
 use crate::common::bank::{Bank, NAMES, Stores};
-use crate::common::process::{PATIENCE, fails_to_start};
+use crate::common::process::{NodeProcess, PATIENCE, fails_to_start};
 
 const GENESIS: &str =
     "nodes = [\"A\", \"B\", \"C\"]\n\n[accounts]\nA = 0\n\"alice@A\" = 250\n\"treasury@B\" = 1_000_000\n";
@@ -149,23 +149,43 @@ async fn settings_take_precedence_in_the_order_flag_environment_file_default() {
 }
 
 #[tokio::test]
-async fn a_misspelt_variable_gets_a_warning_and_stops_nothing() {
+async fn a_misspelt_variable_stops_only_a_start_that_would_create_a_ledger() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = format!("redb:{}", directory.path().join("store").display());
     let environment = [
         ("PAXBANK_NODE_ID", "A"),
-        ("PAXBANK_NODE_STORE", "memory"),
+        ("PAXBANK_NODE_STORE", store.as_str()),
         ("PAXBANK_NODE_ADVANCES_ALSO", "holds"),
         ("PAXBANK_NODE_PEER", "B=h:1"),
         ("PAXBANK_NODE_SECRET", "hunter2"),
+        ("PAXBANK_NODE_WEB_PORT", "8080"),
+        ("PAXBANK_NODE_A_SERVICE_HOST", "h"),
+        ("PAXBANK_NODE_A_SERVICE_PORT_PEERS", "7001"),
         ("PAXBANK_NODE_A_PORT_7001_TCP", "tcp://h:7001"),
         ("PAXBANK_NODE_SERVICE_HOST", "h"),
+        ("PAXBANK_NODE_PORT", "tcp://h:7001"),
         ("PAXBANK_NODES", "h:8"),
     ];
     let expected = [
         "the variable PAXBANK_NODE_ADVANCES_ALSO is not a setting, and is ignored; did you mean PAXBANK_NODE_ADVANCE_ALSO?",
         "the variable PAXBANK_NODE_PEER is not a setting, and is ignored; did you mean PAXBANK_NODE_PEERS?",
         "the variable PAXBANK_NODE_SECRET is not a setting, and is ignored",
+        "the variable PAXBANK_NODE_WEB_PORT is not a setting, and is ignored",
     ];
     let listens = ["--peer-listen", "127.0.0.1:0", "--client-listen", "127.0.0.1:0"];
+
+    for name in ["node", "config"] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_paxbank"));
+        command.arg(name).args(listens).envs(environment).kill_on_drop(true);
+        let output = timeout(PATIENCE, command.output()).await.unwrap().unwrap();
+        let text = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+        assert!(output.status.code() == Some(2) && text.contains("No ledger was created"), "{text}");
+        assert!(!text.contains("hunter2") && !directory.path().join("store").exists(), "{text}");
+    }
+    let arguments: Vec<_> = ["--id", "A", "--store", &store].iter().chain(&listens).map(ToString::to_string).collect();
+    let first = NodeProcess::start(&arguments, "info").await;
+    first.logged("ready").await;
+    first.terminate().await;
 
     let output = config(&listens, &environment).await;
     assert_eq!(output.status.code(), Some(0), "{output:?}");
@@ -308,7 +328,7 @@ async fn wrong_files_are_named_with_what_to_do_and_nothing_is_started() {
 
 #[tokio::test]
 async fn config_rejects_the_http_addresses_that_a_node_rejects() {
-    let listens = ["--id", "A", "--peer-listen", "127.0.0.1:7001", "--client-listen", "127.0.0.1:8001"];
+    let listens = ["--id=A", "--store=memory", "--peer-listen", "127.0.0.1:7001", "--client-listen", "127.0.0.1:8001"];
     for (at, expected) in [
         ("127.0.0.1:8080", None),
         ("localhost:0", None),

@@ -5,6 +5,7 @@ mod forwarded;
 mod index_folders;
 mod inspection;
 mod mistakes;
+mod new_ledgers;
 mod open_access;
 mod operators;
 #[cfg(unix)]

@@ -84,7 +84,7 @@ impl Chain {
             hq: None,
             north: None,
             hq_flags: format!(
-                "--id hq --founders hq --opening 1000 --peer-listen {hq_peers} --client-listen {hq_clients}"
+                "--id hq --store redb:hq --opening 1000 --peer-listen {hq_peers} --client-listen {hq_clients}"
             ),
             north_flags: format!(
                 "--id north --founders hq --opening 1000 --dial-out --peer hq={over_line} --client-listen {north_clients} \

@@ -24,7 +24,7 @@ impl HeadOffice {
         let http = free_address();
         let voter = format!(
             "--id A --opening 100 --peer-listen 127.0.0.1:{} --client-listen 127.0.0.1:0 --http-listen {http}
-            --identity keys/A.pem --access keys/access.toml",
+            --store redb:A --identity keys/A.pem --access keys/access.toml",
             free_port()
         );
         let metrics = format!("curl -sf --noproxy '*' --cacert keys/bank.pem https://{http}/metrics --oauth2-bearer");

@@ -39,7 +39,7 @@ async fn a_client_that_may_read_only_the_payer_is_warned_and_still_finds_earlier
     let rights = format!("'[client.importer]' 'tokens = [\"{fingerprint}\"]' 'debit = [\"A\"]' 'open = [\"*@*\"]'");
     office.ok(&format!("printf '%s\\n' {rights} >> keys/access.toml")).await;
     let flags = "--id A --opening 10000 --peer-listen 127.0.0.1:0 --client-listen 127.0.0.1:0 --identity keys/A.pem \
-                 --access keys/access.toml";
+                 --access keys/access.toml --store redb:A";
     office.run("A", flags).await;
     office.until("echo wiatsxpy,7 | paxbank open - --from A").await;
 

@@ -29,7 +29,7 @@ impl Office {
     /// Starts the single voter A.
     async fn run_alone(&mut self, peer_listen: &str) {
         let flags = format!("--id A --opening 1000 --peer-listen {peer_listen} --client-listen 127.0.0.1:0");
-        self.run("A", &format!("{flags} --identity keys/A.pem --access keys/access.toml")).await;
+        self.run("A", &format!("{flags} --store redb:A --identity keys/A.pem --access keys/access.toml")).await;
     }
 
     /// Waits until a node has the access file of the folder.

@@ -38,7 +38,8 @@ const SHOP: &str = "--config north.toml --client-listen 127.0.0.1:0";
 /// restore keeps. The backup is older than the sales.
 async fn sell_above_the_limit(office: &mut Office) -> String {
     let voter = format!(
-        "--id A --peer-listen 127.0.0.1:{} --client-listen 127.0.0.1:0 --identity keys/A.pem --access keys/access.toml",
+        "--id A --peer-listen 127.0.0.1:{} --client-listen 127.0.0.1:0 --identity keys/A.pem --access keys/access.toml
+        --store redb:A",
         crate::common::ports::free_port()
     );
     office.run("A", &format!("{voter} --opening 100")).await;
