@@ -266,6 +266,8 @@ pub(super) fn error_text(error: &RedisError) -> String {
     match (error.code(), error.detail()) {
         (Some(code), Some(detail)) => format!("{code} {detail}"),
         (Some(code), None) => code.to_owned(),
+        // The system reports an expired socket timeout as "Resource temporarily unavailable".
+        (None, _) if error.is_timeout() => "the server did not respond in time".to_owned(),
         (None, _) => error.to_string(),
     }
 }

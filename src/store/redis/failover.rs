@@ -7,10 +7,19 @@ use tracing::warn;
 use super::connection::{RedisConnection, code, connection_error};
 use super::info::Info;
 use super::{RedisAddress, RedisStore};
-use crate::store::StoreError;
+use crate::store::{StoreError, UnsafeSetting};
 
 /// The channel to which each Sentinel subscribes at the servers that it watches.
 const SENTINEL_CHANNEL: &str = "__sentinel__:hello";
+
+/// The result of looking for a Sentinel.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Sentinel {
+    Absent,
+    Confirmed,
+    /// The server has subscribers, and refuses to say of which channels.
+    Unknown,
+}
 
 /// The numbers of a server's replicas and channels, as `INFO` shows them.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
@@ -63,23 +72,43 @@ impl RedisConnection {
             ));
         }
 
+        if self.find_sentinel(address, channels)? == Sentinel::Unknown {
+            risks.push(
+                "a Sentinel may monitor it (the check with PUBSUB NUMSUB was refused), and an automatic failover can \
+                 lose approved payments, even with --redis-replicas. Give the Redis user the permission +pubsub|numsub"
+                    .to_owned(),
+            );
+        }
+        Ok(risks)
+    }
+
+    /// Returns the unsafe setting of a server that a Sentinel is known to monitor.
+    pub(super) fn sentinel_setting(
+        &mut self,
+        address: &RedisAddress,
+        info: &Info<'_>,
+    ) -> Result<Option<UnsafeSetting>, StoreError> {
+        let is_confirmed = self.find_sentinel(address, Watchers::of(info).channels)? == Sentinel::Confirmed;
+        Ok(is_confirmed.then(|| UnsafeSetting {
+            name: "failover".to_owned(),
+            found: "automatic (a Sentinel monitors it)".to_owned(),
+            needed: "manual (run SENTINEL REMOVE at each Sentinel, because its failover can lose approved payments)"
+                .to_owned(),
+        }))
+    }
+
+    /// Looks for a Sentinel among the subscribers of a server that has this many channels.
+    fn find_sentinel(&mut self, address: &RedisAddress, channels: u64) -> Result<Sentinel, StoreError> {
         if channels == 0 {
-            return Ok(risks);
+            return Ok(Sentinel::Absent);
         }
         let mut subscribers = ::redis::cmd("PUBSUB");
         subscribers.arg("NUMSUB").arg(SENTINEL_CHANNEL);
-        let finding = match self.query::<(String, u64)>(subscribers) {
-            Ok((_, 0)) => return Ok(risks),
-            Ok(_) => "a Sentinel monitors it",
-            Err(error) if code(&error).is_some() => {
-                "a Sentinel may monitor it (the check with PUBSUB NUMSUB was refused)"
-            }
-            Err(error) => return Err(connection_error(address, &error)),
-        };
-        risks.push(format!(
-            "{finding}, and an automatic failover can lose approved payments, even with --redis-replicas. Run SENTINEL \
-             REMOVE at each Sentinel, and fail over manually"
-        ));
-        Ok(risks)
+        match self.query::<(String, u64)>(subscribers) {
+            Ok((_, 0)) => Ok(Sentinel::Absent),
+            Ok(_) => Ok(Sentinel::Confirmed),
+            Err(error) if code(&error).is_some() => Ok(Sentinel::Unknown),
+            Err(error) => Err(connection_error(address, &error)),
+        }
     }
 }

@@ -251,13 +251,15 @@ impl RedisConnection {
                 Err(error) => return Err(connection_error(address, &error)),
             }
         }
+
+        let sentinel = self.sentinel_setting(address, info)?;
         if settings.is_empty() {
-            return Ok(None);
+            return Ok(sentinel.map(|one| StoreError::Unsafe { address: address.to_string(), settings: vec![one] }));
         }
         let server = self.server(address, info);
         let old_log = if info.has_log() { OldLog::Replaceable } else { self.old_log(&server) };
         let advice = server.fix_settings(&settings, old_log);
-        Ok(Some(with_advice(address, settings, &advice)))
+        Ok(Some(with_advice(address, sentinel.into_iter().chain(settings).collect(), &advice)))
     }
 
     fn setting(&mut self, name: &str) -> Result<Option<String>, RedisError> {

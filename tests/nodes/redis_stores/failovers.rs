@@ -1,10 +1,11 @@
-//! Tests of the warnings about a Redis whose place another server may take.
+//! Tests of a Redis whose place another server may take.
 
 use std::process::Stdio;
 
 use tokio::process::Command;
 
 use crate::common::bank::Bank;
+use crate::common::process::fails_to_start;
 use crate::common::redis::RedisServer;
 
 const SAFE: &str = "keeps what it acknowledged";
@@ -16,7 +17,7 @@ async fn doctor(redis: &RedisServer, flags: &[&str]) -> String {
 }
 
 #[tokio::test]
-async fn node_and_doctor_warn_of_a_replica_that_is_not_awaited_and_of_a_sentinel() {
+async fn a_replica_that_is_not_awaited_gets_a_warning_and_a_sentinel_stops_the_node() {
     let mut bank = Bank::prepared_on(&["A"], 100).await;
     bank.run("A").await;
     let (node, redis) = (&bank.nodes["A"], &bank.redis["A"]);
@@ -37,9 +38,30 @@ async fn node_and_doctor_warn_of_a_replica_that_is_not_awaited_and_of_a_sentinel
         .unwrap();
     let mut sentinel = Command::new("redis-server");
     let _sentinel = sentinel.arg(settings).arg("--sentinel").stdout(Stdio::null()).kill_on_drop(true).spawn().unwrap();
-    node.logged("a Sentinel monitors it").await;
+    assert!(node.logged("stopped for good").await.to_string().contains("a Sentinel monitors it"));
     let said = doctor(redis, &["--redis-replicas", "1"]).await;
     assert!(said.contains("a Sentinel monitors it") && !said.contains(unawaited) && !said.contains(SAFE), "{said}");
+
+    bank.nodes.remove("A").unwrap().kill().await;
+    let (code, log) = fails_to_start(&bank.arguments("A")).await;
+    assert!(code == Some(2) && log.contains("SENTINEL REMOVE"), "{log}");
+    let accepting = [bank.arguments("A"), vec!["--accept-unsafe-store".to_owned()]].concat();
+    bank.run_with("A", &accepting).await;
+    assert!(bank.nodes["A"].logged("using the store anyway").await.to_string().contains("a Sentinel monitors it"));
+
+    // A user who cannot confirm the Sentinel gets only a warning.
+    bank.nodes.remove("A").unwrap().kill().await;
+    bank.redis["A"].cli(&["ACL", "SETUSER", "default", "-pubsub"]);
+    bank.run("A").await;
+    bank.nodes["A"].logged("a Sentinel may monitor it").await;
+}
+
+#[tokio::test]
+async fn a_redis_that_hangs_is_reported_in_words() {
+    let redis = RedisServer::start();
+    redis.stop();
+    let said = doctor(&redis, &[]).await;
+    assert!(said.contains("the server did not respond in time") && !said.contains("os error"), "{said}");
 }
 
 #[tokio::test]

@@ -19,7 +19,7 @@ const WRONG: &str = "hunter2-wrong-battery";
 
 fn with_users() -> RedisServer {
     // These are the commands that docs/operations/redis.md names.
-    let needed = "~SERVER-* nocommands +auth +info +config|get +select +script|load +evalsha +scan +type +bgrewriteaof +@hash +@stream";
+    let needed = "~SERVER-* nocommands +auth +info +config|get +select +script|load +evalsha +scan +type +bgrewriteaof +pubsub|numsub +@hash +@stream";
     let documents = page("docs/operations/redis.md");
     assert!(documents.contains(needed), "the documents say the same");
     let (bank, poor) = (format!("bank on >{PASSWORD} {needed}"), format!("poor on >{PASSWORD} +auth +ping"));
