@@ -38,6 +38,7 @@ use crate::store::redb::beside;
 use crate::store::room::DiskUse;
 use crate::store::{Store, StoreError, StoreThread};
 use crate::types::entropy::Entropy;
+use crate::types::mask::mask_cards;
 use crate::types::{Height, NodeId};
 use crate::wire::access::settings::FloatSources;
 use crate::wire::access::{Access, BankFacts};
@@ -377,7 +378,7 @@ impl Server {
                     "the funds are held, this site has reached its limit of entries, or no other site can take them"
                         .to_owned()
                 });
-                warn!("not drained, so these funds stay here until the next start: {left}: {why}");
+                warn!("not drained, so these funds stay here until the next start: {}: {why}", mask_cards(&left));
             }
         }
     }

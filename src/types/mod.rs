@@ -6,7 +6,7 @@
 //! - [`Height`], [`Seq`], [`Hash`](struct@Hash): the position of a block and of an entry, and the identity of a block.
 //! - [`Ballot`], [`CollectionNumber`]: rounds of Paxos. [`Incarnation`], [`Epoch`]: a node's store, and its process.
 //! - [`entropy`]: the one source of randomness. `codec`: values as bytes. `text`, `text_file`: untrusted text.
-//! - `shell`: commands for people to copy. `time`: durations and times as text.
+//! - `shell`: commands for people to copy. `time`: durations and times as text. `mask`: card numbers in the log.
 //!
 //! All of them are small, ordered and hashable, and are checked when they are created. They do not depend on messages
 //! or stores.
@@ -19,6 +19,8 @@ pub mod codec;
 pub(crate) mod currency;
 pub mod entropy;
 mod hash;
+#[cfg(feature = "node")]
+pub(crate) mod mask;
 pub(crate) mod names;
 pub(crate) mod number;
 mod pattern;

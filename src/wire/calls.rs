@@ -68,6 +68,8 @@ pub(crate) enum AuditLine<'a> {
     Name,
     /// A line with the name of the call and its subject, such as an account.
     About(&'a dyn Display),
+    /// Like `About`, with a subject that is never masked as a card number.
+    AboutNode(&'a dyn Display),
 }
 
 /// The part of a node that handles a call.
@@ -88,7 +90,7 @@ pub(crate) enum CallHandler<'a> {
 impl CallBody {
     /// Returns the row of this call.
     pub(crate) fn row(&self) -> CallRow<'_> {
-        use AuditLine::{About, Name, Never};
+        use AuditLine::{About, AboutNode, Name, Never};
         use CallHandler::{Lookup, Order, Question, Transfers};
         const FIRST: u32 = CLIENT_PROTOCOL_VERSION;
 
@@ -183,11 +185,11 @@ impl CallBody {
             Self::Supply { to, .. } => ("supply", 5, Right::Supply, About(to), Question),
             Self::Members => ("members", 4, Right::Known, Name, Question),
             Self::Sent { .. } => ("sent", 4, Right::Known, Never, Question),
-            Self::Replace { node, .. } => ("replace", 4, Right::Members, About(node), Question),
-            Self::Remove { node, .. } => ("remove", 4, Right::Members, About(node), Question),
-            Self::ShutOut { node, .. } => ("shut_out", ORDERS, Right::Members, About(node), Question),
+            Self::Replace { node, .. } => ("replace", 4, Right::Members, AboutNode(node), Question),
+            Self::Remove { node, .. } => ("remove", 4, Right::Members, AboutNode(node), Question),
+            Self::ShutOut { node, .. } => ("shut_out", ORDERS, Right::Members, AboutNode(node), Question),
             Self::Voters { .. } => ("voters", super::version::KNOWS_VOTERS, Right::Members, Name, Question),
-            Self::Add { node, .. } => ("add", 4, Right::Members, About(node), Question),
+            Self::Add { node, .. } => ("add", 4, Right::Members, AboutNode(node), Question),
         };
         CallRow { name, version, right, audit, route }
     }

@@ -23,6 +23,7 @@ use crate::http::attempts::timing::trace_id;
 use crate::http::callers::clients::token;
 use crate::output::json::Code;
 use crate::service::callers::audit::TARGET as AUDIT;
+use crate::types::mask::mask_cards;
 use crate::types::text::printable;
 use crate::wire::access::Access;
 use crate::wire::access::identity::Fingerprint;
@@ -90,7 +91,7 @@ struct AuditedRequest {
     from: Option<SocketAddr>,
     /// The fingerprint of the caller's token.
     shown: Option<String>,
-    /// The method and the path.
+    /// The method and the path, with masked card numbers.
     what: String,
     /// `None` if the caller closed the connection before the response.
     status: Option<StatusCode>,
@@ -105,7 +106,8 @@ pub(in crate::http) struct HasAccountData;
 impl AuditedRequest {
     fn of(request: &ServiceRequest) -> Self {
         let shown = token(request.request()).map(|token| Fingerprint::of(token.as_bytes()).to_string());
-        let what = format!("{} {}", request.method(), printable(request.path()));
+        // The router's path is decoded, so that no escape sequence splits a card number.
+        let what = format!("{} {}", request.method(), printable(&mask_cards(request.match_info().as_str())));
         Self {
             from: request.peer_addr(),
             shown,

@@ -1,6 +1,7 @@
 //! The audit log: one line for each answered call of a known client.
 //!
-//! A line lists payments only by their ids. The chain has the accounts and amounts of those that are settled.
+//! A line lists payments only by their ids. The chain has the accounts and amounts of those that are settled. Card
+//! numbers in the other fields are masked.
 
 use std::fmt::Write as _;
 use std::net::SocketAddr;
@@ -11,6 +12,7 @@ use tracing::info;
 use super::caller::Caller;
 use crate::ledger::{Answer, Cause};
 use crate::types::TransferId;
+use crate::types::mask::mask_cards;
 use crate::types::text::printable;
 use crate::wire::calls::{AuditLine, CallRow};
 use crate::wire::client::{CallBody, Failure};
@@ -58,7 +60,8 @@ impl CallAudit {
         let about = match audit {
             AuditLine::Never => return None,
             AuditLine::Name => None,
-            AuditLine::About(subject) => Some(printable(&subject.to_string())),
+            AuditLine::About(subject) => Some(printable(&mask_cards(&subject.to_string()))),
+            AuditLine::AboutNode(node) => Some(node.to_string()),
         };
         let open = route.ids().map(Some).collect();
         Some(Self {
@@ -96,7 +99,7 @@ impl CallAudit {
         let lists = [approved, refused, paid_before, undecided.join(" ")];
         let [approved, refused, paid_before, undecided] = lists.map(|ids| (!ids.is_empty()).then_some(ids));
         let IntroducedClient { client, shown, from } = &*identity;
-        let failed = failure.map(|failure| failure.message.as_str());
+        let failed = failure.map(|failure| mask_cards(&failure.message));
         info!(
             target: TARGET,
             client, shown, from, call, about, approved, refused, paid_before, undecided, failed, "call"

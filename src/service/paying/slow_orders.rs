@@ -13,7 +13,8 @@ use tracing::warn;
 use crate::client::locked;
 use crate::ledger::{Opening, Order, Wait};
 use crate::service::Service;
-use crate::types::text::printable;
+use crate::types::mask::mask_cards;
+use crate::types::text::brief;
 use crate::types::{NodeId, TransferId};
 use crate::wire::delays::{Delay, Delays, NOTABLE};
 
@@ -160,7 +161,7 @@ impl Service {
         }
 
         // An invalid reference may have any length.
-        let reference = order.reference.as_ref().map(|text| printable(&text.chars().take(128).collect::<String>()));
+        let reference = order.reference.as_ref().map(|text| brief(&mask_cards(text), 128));
         warn!(
             reference,
             id = order.id.map(|id| id.to_string()),

@@ -24,6 +24,7 @@ use super::{
 };
 use crate::ledger::answers::RepeatedEntry;
 use crate::ledger::{Block, Details, Genesis, Past};
+use crate::types::mask::mask_cards;
 use crate::types::text::printable;
 use crate::types::{AccountId, Amount, Hash, Height, NodeId, TransferId};
 use crate::wire::client::{
@@ -280,8 +281,11 @@ impl Worker {
         for PaidTwice { account, reference, ids: [one, other] } in index.paid_twice.drain(..) {
             // The order in the chain does not say which payment was first.
             warn!(
-                %account, reference = printable(&reference), ids = format!("{one} {other}"),
-                "two sites have paid the same reference; paxbank find --reference prints the command for the refund"
+                account = mask_cards(&account.to_string()),
+                reference = printable(&mask_cards(&reference)),
+                ids = format!("{one} {other}"),
+                "two sites have paid the same reference; paxbank outcome ID shows it in full, and paxbank find \
+                 --reference prints the command for the refund"
             );
             self.paid_twice.fetch_add(1, Ordering::Relaxed);
         }

@@ -164,3 +164,25 @@ async fn a_client_that_half_closes_its_tls_connection_gets_its_answer() {
     drop(stream.read_to_string(&mut response).await);
     assert!(response.starts_with("HTTP/1.1 200") && response.contains("approved"), "{response}");
 }
+
+#[tokio::test]
+async fn the_log_has_the_id_of_a_payment_but_no_whole_card_number() {
+    let known = bank().await;
+    let id = pay(&known, 1).await;
+    let card = "card-600471569954";
+    for command in [format!("balance {card}@A"), format!("find --reference sale-{card}"), format!("outcome {id}")] {
+        paxbank(&known, "auditor", &command, "").await;
+    }
+    paxbank(&known, "nobody", &format!("statement {card}@A"), "").await;
+    let http = http_as(&known, "auditor").await;
+    http.get(&format!("/v1/accounts/{card}%40A/statement")).await;
+    http.get(&format!("/v1/transfers/{id}")).await;
+
+    let node = &known.bank.nodes["A"];
+    node.line_with(r#""about":"card-•••• 9954@A""#).await;
+    node.line_with("GET /v1/accounts/card-•••• 9954@A/statement").await;
+    node.line_with(&format!("GET /v1/transfers/{id}")).await;
+    for node in known.bank.nodes.values() {
+        assert!(!node.log().contains("60047156"), "{}", node.log());
+    }
+}

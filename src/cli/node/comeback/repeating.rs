@@ -23,6 +23,7 @@ use crate::input::approvals::LostApproval;
 use crate::node::server::Server;
 use crate::service::OwnClient;
 use crate::store::StoreAddress;
+use crate::types::mask::mask_cards;
 use crate::wire::access::Access;
 
 /// Time limit for each request.
@@ -185,7 +186,7 @@ impl Repeater {
         );
         if missing.len() != self.missing {
             for line in &missing {
-                warn!("missing since the restore: {line}");
+                warn!("missing since the restore: {}", mask_cards(line));
             }
         }
         self.missing = missing.len();

@@ -18,6 +18,7 @@ use crate::cli::commands::{MissingLosses, ShopLosses};
 use crate::client::Client;
 use crate::store::StoreAddress;
 use crate::types::Hash;
+use crate::types::mask::mask_cards;
 use crate::types::shell::paxbank;
 
 /// Time limit for each request.
@@ -98,7 +99,7 @@ impl LossWatch {
             return;
         }
         match &warning {
-            Some(warning) => warn!("{warning}"),
+            Some(warning) => warn!("{}", mask_cards(warning)),
             None if record.warning.is_some() => info!("the warning about the old store has ended"),
             None => {}
         }

@@ -26,6 +26,7 @@ use crate::input::approvals::{self, ApprovalKind, LostApproval};
 use crate::input::table::TableOptions;
 use crate::ledger::entry::EXPIRY_ID;
 use crate::ledger::split::refund_part_id;
+use crate::types::mask::mask_cards;
 use crate::types::{AccountId, AccountList, Amount, TransferId};
 
 /// The time for which a hold is made although its end has passed, if a later row ends it.
@@ -118,7 +119,7 @@ pub(in crate::cli) async fn repeat_approvals(
     let mut missing = Vec::new();
     let warnings = make_all(client, approvals, within, |approval, end| missing.extend(end.complaint(approval))).await?;
     for warning in &warnings {
-        tracing::warn!("{warning}");
+        tracing::warn!("{}", mask_cards(warning));
     }
     client.settle(None, within).await?;
     Ok(missing)
