@@ -17,6 +17,7 @@ import sqlite3
 import sys
 import time
 from os import environ as env
+from os import umask
 
 import paxbank
 from paxbank import Paid, Refunded, Refused, Request, Unknown, prepare
@@ -194,6 +195,7 @@ def list_unfinished() -> None:
 
 bank = paxbank.Client(env["TILL_NODE"], site=env["TILL_SITE"], token=env.get("TILL_TOKEN"), ca=env.get("TILL_CA"))
 # The journal keeps each order until its receipt is printed, so that the till finishes it after a crash.
+umask(0o077)  # It has card numbers, so no other user may read it.
 journal = sqlite3.connect("till.db", isolation_level=None)
 journal.execute("CREATE TABLE IF NOT EXISTS orders (number UNIQUE, path, body)")
 journal.execute("CREATE TABLE IF NOT EXISTS given_up (number UNIQUE)")

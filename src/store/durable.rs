@@ -10,7 +10,9 @@ use std::path::Path;
 use tempfile::NamedTempFile;
 
 use crate::platform::files::{FileId, sync_all, sync_directory, sync_file};
-use crate::platform::permissions::{copy_owner, set_mode};
+#[cfg(feature = "cli")]
+use crate::platform::permissions::private_file_options;
+use crate::platform::permissions::{copy_owner, create_private_directory, set_mode};
 
 /// Makes the name of a new or renamed file durable, by syncing its directory.
 pub(crate) fn sync_name(path: &Path) -> io::Result<()> {
@@ -22,7 +24,22 @@ pub(crate) fn sync_name(path: &Path) -> io::Result<()> {
 /// # Errors
 /// Among others, the file exists.
 pub(crate) fn create_new(path: &Path, text: &str) -> io::Result<()> {
-    let mut file = File::create_new(path)?;
+    write_new(File::create_new(path)?, path, text)
+}
+
+/// Like [`create_new`], for a text with card numbers, which only this user may read.
+#[cfg(feature = "cli")]
+pub(crate) fn create_new_private(path: &Path, text: &str) -> io::Result<()> {
+    write_new(create_private_file(path)?, path, text)
+}
+
+/// Like [`File::create_new`], for a file that only this user may read.
+#[cfg(feature = "cli")]
+pub(crate) fn create_private_file(path: &Path) -> io::Result<File> {
+    private_file_options().read(true).write(true).create_new(true).open(path)
+}
+
+fn write_new(mut file: File, path: &Path, text: &str) -> io::Result<()> {
     if let Err(error) = file.write_all(text.as_bytes()).and_then(|()| sync_all(&file)) {
         drop(fs::remove_file(path));
         return Err(error);
@@ -110,6 +127,19 @@ pub(crate) fn create_parents(path: &Path) -> io::Result<()> {
         Err(_) if directory.is_dir() => {}
         created => created?,
     }
+    sync_name(directory)
+}
+
+/// Like [`create_parents`], for a file with card numbers. A new directory for it is closed to other users.
+///
+/// The directories further up stay open, so that the store can be handed to the user of a service.
+pub(crate) fn create_private_parent(path: &Path) -> io::Result<()> {
+    let directory = directory_of(path);
+    if directory.is_dir() {
+        return Ok(());
+    }
+    create_parents(directory)?;
+    create_private_directory(directory)?;
     sync_name(directory)
 }
 

@@ -8,7 +8,7 @@
 
 mod block_ids;
 
-use std::fs::{self, File};
+use std::fs;
 use std::io::{self, Seek as _, SeekFrom, Write as _};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -17,6 +17,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use self::block_ids::BlockIds;
 use crate::ledger::Block;
+use crate::platform::permissions::private_file_options;
 use crate::types::{Hash, Height, TransferId};
 
 /// Number of blocks in a span.
@@ -172,7 +173,7 @@ impl IdRangesFile {
             self.checksums.push(checksum);
             records.extend(content.into_iter().chain(checksum.to_le_bytes()));
         }
-        let mut file = File::options().write(true).create(true).truncate(false).open(&self.path)?;
+        let mut file = private_file_options().write(true).create(true).truncate(false).open(&self.path)?;
         let start = file.seek(SeekFrom::Start((first * RECORD_BYTES) as u64))?;
         file.write_all(&records)?;
         file.set_len(start + records.len() as u64)

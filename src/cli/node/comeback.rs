@@ -19,7 +19,7 @@ use super::flags::NodeFlags;
 use crate::cli::CommandFailure;
 use crate::cli::certs::write_file;
 use crate::store::StoreAddress;
-use crate::store::durable::{create_parents, sync_name};
+use crate::store::durable::{create_private_parent, sync_name};
 use crate::types::{Hash, Height, NodeId};
 
 /// The state of a shop's latest comeback. Only a shop with a redb store can have one.
@@ -116,7 +116,7 @@ impl Comeback {
 
     fn move_store(&self, aside: &Path) -> io::Result<()> {
         let database = format!("{}.redb", self.node);
-        create_parents(&aside.join(&database))?;
+        create_private_parent(&aside.join(&database))?;
         for entry in fs::read_dir(&self.directory)?.collect::<io::Result<Vec<_>>>()? {
             if entry.file_name().to_string_lossy().starts_with(&database) {
                 match fs::rename(entry.path(), aside.join(entry.file_name())) {

@@ -21,7 +21,7 @@ use crate::cli::CommandFailure;
 use crate::cli::certs::{read_file, write_file};
 use crate::input::access_file;
 use crate::input::toml_file::TomlText;
-use crate::store::durable::create_parents;
+use crate::store::durable::create_private_parent;
 use crate::store::{RedisStore, STORE_WAIT, StoreAddress, patiently};
 use crate::types::NodeId;
 use crate::wire::access::identity::Fingerprint;
@@ -209,6 +209,6 @@ fn update(file: &Path, text: &str) -> Result<(), String> {
     if has_text(file, text) {
         return Ok(());
     }
-    create_parents(file).map_err(|error| format!("{} cannot be written: {error}", file.display()))?;
+    create_private_parent(file).map_err(|error| format!("{} cannot be written: {error}", file.display()))?;
     write_file(file, text, 0o600)
 }

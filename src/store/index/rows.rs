@@ -15,6 +15,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use super::row::{CHECKED_BYTES, ROW_BYTES, Row};
 use crate::platform::files::try_lock_advisory;
+use crate::platform::permissions::private_file_options;
 use crate::store::redb::Lock;
 use crate::store::room::free_bytes;
 use crate::types::{Hash, Height};
@@ -83,7 +84,7 @@ impl RowsChecksum {
 impl Rows {
     /// Opens or creates the file.
     pub(super) fn open(path: &Path) -> io::Result<Self> {
-        let file = File::options().read(true).write(true).create(true).truncate(false).open(path)?;
+        let file = private_file_options().read(true).write(true).create(true).truncate(false).open(path)?;
         try_lock_advisory(&file).map_err(|error| match error {
             TryLockError::Error(error) => error,
             TryLockError::WouldBlock => io::Error::new(ErrorKind::ResourceBusy, "another process has it open"),

@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use super::rows::check_room_for;
 use crate::platform::files::sync_data;
+use crate::platform::permissions::private_file_options;
 use crate::store::durable;
 
 /// Number of bytes that are synced at once. More would delay the syncs for which payments wait.
@@ -37,7 +38,7 @@ impl NewFile {
     /// Begins a file, if the disk has room for about so many bytes.
     pub(super) fn create(path: &Path, bytes: u64) -> io::Result<Self> {
         let unfinished_path = path_of(path, "new");
-        let file = File::create(&unfinished_path)?;
+        let file = private_file_options().write(true).create(true).truncate(true).open(&unfinished_path)?;
         let new = Self { file, path: path.to_owned(), unfinished_path, portion: Vec::new() };
         check_room_for(&new.unfinished_path, bytes).map(|()| new)
     }

@@ -13,6 +13,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use ::redb::StorageBackend;
 
 use crate::platform::files::{FileId, evict_from_page_cache, read_at, sync_all, sync_data, write_at};
+use crate::platform::permissions::private_file_options;
 
 /// A file that only this process uses.
 #[derive(Clone, Debug)]
@@ -134,7 +135,7 @@ impl LockedFile {
 
     /// Creates and locks an empty file. Removes the content of an existing one.
     pub(super) fn create(path: &Path) -> Result<Self, LockError> {
-        let file = File::options().read(true).write(true).create(true).truncate(false).open(path)?;
+        let file = private_file_options().read(true).write(true).create(true).truncate(false).open(path)?;
         let created = Self::lock(file, path)?;
         created.file.set_len(0)?;
         Ok(created)
@@ -148,7 +149,7 @@ impl LockedFile {
         let mut name = path.file_name().unwrap_or_default().to_owned();
         name.push(".new");
         let path = path.with_file_name(name);
-        let file = File::options().read(true).write(true).create(true).truncate(false).open(&path)?;
+        let file = private_file_options().read(true).write(true).create(true).truncate(false).open(&path)?;
         let temporary = Self::lock(file, &path)?;
         // Another process may have finished and renamed the file before this process locked it.
         if !temporary.has_its_name().unwrap_or(false) {

@@ -7,7 +7,7 @@ use super::super::StoreError;
 use super::database::{DatabaseHandle, Opener};
 use super::file::{LockError, LockedFile, WritePriority};
 use super::overlay::Overlay;
-use crate::store::durable::{create_parents, sync_name};
+use crate::store::durable::{create_private_parent, sync_name};
 
 /// A store or archive that consists of a database file.
 pub(super) trait DatabaseFile: Sized {
@@ -93,7 +93,7 @@ fn create<T: DatabaseFile>(
 ) -> Result<Option<T>, StoreError> {
     let name = full_name(path);
     let cannot_open = |error: io::Error| cannot_open(&name, &error);
-    create_parents(path).map_err(cannot_open)?;
+    create_private_parent(path).map_err(cannot_open)?;
     let file = LockedFile::create_temporary(path).map_err(|error| lock_failure(&name, error))?;
     let backend = file.clone();
     let priority = file.priority();

@@ -10,6 +10,7 @@ use ::redb::StorageBackend;
 use super::file::{Lock, LockedFile, WritePriority, to_io};
 use super::wal::WalPlace;
 use crate::platform::files::FileId;
+use crate::platform::permissions::private_file_options;
 use crate::store::durable::sync_name;
 
 /// The file of the write-ahead log.
@@ -84,7 +85,7 @@ impl WalPlace for WalFile {
             let what = "this store's write-ahead log was replaced by another file. Move that file away";
             return Err(io::Error::new(ErrorKind::AlreadyExists, what));
         }
-        let file = File::options().read(true).write(true).create(true).truncate(true).open(&self.path)?;
+        let file = private_file_options().read(true).write(true).create(true).truncate(true).open(&self.path)?;
         // Remember the file before a possible error. Otherwise the next attempt would reject it as a foreign file.
         let backend = self.remember(file)?;
         sync_name(&self.path)?;

@@ -1,6 +1,8 @@
 //! Starting, configuring and upgrading a node.
 
 mod configuration;
+#[cfg(unix)]
+mod file_modes;
 mod forwarded;
 mod index_folders;
 mod inspection;

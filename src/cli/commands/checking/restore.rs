@@ -34,7 +34,7 @@ use crate::ledger::restore::{Restored, SurvivingLog};
 use crate::ledger::voters::NODES_MAX;
 use crate::ledger::{AccountState, Bank, Entry, Genesis, Held};
 use crate::output::render::{entry_text, set_totals};
-use crate::store::durable::create_new;
+use crate::store::durable::create_new_private;
 use crate::store::{Audit, StoreAddress};
 use crate::types::shell::{option, paxbank};
 use crate::types::{AccountId, Hash, NodeId, Seq};
@@ -268,7 +268,7 @@ impl Restore {
 /// Creates all of these files with their texts, or none.
 fn create_all(files: &[(PathBuf, String)]) -> Result<(), CommandFailure> {
     for (count, (path, text)) in files.iter().enumerate() {
-        if let Err(error) = create_new(path, text) {
+        if let Err(error) = create_new_private(path, text) {
             for (created, _) in &files[..count] {
                 drop(std::fs::remove_file(created));
             }

@@ -17,6 +17,7 @@ use crate::client::Client;
 use crate::ledger::{Block, VerifiedBank};
 use crate::output::json::export::{block_line, growing_header, growing_line};
 use crate::platform::files::{sync_data, truncate_appended, try_lock_advisory};
+use crate::platform::permissions::private_file_options;
 use crate::store::durable::{is_at, sync_name};
 
 /// Pause before the next request if there was no new block.
@@ -39,7 +40,7 @@ impl<'a> GrowingFile<'a> {
     /// Creates the file, or opens an existing one and verifies it.
     pub(super) async fn open(path: &'a Path, client: &Client, within: Duration) -> Result<Self, CommandFailure> {
         let genesis = client.genesis(None, within).await?.told;
-        let mut options = File::options();
+        let mut options = private_file_options();
         let file =
             options.read(true).append(true).create(true).open(path).map_err(|error| write_error(path, &error))?;
         if try_lock_advisory(&file).is_err() {

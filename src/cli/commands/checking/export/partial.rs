@@ -10,7 +10,7 @@ use tempfile::TempPath;
 use super::write_error;
 use crate::cli::CommandFailure;
 use crate::platform::files::sync_all;
-use crate::store::durable::{directory_of, inherit_access, sync_name};
+use crate::store::durable::{create_private_file, directory_of, inherit_access, sync_name};
 
 const SUFFIX: &str = ".partial";
 
@@ -35,7 +35,7 @@ impl<'a> PartialFile<'a> {
         let prefix = OsString::from_iter([OsStr::new("."), name, OsStr::new(".")]);
         remove_abandoned(directory_of(file), &prefix);
         let create = |path: &Path| -> io::Result<File> {
-            let created = File::create_new(path)?;
+            let created = create_private_file(path)?;
             // On a file system without locks, other processes cannot lock the file either, and so leave it alone.
             drop(created.try_lock());
             Ok(created)

@@ -10,7 +10,7 @@ use crate::client::Transfer;
 use crate::history::{HistoryLine, Told};
 use crate::ledger::Grounds;
 use crate::platform::files::sync_all;
-use crate::store::durable::{is_at, sync_name};
+use crate::store::durable::{create_private_file, is_at, sync_name};
 
 /// The times at which a line was sent and answered, in nanoseconds since the run began.
 #[derive(Clone, Copy, Default)]
@@ -31,7 +31,7 @@ pub(super) struct HistoryWriter {
 impl HistoryWriter {
     pub(super) fn new(file: &Path, again: bool) -> Result<Self, CommandFailure> {
         let path = file.to_owned();
-        let created = File::create_new(file).map_err(|error| {
+        let created = create_private_file(file).map_err(|error| {
             CommandFailure::usage(format!(
                 "{} cannot be created: {error}. A history must be a new file in an existing directory",
                 path.display()

@@ -13,7 +13,7 @@ use crate::cli::CommandFailure;
 use crate::cli::init::{cannot_use, create_store_directory, files_in};
 use crate::ledger::Change;
 use crate::platform::users::SystemUser;
-use crate::store::durable::{create_parents, sync_name};
+use crate::store::durable::{create_private_parent, sync_name};
 use crate::store::survivor::Survivor;
 use crate::store::{RedbStore, StoreError};
 use crate::types::{Hash, Height, NodeId};
@@ -148,7 +148,7 @@ fn replaceable_content(database: &Path) -> Result<Option<StoreContent>, StoreErr
 fn move_files<'a>(files: impl Iterator<Item = &'a PathBuf>, directory: &Path) -> io::Result<()> {
     for file in files {
         let moved = directory.join(file.file_name().unwrap_or_default());
-        create_parents(&moved)?;
+        create_private_parent(&moved)?;
         fs::rename(file, &moved)?;
         sync_name(&moved)?;
         sync_name(file)?;
