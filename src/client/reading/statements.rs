@@ -221,6 +221,8 @@ impl Client {
             }
             let resume = Instant::now() + delays.next().unwrap_or(self.options.retry_delay_max);
             match (temporary_error, permanent_error) {
+                // A balance does not wait for the home of such an account either.
+                (_, Some(error)) if error.may_be_new() => return Err(error),
                 (Some(error), _) if resume >= self.attempt.limit(until) => return Err(error),
                 (Some(_), _) => sleep_until(self.attempt.limit_to_budget(resume)).await,
                 (None, Some(error)) => return Err(error),
