@@ -44,6 +44,19 @@ impl Consent {
             Self::Required(_) => Err(CommandFailure::usage(format!("{cause} {question} If so, add --yes."))),
         }
     }
+
+    /// Like [`Self::confirm`], for the doubts about how a file is read. `--yes` does not hide them.
+    pub(in crate::cli) fn confirm_reading(self, doubts: &[String]) -> Result<(), CommandFailure> {
+        if doubts.is_empty() {
+            return Ok(());
+        }
+
+        let cause = doubts.join(" ");
+        if self == Self::Given {
+            remark(&cause);
+        }
+        self.confirm(&cause, "Read the file that way?")
+    }
 }
 
 /// Returns true if a person types the command and reads its output.

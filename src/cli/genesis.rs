@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::{CommandFailure, Finished, Report, remark};
 use crate::cli::Output;
-use crate::cli::commands::{confirm_hidden_cells, opened, shown};
+use crate::cli::commands::{opened, shown};
 use crate::cli::consent::Consent;
 use crate::input::genesis_table::{GenesisTable, Renamed};
 use crate::input::table::TableOptions;
@@ -84,9 +84,7 @@ impl MakeGenesis {
         let genesis = table.genesis(&nodes).map_err(|error| CommandFailure::usage(format!("--nodes: {error}")))?;
 
         report_reading(&table, "the file has each old name in a comment");
-        if table.has_read_hidden {
-            confirm_hidden_cells(Consent::new(self.yes, output))?;
-        }
+        Consent::new(self.yes, output).confirm_reading(&table.doubts)?;
         if !table.notes.is_empty() {
             remark("the notes are left out, because an opening balance has none");
         }

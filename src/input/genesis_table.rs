@@ -95,8 +95,8 @@ pub struct GenesisTable {
     pub(crate) totals: BTreeMap<String, (Unit, Amount)>,
     pub(crate) columns: ColumnUses,
     pub(crate) skipped: SkippedRows,
-    /// True if hidden cells of a workbook were read.
-    pub(crate) has_read_hidden: bool,
+    /// Sentences about doubtful readings, which the user must confirm.
+    pub(crate) doubts: Vec<String>,
     pub(crate) respelled: Vec<RespelledRow>,
     pub(crate) other_names: OtherNames,
     /// The first names that a spreadsheet may have rounded, although the table does not prove it.

@@ -218,7 +218,7 @@ impl<R: Read> Reader<R> {
     /// Returns sentences about the parts of the file that may not have been read as its author expects.
     pub(crate) fn warnings(&self) -> impl Iterator<Item = String> + use<R> {
         let table = &self.table;
-        let warnings = [table.columns.left_out(), table.sheet.warning(), self.rows.warning(), table.amounts.warning()];
+        let warnings = [table.columns.left_out(), table.sheet.warning(), table.amounts.warning()];
         table.skipped.sentences().into_iter().chain(warnings.into_iter().flatten())
     }
 
@@ -226,9 +226,10 @@ impl<R: Read> Reader<R> {
         &self.table.skipped
     }
 
-    /// Returns true if hidden cells of a workbook were read.
-    pub(crate) fn has_read_hidden(&self) -> bool {
-        self.table.sheet.has_read_hidden()
+    /// Returns sentences about doubtful readings, which the user must confirm.
+    pub(crate) fn doubts(&self) -> Vec<String> {
+        let quoted_row = self.rows.warning().map(|warning| format!("A payment may be missing, because {warning}."));
+        self.table.sheet.doubt().into_iter().chain(quoted_row).collect()
     }
 
     /// Returns the first references that a spreadsheet may have rounded, although the lines so far do not prove it.

@@ -30,7 +30,7 @@ use self::checking::{check_history, doctor, export, import, restore, verify};
 use self::history::archive;
 pub(super) use self::history::progress::ChainProgress;
 pub use self::money::run::simulated as simulated_run;
-pub(super) use self::money::run::{confirm_hidden_cells, opened, repeat_approvals, shown};
+pub(super) use self::money::run::{opened, repeat_approvals, shown};
 use self::money::{cancel, drain, hold, outcome, run, settle, short, supply, transfer, unit};
 use self::reading::{
     accounts, balance, chain, clearing, debts, find, follow, journal, log, payments, report, statement, status,

@@ -72,8 +72,8 @@ pub(crate) struct LostTable {
     pub skipped: SkippedRows,
     /// Sentences about the parts of the table that may not have been read as its author expects.
     pub warnings: Vec<String>,
-    /// True if hidden cells of a workbook were read.
-    pub has_read_hidden: bool,
+    /// Sentences about doubtful readings, which the user must confirm.
+    pub doubts: Vec<String>,
 }
 
 /// Returns true if a file is a table of lost approvals, and the same input from its beginning.
@@ -164,7 +164,7 @@ fn read_rows(input: impl Read, options: &TableOptions, amounts: &mut Amounts) ->
         return Err(mistake);
     }
     let warnings = skipped.sentences().into_iter().chain(sheet.warning()).chain(amounts.warning()).collect();
-    Ok(LostTable { approvals, skipped, warnings, has_read_hidden: sheet.has_read_hidden() })
+    Ok(LostTable { approvals, skipped, warnings, doubts: sheet.doubt().into_iter().collect() })
 }
 
 struct ApprovalCells<'a> {

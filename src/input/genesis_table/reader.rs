@@ -423,9 +423,8 @@ impl<'a> TableReader<'a> {
         if self.names.doubtful().is_empty() {
             self.table.doubtful.clear();
         }
-        let has_read_hidden = self.sheet.has_read_hidden();
         Ok(GenesisTable {
-            has_read_hidden,
+            doubts: self.sheet.doubt().into_iter().collect(),
             suspected_sums,
             possible_sums,
             line_by_account: self.line_by_account,

@@ -223,18 +223,15 @@ impl SheetReader {
         self.dates.mistake().map(|(at, what)| (u64::from(at.row) + 1, what))
     }
 
-    /// Returns true if hidden cells were read.
-    pub(crate) fn has_read_hidden(&self) -> bool {
-        places(&self.hidden_rows, &self.hidden_columns).is_some()
+    /// Returns a sentence about the hidden cells that were read, which the user must confirm.
+    pub(crate) fn doubt(&self) -> Option<String> {
+        let places = places(&self.hidden_rows, &self.hidden_columns)?;
+        Some(format!("Hidden or filtered cells are read, too: {places}. To leave them out, pass --visible-only."))
     }
 
-    /// Returns a sentence about the hidden cells that were read, or that `--visible-only` has left out.
+    /// Returns a sentence about the hidden cells that `--visible-only` has left out.
     pub(crate) fn warning(&self) -> Option<String> {
-        let sheet = self.sheet.as_ref()?;
-        if !sheet.leaves_out_hidden {
-            let places = places(&self.hidden_rows, &self.hidden_columns)?;
-            return Some(format!("hidden or filtered cells are read, too: {places}; --visible-only leaves them out"));
-        }
+        let sheet = self.sheet.as_ref().filter(|sheet| sheet.leaves_out_hidden)?;
         let mut rows = Runs::default();
         let mut columns = Runs::default();
         for Position { row, column } in sheet.hidden_cells() {

@@ -251,10 +251,24 @@ async fn hidden_cells_merged_cells_and_totals_are_named() {
     assert_eq!(desk.run(OPEN).await.json["skipped"], json!([{ "line": 4, "kind": "total", "text": "2;5" }]));
     desk.assert_refuses(OPEN, &with_total(1.5), "the sum of the rows above is 5.00 EUR").await;
 
+    // A script learns the cause from the error itself, and `--yes` overrides no rejection.
+    let payment = Sheet { hidden_rows: vec![1], ..invoice(text("R-1")) };
+    let genesis = "genesis file --nodes A,B,C --home A --unit EUR";
+    for (command, sheet) in [("run file", &payment), ("open file --home A --from A", &hidden), (genesis, &hidden)] {
+        let stopped = desk.read(command, sheet.write(Format::Xlsx)).await;
+        let message = stopped.json["error"]["message"].as_str().unwrap();
+        let is_explained = ["are read, too: row", "--visible-only", "--yes"].iter().all(|text| message.contains(text));
+        assert!(stopped.status == 2 && is_explained, "{stopped:?}");
+        assert_eq!(desk.run(&format!("{command} --yes --expect-rows 9")).await.status, 2);
+    }
+    assert_eq!(desk.balance("A").await, 10_000_000);
+    let confirmed = desk.read("run file --yes", payment.write(Format::Xlsx)).await;
+    assert!(confirmed.status == 0 && confirmed.said.contains("are read, too: row 2"), "{confirmed:?}");
+
     // `script` gives the command a terminal.
     std::fs::write(desk.folder.path().join("file"), hidden.write(Format::Xlsx)).unwrap();
     for (answer, status) in [("no", 2), ("yes", 0)] {
-        let genesis = format!("{} genesis file --nodes A,B,C --home A --unit EUR", env!("CARGO_BIN_EXE_paxbank"));
+        let genesis = format!("{} {genesis}", env!("CARGO_BIN_EXE_paxbank"));
         let mut script = Command::new("script");
         script.args(["-qec", &genesis, "/dev/null"]).current_dir(&desk.folder);
         let mut terminal = script.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
@@ -263,7 +277,7 @@ async fn hidden_cells_merged_cells_and_totals_are_named() {
 
         // Text that is typed before the question is discarded.
         let mut shown = Vec::new();
-        while !shown.ends_with(b"Continue with the hidden cells? Type yes:") {
+        while !shown.ends_with(b"Read the file that way? Type yes:") {
             shown.push(screen.read_u8().await.unwrap());
         }
         keyboard.write_all(format!("{answer}\n").as_bytes()).await.unwrap();

@@ -24,7 +24,6 @@ use super::prefixes::warn_of_names;
 use super::schedules::{ScheduleReader, Schedules};
 use super::spelling::{Customer, Spelling};
 use super::summary::{Done, RowResult, summary};
-use crate::cli::commands::confirm_hidden_cells;
 use crate::cli::commands::money::run::{DoubtfulPayment, opened, progress, shown};
 use crate::cli::commands::shared::long_reference::fit_reference;
 use crate::cli::consent::Consent;
@@ -151,9 +150,7 @@ impl TableOpener {
         for warning in note_warnings(&table) {
             remark(warning);
         }
-        if table.has_read_hidden {
-            confirm_hidden_cells(self.consent)?;
-        }
+        self.consent.confirm_reading(&table.doubts)?;
         if let Some(warning) = &missing_packs {
             remark(warning);
         }

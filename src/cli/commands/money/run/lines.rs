@@ -54,8 +54,8 @@ pub(super) struct Checked {
     pub(super) respelled: RespelledLines,
     columns: ColumnUses,
     pub(super) skipped: SkippedRows,
-    /// True if hidden cells of a workbook were read.
-    pub(super) has_read_hidden: bool,
+    /// Sentences about doubtful readings, which the user must confirm.
+    pub(super) doubts: Vec<String>,
     flags: LineFlags,
 }
 
@@ -124,7 +124,7 @@ impl Checked {
             respelled: RespelledLines::default(),
             columns: ColumnUses::default(),
             skipped: SkippedRows::default(),
-            has_read_hidden: false,
+            doubts: Vec::new(),
             flags,
         };
 
@@ -154,7 +154,7 @@ impl Checked {
         checked.doubtful.truncate(reader.doubtful().len());
         checked.columns = reader.columns().clone();
         checked.skipped = reader.skipped().clone();
-        checked.has_read_hidden = reader.has_read_hidden();
+        checked.doubts = reader.doubts();
         for warning in reader.warnings() {
             remark(warning);
         }

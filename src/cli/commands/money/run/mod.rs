@@ -199,9 +199,7 @@ impl RunFile {
         }
 
         let (checked, report) = self.check(&client, input, options, &shown).await?;
-        if checked.has_read_hidden {
-            confirm_hidden_cells(self.consent(output))?;
-        }
+        self.consent(output).confirm_reading(&checked.doubts)?;
 
         let preview =
             self.dry_run.then(|| Preview::new(output, self.flags.clone(), checked.columns(), &checked.skipped));
@@ -400,11 +398,6 @@ fn confirm_new_run(
     };
     consent.confirm(&cause, &format!("Pay the lines of {shown} as new payments?"))?;
     Ok(true)
-}
-
-/// Asks whether the hidden cells of a workbook are meant, after a warning has listed them.
-pub(in crate::cli) fn confirm_hidden_cells(consent: Consent) -> Result<(), CommandFailure> {
-    consent.confirm("The workbook has hidden cells, which are read like all others.", "Continue with the hidden cells?")
 }
 
 /// Returns false if the nodes report that the chain has no room for references and notes, and will not get it when the

@@ -88,9 +88,7 @@ impl RunFile {
         for warning in &lost.warnings {
             remark(warning);
         }
-        if lost.has_read_hidden {
-            super::confirm_hidden_cells(self.consent(output))?;
-        }
+        self.consent(output).confirm_reading(&lost.doubts)?;
         if *dry_run {
             return Ok(report::preview(&lost.approvals, &lost.skipped).into());
         }
