@@ -280,6 +280,14 @@ mod tests {
     }
 
     #[test]
+    fn an_amount_with_two_valid_readings_needs_another_amount_that_decides() {
+        assert_eq!(read("€12.500 €7.250"), Err(1));
+        assert_eq!(read("€7.125 €12.500"), Err(2));
+        assert_eq!(read("€3,50 €12.500"), Ok(vec![350, 1_250_000]));
+        assert_eq!(read("€3.50 €12.500"), Ok(vec![350, 1_250]));
+    }
+
+    #[test]
     fn decimals_explain_no_whole_number_of_another_unit() {
         let mut amounts = Amounts::default();
         let rows = [(1, "PTS:0", "50"), (2, "USD", "12.5"), (3, "EUR", "50")];

@@ -48,7 +48,7 @@ struct Assumption {
     written: DecimalMark,
     /// The decimal mark with which it was read.
     mark: DecimalMark,
-    /// True if its unit has no rule for the amount, so that the column or the flag must settle it.
+    /// True if the column or the flag must settle the amount.
     needs_proof: bool,
     line: u64,
     text: String,
@@ -86,7 +86,7 @@ impl DecimalMarks {
             (None, ProvenMark::One(mark)) => Some(mark),
             (flag, _) => flag,
         };
-        let needs_proof = unit.read_counting(text, None, true).is_err();
+        let needs_proof = needs_proof(unit, text, written);
         let mark = known_mark.unwrap_or(if needs_proof { written } else { written.other() });
         let mut of_table = self.assumed.iter().rev().take_while(|assumption| assumption.table == table);
         if !of_table.any(|assumption| {
@@ -123,6 +123,14 @@ impl DecimalMarks {
         };
         (!is_settled).then(|| assumption.doubt.to_string())
     }
+}
+
+/// Returns true unless thousands are the only valid reading of a doubtful amount with the mark `written`.
+fn needs_proof(unit: Unit, text: &str, written: DecimalMark) -> bool {
+    let is_valid = |mark| unit.read_counting(text, mark, true).is_ok();
+    // Nobody writes one yen as 1,000. But a database pads every number with a point and zeros, whatever it counts.
+    let may_be_decimal = unit.decimals() > 0 || written == DecimalMark::Point;
+    !is_valid(None) || may_be_decimal && is_valid(Some(written))
 }
 
 impl TableOptions {

@@ -201,11 +201,11 @@ impl Unit {
             Err(error) => return error,
         };
         match typed(&whole, decimals) {
-            _ if self.decimals == 0 => {
+            Ok(decimals) => SumError::AmbiguousMark { text: shown(text), thousands, decimals },
+            Err(_) if self.decimals == 0 => {
                 let parts = format!("{whole}.{decimals}").trim_end_matches('0').trim_end_matches('.').to_owned();
                 SumError::Ambiguous { text: shown(text), whole: thousands, parts }
             }
-            Ok(decimals) => SumError::AmbiguousMark { text: shown(text), thousands, decimals },
             Err(_) => SumError::DoubtfulThousands { text: shown(text), unit: self.name().to_owned(), thousands },
         }
     }

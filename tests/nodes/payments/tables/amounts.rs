@@ -16,6 +16,12 @@ async fn the_mark_of_a_column_or_of_the_flag_holds_for_every_row() {
         ("12.50 7.125", "--unit EUR --decimal-mark comma", Err("a different decimal separator than --decimal-mark")),
         ("1,250 7.125", "--unit EUR", Err("line 2: \"1,250\" could mean 1250.00 or 1.25")),
         ("7.125 25.0", "--unit JPY", Err("line 2")),
+        ("12.500 7.250", "--unit EUR", Err("--decimal-mark")),
+        ("25 12,500", "--unit USD", Err("line 3: \"12,500\" could mean 12500.00 or 12.50")),
+        ("500.000", "--unit JPY", Err("--decimal-mark")),
+        ("1,000 2,500", "--unit JPY", Ok("1000 2500")),
+        ("12.500 7.250", "--unit EUR --decimal-mark comma", Ok("12500.00 7250.00")),
+        ("12.500 3,50", "--unit EUR", Ok("12500.00 3.50")),
         ("7.120 1,255 12.50", "--unit EUR", Ok("7.12 1255.00 12.50")),
         ("7.125 12,50", "--unit USD", Ok("7125.00 12.50")),
         ("25.000 7.500", "--unit USD --decimal-mark point", Ok("25.00 7.50")),
@@ -71,7 +77,7 @@ async fn three_decimals_are_not_paid_and_thousands_are_reported() {
         "paxbank transfer A B '$1,250'",
         "echo 'A B $1,250' | paxbank shell",
         "printf 'A B\\nA C' | paxbank run - --fill-to '$1,250'",
-        "echo 'x@A;$1,250' | paxbank open - --from A",
+        "echo 'x@A;$1,250' | paxbank open - --from A --decimal-mark point",
     ] {
         let output = bank.shell(command).await;
         let warnings = String::from_utf8_lossy(&output.stderr).matches("is read as thousands: 1250.00 USD").count();

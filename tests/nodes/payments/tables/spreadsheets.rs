@@ -23,7 +23,7 @@ pub(super) async fn genesis(table: &str, flags: &str) -> Result<Vec<String>, Str
 #[tokio::test]
 async fn a_title_or_a_flag_says_what_the_amounts_count() {
     for (title, cells, flags) in [
-        ("Amount (EUR)", ["25", "1.250"], ""),
+        ("Amount (EUR)", ["25", "1.250"], "--decimal-mark comma"),
         ("Value in euros", ["25,00", "1250"], ""),
         ("Balance €", ["€25", "1 250"], "--amounts-in EUR"),
         ("amount_cents", ["2500", "125000"], ""),
