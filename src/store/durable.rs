@@ -49,26 +49,33 @@ fn write_new(mut file: File, path: &Path, text: &str) -> io::Result<()> {
 
 /// Writes a file atomically and durably. An existing file keeps its permissions, and a new one gets `mode`.
 pub(crate) fn replace(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
-    let new = write_beside(path, bytes, mode)?;
+    replace_with(path, mode, |mut file| file.write_all(bytes)).map(drop)
+}
+
+/// Like [`replace`], with the content that `write` produces. Returns the file, which is open at its end.
+pub(crate) fn replace_with(path: &Path, mode: u32, write: impl FnOnce(&File) -> io::Result<()>) -> io::Result<File> {
+    let new = create_beside(path, mode)?;
+    write(new.as_file())?;
     sync_all(new.as_file())?;
-    new.persist(path)?;
-    sync_name(path)
+    let file = new.persist(path)?;
+    sync_name(path).map(|()| file)
 }
 
 /// Like [`replace`], for a file that a power failure may damage.
 pub(crate) fn replace_unsynced(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
-    write_beside(path, bytes, mode)?.persist(path)?;
+    let mut new = create_beside(path, mode)?;
+    new.write_all(bytes)?;
+    new.persist(path)?;
     Ok(())
 }
 
-/// Writes the temporary file that is going to replace the file at `path`.
-fn write_beside(path: &Path, bytes: &[u8], mode: u32) -> io::Result<NamedTempFile> {
-    let mut new = NamedTempFile::new_in(directory_of(path))?;
+/// Creates the temporary file that is going to replace the file at `path`.
+fn create_beside(path: &Path, mode: u32) -> io::Result<NamedTempFile> {
+    let new = NamedTempFile::new_in(directory_of(path))?;
     if !inherit_access(new.as_file(), path)? {
         // Some file systems, such as FAT, have no modes. Elsewhere, a failure leaves the file private.
         drop(set_mode(new.as_file(), mode));
     }
-    new.write_all(bytes)?;
     Ok(new)
 }
 

@@ -630,12 +630,12 @@ async fn a_file_runs_in_order_stops_at_an_unknown_outcome_and_resumes_with_its_r
 
     silent.store(false, std::sync::atomic::Ordering::Relaxed);
     let (status, again) = json_of(&[&run[..], &["--window", "4"]].concat()).await;
-    assert_eq!((status, &again["approved"], &again["unknown"]), (0, &json!(3), &json!(0)));
+    assert_eq!((status, &again["approved"], &again["unknown"]), (1, &json!(3), &json!(0)));
     for index in 0..4 {
         assert_eq!(again["transfers"][index]["id"], value["transfers"][index]["id"], "nothing is paid twice");
     }
     let (status, text) = text_of(&run).await;
-    assert!(status == 0 && text.contains("3 approved, 1 refused, 0 unknown in "), "{text}");
+    assert!(status == 1 && text.contains("3 approved, 1 refused, 0 unknown in "), "{text}");
 }
 
 #[tokio::test]

@@ -427,12 +427,12 @@ async fn a_run_writes_a_valid_history_also_when_repeated_with_its_id() {
     std::fs::write(&file, "(A, B, 20)\n(B, A, 110)\n(A, C, 500)\n(C, C, 1)\n(C, A, 30)\n").unwrap();
     let (code, output) =
         bank.json(&["run", &file, "--history", &first, "--run-id", "01ARZ3NDEKTSV4RRFFQ69G5FAV"]).await;
-    assert_eq!((code, &output["approved"], &output["refused"]), (0, &json!(3), &json!(2)), "{output}");
+    assert_eq!((code, &output["approved"], &output["refused"]), (1, &json!(3), &json!(2)), "{output}");
     // This run sends the lines in another order, and its history begins after the entries were made.
     let (code, output) = bank
         .json(&["run", &file, "--history", &again, "--run-id", "01ARZ3NDEKTSV4RRFFQ69G5FAV", "--window", "100"])
         .await;
-    assert_eq!((code, &output["approved"]), (0, &json!(3)), "{output}");
+    assert_eq!((code, &output["approved"]), (1, &json!(3)), "{output}");
     for history in [&first, &again] {
         let (code, output) = bank.json(&["check-history", history, "--complete"]).await;
         assert_eq!(
@@ -440,6 +440,6 @@ async fn a_run_writes_a_valid_history_also_when_repeated_with_its_id() {
             (0, &json!(3), &json!(1), &json!(5))
         );
     }
-    let (code, output) = bank.json(&["run", &file, "--history", &first]).await;
+    let (code, output) = bank.json(&["run", &file, "--history", &first, "--yes"]).await;
     assert!(code == 2 && output["error"]["message"].as_str().unwrap().contains("must be a new file"), "{output}");
 }

@@ -7,7 +7,7 @@ use paxos_banking::ledger::Wait;
 use serde_json::Value;
 
 use crate::common::bank::{Bank, NAMES, Stores};
-use crate::common::commands::succeeds;
+use crate::common::commands::{ends, succeeds};
 use crate::common::proxy::Way;
 
 const ROWS: usize = 150;
@@ -71,7 +71,7 @@ async fn a_file_gets_the_results_of_sending_its_rows_one_by_one() {
         let [file, history] = ["csv", "jsonl"].map(|ending| bank.store_directory(&format!("{filed}.{ending}")));
         let line = |Row { from, to, amount }| format!("{from},{to},{amount}\n");
         std::fs::write(&file, rows(seed, &filed).into_iter().map(line).collect::<String>()).unwrap();
-        let run = succeeds(&bank, &format!("run {} --history {}", file.display(), history.display())).await;
+        let run = ends(&bank, 1, &format!("run {} --history {}", file.display(), history.display())).await;
         assert_eq!(outcomes(&run), expected, "seed {seed}");
 
         let called = |line| serde_json::from_str::<Value>(line).unwrap()["call"].as_u64().unwrap();
@@ -101,7 +101,7 @@ async fn a_small_debit_does_not_overtake_one_that_waits_for_another_sites_credit
     succeeds(&bank, &format!("open {} --from A", write_file(&bank, "accounts.csv", ["ann@A,10".to_owned()]))).await;
 
     let rows = ["B,ann@A,40", "ann@A,C,50", "ann@A,C,5"].map(str::to_owned);
-    let run = succeeds(&bank, &format!("run {}", write_file(&bank, "day.csv", rows))).await;
+    let run = ends(&bank, 1, &format!("run {}", write_file(&bank, "day.csv", rows))).await;
     assert_eq!(outcomes(&run), ["approved", "approved", "refused"]);
 }
 
@@ -149,7 +149,7 @@ async fn a_credit_does_not_overtake_a_debit_that_is_left_to_the_resumed_run() {
 
     bank.run("A").await;
     bank.all_ready().await;
-    let resumed = succeeds(&bank, &format!("run {file} --run-id {}", first["run_id"].as_str().unwrap())).await;
+    let resumed = ends(&bank, 1, &format!("run {file} --run-id {}", first["run_id"].as_str().unwrap())).await;
     assert_eq!(outcomes(&resumed), ["refused", "approved", "approved"]);
 }
 
@@ -170,7 +170,7 @@ async fn rows_that_name_a_site_share_their_writes_and_keep_their_order() {
         let file = write_file(&bank, card, sales);
 
         let before = writes();
-        let run = succeeds(&bank, &format!("run {file} {flags}")).await;
+        let run = ends(&bank, 1, &format!("run {file} {flags}")).await;
         assert_eq!(outcomes(&run)[199..], ["approved", "refused", "approved", "refused"], "{flags}");
         assert!((1..60).contains(&(writes() - before)), "{flags}: {} writes", writes() - before);
     }

@@ -5,7 +5,7 @@ use paxos_banking::types::{AccountList, Amount};
 use serde_json::{Value, json};
 
 use crate::common::bank::{Bank, NAMES, Stores, account, node};
-use crate::common::commands::succeeds;
+use crate::common::commands::{ends, succeeds};
 use crate::common::proxy::Way;
 use crate::http::requests::{Http, bank};
 
@@ -78,7 +78,7 @@ async fn a_shop_that_is_cut_off_decides_batches_groups_holds_and_files_alone_and
     let file = bank.store_directory("sales.csv");
     std::fs::write(&file, "from,to,amount,reference\n\"one@C,two@C\",C,7,R-1\ntwo@C,C,99,R-2\n").unwrap();
     for _ in 0..2 {
-        let run = succeeds(&bank, &format!("run {} --at C --alone", file.display())).await;
+        let run = ends(&bank, 1, &format!("run {} --at C --alone", file.display())).await;
         assert_eq!(results(&run["transfers"]), json!([7, "cut_off"]), "{run}");
     }
     assert_eq!(totals_when_back(&bank, ["one@C", "two@C", "C"]).await, [0, 43, 87]);

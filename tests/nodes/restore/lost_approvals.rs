@@ -80,7 +80,8 @@ async fn list(bank: &Bank) -> String {
 
 /// Runs `lost.csv`, and returns the codes of the refused rows.
 async fn run_list(bank: &Bank) -> Vec<Value> {
-    let ran = succeeds(bank, &format!("run {}", path(bank, "lost.csv"))).await;
+    let (status, ran) = run_json(bank, &format!("run {}", path(bank, "lost.csv"))).await;
+    assert_eq!(status, i32::from(ran["refused"] != 0), "{ran}");
     let refused = ran["transfers"].as_array().unwrap().iter().filter(|row| row["outcome"] == "refused");
     refused.map(|row| row["reason"]["code"].clone()).collect()
 }

@@ -23,7 +23,7 @@ const EXAMPLES: &str = "Examples:
   paxbank check-history history.jsonl
   paxbank check-history history.jsonl --complete --nodes 127.0.0.1:8001,127.0.0.1:8002
   paxbank check-history history.jsonl --export bank.jsonl      without nodes, against an exported chain
-  paxbank run transfers.txt --history run.jsonl && paxbank check-history run.jsonl";
+  paxbank run transfers.txt --history run.jsonl; paxbank check-history run.jsonl";
 
 const NOTES: &str = "\
 A history has one line of JSON for each call of a client, with its times (see docs/internals/client-history.md). The

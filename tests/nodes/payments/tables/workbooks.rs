@@ -17,6 +17,7 @@ mod metadata;
 mod prefixes;
 mod questions;
 mod random;
+mod repeating;
 mod resuming;
 mod spellings;
 mod totals;

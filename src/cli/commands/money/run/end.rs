@@ -173,6 +173,11 @@ impl End {
         matches!(self, Self::Refused(_)) || matches!(self, Self::Decided(receipt) if !receipt.is_approved())
     }
 
+    /// Returns true if this process has not delivered the line to its site.
+    pub(super) fn is_unsent(&self) -> bool {
+        matches!(self, Self::NotSent(_) | Self::HeldBack(_)) && !self.is_conflict()
+    }
+
     pub(super) fn is_decided(&self) -> bool {
         match self {
             Self::Approved(_) | Self::PaidBefore(..) | Self::Refused(_) | Self::Decided(_) => true,

@@ -5,17 +5,17 @@
 //! reach Ann's. Without `--reference`, Bob would pay again. So he would with `--at C --alone`, because C may not know of
 //! the first payment yet.
 //!
-//! Such a run therefore keeps these flags in `FILE.run-flags` until all its lines are decided.
-
-use std::path::PathBuf;
+//! Such a run therefore keeps these flags in `FILE.run-flags` until all its lines are decided. Every run keeps its rows
+//! there (`kept_rows.rs`).
 
 use serde::{Deserialize, Serialize};
 
-use super::kept_id::{KeptId, read};
-use crate::cli::{CommandFailure, remark};
-use crate::store::durable::create_new;
-use crate::types::NodeId;
+use super::kept_id::KeptId;
+use super::kept_rows::{OpenRecord, RecordFile, Rows};
+use super::lines::TransferLines;
+use crate::cli::CommandFailure;
 use crate::types::shell::option;
+use crate::types::{NodeId, TransferId};
 
 /// The flags on which it depends whether a site recognizes the payments of an earlier run.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,32 +33,51 @@ pub(super) enum Referenced {
     None,
 }
 
-/// The file with the flags of an unfinished run.
+/// The header of the record of an unfinished run.
+#[derive(Default, Serialize, Deserialize)]
+struct UnfinishedRun {
+    /// `None` if the run has recorded no rows.
+    run: Option<TransferId>,
+    /// `None` if the run keeps its id, which remembers the flags.
+    #[serde(flatten)]
+    flags: Option<RepeatFlags>,
+}
+
+/// The file with the flags and the rows of an unfinished run.
 pub(super) struct KeptFlags {
     /// Name of the transfer file in messages.
     shown: String,
-    path: PathBuf,
-    /// The flags that the file had when this process began.
-    earlier: Option<RepeatFlags>,
+    pub(super) file: RecordFile,
+    /// The header that the file had when this process began.
+    earlier: UnfinishedRun,
 }
 
 impl KeptFlags {
-    pub(super) fn read(id_file: &KeptId, shown: &str) -> Result<Self, CommandFailure> {
-        let path = id_file.path_with("run-flags");
-        // A text that a crash has cut off is ignored, because nothing was sent after it.
-        let earlier = read(&path)?.and_then(|text| serde_json::from_str(&text).ok());
-        Ok(Self { shown: shown.to_owned(), path, earlier })
+    pub(super) fn read(id_file: &KeptId) -> Result<Self, CommandFailure> {
+        let file = RecordFile::beside(id_file, "run-flags");
+        let earlier = file.headers::<UnfinishedRun>()?.pop().unwrap_or_default();
+        Ok(Self { shown: id_file.shown().to_owned(), file, earlier })
+    }
+
+    /// Returns the flags of an unfinished run in which every line had a reference.
+    pub(super) fn earlier_flags(&self) -> Option<&RepeatFlags> {
+        self.earlier.flags.as_ref()
+    }
+
+    /// Returns the rows of the unfinished run, if they are recorded.
+    pub(super) fn rows(&self) -> Result<Option<Rows>, CommandFailure> {
+        self.earlier.run.map_or(Ok(None), |run| self.file.rows(run))
     }
 
     /// Fails if a run with these flags and lines could repeat the payments of the unfinished one.
     pub(super) fn check(&self, now: &RepeatFlags, referenced: Referenced) -> Result<(), CommandFailure> {
-        let Some(earlier) = &self.earlier else { return Ok(()) };
+        let Some(earlier) = self.earlier_flags() else { return Ok(()) };
         let shown = &self.shown;
         let stop = |advice: &str| {
             Err(CommandFailure::usage(format!(
                 "An earlier run of {shown} has not ended, and this run could pay its lines again. Nothing was sent. \
                  {advice}. Only if none of these lines can have been paid, delete {} first.",
-                self.path.display()
+                self.file.path().display()
             )))
         };
 
@@ -75,10 +94,7 @@ impl KeptFlags {
                     return stop(&format!("Pass exactly {flag}, as that run did"));
                 }
 
-                // Another text is mostly that of the next month, which must be paid even if the last one is unfinished.
-                remark(format_args!(
-                    "The run of {shown} with {flag} has not ended. This run has another reference, so it pays all lines."
-                ));
+                // Another text may be that of the next month, so `new_run.rs` asks the user.
                 return Ok(());
             }
             _ => {}
@@ -94,25 +110,14 @@ impl KeptFlags {
         stop(&format!("Pass {at} and {alone}, as that run did, and note that a till sets both"))
     }
 
-    /// Writes the flags durably, before anything is sent. The run goes on if no file can be written there.
-    pub(super) fn keep(&self, flags: &RepeatFlags) {
-        if self.earlier.as_ref() != Some(flags)
-            && let Ok(text) = serde_json::to_string(flags)
-        {
-            self.end();
-            drop(create_new(&self.path, &text));
-        }
-    }
-
-    /// Deletes the flags of a run that has certainly paid nothing, unless an earlier run has left them.
-    pub(super) fn end_unpaid(&self) {
-        if self.earlier.is_none() {
-            self.end();
-        }
-    }
-
-    /// Deletes the flags, after all lines are decided.
-    pub(super) fn end(&self) {
-        drop(std::fs::remove_file(&self.path));
+    /// Writes the flags and the rows durably. The run goes on if no file can be written there.
+    pub(super) fn keep(
+        &self,
+        run: TransferId,
+        flags: Option<RepeatFlags>,
+        earlier: Option<Rows>,
+        lines: &mut TransferLines,
+    ) -> Option<OpenRecord> {
+        self.file.begin(&UnfinishedRun { run: Some(run), flags }, earlier, lines).ok()
     }
 }

@@ -6,6 +6,7 @@
 //! line there has the id of the run, and the id that the edited file would have got. Scripts read the first file, so
 //! that has nothing but the id.
 
+use std::collections::BTreeSet;
 use std::fs::File;
 use std::io::{self, Write as _};
 use std::path::{Path, PathBuf};
@@ -55,21 +56,23 @@ impl KeptId {
         )))
     }
 
-    /// Warns if another file in the folder has an unfinished run, because people save a correction under a new name.
-    /// Returns true if it has warned.
-    pub(super) fn warn_of_other_files(&self) -> bool {
-        let entries = std::fs::read_dir(directory_of(&self.path)).into_iter().flatten().flatten();
-        let mut paths = entries.map(|entry| entry.path());
-        let is_other_id = |path: &PathBuf| path.extension() == self.path.extension() && *path != self.path;
-        let Some(other) = paths.find(is_other_id) else { return false };
+    pub(super) fn shown(&self) -> &str {
+        &self.shown
+    }
 
-        let name = printable(&other.file_stem().unwrap_or_default().to_string_lossy());
-        remark(format_args!(
-            "The run of {name} has not ended. If {} is a copy of that file, a new run pays its lines again. To avoid \
-             that, pass the id in {name}.run-id to --run-id, and delete {name}.run-id once that run has ended.",
-            self.shown
-        ));
-        true
+    /// Returns the places of the other files in the folder that have an unfinished or a recorded run.
+    pub(super) fn others(&self) -> Vec<Self> {
+        let entries = std::fs::read_dir(directory_of(&self.path)).into_iter().flatten().flatten();
+        let is_of_run = |path: &PathBuf| {
+            path.extension()
+                .is_some_and(|extension| ["run-id", "run-flags", "run-refused"].iter().any(|one| extension == *one))
+        };
+        let paths = entries.map(|entry| entry.path()).filter(is_of_run);
+        let mut paths: BTreeSet<_> = paths.map(|path| path.with_extension("run-id")).collect();
+        paths.remove(&self.path);
+
+        let name = |path: &Path| printable(&path.file_stem().unwrap_or_default().to_string_lossy());
+        paths.into_iter().map(|path| Self { shown: name(&path), path }).collect()
     }
 
     /// Writes the id durably, before anything is sent. The run goes on if no file can be written there.
@@ -147,11 +150,19 @@ impl KeptId {
 }
 
 /// Returns the text of a file, or `None` if there is no such file.
-pub(super) fn read(path: &Path) -> Result<Option<String>, CommandFailure> {
+fn read(path: &Path) -> Result<Option<String>, CommandFailure> {
     match File::open(path).and_then(SavedText::read) {
         Ok(saved) => Ok(Some(saved.text)),
-        // A name that is too long cannot have been written either.
-        Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::InvalidFilename) => Ok(None),
-        Err(error) => Err(CommandFailure::usage(format!("cannot read {}: {error}", path.display()))),
+        Err(error) if is_missing(&error) => Ok(None),
+        Err(error) => Err(read_error(path, &error)),
     }
+}
+
+/// Returns true if a file does not exist. A name that is too long cannot have been written either.
+pub(super) fn is_missing(error: &io::Error) -> bool {
+    matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::InvalidFilename)
+}
+
+pub(super) fn read_error(path: &Path, error: &io::Error) -> CommandFailure {
+    CommandFailure::usage(format!("cannot read {}: {error}", path.display()))
 }

@@ -1,18 +1,19 @@
-//! Remembers a run that has ended partly refused, so that a user at a terminal is asked before it is paid again.
+//! Remembers the runs of a file that have ended partly refused, in `FILE.run-refused`.
 //!
-//! People correct the refused line, and repeat the command from their shell's history. That begins a new run, which pays
-//! the approved lines again. But the file may also be next month's, so only the user can decide.
-//!
-//! The record is in `FILE.run-refused`. Unlike `FILE.run-id`, it never stops a script.
+//! Such a run exits with status 1, so a person or a script is likely to run the file again. `new_run.rs` then needs the
+//! rows that were paid.
 
-use std::path::PathBuf;
+use std::io;
 
 use serde::{Deserialize, Serialize};
 
-use super::kept_id::{KeptId, read};
+use super::kept_id::KeptId;
+use super::kept_rows::{RecordFile, write_header};
 use crate::cli::moment::Zone;
-use crate::store::durable::create_new;
 use crate::types::TransferId;
+
+/// Maximum number of recorded runs of one file. It bounds the work of a nightly job that always has some refusals.
+const RUNS_MAX: usize = 8;
 
 /// A run in which all lines are decided.
 #[derive(Clone, Copy, Serialize, Deserialize)]
@@ -24,61 +25,94 @@ pub(super) struct EndedRun {
     pub(super) refused: u64,
     /// True if every line had a reference.
     pub(super) has_references: bool,
+    /// True if the user has dealt with the run under another file name, so that it stops only its own file.
+    #[serde(default)]
+    pub(super) is_dismissed: bool,
 }
 
-/// The file with the last run that has ended partly refused.
+/// The file with the runs that have ended partly refused.
 pub(super) struct KeptRefusals {
-    path: PathBuf,
-    earlier: Option<EndedRun>,
-    /// True if this process may write a record.
-    is_at_terminal: bool,
+    pub(super) file: RecordFile,
+    /// The recorded runs, the oldest first.
+    runs: Vec<EndedRun>,
 }
 
 impl KeptRefusals {
-    pub(super) fn read(id_file: &KeptId, is_at_terminal: bool) -> Self {
-        let path = id_file.path_with("run-refused");
-        let earlier = read(&path).ok().flatten().and_then(|text| serde_json::from_str(&text).ok());
-        Self { path, earlier, is_at_terminal }
+    pub(super) fn read(id_file: &KeptId) -> Self {
+        let file = RecordFile::beside(id_file, "run-refused");
+        let runs = file.headers().unwrap_or_default();
+        Self { file, runs }
     }
 
-    /// Returns the recorded run if a new one could pay its lines again. Only references in both runs prevent that.
-    pub(super) fn run_at_risk(&self, has_references: bool) -> Option<EndedRun> {
-        self.earlier.filter(|earlier| !(earlier.has_references && has_references))
+    pub(super) fn runs(&self) -> &[EndedRun] {
+        &self.runs
     }
 
-    pub(super) fn delete(&mut self) {
-        self.earlier = None;
-        drop(std::fs::remove_file(&self.path));
+    /// Deletes the records of these runs. If that fails, the user is only asked again.
+    pub(super) fn forget(&mut self, runs: &[TransferId]) {
+        self.forget_if(|ended| runs.contains(&ended.run));
     }
 
-    /// Records a run that has ended partly refused, or deletes the record if this run has paid the rest.
-    pub(super) fn end(mut self, mut ended: EndedRun) {
-        // References that were added later do not protect the lines that were paid without them.
-        ended.has_references &= self.earlier.is_none_or(|earlier| earlier.has_references);
-
-        if ended.refused == 0 {
-            if self.earlier.is_some_and(|earlier| earlier.run == ended.run || ended.has_references) {
-                self.delete();
-            }
-        } else if ended.approved > 0
-            && self.is_at_terminal
-            && let Ok(text) = serde_json::to_string(&ended)
-        {
-            self.delete();
-            drop(create_new(&self.path, &text));
+    /// Keeps a run from stopping the other files in its folder.
+    pub(super) fn dismiss_for_other_files(&mut self, run: TransferId) {
+        if let Some(ended) = self.runs.iter_mut().find(|ended| ended.run == run) {
+            ended.is_dismissed = true;
+            drop(self.save(None));
         }
+    }
+
+    /// Records a run with the rows that it has in `rows`, or deletes its record if nothing is refused any more. Returns
+    /// true if the run is recorded.
+    pub(super) fn end(mut self, mut ended: EndedRun, rows: &RecordFile) -> bool {
+        // References that were added later do not protect the lines that were paid without them.
+        ended.has_references &= self.runs.iter().all(|earlier| earlier.run != ended.run || earlier.has_references);
+
+        // A file with references is continued by a new run, which has another id.
+        let is_continued =
+            |earlier: &EndedRun| earlier.run == ended.run || earlier.has_references && ended.has_references;
+        if ended.refused == 0 {
+            self.forget_if(is_continued);
+            return false;
+        }
+
+        self.runs.retain(|earlier| !is_continued(earlier));
+        self.runs.drain(..self.runs.len().saturating_sub(RUNS_MAX - 1));
+        self.save(Some((&ended, rows))).is_ok()
+    }
+
+    fn forget_if(&mut self, is_obsolete: impl Fn(&EndedRun) -> bool) {
+        if !self.runs.iter().any(&is_obsolete) {
+            return;
+        }
+
+        self.runs.retain(|ended| !is_obsolete(ended));
+        if self.runs.is_empty() {
+            self.file.delete();
+        } else {
+            drop(self.save(None));
+        }
+    }
+
+    /// Writes the runs, followed by a new one whose rows are in another file.
+    fn save(&self, new: Option<(&EndedRun, &RecordFile)>) -> io::Result<()> {
+        let records = self.runs.iter().map(|ended| (ended, &self.file)).chain(new);
+        let written = self.file.replace(|out| {
+            for (ended, rows) in records {
+                write_header(out, ended)?;
+                rows.copy_rows(ended.run, out)?;
+            }
+            Ok(())
+        });
+        written.map(drop)
     }
 }
 
 impl EndedRun {
-    /// Returns the warning before a new run of the file that messages call `shown`.
-    pub(super) fn warning(&self, shown: &str) -> String {
+    /// Returns a sentence about this run of the file that messages call `shown`.
+    pub(super) fn summary(&self, shown: &str) -> String {
         let Self { approved, refused, .. } = self;
-        format!(
-            "{shown} was already run on {} (UTC), with {approved} approved and {refused} refused. If it still has the \
-             approved lines, a new run pays them again.",
-            Zone::UTC.text(self.ended_ms)
-        )
+        let date = Zone::UTC.text(self.ended_ms);
+        format!("{shown} was already run on {date} (UTC), with {approved} approved and {refused} refused.")
     }
 
     /// Returns the advice for a user who wants only the refused lines to be paid.

@@ -87,6 +87,10 @@ pub(super) struct TransferLine {
 }
 
 impl TransferLine {
+    pub(super) fn has_reference(&self) -> bool {
+        self.details.reference.is_some()
+    }
+
     /// Returns the leg of the line under this id.
     pub(super) fn leg(&self, id: TransferId) -> CheckedLeg {
         let Triplet { from, to, amount } = self.triplet;

@@ -2,8 +2,8 @@
 //!
 //! - [`RunFile::run`] is the command: `lines` checks the file, `sender` sends it, and `results` prints the outcomes
 //! - `resuming` stops a resumed run whose flags or equal lines have changed
-//! - `kept_id` and `kept_flags` stop a new run that could repeat an unfinished one
-//! - `kept_refusals` lets a user at a terminal confirm a new run of a file that was partly refused
+//! - `edited_rows` asks before a resumed run pays a corrected row, and `new_run` before a new run repeats a row
+//! - `run_files` keeps the state for these checks beside the input, through the modules `kept_*`
 //! - `preview` shows the checked lines instead, for `--dry-run`
 //! - `replay` runs the tables of `paxbank members lost` that have more than payments
 //! - `simulated` sends a file without printing, for the simulation
@@ -13,6 +13,7 @@ mod balancing;
 mod book;
 mod corrected;
 mod credits;
+mod edited_rows;
 mod end;
 mod equal_rows;
 mod forgotten;
@@ -20,8 +21,10 @@ mod ids;
 mod kept_flags;
 mod kept_id;
 mod kept_refusals;
+mod kept_rows;
 mod lines;
 mod metadata;
+mod new_run;
 mod paid;
 mod past;
 mod pay_outs;
@@ -34,6 +37,7 @@ mod results;
 mod resuming;
 mod rounded;
 mod rounds;
+mod run_files;
 mod run_id;
 mod sender;
 mod sent_before;
@@ -64,16 +68,20 @@ use crate::ledger::LEVEL_WITH_EXTRAS;
 use crate::types::{Height, NodeId, TransferId};
 use balancing::LineFlags;
 use book::HistoryWriter;
+use edited_rows::confirm_edits;
 use forgotten::ForgottenPayments;
 use ids::Ids;
-use kept_flags::{KeptFlags, Referenced};
+use kept_flags::Referenced;
 use kept_id::KeptId;
-use kept_refusals::KeptRefusals;
+use kept_rows::Rows;
 use lines::{Checked, TransferLines, invalid_line};
+use new_run::NewRun;
 use preview::Preview;
 pub(in crate::cli) use replay::repeat_approvals;
-use results::{Results, RunFiles};
+use results::Results;
 pub(in crate::cli::commands) use rounded::DoubtfulPayment;
+use run_files::RunFiles;
+use run_id::MarkedId;
 use sender::Sender;
 use slice::Homes;
 use stretches::STRETCH_MAX;
@@ -91,7 +99,7 @@ const EXAMPLES: &str = "Examples:
   paxbank run plans.csv --fill-to --reference plan-2027-01      fills each payee up to its amount, once
   paxbank run sales.csv --at B --alone          B approves each line locally, even offline
   paxbank run promotions.csv --all              empties each payer; the columns are from and to
-  paxbank run transfers.txt --history run.jsonl && paxbank check-history run.jsonl";
+  paxbank run transfers.txt --history run.jsonl; paxbank check-history run.jsonl";
 
 const NOTES: &str = "\
 All lines are validated before the first is sent. The file can have any size, because it is not kept in memory.
@@ -105,9 +113,9 @@ refusal is decided again.
 A resumed run sends nothing and exits with status 2 if it has other flags for sites, amounts, references or columns, or
 if lines with equal accounts and amounts were moved or partly deleted. An id that you chose yourself has no such check.
 
-At a terminal, the command asks before a new run that could pay lines again: if the folder has an unfinished run of
-another file, or if a run of this file at a terminal has ended partly refused, which FILE.run-refused records. The
-default is no. </dev/null or --output json avoids these questions.
+The command asks before it reads hidden cells, before a new run pays a line that an unfinished or partly refused run
+in the folder may have paid, and before a resumed run pays a correction of a line that was already sent. Without a
+person at a terminal, it sends nothing and exits with status 2, unless you pass --yes.
 
 In a CSV file or spreadsheet, the columns reference, note and for work like the flags of paxbank transfer. An account
 can use a reference only once, so a file with a reference in every line is safe to repeat with the same flags, even
@@ -123,8 +131,10 @@ which an undecided line would credit or debit, or that credit an account which i
 line is also held back if it needs money that an offline site has approved for an earlier line. All other lines are
 sent.
 
-Exit status: 0 all lines were decided (approved or refused), 2 usage error, 3 no node reachable or some lines not
-sent, 4 the outcome of a line is unknown, and its site may still approve it.";
+Exit status: 0 all lines were approved, 1 a line was refused, 2 usage error or unconfirmed question, 3 no node
+reachable or some lines not sent, 4 the outcome of a line is unknown, and its site may still approve it. A run that
+has paid lines without references and cannot be recorded, as from a pipe, exits with 0 instead of 1, because a script
+that retries it would pay those lines again.";
 
 /// Makes the payments in a file, in order.
 #[derive(Args)]
@@ -149,7 +159,8 @@ pub(in crate::cli) struct RunFile {
     /// Confirm that other spellings of a number, such as 571 and 000571, are the references of other payments.
     #[arg(long)]
     distinct_spellings: bool,
-    /// Answer all questions with yes, such as whether hidden cells are meant. A rejected file stays rejected.
+    /// Answer all questions with yes, such as whether to pay rows that an earlier run may have paid. A rejected file
+    /// stays rejected.
     #[arg(long)]
     yes: bool,
     /// The id of an earlier run to resume, a ULID [default: a new id].
@@ -199,7 +210,8 @@ impl RunFile {
         }
 
         let (checked, report) = self.check(&client, input, options, &shown).await?;
-        self.consent(output).confirm_reading(&checked.doubts)?;
+        let consent = self.consent(output);
+        consent.confirm_reading(&checked.doubts)?;
 
         let preview =
             self.dry_run.then(|| Preview::new(output, self.flags.clone(), checked.columns(), &checked.skipped));
@@ -207,24 +219,31 @@ impl RunFile {
         let referenced = checked.referenced();
         let (homes, mut lines) = self.begin(client, checked, &report)?;
         let edit = Box::pin(self.check_resume(&homes, &mut lines, id_file.as_ref(), &shown)).await?;
-        let flags_file = self.check_kept_flags(id_file.as_ref(), referenced, &shown)?;
-        let may_be_copy = self.run_id.is_none()
-            && referenced != Referenced::All
-            && id_file.as_ref().is_some_and(KeptId::warn_of_other_files);
+        let files = id_file.map(RunFiles::read).transpose()?;
+        if let Some(files) = &files {
+            self.warn_or_stop(files.flags_file.check(&self.flags.for_repeats(), referenced))?;
+        }
+
+        // All questions come before the preview, which reports them, and before any file is written.
+        let earlier = self.earlier_rows(files.as_ref())?;
+        let mut dismissed = Vec::new();
+        if self.run_id.is_some() {
+            match &earlier {
+                Some(rows) => confirm_edits(rows, &mut lines, consent, &shown)?,
+                None if referenced == Referenced::All => {}
+                None => confirm_edits(&Box::pin(homes.paid_rows(&report)).await, &mut lines, consent, &shown)?,
+            }
+        } else if let Some(files) = files.as_ref().filter(|_| total > 0) {
+            dismissed =
+                NewRun::new(&mut lines, referenced, &shown).confirm(files, &self.flags.for_repeats(), consent)?;
+        }
+
         if let Some(preview) = preview {
             return match self.together {
                 true => preview.show(together::all(&homes.client, &mut lines, within).await?.into_iter().map(Ok)),
                 false => preview.show(lines),
             };
         }
-
-        let mut refusals_file = id_file.as_ref().map(|id_file| KeptRefusals::read(id_file, true));
-        let is_confirmed = match &refusals_file {
-            Some(file) if self.run_id.is_none() && total > 0 => {
-                confirm_new_run(self.consent(output), file, referenced, may_be_copy, &shown)?
-            }
-            _ => false,
-        };
 
         let history =
             self.history.as_deref().map(|file| HistoryWriter::new(file, self.run_id.is_some())).transpose()?;
@@ -237,20 +256,17 @@ impl RunFile {
 
         let mut signals = Signals::new()?;
         if let Some(edit) = edit {
-            edit.keep(run, id_file.as_ref());
+            edit.keep(run, files.as_ref().map(|files| &files.id_file));
         }
 
-        // A file in which each line has a reference can be begun anew, so only its flags need to be kept.
-        let id_file = id_file.filter(|id_file| referenced != Referenced::All || id_file.exists());
-        match (&id_file, &flags_file) {
-            (Some(id_file), _) => id_file.keep(run)?,
-            (None, Some(flags_file)) => flags_file.keep(&self.flags.for_repeats()),
-            (None, None) => {}
-        }
+        // A group has read all lines.
+        lines.rewind()?;
+        let begun = files.map(|files| files.begin(self.flags.for_repeats(), referenced, earlier, &mut lines));
+        let mut files = begun.transpose()?;
 
-        // The record stays until now, so that the question is asked again if this run could not begin.
-        if is_confirmed && let Some(file) = &mut refusals_file {
-            file.delete();
+        // The records stay until now, so that the question is asked again if this run could not begin.
+        if let Some(files) = &mut files {
+            files.dismiss(&dismissed);
         }
 
         // The id is printed before anything is sent, with every output format: without it, an interrupted run could
@@ -258,15 +274,11 @@ impl RunFile {
         remark(format_args!("run {run}; to resume after an interruption, pass --run-id {run}"));
 
         let began = Instant::now();
-        let files = RunFiles { id_file, flags_file, refusals_file };
         let bar = progress(total, "transfers");
         let mut results = Results::new(run, output, bar, history, files, referenced, self.run_id.is_some());
         if let Some(lines) = group {
-            let are_paid = homes.send_group(lines, signals.next(), &mut results).await?;
-            let finished = results.finish(total, began.elapsed().as_secs_f64());
-            // A refused group ends with status 1, unless the summary has a higher one.
-            let status = finished.status.max(if are_paid { 0 } else { 1 });
-            return Ok(Finished { status, ..finished });
+            homes.send_group(lines, signals.next(), &mut results).await?;
+            return Ok(results.finish(total, began.elapsed().as_secs_f64()));
         }
 
         if let Err(error) = Sender::new(&homes, lines, self.window.get()).send(signals.next(), &mut results).await {
@@ -278,17 +290,12 @@ impl RunFile {
         Ok(results.finish(total, began.elapsed().as_secs_f64()))
     }
 
-    /// Compares this run with an unfinished one that has kept only its flags. Returns the file for those flags.
-    fn check_kept_flags(
-        &self,
-        id_file: Option<&KeptId>,
-        referenced: Referenced,
-        shown: &str,
-    ) -> Result<Option<KeptFlags>, CommandFailure> {
-        let Some(id_file) = id_file else { return Ok(None) };
-        let flags_file = KeptFlags::read(id_file, shown)?;
-        self.warn_or_stop(flags_file.check(&self.flags.for_repeats(), referenced))?;
-        Ok(Some(flags_file))
+    /// Returns the rows of the earlier processes that this one continues, or `None` if those have left no record.
+    fn earlier_rows(&self, files: Option<&RunFiles>) -> Result<Option<Rows>, CommandFailure> {
+        let recorded = files.map(|files| files.earlier_rows(self.run_id)).transpose()?.flatten();
+        // Users also pass an id of their own choice to the first process.
+        let is_first = self.run_id.and_then(MarkedId::recognize).is_none();
+        Ok(recorded.or(is_first.then(Rows::new)))
     }
 
     /// Turns a failure into a warning in a dry run, which should show the file in any case.
@@ -380,24 +387,6 @@ impl RunFile {
         let forgotten = ForgottenPayments::new(&client, ids, within, height_before_run);
         Ok((Homes { client, within, ids, forgotten, is_new_run: self.run_id.is_none() }, lines))
     }
-}
-
-/// Asks once whether to begin a run that could pay lines again. Returns true if the user has confirmed it, and false if
-/// nobody was asked. `may_be_copy` is true after the warning about another file's unfinished run.
-fn confirm_new_run(
-    consent: Consent,
-    refusals_file: &KeptRefusals,
-    referenced: Referenced,
-    may_be_copy: bool,
-    shown: &str,
-) -> Result<bool, CommandFailure> {
-    let cause = match refusals_file.run_at_risk(referenced == Referenced::All) {
-        Some(earlier) => format!("{} {}", earlier.warning(shown), earlier.advice()),
-        None if may_be_copy => "To continue the unfinished run instead, pass its id to --run-id.".to_owned(),
-        None => return Ok(false),
-    };
-    consent.confirm(&cause, &format!("Pay the lines of {shown} as new payments?"))?;
-    Ok(true)
 }
 
 /// Returns false if the nodes report that the chain has no room for references and notes, and will not get it when the

@@ -10,26 +10,19 @@ use serde_json::json;
 
 use super::book::{CallTimes, HistoryWriter};
 use super::end::{End, HeldBackReason};
-use super::kept_flags::{KeptFlags, Referenced};
-use super::kept_id::KeptId;
-use super::kept_refusals::{EndedRun, KeptRefusals, NEW_FILE_ADVICE, UNCHANGED_LINES};
+use super::kept_flags::Referenced;
+use super::kept_refusals::{EndedRun, NEW_FILE_ADVICE, UNCHANGED_LINES};
+use super::lines::TransferLine;
+use super::run_files::BegunFiles;
 use super::sender::ResultSink;
 use crate::cli::{Finished, Output, Printed, Report, conclude as print_line, print, remark};
-use crate::client::{CheckedLeg, Receipt, Transfer};
+use crate::client::{Receipt, Transfer};
 use crate::ledger::Price;
 use crate::types::{Amount, TransferId, Unit};
 use crate::wire::wall_clock_ms;
 
 /// Approximate size of the pieces in which JSON is written, in bytes.
 pub(super) const BUFFER_BYTES: usize = 1 << 16;
-
-/// The files beside the transfers that keep a later run from paying their lines again.
-#[derive(Default)]
-pub(super) struct RunFiles {
-    pub(super) id_file: Option<KeptId>,
-    pub(super) flags_file: Option<KeptFlags>,
-    pub(super) refusals_file: Option<KeptRefusals>,
-}
 
 /// The printer and the counters of a run.
 pub(super) struct Results {
@@ -53,7 +46,10 @@ pub(super) struct Results {
     out_of_reach: u64,
     /// Number of approved lines of `--all` whose payers may still have money.
     not_emptied: u64,
-    files: RunFiles,
+    /// True if a line without a reference was approved.
+    has_paid_unreferenced: bool,
+    /// `None` for a pipe.
+    files: Option<BegunFiles>,
     referenced: Referenced,
     /// True if the user has passed the id of the run.
     is_resumed: bool,
@@ -65,7 +61,7 @@ impl Results {
         output: Output,
         bar: ProgressBar,
         history: Option<HistoryWriter>,
-        files: RunFiles,
+        files: Option<BegunFiles>,
         referenced: Referenced,
         is_resumed: bool,
     ) -> Self {
@@ -85,6 +81,7 @@ impl Results {
             conflicts: 0,
             out_of_reach: 0,
             not_emptied: 0,
+            has_paid_unreferenced: false,
             files,
             referenced,
             is_resumed,
@@ -143,30 +140,22 @@ impl Results {
         self.buffer.clear();
     }
 
-    /// Deletes the files that a later run does not need, and records a run that has ended partly refused.
-    fn end_files(&mut self, is_over: bool) {
-        let RunFiles { id_file, flags_file, refusals_file } = std::mem::take(&mut self.files);
-
-        // The refusals are recorded before the other files are deleted, so that a crash leaves at least one of them.
-        if is_over && let Some(refusals_file) = refusals_file {
-            refusals_file.end(EndedRun {
-                run: self.run,
-                ended_ms: wall_clock_ms(),
-                approved: self.approved,
-                refused: self.refused + self.conflicts,
-                has_references: self.referenced == Referenced::All,
-            });
+    /// Deletes the files that a later run does not need. Returns true if the run is recorded as partly refused.
+    fn end_files(&mut self, is_over: bool) -> bool {
+        let Some(files) = self.files.take() else { return false };
+        if !is_over {
+            files.interrupt(self.approved + self.unknown == 0);
+            return false;
         }
 
-        match flags_file {
-            Some(flags_file) if is_over => flags_file.end(),
-            Some(flags_file) if self.approved + self.unknown == 0 => flags_file.end_unpaid(),
-            _ => {}
-        }
-
-        if is_over && let Some(id_file) = id_file {
-            id_file.end();
-        }
+        files.end(EndedRun {
+            run: self.run,
+            ended_ms: wall_clock_ms(),
+            approved: self.approved,
+            refused: self.refused + self.conflicts,
+            has_references: self.referenced == Referenced::All,
+            is_dismissed: false,
+        })
     }
 
     /// Returns advice on the lines that have failed. People tend to correct those, and to run everything again.
@@ -213,13 +202,21 @@ impl Results {
 
         // Running the file again would change nothing if each line is decided or has a conflict.
         let is_over = unknown == 0 && not_sent == conflicts;
-        self.end_files(is_over);
+        let is_recorded = self.end_files(is_over);
 
         if let Some(advice) = self.advice_on_failures(is_over) {
             remark(advice);
         }
 
-        let status = exit_status(unknown, not_sent);
+        let mut status = exit_status(unknown, not_sent, refused);
+        if status == 1 && self.has_paid_unreferenced && !is_recorded {
+            remark(
+                "Some lines were refused, but the exit status is 0, because this run cannot be recorded beside a file, \
+                 and a script that retries it would pay the approved lines again. Give each line a reference.",
+            );
+            status = 0;
+        }
+
         if self.not_emptied > 0 {
             remark(format_args!(
                 "money may be left on the payers of {} of the lines, and repeating a line pays nothing more. When all \
@@ -264,20 +261,26 @@ impl Results {
 }
 
 /// Returns the exit status of a run with these numbers of lines: 4 if an outcome is unknown, otherwise 3 if a line was
-/// not sent, otherwise 0.
-pub(super) fn exit_status(unknown: u64, not_sent: u64) -> u8 {
-    match (unknown, not_sent) {
-        (0, 0) => 0,
-        (0, _) => 3,
+/// not sent, otherwise 1 if a line was refused, otherwise 0.
+pub(super) fn exit_status(unknown: u64, not_sent: u64, refused: u64) -> u8 {
+    match (unknown, not_sent, refused) {
+        (0, 0, 0) => 0,
+        (0, 0, _) => 1,
+        (0, _, _) => 3,
         _ => 4,
     }
 }
 
 impl ResultSink for Results {
-    fn record(&mut self, transfer: Transfer, leg: Option<&CheckedLeg>, end: &End, times: CallTimes) {
+    fn record(&mut self, transfer: Transfer, line: &TransferLine, end: &End, times: CallTimes) {
+        if let Some(record) = self.files.as_mut().and_then(|files| files.record.as_mut()) {
+            record.record(line, end);
+        }
         if let Some(history) = &mut self.history {
             history.write(transfer, end, times);
         }
+
+        let leg = line.balancing.as_deref();
         match self.output {
             Output::Json => {
                 let comma = if self.result_count() == 0 { "" } else { "," };
@@ -294,7 +297,10 @@ impl ResultSink for Results {
             }
             Output::Human => {}
         }
+
+        let approved_before = self.approved;
         self.count(end);
+        self.has_paid_unreferenced |= self.approved > approved_before && !line.has_reference();
         if let End::Decided(receipt) = end
             && leg.is_some_and(|leg| leg.price == Price::All)
             && receipt.is_approved()

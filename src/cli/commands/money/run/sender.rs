@@ -22,7 +22,7 @@ use super::rounds::Rounds;
 use super::slice::{Homes, Slice};
 use super::stretches::{STRETCH_MAX, Stretches};
 use super::unsent::Unsent;
-use crate::client::{CheckedLeg, Transfer};
+use crate::client::Transfer;
 use crate::input::triplets::Triplet;
 use crate::types::NodeId;
 
@@ -33,8 +33,8 @@ const SLICE_MAX: usize = 1_024;
 
 /// Receives the result of each line, in the order of the file.
 pub(super) trait ResultSink {
-    /// `order` is the whole payment of a line whose amounts the site chooses.
-    fn record(&mut self, transfer: Transfer, order: Option<&CheckedLeg>, end: &End, times: CallTimes);
+    /// `transfer` has the last id with which the line was sent.
+    fn record(&mut self, transfer: Transfer, line: &TransferLine, end: &End, times: CallTimes);
 }
 
 pub(super) struct Sender<'a> {
@@ -81,7 +81,7 @@ impl<'a> Sender<'a> {
         for line in rest {
             let line = line?;
             let end = End::HeldBack(HeldBackReason::Interrupt);
-            sink.record(transfer(self.homes.ids, &line), line.balancing.as_deref(), &end, CallTimes::default());
+            sink.record(transfer(self.homes.ids, &line), &line, &end, CallTimes::default());
         }
         Ok(())
     }
@@ -225,7 +225,7 @@ impl<'a> Sender<'a> {
             if !end.is_home_down() && !matches!(*end, End::HeldBack(_)) {
                 self.responsive_homes.insert(slice.home(index));
             }
-            sink.record(slice.transfer(index), line.balancing.as_deref(), &end, times);
+            sink.record(slice.transfer(index), line, &end, times);
         }
     }
 

@@ -6,10 +6,11 @@ use serde_json::Value;
 use super::RunFile;
 use super::book::CallTimes;
 use super::end::End;
+use super::lines::TransferLine;
 use super::sender::{ResultSink, Sender};
 use super::together;
 use crate::cli::{Arguments, CommandFailure};
-use crate::client::{CheckedLeg, Client, ClientOptions, Transfer};
+use crate::client::{Client, ClientOptions, Transfer};
 use crate::types::TransferId;
 
 #[derive(Parser)]
@@ -28,8 +29,8 @@ pub struct RunOutput {
 }
 
 impl ResultSink for RunOutput {
-    fn record(&mut self, transfer: Transfer, order: Option<&CheckedLeg>, end: &End, _: CallTimes) {
-        self.lines.push(end.json(transfer, order));
+    fn record(&mut self, transfer: Transfer, line: &TransferLine, end: &End, _: CallTimes) {
+        self.lines.push(end.json(transfer, line.balancing.as_deref()));
     }
 }
 

@@ -68,14 +68,14 @@ fn fund_later_lines(lines: &mut [TransferLine], is_customer: impl Fn(AccountId) 
 }
 
 impl Homes {
-    /// Pays the lines together, and reports the result of each. Returns false if they are refused. When `interruption`
-    /// ends, reports at once that the outcome is unknown.
+    /// Pays the lines together, and reports the result of each. When `interruption` ends, reports at once that the
+    /// outcome is unknown.
     pub(super) async fn send_group(
         &self,
         lines: Vec<TransferLine>,
         interruption: impl Future,
         sink: &mut impl ResultSink,
-    ) -> Result<bool, CommandFailure> {
+    ) -> Result<(), CommandFailure> {
         let mut group = Slice::new(lines.into_iter().map(|line| (line, None)).collect(), self.ids, 0);
         group.is_group = true;
         let all = 0..group.lines.len();
@@ -97,9 +97,9 @@ impl Homes {
         }
 
         for (index, line) in group.lines.iter().enumerate() {
-            sink.record(group.transfer(index), line.balancing.as_deref(), &group.result(index), CallTimes::default());
+            sink.record(group.transfer(index), line, &group.result(index), CallTimes::default());
         }
-        Ok(!all.into_iter().any(|index| group.result(index).is_refused()))
+        Ok(())
     }
 
     /// Searches the chain for a group whose ids have expired for one of these payers. Returns `None` if that has ended

@@ -30,7 +30,7 @@ impl Answer {
     /// Asserts that a resume has repeated one refusal, and has given only this advice.
     #[track_caller]
     fn assert_repeats_refusal(&self, advice: &str) {
-        assert_eq!((self.status, &self.json["refused"]), (0, &json!(1)), "{self:?}");
+        assert_eq!((self.status, &self.json["refused"]), (1, &json!(1)), "{self:?}");
         assert!(self.said.contains(EARLIER_REFUSALS) && self.said.contains(advice), "{self:?}");
         assert!(!self.said.contains("with --run-id"), "{self:?}");
     }

@@ -13,7 +13,7 @@ use super::*;
 use crate::common::process::PATIENCE;
 
 /// The last words of each question.
-const QUESTION: &str = "press Enter to cancel:";
+const QUESTION: &str = "Type yes:";
 
 /// Ends the output of a command. The terminal itself may stay open, because processes of other tests can inherit it.
 const END: u8 = 0;
@@ -82,7 +82,7 @@ impl Desk {
 #[tokio::test]
 async fn a_partly_refused_file_is_paid_anew_only_after_a_yes() {
     let (_bank, desk) = bank().await;
-    desk.type_command("run file", TYPO, "\n").await.assert_ends(0, 0);
+    desk.type_command("run file", TYPO, "\n").await.assert_ends(1, 0);
     assert_eq!(desk.files(), ["file", "file.run-refused"]);
 
     // Another word, Ctrl-D and Enter all mean no. References that are added now would not protect the paid line.
@@ -103,38 +103,42 @@ async fn a_partly_refused_file_is_paid_anew_only_after_a_yes() {
     assert_eq!((desk.paid_to_b().await, desk.files()), (1_000, vec!["file".to_owned()]));
 
     // The next month's file has the same name.
-    desk.type_command("run file", TYPO, "\n").await.assert_ends(0, 0);
+    desk.type_command("run file", TYPO, "\n").await.assert_ends(1, 0);
     desk.type_command("run file", CORRECTED, "yes\n").await.assert_ends(0, 1);
     assert_eq!((desk.paid_to_b().await, desk.files()), (3_000, vec!["file".to_owned()]));
 }
 
 #[tokio::test]
-async fn a_script_leaves_no_record_of_refusals_and_is_never_asked() {
+async fn a_script_is_stopped_instead_of_asked_and_a_dry_run_reports_that() {
     let (_bank, desk) = bank().await;
-    let scripts = ["</dev/null", ">/dev/null", "2>/dev/null", "--output json", "--dry-run"];
-    for script in scripts {
-        desk.type_command(&format!("run file {script}"), TYPO, "\n").await.assert_ends(0, 0);
-        assert_eq!(desk.files(), ["file"], "{script}");
-    }
+    desk.type_command("run file </dev/null", TYPO, "\n").await.assert_ends(1, 0);
 
-    desk.type_command("run file", TYPO, "\n").await.assert_ends(0, 0);
-    for script in scripts {
-        let dialogue = desk.type_command(&format!("run file {script}"), CORRECTED, "\n").await;
-        dialogue.assert_ends(0, 0);
-        assert!(!dialogue.screen.contains("already run"), "{dialogue:?}");
+    for script in ["</dev/null", ">/dev/null", "--output json"] {
+        let stopped = desk.type_command(&format!("run file {script}"), CORRECTED, "yes\n").await;
+        stopped.assert_ends(2, 0);
+        stopped.assert_shows("That run may have paid line 1 of file.");
+        stopped.assert_shows("add --yes");
     }
-    assert_eq!(desk.paid_to_b().await, 9_000);
+    desk.type_command("run file 2>/dev/null", CORRECTED, "yes\n").await.assert_ends(2, 0);
+
+    let preview = desk.type_command("run file --dry-run", CORRECTED, "yes\n").await;
+    preview.assert_ends(0, 0);
+    preview.assert_shows("A real run stops here");
+    assert_eq!(desk.paid_to_b().await, 1_000);
+
+    desk.type_command("run file --yes", CORRECTED, "\n").await.assert_ends(0, 0);
+    assert_eq!((desk.paid_to_b().await, desk.files()), (2_000, vec!["file".to_owned()]));
 }
 
 #[tokio::test]
 async fn a_file_is_asked_about_only_if_a_line_could_be_paid_again() {
     let (_bank, desk) = bank().await;
     for _ in 0..2 {
-        desk.type_command("run file", "A nobody@A 20.00\n", "\n").await.assert_ends(0, 0);
+        desk.type_command("run file", "A nobody@A 20.00\n", "\n").await.assert_ends(1, 0);
         desk.type_command("run file --together", TYPO, "\n").await.assert_ends(1, 0);
     }
     for _ in 0..2 {
-        desk.type_command("run file --reference march", TYPO, "\n").await.assert_ends(0, 0);
+        desk.type_command("run file --reference march", TYPO, "\n").await.assert_ends(1, 0);
     }
 
     let forgotten = desk.type_command("run file", CORRECTED, "\n").await;
@@ -159,8 +163,8 @@ async fn a_copy_of_an_unfinished_file_is_paid_anew_only_after_a_yes() {
     declined.assert_ends(2, 1);
     declined.assert_shows("pass the id in fees.run-id to --run-id, and delete fees.run-id once that run has ended");
 
-    // Other payments need a yes too, and two reasons make one question.
-    desk.type_command("run file", TYPO, "yes\n").await.assert_ends(0, 1);
+    // Two reasons make one question.
+    desk.type_command("run file", TYPO, "yes\n").await.assert_ends(1, 1);
     let declined = desk.type_command("run file", fees, "\n").await;
     declined.assert_ends(2, 1);
     declined.assert_shows("The run of fees has not ended");
@@ -171,7 +175,7 @@ async fn a_copy_of_an_unfinished_file_is_paid_anew_only_after_a_yes() {
     std::fs::remove_file(id_file).unwrap();
     assert_eq!(desk.paid_to_b().await, 1_200 + 1_000);
 
-    std::fs::write(desk.folder.path().join("other"), CORRECTED).unwrap();
+    std::fs::write(desk.folder.path().join("other"), fees.replace("10.00", "11.00")).unwrap();
     desk.type_command("run other", "", "\n").await.assert_ends(0, 0);
 }
 

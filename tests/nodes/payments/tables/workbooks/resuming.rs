@@ -15,7 +15,7 @@ impl Desk {
     }
 
     /// Runs a file from a pipe, as the till of a site unless that is empty. Returns the status and all output.
-    async fn run_piped(&self, text: &str, till: &str, flags: &[&str]) -> (i32, String) {
+    pub(super) async fn run_piped(&self, text: &str, till: &str, flags: &[&str]) -> (i32, String) {
         let mut paxbank = Command::new(env!("CARGO_BIN_EXE_paxbank"));
         paxbank.args(["run", "-"]).args(flags).env("PAXBANK_NODES", &self.nodes).env("PAXBANK_TILL", till);
         let mut child = paxbank.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
@@ -74,10 +74,12 @@ async fn an_unfinished_run_with_references_is_repeated_only_with_those_and_at_th
     desk.assert_refuses_text(&format!("{run} --reference March"), fees, "Pass exactly --reference march,").await;
     let advised = desk.run(&format!("{run} --reference march")).await;
     assert_eq!((advised.status, &advised.json["paid_before"]), (3, &json!(1)), "{advised:?}");
+    desk.assert_refuses_text(&format!("{run} --reference mar"), fees, "may have paid line 1 of file").await;
     for flags in ["--at B --alone", "--till B"] {
         desk.assert_refuses_text(&format!("{run} --reference march {flags}"), fees, "no --at and no --alone").await;
     }
-    for (flags, said) in [("--dry-run", "Pass --reference march,"), ("--dry-run --reference april", "pays all lines")] {
+    for (flags, said) in [("--dry-run", "Pass --reference march,"), ("--dry-run --reference april", "A real run stops")]
+    {
         let answer = desk.read(&format!("{run} {flags}"), fees).await;
         assert!(answer.status == 0 && answer.said.contains(said), "{answer:?}");
     }
@@ -128,7 +130,7 @@ async fn a_resumed_run_remembers_an_accepted_edit_of_equal_rows() {
     // Without one of the paid rows, the other one may be meant as unpaid. Without both, only C can tell.
     desk.assert_refuses_text(&impatient, rent, "Line 1, or an equal row, was already sent").await;
     desk.assert_refuses_text(&impatient, late, "cannot be checked").await;
-    assert_eq!(desk.files(), ["file", "file.run-id"]);
+    assert_eq!(desk.files(), ["file", "file.run-flags", "file.run-id"]);
 
     // The id knows nothing of the appended rows, but the file beside it does.
     let appended = desk.read(&impatient, [rent, rent, fee, fee, late].concat()).await;

@@ -191,7 +191,7 @@ impl ReplayReport {
             "transfers": self.rows, "approved": approved, "paid_before": paid_before, "refused": refused,
             "unknown": unknown, "not_sent": not_sent, "seconds": seconds,
         });
-        let status = exit_status(unknown, not_sent);
+        let status = exit_status(unknown, not_sent, refused);
         Finished { report: Some(Report { human, json }), status }
     }
 }

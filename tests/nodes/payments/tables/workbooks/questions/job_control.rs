@@ -9,10 +9,7 @@ const CTRL_C: &str = "\u{3}";
 /// The sequence with which the prompt begins to read a line.
 const PROMPT: &str = "\x1b[?2004h";
 
-/// The words that all questions have.
-const ANY_QUESTION: &str = "Type yes";
-
-/// Commands that ask, with the files of [`prepare_questions`]. Scripts may run these without a confirmation.
+/// Commands that ask, with the files of [`prepare_questions`].
 const FILE_COMMANDS: [&str; 6] = [
     "run wages",
     "open padded --from A --home A",
@@ -22,7 +19,7 @@ const FILE_COMMANDS: [&str; 6] = [
     "genesis hidden-cards --nodes A,B,C --home A --unit EUR",
 ];
 
-/// Commands that need `--yes` in a script.
+/// Commands that always ask.
 const IRREVERSIBLE_COMMANDS: [&str; 3] =
     ["unit PTS:0 --for 'pts-*'", "members remove C --heir B", "members remove C --heir B --stolen"];
 
@@ -90,25 +87,26 @@ async fn prepare_questions() -> (Bank, Desk) {
     ] {
         std::fs::write(desk.folder.path().join(name), content).unwrap();
     }
-    desk.type_command("run wages", "", "\n").await.assert_ends(0, 0);
+    desk.type_command("run wages", "", "\n").await.assert_ends(1, 0);
     (bank, desk)
 }
 
 #[tokio::test]
-async fn a_file_in_the_background_is_sent_without_a_question() {
+async fn a_file_in_the_background_needs_its_flag() {
     let (_bank, desk) = prepare_questions().await;
+    for command in FILE_COMMANDS.iter().chain(&["shell -c 'run wages'"]) {
+        let stopped = Terminal::in_background(&desk, command).end().await;
+        stopped.assert_ends(2, 0);
+        stopped.assert_shows("add --yes");
+    }
+    assert_eq!(desk.balance("A").await, 10_000_000 - 1_300);
+
     for command in FILE_COMMANDS {
-        let ended = Terminal::in_background(&desk, command).end().await;
-        assert!(ended.status == 0 && !ended.screen.contains(ANY_QUESTION), "{command}: {ended:?}");
+        let confirmed = Terminal::in_background(&desk, &format!("{command} --yes")).end().await;
+        confirmed.assert_ends(i32::from(command == "run wages"), 0);
     }
     assert_eq!(desk.paid_to_b().await, 2 * 1_000 + 1_250);
     assert_eq!(desk.balance("c-02@A").await, 200);
-
-    // Such a run shows its warning, and the next run in the foreground is still asked.
-    let session = Terminal::in_background(&desk, "shell -c 'run wages'").end().await;
-    session.assert_ends(0, 0);
-    session.assert_shows("wages was already run");
-    desk.type_command("run wages", "", "\n").await.assert_ends(2, 1);
 }
 
 #[tokio::test]
@@ -130,15 +128,16 @@ async fn a_command_asks_in_the_foreground_and_without_a_controlling_terminal() {
     for launcher in ["", "setsid --wait"] {
         for command in FILE_COMMANDS.iter().chain(&IRREVERSIBLE_COMMANDS) {
             let mut terminal = Terminal::start(&desk, &format!("{launcher} \"$PAXBANK\" {command}; exit $?"));
-            terminal.answer(ANY_QUESTION, "no\n").await;
+            terminal.answer(QUESTION, "no\n").await;
             let ended = terminal.end().await;
             assert!(ended.status == 2 && ended.screen.contains("Cancelled."), "{launcher} {command}: {ended:?}");
         }
     }
 
-    let mut captured = Terminal::start(&desk, "said=$(\"$PAXBANK\" unit PTS:0 --for 'pts-*')");
-    captured.answer(ANY_QUESTION, "yes\n").await;
-    captured.end().await.assert_ends(0, 0);
+    // A script that captures the output is not asked.
+    let captured = Terminal::start(&desk, "said=$(\"$PAXBANK\" unit PTS:0 --for 'pts-*')").end().await;
+    captured.assert_ends(2, 0);
+    captured.assert_shows("add --yes");
 }
 
 #[tokio::test]
@@ -148,7 +147,7 @@ async fn ctrl_c_at_the_prompt_answers_no_and_the_next_line_is_a_command() {
     let commands = FILE_COMMANDS.iter().chain(&IRREVERSIBLE_COMMANDS).filter(|command| !command.starts_with("genesis"));
     for command in commands {
         shell.answer(PROMPT, &format!("{command}\r")).await;
-        shell.answer(ANY_QUESTION, CTRL_C).await;
+        shell.answer(QUESTION, CTRL_C).await;
         shell.shows("Cancelled.").await;
     }
     assert_eq!(desk.balance("A").await, 10_000_000 - 1_300);
@@ -156,7 +155,7 @@ async fn ctrl_c_at_the_prompt_answers_no_and_the_next_line_is_a_command() {
     // Ctrl-C answers only one question, even if the line has another.
     shell.answer(PROMPT, "run wages; unit PTS:0 --for 'pts-*'\r").await;
     shell.answer(QUESTION, CTRL_C).await;
-    shell.answer("Type yes:", "yes\r").await;
+    shell.answer(QUESTION, "yes\r").await;
     shell.shows("The unit is PTS").await;
 
     shell.answer(PROMPT, "quit\r").await;
@@ -173,10 +172,11 @@ async fn ctrl_c_at_a_question_ends_a_session_without_a_prompt() {
     ended.assert_ends(2, 0);
     ended.assert_shows("Cancelled.");
 
-    // This session reads its commands from the terminal, as it would from a pipe.
+    // This session reads its commands from the terminal, as it would from a pipe, so it is not asked.
     let mut logged = Terminal::start(&desk, "exec \"$PAXBANK\" shell >log");
     logged.answer("", "unit PTS:0 --for 'pts-*'\n").await;
-    logged.answer(ANY_QUESTION, CTRL_C).await;
-    logged.end().await.assert_shows("Cancelled.");
+    let ended = logged.end().await;
+    ended.assert_ends(2, 0);
+    ended.assert_shows("add --yes");
     assert_eq!(desk.paid_to_b().await, 1_000);
 }
