@@ -63,7 +63,7 @@ command only opens accounts or updates their dates. All rows are validated befor
 
 You can repeat the command after any failure, because each account is loaded once, with the reference `load ACCOUNT`.
 An existing account without such a payment is loaded too, unless it may belong to another customer whose name is the
-same in ASCII. With --update, an account that has already had money gets its dates but no balance.
+same in ASCII. An account that has already had money gets no balance, unless you add --load-anyway.
 
 A file is rejected if its cards were already loaded under other names: at another home site, or with another prefix,
 letter case or separators. If they could also be new cards, the command warns, and at a terminal asks before it sends
@@ -122,8 +122,8 @@ pub(in crate::cli) struct OpenAccount {
     /// With a FILE: update the expiry dates and refills of existing accounts from their rows.
     #[arg(long)]
     update: bool,
-    /// With --update: also pays the balances of accounts that have already had money from another source.
-    #[arg(long, requires = "update")]
+    /// With a FILE: also pay the balances of accounts that have already had money from another source.
+    #[arg(long)]
     load_anyway: bool,
     /// Answer all questions with yes, such as whether hidden cells are meant. A rejected file stays rejected.
     #[arg(long)]
@@ -178,13 +178,14 @@ impl OpenAccount {
                 if dry_run
                     || same_customers
                     || self.update
+                    || self.load_anyway
                     || self.prefix.is_some()
                     || self.distinct_spellings
                     || table != TableOptions::default() =>
             {
                 Err(CommandFailure::usage(
-                    "--dry-run, --update, --prefix, --same-customers and the flags for columns and amounts are for a \
-                     FILE; nothing was sent",
+                    "--dry-run, --update, --load-anyway, --prefix, --same-customers and the flags for columns and \
+                     amounts are for a FILE; nothing was sent",
                 ))
             }
             AccountOrTable::Account(account) => {

@@ -1,5 +1,6 @@
 //! Tests of the columns for ends and refills in a table of accounts.
 
+use futures_util::future::join_all;
 use serde_json::{Value, json};
 
 use super::answers::day;
@@ -151,7 +152,7 @@ async fn total(bank: &Bank, account: &str) -> Value {
 }
 
 #[tokio::test]
-async fn an_update_pays_no_balance_to_an_account_that_has_had_money() {
+async fn an_import_pays_no_balance_to_an_account_that_has_had_money() {
     let mut bank = Bank::start(Stores::Redb, 1_000).await;
     let setup = [
         "expiry --for gift-* --rest-to A",
@@ -172,13 +173,33 @@ async fn an_update_pays_no_balance_to_an_account_that_has_had_money() {
 
     let (answer, _) = open(&bank, "card,balance\ngift-spent,20", "--update --load-anyway").await;
     assert_eq!(answer["paid"], 20, "{answer}");
-    let (answer, remarks) = open(&bank, "card,balance\ngift-sold,30", "").await;
+    let (answer, _) = open(&bank, "card,balance\ngift-sold,30\ngift-new,7", "--yes").await;
+    assert_eq!([&answer["paid"], &answer["failed"], &total(&bank, "gift-sold@A").await], [7, 1, 30], "{answer}");
+    assert!(answer["accounts"][0]["error"]["message"].to_string().contains("--load-anyway"), "{answer}");
+    let (answer, remarks) = open(&bank, "card,balance\ngift-sold,30", "--load-anyway").await;
     assert!(answer["paid"] == 30 && remarks.contains("on top of earlier money"), "{answer} {remarks}");
+    let (answer, remarks) = open(&bank, "card,balance\ngift-sold,30", "").await;
+    assert!(answer["paid"] == 0 && answer["failed"] == 0 && remarks.is_empty(), "{answer} {remarks}");
 
     bank.kill("C").await;
     let (answer, _) = open(&bank, "card,balance\ngift-late,5", "--update --deadline 3s").await;
     assert_eq!(answer["accounts"][0]["error"]["code"], "not_sent", "{answer}");
     assert_eq!(total(&bank, "gift-late@A").await, 0);
+}
+
+#[tokio::test]
+async fn imports_that_run_at_once_load_each_card_once_and_report_no_earlier_money() {
+    let bank = Bank::start(Stores::Redb, 100_000).await;
+    for (series, flags) in [("plain", ""), ("anyway", "--load-anyway"), ("update", "--update")] {
+        let table: String = (0..60).map(|number| format!("{series}-{number},5\n")).collect();
+        let flags = format!("--deadline 60s --distinct-spellings {flags}");
+        let imports = join_all([(); 4].map(|()| open(&bank, &table, &flags))).await;
+
+        for (answer, remarks) in &imports {
+            assert!(answer["failed"] == 0 && remarks.is_empty(), "{series}: {answer} {remarks}");
+        }
+        assert_eq!(imports.iter().filter_map(|(answer, _)| answer["paid"].as_u64()).sum::<u64>(), 300, "{series}");
+    }
 }
 
 #[tokio::test]

@@ -73,8 +73,13 @@ impl TableOpener {
             return RowEffects { has_other_load: load.amount != card.balance, ..effects };
         }
 
-        let effect = if self.protects_balances() { EarlierMoney::NotLoaded } else { EarlierMoney::LoadedOnTop };
+        let effect = if self.loads_anyway { EarlierMoney::LoadedOnTop } else { EarlierMoney::NotLoaded };
         let has_had_money = self.find_money(card.account).await.unwrap_or(false);
+        // The money may be the load of an import that is running.
+        if has_had_money && self.has_load(card.account).await.unwrap_or(false) {
+            return effects;
+        }
+
         let earlier_money = has_had_money.then_some(effect);
         RowEffects { earlier_money, will_be_loaded: earlier_money != Some(EarlierMoney::NotLoaded), ..effects }
     }
@@ -123,7 +128,7 @@ impl TableOpener {
         }
     }
 
-    async fn present(&self, account: AccountId, read: ReadLevel) -> Result<WholeBalance, ClientError> {
+    pub(super) async fn present(&self, account: AccountId, read: ReadLevel) -> Result<WholeBalance, ClientError> {
         Ok(self.client.whole_balance(account, read, self.within).await?.told)
     }
 

@@ -1,7 +1,7 @@
 //! Finds out whether an existing account has had money that no run of `paxbank open FILE` has loaded.
 //!
-//! The balance in such an account's row is probably the money that it already has, because the file was exported from
-//! this bank to change some dates. Loading that balance would pay it twice.
+//! The balance in such an account's row is probably the money that it already has, because a till has sold the
+//! card, or the file was exported from this bank. Loading that balance would pay it twice.
 
 use super::plan::Card;
 use super::table::TableOpener;
@@ -10,22 +10,25 @@ use crate::client::{ClientError, ReadLevel};
 use crate::types::{AccountId, Amount, Unit, nodes_text};
 
 impl TableOpener {
-    /// Returns true if an account without a load has had money. Fails if `--update` depends on an answer that cannot be
+    /// Returns true if an account without a load has had money. Fails if its load depends on an answer that cannot be
     /// found now.
     pub(super) async fn has_had_money(&self, account: AccountId) -> Result<bool, CommandFailure> {
-        let found = self.find_money(account).await;
-        if !self.protects_balances() {
-            // The answer only serves a warning, which a caller without the permission to read goes without.
-            return Ok(found.unwrap_or(false));
+        // With `--load-anyway`, the answer only serves a warning. Otherwise a failed search is repeated below.
+        let has_money = self.find_money(account).await.unwrap_or(false);
+        if has_money || self.loads_anyway {
+            return Ok(has_money);
         }
-        if found? {
-            return Ok(true);
-        }
+
         // Only a fresh read shows the money that another site has just paid in.
-        let fresh = self.client.whole_balance(account, ReadLevel::Fresh, self.within).await?.told;
+        let fresh = match self.present(account, ReadLevel::Fresh).await {
+            // A node denies the read with this code. Only `--update` needs that permission.
+            Err(error) if error.code() == "bad_call" && !self.updates => return Ok(false),
+            fresh => fresh?,
+        };
         if self.find_money(account).await? {
             return Ok(true);
         }
+
         if fresh.not_heard.is_empty() {
             return Ok(false);
         }
@@ -34,11 +37,6 @@ impl TableOpener {
             nodes_text(&fresh.not_heard)
         );
         Err(CommandFailure { code: "not_sent", status: 3, message })
-    }
-
-    /// Returns true if an account that has had money gets no balance.
-    pub(super) fn protects_balances(&self) -> bool {
-        self.updates && !self.loads_anyway
     }
 
     /// Returns true if the nodes that answer know of any money of an account, now or earlier.
@@ -58,12 +56,12 @@ impl TableOpener {
     }
 }
 
-/// Returns the failure of a row whose balance `--update` has not paid.
+/// Returns the failure of a row whose balance was not paid.
 pub(super) fn not_loaded(card: &Card<'_>) -> CommandFailure {
     let balance = Unit::of(card.account).show(card.balance);
     let message = format!(
-        "{balance} was not loaded, because this account has already had money. To update only dates, remove the \
-         balance column. To pay the balance on top, add --load-anyway"
+        "{balance} was not loaded, because this account has already had money. If the row shows that same money, \
+         write 0 as its balance. To pay the balance on top, add --load-anyway"
     );
     CommandFailure { code: "conflict", status: 2, message }
 }

@@ -62,7 +62,7 @@ pub(super) struct TableOpener {
     pub(super) are_spellings_distinct: bool,
     /// True if accounts that exist get the ends and refills of their rows.
     pub(super) updates: bool,
-    /// True if an update also loads accounts that have had money.
+    /// True if accounts that have had money are loaded too.
     pub(super) loads_anyway: bool,
     pub(super) consent: Consent,
     /// True if an account that exists could not be compared with its row.
@@ -269,10 +269,19 @@ impl TableOpener {
         let mut has_had_money = false;
         // References are unique per payer, and an earlier run may have had another payer.
         if opened == Done::Before {
-            let paid = self.find_load(Some(from.home()), to).await?;
-            match &paid {
-                Some(paid) => self.check_customer(card, card.spelling.customer_of(paid.id))?,
-                None => self.check_opening(card).await?,
+            let mut paid = self.find_load(Some(from.home()), to).await?;
+            if paid.is_none() {
+                self.check_opening(card).await?;
+                let money = self.has_had_money(to).await;
+                // The money may be the load of an import that runs at the same time.
+                if !matches!(money, Ok(false)) {
+                    paid = self.find_load(Some(from.home()), to).await?;
+                }
+                has_had_money = paid.is_none() && money?;
+            }
+
+            if let Some(paid) = &paid {
+                self.check_customer(card, card.spelling.customer_of(paid.id))?;
             }
             match paid {
                 Some(paid) if paid.amount != amount => return Err(other_amount(to, paid.amount)),
@@ -282,12 +291,11 @@ impl TableOpener {
                     return Err(CommandFailure { code: "not_settled", status: 4, message });
                 }
                 // An unsettled payment of this payer is repeated, to wait for its block.
-                Some(_) => {}
-                None => has_had_money = self.has_had_money(to).await?,
+                _ => {}
             }
         }
 
-        if has_had_money && self.protects_balances() {
+        if has_had_money && !self.loads_anyway {
             effects.earlier_money = Some(EarlierMoney::NotLoaded);
             return Ok(None);
         }
@@ -310,8 +318,11 @@ impl TableOpener {
             ..failure
         };
         check_approved(id, from, &receipt, self.wait).map_err(with_payer)?;
+        if receipt.was_paid_before() {
+            return Ok(Some(Done::Before));
+        }
         effects.earlier_money = has_had_money.then_some(EarlierMoney::LoadedOnTop);
-        Ok(Some(if receipt.was_paid_before() { Done::Before } else { Done::Now }))
+        Ok(Some(Done::Now))
     }
 
     /// Returns true if a row is loaded, as far as the payer's home knows.
