@@ -10,11 +10,12 @@ use super::{CommandFailure, Finished, Report, remark};
 use crate::cli::Output;
 use crate::cli::commands::{opened, shown};
 use crate::cli::consent::Consent;
-use crate::input::genesis_table::{GenesisTable, Renamed};
+use crate::input::genesis_table::{GenesisTable, Renamed, ignore_flag};
 use crate::input::table::TableOptions;
 use crate::output::render::set_totals;
-use crate::types::text::printable;
-use crate::types::{FurtherUnit, NodeId, Unit, UnitTable, UnitWord};
+use crate::types::text::{brief, printable};
+use crate::types::{Amount, FurtherUnit, NodeId, Unit, UnitTable, UnitWord};
+use crate::wire::clock::system_clock_ms;
 
 const EXAMPLES: &str = "Examples:
   paxbank genesis customers.csv --nodes A,B,C --unit EUR:2 > genesis.toml      balances such as 12.50
@@ -32,7 +33,10 @@ Names that are not valid for an account are transliterated to ASCII, and reporte
 rejected with its line number: for example, two rows for one account, 50 in a unit with decimals, an account without a
 home site, or a total that does not add up. Titles and correct totals are skipped, and listed on stderr.
 
-Exit status: 0 success, 2 usage error or an invalid row.";
+A genesis file has no expiry dates and no frozen accounts. The command therefore asks before it leaves out a column with
+such dates or states, unless --ignore-column names that column. A script stops instead, unless it passes --yes.
+
+Exit status: 0 success, 2 usage error, an invalid row or an unanswered question.";
 
 /// Largest number of changed names on stderr.
 const RENAMED_SHOWN_MAX: usize = 20;
@@ -84,10 +88,11 @@ impl MakeGenesis {
         let genesis = table.genesis(&nodes).map_err(|error| CommandFailure::usage(format!("--nodes: {error}")))?;
 
         report_reading(&table, "the file has each old name in a comment");
-        Consent::new(self.yes, output).confirm_reading(&table.doubts)?;
         if !table.notes.is_empty() {
             remark("the notes are left out, because an opening balance has none");
         }
+        let doubts = [table.doubts.clone(), doubts_of_columns(&table)].concat();
+        Consent::new(self.yes, output).confirm_reading(&doubts)?;
 
         let human = format!(
             "# The bank {}, out of {}.\n# What nobody owns yet needs an account, \
@@ -104,6 +109,25 @@ impl MakeGenesis {
         set_totals(&mut json, genesis.totals());
         Ok(Report { human, json }.into())
     }
+}
+
+/// Returns the doubts about the columns that a genesis file has no place for.
+fn doubts_of_columns(table: &GenesisTable) -> Vec<String> {
+    let left_out = &table.left_out;
+    let titles: BTreeSet<_> =
+        left_out.expiry_titles().chain(left_out.titles_with_mixed_dates(system_clock_ms())).collect();
+    let date_doubt = |title: &str| {
+        format!(
+            "The column {:?} seems to have expiry dates, but no account of a genesis file expires. To keep the dates, \
+             import these accounts later with paxbank open. If the dates do not matter, pass {}.",
+            brief(title, 40),
+            ignore_flag(title)
+        )
+    };
+
+    let mut funded = table.accounts().iter().filter(|(_, balance)| *balance > Amount::ZERO);
+    let dead = funded.find_map(|(account, _)| left_out.dead_state_doubt(table.line_by_account[account], *account));
+    titles.into_iter().map(date_doubt).chain(dead).collect()
 }
 
 /// Prints the warnings about a table and its first changed names on stderr. `hint` says where the other names are.

@@ -4,6 +4,7 @@ mod arithmetic;
 mod card_names;
 mod card_numbers;
 mod columns;
+mod left_out;
 mod name_forms;
 mod other_names;
 mod reader;
@@ -17,6 +18,8 @@ use std::io::Read;
 
 pub(crate) use self::card_names::BetterName;
 pub(crate) use self::card_numbers::{CODE_LENGTH_MIN, is_bare_number, is_lower_case_code, number_after_word};
+use self::left_out::LeftOutColumns;
+pub(crate) use self::left_out::ignore_flag;
 pub(crate) use self::other_names::OtherName;
 use self::other_names::OtherNames;
 use self::reader::TableReader;
@@ -94,6 +97,7 @@ pub struct GenesisTable {
     /// The sums of the balances, by the name of their unit.
     pub(crate) totals: BTreeMap<String, (Unit, Amount)>,
     pub(crate) columns: ColumnUses,
+    pub(crate) left_out: LeftOutColumns,
     pub(crate) skipped: SkippedRows,
     /// Sentences about doubtful readings, which the user must confirm.
     pub(crate) doubts: Vec<String>,

@@ -48,7 +48,7 @@ pub(crate) use amounts::{Amounts, CellAmountError};
 pub(crate) use column_uses::ColumnUses;
 pub(crate) use columns::{CellContent, CellRole, Column, ColumnCount, ColumnKind, Fallback, Layout};
 pub(crate) use date_columns::{DateColumns, split_date_title};
-pub(crate) use dates::{DateOrder, Dates};
+pub(crate) use dates::{DateOrder, Dates, day_in, is_never};
 pub(crate) use denomination::Denomination;
 pub(crate) use header::{Header, heading};
 pub(crate) use identifier_form::check_not_destroyed;

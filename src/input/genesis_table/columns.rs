@@ -40,6 +40,11 @@ pub(super) static LAYOUT: Layout<GenesisColumnKind> = Layout { columns: COLUMNS.
 /// Like [`LAYOUT`], with the columns that a genesis file has no place for.
 pub(super) static LAYOUT_WITH_SCHEDULES: Layout<GenesisColumnKind> = Layout { columns: &COLUMNS, allows_others: true };
 
+/// Returns true if a column with this title has expiry dates.
+pub(super) fn is_expiry_title(title: &str) -> bool {
+    LAYOUT_WITH_SCHEDULES.kind_of(title) == Some(GenesisColumnKind::Expires)
+}
+
 const fn optional(kind: GenesisColumnKind, names: &'static [&'static str]) -> Column<GenesisColumnKind> {
     Column { kind, names, fallback: Fallback::NONE, number: ColumnCount::AtMostOne, content: CellContent::Name }
 }

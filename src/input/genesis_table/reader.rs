@@ -161,6 +161,9 @@ impl<'a> TableReader<'a> {
         self.rivals.next_table(line, &header);
         self.untitled.next_table(line, &header, self.options);
         self.table.columns.add(&header);
+        if !self.options.only_finds_marks {
+            self.table.left_out.next_table(&header, self.options);
+        }
         self.header = Some(header);
         Ok(())
     }
@@ -254,6 +257,7 @@ impl<'a> TableReader<'a> {
         let are_others_dotted = self.table.has_dotted_numbers || self.table.accounts.is_empty();
         self.table.has_dotted_numbers = are_others_dotted && is_dotted_number(&row.account);
         self.table.accounts.push((account, balance));
+        self.table.left_out.add_row(line, &row.cells);
         let prefix = &self.options.prefix;
         if account.name().starts_with(prefix) && !without_apostrophe(&row.account.text).starts_with(prefix) {
             self.table.prefixed.insert(account);

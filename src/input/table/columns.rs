@@ -141,6 +141,11 @@ impl<K: ColumnKind> Column<K> {
 }
 
 impl<K: ColumnKind> Layout<K> {
+    /// Returns the kind of the column that a title names.
+    pub(crate) fn kind_of(&self, title: &str) -> Option<K> {
+        self.find(title).map(|(column, _)| column.kind)
+    }
+
     /// Returns the number of accounts that a row names.
     pub(super) fn accounts_per_row(&self) -> usize {
         self.columns.iter().filter(|column| column.is_account()).count()

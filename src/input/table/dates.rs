@@ -2,7 +2,7 @@
 
 use clap::ValueEnum;
 use jiff::Timestamp;
-use jiff::civil::Time;
+use jiff::civil::{Date, Time};
 
 use crate::input::moment::{Moment, moment};
 use crate::types::text::brief;
@@ -108,6 +108,13 @@ impl Dates {
         if NEVER_DAYS.iter().any(|day| iso.starts_with(day)) { Ok(None) } else { moment(&iso).map(Some) }
     }
 
+    /// Returns the readings of a cell in the orders that neither a flag nor another cell excludes.
+    pub(crate) fn other_readings(&self, text: &str) -> impl Iterator<Item = Moment> {
+        let month_first = self.order.is_none().then_some(DateOrder::MonthFirst);
+        let year_first = self.short_year.is_some().then_some(DateOrder::YearFirst);
+        month_first.into_iter().chain(year_first).filter_map(move |order| moment(&reading(text, order)?).ok())
+    }
+
     /// Returns sentences about the order, if one cell has decided it for others, or if the year could come first.
     pub(crate) fn warnings(&self) -> impl Iterator<Item = String> {
         let first = if self.order == Some(DateOrder::MonthFirst) { "month" } else { "day" };
@@ -123,13 +130,18 @@ impl Dates {
 }
 
 /// Returns true if a cell is empty, or says that there is no end.
-pub(super) fn is_never(text: &str) -> bool {
+pub(crate) fn is_never(text: &str) -> bool {
     NEVER.split('|').any(|never| text.eq_ignore_ascii_case(never))
 }
 
 /// Returns true if a cell is a date in some order.
 pub(super) fn is_date(text: &str) -> bool {
     DateOrder::value_variants().iter().any(|order| reading(text, *order).is_some())
+}
+
+/// Returns the day that a cell has in one order, without its time.
+pub(crate) fn day_in(text: &str, order: DateOrder) -> Option<Date> {
+    reading(text, order)?.get(..10)?.parse().ok()
 }
 
 /// Returns the order of day and month that a cell proves, or that its points suggest.

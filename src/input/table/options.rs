@@ -100,7 +100,7 @@ impl TableOptions {
     }
 
     /// Returns true if a flag is about the column with this title.
-    pub(super) fn names_column(&self, title: &str) -> bool {
+    pub(crate) fn names_column(&self, title: &str) -> bool {
         self.chosen.iter().map(|choice| &choice.title).chain(&self.ignored).any(|given| is_title(given, title))
     }
 

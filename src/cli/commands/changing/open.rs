@@ -2,12 +2,14 @@
 
 mod changes;
 mod customers;
+mod doubts;
 mod earlier_money;
 mod funds;
 mod outlook;
 mod packs;
 mod plan;
 mod prefixes;
+mod renewals;
 mod respelled;
 mod schedules;
 mod spelling;
@@ -66,16 +68,17 @@ An existing account without such a payment is loaded too, unless it may belong t
 same in ASCII. An account that has already had money gets no balance, unless you add --load-anyway.
 
 A file is rejected if its cards were already loaded under other names: at another home site, or with another prefix,
-letter case or separators. If they could also be new cards, the command warns, and at a terminal asks before it sends
-anything. Scripts get only the warning, so start with --dry-run. </dev/null or --output json avoids that question.
+letter case or separators. If they could also be new cards, the command asks before it sends anything. It also asks
+if it would override the file's dates or states, or if no till could charge the cards. A script stops with status 2
+instead, unless it passes --yes. A dry run reports these questions.
 
 The column note becomes the note of the payment, and expires becomes the expiry date of a new account. The columns
 refill to, refill every, refill from, refill start and refill next work like the flags of paxbank refill. Existing
 accounts with another expiry date or refill are listed on stderr. The exit status is the highest of all rows.
 
 Under an expiry rule with --packs, each balance becomes a pack with the rule's term. A column expires would open
-ordinary accounts that never get packs, so the command warns, and at a terminal asks first. To keep the dates of old
-balances, follow the recipe for packs in docs/reference/schedules.md, or use another prefix with a rule without --packs.
+ordinary accounts that never get packs, so the command asks first. To keep the dates of old balances, follow the recipe
+for packs in docs/reference/schedules.md, or use another prefix with a rule without --packs.
 
 Exit status: 0 opened, 1 refused (the account exists), 2 usage error, 3 no node reachable and nothing sent, 4 outcome
 unknown (also after Ctrl-C) or not settled in time: retry with the same id, or use paxbank outcome.";
@@ -125,7 +128,7 @@ pub(in crate::cli) struct OpenAccount {
     /// With a FILE: also pay the balances of accounts that have already had money from another source.
     #[arg(long)]
     load_anyway: bool,
-    /// Answer all questions with yes, such as whether hidden cells are meant. A rejected file stays rejected.
+    /// With a FILE: answer all questions with yes. A rejected file stays rejected, and no balance is paid on top.
     #[arg(long)]
     yes: bool,
     #[command(flatten)]
@@ -245,6 +248,7 @@ impl OpenAccount {
                     searches,
                     zone: self.zone,
                     date_order: self.date_order,
+                    rules: Vec::new(),
                     schedules: Schedules::new(),
                 };
                 let options = TableOptions {

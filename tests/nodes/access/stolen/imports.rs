@@ -5,13 +5,15 @@ use paxos_banking::access::identity::Fingerprint;
 use super::Office;
 
 #[tokio::test]
-async fn bare_card_numbers_get_a_warning_and_pay_with_the_prefix_that_it_names() {
+async fn bare_card_numbers_stop_an_import_and_pay_with_the_prefix_that_it_names() {
     let office = Office::start().await;
     let import = |row: &str, flags: &str| format!("echo {row} | paxbank open - --from A {flags}");
-    for flags in ["--dry-run", "--dry-run --prefix gift-", ""] {
+    office.fails(&import("1001@A,20", ""), "no till can charge 1 of").await;
+    for flags in ["--dry-run", "--dry-run --prefix gift-", "--yes"] {
         let said = office.ok(&import("1001@A,20", flags)).await;
         assert!(said.contains("no till can charge 1 of") && said.contains("with --prefix card-"), "{said}");
     }
+    office.ok(&import("1001@A,20", "")).await;
     office.fails(&import("card-1001@A,15", ""), "already loaded as 1001@A").await;
 
     let said = office.ok(&import("1002@A,20", "--prefix card-")).await;
@@ -28,7 +30,8 @@ async fn a_second_series_loads_beside_the_prefix_of_the_tills_unless_most_amount
     office.fails(&import("1,11 2,23 3,38", "--prefix card-south-"), "already loaded as card-1@A").await;
     office.fails(&import("1,12 2,24 3,38", ""), "already loaded as card-1@A").await;
 
-    let said = office.ok(&import("1,11 2,24 3,38", "--prefix card-south-")).await;
+    office.fails(&import("1,11 2,24 3,38", "--prefix card-south-"), "may be the same card").await;
+    let said = office.ok(&import("1,11 2,24 3,38", "--prefix card-south- --yes")).await;
     assert!(said.contains("may be the same card") && said.contains("3 loaded with 73"), "{said}");
 }
 
@@ -42,6 +45,7 @@ async fn a_client_that_may_read_only_the_payer_is_warned_and_still_finds_earlier
                  --access keys/access.toml --store redb:A";
     office.run("A", flags).await;
     office.until("echo wiatsxpy,7 | paxbank open - --from A").await;
+    office.ok("paxbank transfer A sold@A 3 --open --wait settled").await;
 
     let import = |rows: &str, flags: &str| {
         format!("printf '%s\\n' {rows} | PAXBANK_TOKEN=pxb_of_the_importer paxbank open - --from A {flags}")
@@ -49,6 +53,9 @@ async fn a_client_that_may_read_only_the_payer_is_warned_and_still_finds_earlier
     let said = office.ok(&import("wiatsxpy,7 4h7c9e2b,20 zszojugq,11", "--prefix card-")).await;
     assert!(said.contains("you may not read all accounts"), "{said}");
     assert!(said.contains("2 loaded with 31 in all, 1 loaded before"), "{said}");
+
+    // This client cannot see the money of an account.
+    assert!(office.ok(&import("sold,3", "")).await.contains("1 loaded with 3"));
 
     office.ok(&import("1001,5", "")).await;
     office.fails(&import("1001,5", "--prefix card-"), "already loaded as 1001@A").await;

@@ -112,17 +112,23 @@ async fn a_plan_whose_date_differs_in_its_zone_is_rejected_unless_that_zone_is_g
 }
 
 #[tokio::test]
-async fn a_file_with_a_plan_whose_date_differs_in_utc_gets_a_warning() {
+async fn a_file_with_a_plan_whose_date_differs_in_utc_needs_a_zone() {
     let bank = Bank::start(Stores::Redb, 1_000).await;
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("plans.csv");
     let open = async |cells: &str, flags: &str| {
         std::fs::write(&file, format!("account,refill to,refill every,refill start\nplan@A,100,{cells}\n")).unwrap();
-        remarks(&bank, &format!("open '{}' --from A {flags}", file.display())).await.contains("another date in UTC")
+        let output = bank.shell(&format!("paxbank open '{}' --from A {flags}", file.display())).await;
+        let is_rejected = String::from_utf8_lossy(&output.stderr).contains("another date in UTC");
+        assert_eq!(output.status.code(), Some(if is_rejected { 2 } else { 0 }), "{output:?}");
+        is_rejected
     };
 
-    assert!(open("month,2027-01-01T00:00:00+01:00", "").await);
-    assert!(!open("month,2027-01-01T00:00:00+01:00", "--zone Europe/Berlin --update").await);
+    for flags in ["", "--yes", "--dry-run"] {
+        assert!(open("month,2027-01-01T00:00:00+01:00", flags).await);
+    }
+    assert!(!open("month,2027-01-01T00:00:00+01:00", "--zone UTC --dry-run").await);
+    assert!(!open("month,2027-01-01T00:00:00+01:00", "--zone Europe/Berlin").await);
     let refill = succeeds(&bank, "balance plan@A").await["refill"].take();
     assert_eq!(refill["zone"], "Europe/Berlin");
 

@@ -1,5 +1,5 @@
 //! A seeded clerk imports cards with `open FILE`, sometimes while a site is down. She then corrects the file or the
-//! flags, and imports again. No card may be loaded twice, unless it could be a new card and the command has warned.
+//! flags, and imports again. No card may be loaded twice, unless she confirms that it is a new card.
 //!
 //! `IMPORT_SEEDS=n` runs n seeds, and `IMPORT_SEED=s` replays one. All clerks share a bank, and the note of each load
 //! identifies its card under any name. `series` has the clerks whose files are all valid, and `lookalikes` those whose
@@ -163,7 +163,7 @@ fn check(clerk: &Clerk, [first, second]: [&Import; 2], loads: [&BTreeMap<String,
         let [before, after] = loads.map(|counts| counts.get(&note).copied().unwrap_or(0));
         has_paid |= after > before;
 
-        if after > 1 && !(second.has_warned() && clerk.may_be_new_cards()) {
+        if after > 1 && !(clerk.has_flag("yes") && second.has_warned() && clerk.may_be_new_cards()) {
             return Err(format!("{note} is loaded twice"));
         }
         if after == 0 && second.json["accounts"][position]["loaded"].is_string() {

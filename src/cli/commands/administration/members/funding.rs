@@ -71,8 +71,9 @@ impl ShopFunding {
         let cannot_write = |error| CommandFailure::usage(format!("No temporary file: {error}. Check TMPDIR."));
         let file = self.write_table().map_err(cannot_write)?;
 
-        // With --update, an account that somebody has funded with a transfer gets no money either.
-        let arguments = ["open", "--update", &format!("--from={}", self.from), &file.path().to_string_lossy()];
+        // With --update, a client that cannot see an account's earlier money pays nothing. The questions about a
+        // user's cards do not apply to this generated file.
+        let arguments = ["open", "--update", "--yes", &format!("--from={}", self.from), &file.path().to_string_lossy()];
         let matches = OpenAccount::augment_args(clap::Command::new("open"))
             .mut_args(|arg| arg.env(None))
             .try_get_matches_from(arguments);
@@ -81,7 +82,6 @@ impl ShopFunding {
         open.nodes = nodes;
         open.deadline = deadline;
 
-        // Only the JSON of the import is used, so it asks no questions.
         let mut finished = Box::pin(open.run(Output::Json)).await?;
         if let Some(report) = &mut finished.report {
             let rows = report.json["accounts"].as_array().into_iter().flatten();

@@ -81,6 +81,10 @@ impl TableOpener {
         }
 
         let earlier_money = has_had_money.then_some(effect);
+        // A load that renews the card is followed by the date of its row.
+        let is_dated = !has_had_money && self.date_to_restore(card.account).is_some();
+        let effects =
+            RowEffects { kept: Differences { end: effects.kept.end && !is_dated, ..effects.kept }, ..effects };
         RowEffects { earlier_money, will_be_loaded: earlier_money != Some(EarlierMoney::NotLoaded), ..effects }
     }
 
@@ -212,7 +216,7 @@ impl TableOpener {
         Ok(())
     }
 
-    async fn change(
+    pub(super) async fn change(
         &self,
         card: &Card<'_>,
         order: &Order<AccountChange>,

@@ -1,15 +1,15 @@
-//! Warns of dates in a table of accounts that a rule with packs covers.
+//! Finds the doubts about dates in a table of accounts that a rule with packs covers.
 //!
 //! A pack account has no date of its own, so a row with an expiry date, even an empty one, opens an ordinary account
 //! (P1). That cannot be undone, and money that the account receives later expires on the row's date.
 
-use futures_util::StreamExt as _;
-use futures_util::stream::iter;
-
 use super::super::schedule::rule_of;
-use super::table::{SEARCHES_IN_FLIGHT, TableOpener};
+use super::doubts::first_where;
+use super::plan::Card;
+use super::table::TableOpener;
+use crate::client::ReadLevel;
 use crate::input::genesis_table::GenesisTable;
-use crate::ledger::ExpiryRule;
+use crate::ledger::{End, ExpiryRule};
 use crate::types::AccountId;
 
 /// The advice for a user whose balances have dates of their own.
@@ -17,24 +17,34 @@ pub(super) const WAYS_TO_KEEP_DATES: &str = "To keep the dates, follow the recip
     docs/reference/schedules.md, or import the old balances under another prefix, with its own rule without --packs.";
 
 impl TableOpener {
-    /// Returns a warning if the table would open an ordinary account under a rule with packs.
-    pub(super) async fn missing_packs_warning(&self, table: &GenesisTable, rules: &[ExpiryRule]) -> Option<String> {
-        let has_date = |account: &AccountId| self.schedules.get(account).is_some_and(|row| row.end.is_some());
-        let dated = accounts_under_packs(table, rules).filter(has_date);
-
+    /// Returns a doubt if the table would open an ordinary account under a rule with packs.
+    pub(super) async fn missing_packs(&self, table: &GenesisTable) -> Option<String> {
+        let dated = self.cards_with(table, |row| row.end.is_some());
+        let dated = dated.filter(|card| is_under_packs(&self.rules, card.account));
         // An account that cannot be read may be new.
-        let look_up = async |account| (account, self.is_in_ledger(account).await.unwrap_or(false));
-        let mut lookups = iter(dated).map(look_up).buffered(SEARCHES_IN_FLIGHT);
-        while let Some((account, exists)) = lookups.next().await {
-            if !exists {
-                return Some(format!(
-                    "accounts such as {account} will never get packs, because the file's expiry column opens them as \
-                     ordinary accounts. Money that they receive later gets no term of its own, and expires with the \
-                     account. {WAYS_TO_KEEP_DATES}"
-                ));
-            }
-        }
-        None
+        let is_new = async |card: &Card<'_>| !self.is_in_ledger(card.account).await.unwrap_or(false);
+
+        let account = first_where(dated, is_new).await?;
+        Some(format!(
+            "Accounts such as {account} will never get packs, because the file's expiry column opens them as ordinary \
+             accounts. Money that they receive later gets no term of its own, and expires with the account. \
+             {WAYS_TO_KEEP_DATES}"
+        ))
+    }
+
+    /// Returns a doubt if a balance with a date would be loaded into a pack account, which gives it another date.
+    pub(super) async fn replaced_pack_dates(&self, table: &GenesisTable) -> Option<String> {
+        let dated = self.cards_with(table, |row| row.pack.is_some() && row.end.and_then(End::ms).is_some());
+        let gets_pack = async |card: &Card<'_>| {
+            let has_packs = self.present(card.account, ReadLevel::Local).await.is_ok_and(|now| now.packs.is_some());
+            has_packs && !self.is_loaded(card).await.unwrap_or(false)
+        };
+
+        let account = first_where(dated, gets_pack).await?;
+        Some(format!(
+            "The balances of pack accounts such as {account} get the term of their rule instead of the dates in their \
+             rows. {WAYS_TO_KEEP_DATES}"
+        ))
     }
 }
 
@@ -51,7 +61,10 @@ pub(super) fn replace_expiry_hint(table: &mut GenesisTable, rules: &[ExpiryRule]
     }
 }
 
-fn accounts_under_packs(table: &GenesisTable, rules: &[ExpiryRule]) -> impl Iterator<Item = AccountId> {
-    let accounts = table.accounts().iter().map(|(account, _)| *account);
-    accounts.filter(move |account| rule_of(rules, *account).is_some_and(|rule| rule.packs))
+pub(super) fn accounts_under_packs(table: &GenesisTable, rules: &[ExpiryRule]) -> impl Iterator<Item = AccountId> {
+    table.accounts().iter().map(|(account, _)| *account).filter(move |account| is_under_packs(rules, *account))
+}
+
+fn is_under_packs(rules: &[ExpiryRule], account: AccountId) -> bool {
+    rule_of(rules, account).is_some_and(|rule| rule.packs)
 }

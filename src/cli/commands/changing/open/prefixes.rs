@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 use futures_util::stream::iter;
 use futures_util::{StreamExt as _, TryStreamExt as _};
 
+use super::plan::cards;
 use super::table::{ACCOUNTS_IN_FLIGHT, TableOpener};
 use crate::cli::{CommandFailure, remark};
 use crate::client::{AccountsQuery, STATUS_WITHIN};
@@ -110,41 +111,42 @@ impl TableOpener {
         // A file may have only a few cards of an earlier import, too few to show that their names are codes.
         Ok(if name.is_card || exists(name.account).await? { Choice::Better(name) } else { Choice::NoCard })
     }
+
+    /// Returns a doubt if tills require a prefix that the card numbers of pending rows do not get.
+    pub(super) async fn unusable_cards(&self, table: &GenesisTable, patterns: &[AccountPattern]) -> Option<String> {
+        let is_unusable = |account: AccountId| {
+            let is_number = |name: &str| is_bare_number(name) || is_lower_case_code(name);
+            let is_card = !account.is_short() && account.name().strip_prefix(&table.prefix).is_some_and(is_number);
+            is_card && !patterns.iter().any(|pattern| pattern.matches(account))
+        };
+        let unusable = || cards(table).filter(|card| is_unusable(card.account));
+
+        let flags = helpful_flags(unusable().next()?.account, patterns)?;
+        let first = self.first_pending(unusable()).await?;
+        Some(format!(
+            "The tills require a prefix, so no till can charge {} of these accounts, such as {first}. If they are \
+             cards, import them with {flags}.",
+            unusable().count()
+        ))
+    }
 }
 
 /// Prints the warnings about accounts that tills or scanners may not find.
-pub(super) fn warn_of_names(table: &GenesisTable, access: &TillAccess, kept: &[BetterName]) {
-    let warnings =
-        [unusable_cards_warning(table, &access.patterns), no_prefix_warning(table, kept), kept_names_warning(kept)];
-    for warning in warnings.into_iter().flatten() {
+pub(super) fn warn_of_names(table: &GenesisTable, kept: &[BetterName]) {
+    for warning in [no_prefix_warning(table, kept), kept_names_warning(kept)].into_iter().flatten() {
         remark(warning);
     }
 }
 
-/// Returns a warning if tills require a prefix that the table's card numbers do not get.
-fn unusable_cards_warning(table: &GenesisTable, patterns: &[AccountPattern]) -> Option<String> {
-    let is_unusable = |account: &AccountId| {
-        let is_number = |name| is_bare_number(name) || is_lower_case_code(name);
-        let is_card = !account.is_short() && account.name().strip_prefix(&table.prefix).is_some_and(is_number);
-        is_card && !patterns.iter().any(|pattern| pattern.matches(*account))
-    };
-    let unusable: Vec<_> = table.accounts().iter().map(|(account, _)| *account).filter(is_unusable).collect();
-    let first = *unusable.first()?;
-
+/// Returns the `--prefix` flags with which tills could charge an account, if there are any.
+fn helpful_flags(account: AccountId, patterns: &[AccountPattern]) -> Option<String> {
     let helpful_flag = |pattern: &AccountPattern| {
         let prefix = pattern.prefix()?;
-        let card = AccountId::new(&format!("{prefix}1"), first.home()).ok()?;
-        (pattern.matches(card) && Unit::of(card) == Unit::of(first)).then(|| option("prefix", prefix))
+        let card = AccountId::new(&format!("{prefix}1"), account.home()).ok()?;
+        (pattern.matches(card) && Unit::of(card) == Unit::of(account)).then(|| option("prefix", prefix))
     };
     let flags: BTreeSet<_> = patterns.iter().filter_map(helpful_flag).collect();
-    (!flags.is_empty()).then(|| {
-        format!(
-            "no till can charge {} of these accounts, such as {first}, because the tills require a prefix. If they are \
-             cards, import them with {}",
-            unusable.len(),
-            Vec::from_iter(flags).join(" or ")
-        )
-    })
+    (!flags.is_empty()).then(|| Vec::from_iter(flags).join(" or "))
 }
 
 /// Returns a warning if `--prefix` takes some names for no card numbers.

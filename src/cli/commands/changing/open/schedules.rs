@@ -3,14 +3,16 @@
 use std::collections::BTreeMap;
 
 use super::super::schedule::{other_date, rule_of};
-use super::plan::cards;
-use crate::cli::moment::OtherZone;
+use crate::cli::moment::{OtherZone, Zone};
 use crate::cli::remark;
 use crate::input::genesis_table::{GenesisTable, ScheduleCells, TableError};
 use crate::input::table::{DateOrder, Dates};
 use crate::ledger::calendar::DAY_MS;
 use crate::ledger::{End, ExpiryRule, Period, Refill, WholeBalance, ZoneName};
 use crate::types::{AccountId, Amount};
+
+/// An earlier end is on 1970-01-01 in some time zone.
+const FIRST_DAY_END_MS: u64 = 2 * DAY_MS;
 
 /// The end and the refill that a row gives its account.
 #[derive(Clone, Debug, Default)]
@@ -24,14 +26,20 @@ pub(super) struct RowSchedule {
     /// The date that the balance gets if the account has packs.
     pub(super) pack: Option<PackEnd>,
     pub(super) has_expired: bool,
+    /// The reason why a date that has passed may be misread, with advice.
+    pub(super) expiry_doubt: Option<String>,
+    /// True if the row has an expiry date, but no rule covers its account.
+    pub(super) has_uncovered_date: bool,
+    /// True if the rule would extend `end` when the account is loaded (G2).
+    pub(super) is_renewed_by_load: bool,
     /// The balance in the row, if that has expired. An expired account takes no money.
     pub(super) unloaded: Amount,
     /// True if the table has a column for refills, so that a row without one says that there is none.
     pub(super) names_refill: bool,
     /// The refill in the row. Its `wanted_next_ms` is set only if that time is still to come.
     pub(super) refill: Option<Refill>,
-    /// True if a monthly or yearly refill gets another date than its row shows, because it has no zone.
-    pub(super) has_other_date: bool,
+    /// True if the row has the period of a refill, but the table has no column for its total.
+    pub(super) lacks_refill_column: bool,
 }
 
 #[derive(Clone, Debug)]
@@ -123,32 +131,15 @@ impl ScheduleReader<'_> {
         if schedules.values().all(|schedule| schedule.end.is_none()) {
             table.columns.leave_out("expires");
         }
-        warn_of_cells(&rows, &schedules);
         for (account, balance) in
             table.take_balances(|account| schedules.get(&account).is_some_and(|one| one.has_expired))
         {
             schedules.entry(account).or_default().unloaded = balance;
         }
-        self.warn_of_renewals(table, &schedules);
+        warn_of_cells(&rows, &schedules);
         self.add_pack_ends(table, &mut schedules);
         self.add_rule_ends(table, &mut schedules);
         Ok(schedules)
-    }
-
-    /// Warns if loading the balance of a row will extend the date in that row (G2).
-    fn warn_of_renewals(&self, table: &GenesisTable, schedules: &Schedules) {
-        let is_renewed = |account: AccountId| {
-            let Some(End::At(end_ms)) = schedules.get(&account).and_then(|schedule| schedule.end) else { return false };
-            rule_of(self.rules, account).and_then(|rule| rule.renewed_end_ms(self.now_ms)) > Some(end_ms)
-        };
-
-        if let Some(card) = cards(table).find(|card| card.balance > Amount::ZERO && is_renewed(card.account)) {
-            remark(format_args!(
-                "accounts such as {} get a later expiry date than their rows have, because loading a balance renews \
-                 them. To keep the dates of the file, run it a second time with --update.",
-                card.account
-            ));
-        }
     }
 
     /// Adds the date that each balance gets if it is loaded into a pack account now.
@@ -182,17 +173,50 @@ impl ScheduleReader<'_> {
     }
 
     fn read_row(&self, row: &ScheduleCells, dates: &mut Dates) -> Result<RowSchedule, String> {
-        let mut schedule = RowSchedule { names_refill: row.names_refill, ..RowSchedule::default() };
+        let mut schedule = RowSchedule {
+            names_refill: row.names_refill,
+            lacks_refill_column: row.refill_every.is_some() && !row.names_refill,
+            ..RowSchedule::default()
+        };
         self.read_refill(row, dates, &mut schedule)?;
 
-        if let Some((text, rule)) = row.expires.as_ref().zip(rule_of(self.rules, row.account)) {
-            let zone = row.expires_zone.as_ref().unwrap_or(&rule.zone);
-            let end = End::from(dates.read(text)?.map(|moment| self.zone.or(zone).end(&moment)));
-            schedule.end = Some(end);
-            schedule.end_text = self.end_text(end, zone);
-            schedule.has_expired = end.ms().is_some_and(|end_ms| end_ms <= self.now_ms);
+        let Some(text) = &row.expires else { return Ok(schedule) };
+        let Some(rule) = rule_of(self.rules, row.account) else {
+            schedule.has_uncovered_date = !matches!(dates.read(text), Ok(None));
+            return Ok(schedule);
+        };
+
+        let zone_name = row.expires_zone.as_ref().unwrap_or(&rule.zone);
+        let zone = self.zone.or(zone_name);
+        let end_ms = dates.read(text)?.map(|moment| zone.end(&moment));
+        schedule.end = Some(End::from(end_ms));
+        schedule.end_text = self.end_text(End::from(end_ms), zone_name);
+
+        match end_ms {
+            Some(end_ms) if end_ms <= self.now_ms => {
+                schedule.has_expired = true;
+                schedule.expiry_doubt = self.expiry_doubt(text, end_ms, dates, &zone);
+            }
+            Some(end_ms) => schedule.is_renewed_by_load = rule.renewed_end_ms(self.now_ms) > Some(end_ms),
+            None => {}
         }
         Ok(schedule)
+    }
+
+    /// Returns the reason why a cell that is read as the past time `end_ms` may belong to a valid card.
+    fn expiry_doubt(&self, text: &str, end_ms: u64, dates: &Dates, zone: &Zone) -> Option<String> {
+        if end_ms < FIRST_DAY_END_MS {
+            let doubt = "they expire on 1970-01-01, which some systems write for no expiry date. If so, write never in \
+                         those cells";
+            return Some(doubt.to_owned());
+        }
+
+        let other = dates.other_readings(text).find(|other| zone.end(other) > self.now_ms)?;
+        Some(format!(
+            "{text:?} is read as a past date, although it could also be {}. Pass --date-order day-first, month-first \
+             or year-first",
+            other.text
+        ))
     }
 
     fn read_refill(&self, row: &ScheduleCells, dates: &mut Dates, schedule: &mut RowSchedule) -> Result<(), String> {
@@ -208,10 +232,16 @@ impl ScheduleReader<'_> {
         refill.zone = zone.bank_name().map_err(|failure| failure.message)?;
 
         // With a zone, a time in UTC is the usual export of a local midnight, so its other date is intended.
-        let may_slip = matches!(every, Period::Month | Period::Year) && refill.zone == ZoneName::default();
+        let may_slip = matches!(every, Period::Month | Period::Year) && !self.zone.is_given();
         let mut read = |cell: &Option<String>| -> Result<Option<u64>, String> {
             let Some(moment) = dates.read(cell.as_deref().unwrap_or_default())? else { return Ok(None) };
-            schedule.has_other_date |= may_slip && other_date(&moment, &zone).is_some();
+            if may_slip && let Some(date) = other_date(&moment, &zone) {
+                return Err(format!(
+                    "{} has another date in UTC, {date}, and the refills would follow that date. Pass the time zone of \
+                     your calendar, such as --zone Europe/Berlin",
+                    moment.text
+                ));
+            }
             Ok(Some(zone.of(&moment).0))
         };
 
@@ -230,28 +260,16 @@ impl ScheduleReader<'_> {
     }
 }
 
-/// Prints the warnings about cells that do not have the effect that their author expects.
+/// Prints the warnings about cells that may not have the effect that their author expects, but withhold no balance.
 fn warn_of_cells(rows: &[ScheduleCells], schedules: &Schedules) {
-    let first = |is_doubtful: fn(&ScheduleCells, Option<End>) -> bool| {
-        rows.iter().find(|row| is_doubtful(row, schedules[&row.account].end)).map(|row| row.account)
-    };
-    if let Some(account) = first(|row, end| end.is_none() && row.expires.as_ref().is_some_and(|text| !text.is_empty()))
+    if let Some(row) = rows.iter().find(|row| row.names_refill && row.refill_every.is_some() && row.refill_to.is_none())
     {
-        remark(format_args!(
-            "accounts such as {account} get no expiry date, because no rule covers them. Add one with paxbank expiry."
-        ));
-    }
-    if let Some(account) = first(|row, _| row.refill_every.is_some() && row.refill_to.is_none()) {
+        let account = row.account;
         remark(format_args!("accounts such as {account} get no refill: give their total in the column refill to"));
     }
-    if let Some((account, _)) = schedules.iter().find(|(_, schedule)| schedule.has_other_date) {
-        remark(format_args!(
-            "refills such as that of {account} have another date in UTC than in their rows, and their periods follow \
-             that date. To use your own calendar, add a zone, such as --zone Europe/Berlin, and --update if the \
-             accounts exist."
-        ));
-    }
-    if let Some(account) = first(|_, end| end.and_then(End::ms).is_some_and(|end_ms| end_ms < 2 * DAY_MS)) {
+
+    let is_on_first_day = |row: &RowSchedule| row.end.and_then(End::ms).is_some_and(|end_ms| end_ms < FIRST_DAY_END_MS);
+    if let Some((account, _)) = schedules.iter().find(|(_, row)| is_on_first_day(row) && row.unloaded == Amount::ZERO) {
         remark(format_args!(
             "accounts such as {account} expire on 1970-01-01, which some systems write for no expiry date. If so, \
              write never in those cells, and add --update."

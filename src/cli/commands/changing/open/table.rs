@@ -18,7 +18,7 @@ use tokio::sync::Semaphore;
 
 use super::earlier_money::not_loaded;
 use super::outlook::{EarlierMoney, RowEffects};
-use super::packs::{WAYS_TO_KEEP_DATES, replace_expiry_hint};
+use super::packs::replace_expiry_hint;
 use super::plan::{Card, cards, note_warnings};
 use super::prefixes::warn_of_names;
 use super::schedules::{ScheduleReader, Schedules};
@@ -33,7 +33,7 @@ use crate::cli::{CommandFailure, Finished, remark};
 use crate::client::{AccountChange, Client, Details, OneLeg, Order, OrderError, Outcome, Receipt, Refusal, Sent};
 use crate::input::genesis_table::{GenesisTable, former_account};
 use crate::input::table::{DateOrder, TableOptions};
-use crate::ledger::{Action, Wait};
+use crate::ledger::{Action, ExpiryRule, Wait};
 use crate::output::json::OutcomeJson;
 use crate::output::render::outcome_text;
 use crate::types::{AccountId, Amount, NodeId, TransferId, Unit};
@@ -73,6 +73,8 @@ pub(super) struct TableOpener {
     pub(super) searches: Semaphore,
     pub(super) zone: OtherZone,
     pub(super) date_order: Option<DateOrder>,
+    /// The expiry rules of the bank, once the table is read.
+    pub(super) rules: Vec<ExpiryRule>,
     /// The ends and refills of the table, once it is read.
     pub(super) schedules: Schedules,
 }
@@ -92,7 +94,8 @@ impl TableOpener {
         summary(&rows, table, &self.schedules, self.from)
     }
 
-    /// Reads and checks a whole table, and prints the warnings about it. A preview needs no payer.
+    /// Reads and checks a whole table, prints the warnings about it, and asks about any doubts. A preview needs no
+    /// payer.
     pub(super) async fn read(
         &mut self,
         file: &Path,
@@ -123,17 +126,17 @@ impl TableOpener {
         let kept_names = self.name_cards(&mut table, &access, &shown).await?;
         self.check_sums(&table, &shown).await?;
 
-        let rules = match self.client.expiry_rules(self.within).await {
+        self.rules = match self.client.expiry_rules(self.within).await {
             // Without such columns, the rules only complete the report.
             Err(_) if table.schedules.is_empty() => Vec::new(),
             rules => rules?,
         };
         // New ids have the time of the nodes.
         let now_ms = self.client.new_id().unix_ms();
-        let reader =
-            ScheduleReader { rules: &rules, zone: &self.zone, date_order: self.date_order, from: self.from, now_ms };
+        let rules = &self.rules;
+        let reader = ScheduleReader { rules, zone: &self.zone, date_order: self.date_order, from: self.from, now_ms };
         self.schedules = reader.read(&mut table).map_err(invalid)?;
-        replace_expiry_hint(&mut table, &rules);
+        replace_expiry_hint(&mut table, rules);
 
         if self.from.is_some() || !is_preview {
             self.check_payer(&table, &shown)?;
@@ -141,20 +144,20 @@ impl TableOpener {
         self.check_round_numbers(&table, &shown).await?;
         self.check_respelled(&table, &shown).await?;
         self.check_dotted_numbers(&table, &shown).await?;
-        let may_repeat_import = self.check_twins(&table, &access, &shown).await?;
-        let missing_packs = self.missing_packs_warning(&table, &rules).await;
-        warn_of_names(&table, &access, &kept_names);
+
+        // All doubts make one question, so that a yes covers nothing that the user has not seen.
+        let mut doubts = table.doubts.clone();
+        doubts.extend(self.check_twins(&table, &access, &shown).await?);
+        doubts.extend(self.unusable_cards(&table, &access.patterns).await);
+        doubts.extend(self.doubts_of_cells(&table, now_ms).await);
 
         // The user sees how the file was read before being asked to confirm it.
+        warn_of_names(&table, &kept_names);
         report_reading(&table, "--output json lists all");
         for warning in note_warnings(&table) {
             remark(warning);
         }
-        self.consent.confirm_reading(&table.doubts)?;
-        if let Some(warning) = &missing_packs {
-            remark(warning);
-        }
-        confirm_import(self.consent, may_repeat_import, missing_packs.is_some())?;
+        self.consent.confirm_reading(&doubts)?;
         Ok(table)
     }
 
@@ -227,6 +230,9 @@ impl TableOpener {
                 && let Some(from) = self.from
             {
                 row.loaded = self.load(from, card, opened, &mut row.effects).await?;
+                if let Some(loaded) = row.loaded {
+                    self.restore_date(card, loaded, &mut row.effects).await?;
+                }
             } else if opened == Done::Before {
                 self.check_opening(card).await?;
             }
@@ -266,6 +272,9 @@ impl TableOpener {
         let amount = card.balance;
         let reference = load_reference(card.account);
 
+        // A date that is set after the load must come after its renewal in the chain.
+        let wait = if self.date_to_restore(to).is_some() { Wait::Settled } else { self.wait };
+
         let mut has_had_money = false;
         // References are unique per payer, and an earlier run may have had another payer.
         if opened == Done::Before {
@@ -285,7 +294,7 @@ impl TableOpener {
             }
             match paid {
                 Some(paid) if paid.amount != amount => return Err(other_amount(to, paid.amount)),
-                Some(paid) if paid.height.0 > 0 || self.wait == Wait::Local => return Ok(Some(Done::Before)),
+                Some(paid) if paid.height.0 > 0 || wait == Wait::Local => return Ok(Some(Done::Before)),
                 Some(paid) if paid.from != from => {
                     let message = format!("{} has loaded it, and that is not settled yet", paid.from);
                     return Err(CommandFailure { code: "not_settled", status: 4, message });
@@ -302,7 +311,7 @@ impl TableOpener {
 
         let details = Details { reference: Some(reference.into()), note: card.note.clone(), ..Details::default() };
         let order = Order::of(OneLeg { details, ..OneLeg::new(from.into(), to.into(), amount) })
-            .waiting(self.wait)
+            .waiting(wait)
             .within(self.within);
         let send = async |id| {
             let mut prepared = order.prepare(&self.client).await;
@@ -317,7 +326,7 @@ impl TableOpener {
             message: format!("load from {from}: {}", failure.message),
             ..failure
         };
-        check_approved(id, from, &receipt, self.wait).map_err(with_payer)?;
+        check_approved(id, from, &receipt, wait).map_err(with_payer)?;
         if receipt.was_paid_before() {
             return Ok(Some(Done::Before));
         }
@@ -424,23 +433,6 @@ impl TableOpener {
         }
         result
     }
-}
-
-/// Asks one question about all warnings that need an answer.
-fn confirm_import(consent: Consent, may_repeat_import: bool, lacks_packs: bool) -> Result<(), CommandFailure> {
-    let without_packs = "without packs, instead of using the recipe for packs or another prefix";
-    let question = match (may_repeat_import, lacks_packs) {
-        (false, false) => return Ok(()),
-        (true, false) => "Load these accounts as new cards?".to_owned(),
-        (false, true) => format!("Open these accounts {without_packs}?"),
-        (true, true) => format!("Load these accounts as new cards, and open them {without_packs}?"),
-    };
-
-    let same_names = "If the cards were imported before, give them the names of that import, with the same --home, \
-                      --prefix and --column.";
-    let advice = [may_repeat_import.then_some(same_names), lacks_packs.then_some(WAYS_TO_KEEP_DATES)];
-    let advice: Vec<_> = advice.into_iter().flatten().collect();
-    consent.confirm(&advice.join(" "), &question)
 }
 
 pub(super) fn load_reference(account: impl Display) -> String {

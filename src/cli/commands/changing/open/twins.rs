@@ -14,7 +14,7 @@ mod lookalikes;
 mod names;
 mod verdict;
 
-use std::cell::Cell;
+use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::stream::iter;
@@ -33,6 +33,9 @@ use crate::input::genesis_table::GenesisTable;
 use crate::types::shell::{option, paxbank};
 use crate::types::{AccountId, Amount, NodeId, Unit};
 
+const ADVICE: &str = "If the cards were imported before, give them the names of that import, with the same --home, \
+    --prefix and --column. If they are new, --distinct-spellings skips this check.";
+
 /// The search for the twins of one table.
 struct TwinSearch<'a> {
     opener: &'a TableOpener,
@@ -42,24 +45,25 @@ struct TwinSearch<'a> {
     /// The names in the columns that are not read.
     other_index: CardIndex<'a>,
     lookalikes: LookalikeIndex,
-    has_warned: Cell<bool>,
+    /// The reasons to suspect a repeat that do not prove one.
+    doubts: RefCell<Vec<String>>,
 }
 
 impl TableOpener {
-    /// Fails if the table repeats an import under other names. If it only may do so, warns and returns true.
+    /// Fails if the table repeats an import under other names. If it only may do so, returns the doubts.
     pub(super) async fn check_twins(
         &self,
         table: &GenesisTable,
         access: &TillAccess,
         file: &str,
-    ) -> Result<bool, CommandFailure> {
+    ) -> Result<Vec<String>, CommandFailure> {
         if self.are_spellings_distinct {
-            return Ok(false);
+            return Ok(Vec::new());
         }
         let amounts: Vec<_> = cards(table).map(|card| (card.account, self.amount_to_compare(&card))).collect();
         let index = CardIndex::new(table, &amounts, &access.patterns);
         if index.is_empty() {
-            return Ok(false);
+            return Ok(Vec::new());
         }
 
         let other_names = table.other_names.columns().into_iter().flatten();
@@ -69,7 +73,7 @@ impl TableOpener {
         let guard = SpellingGuard { client: &self.client, within: self.within, file };
         let lookalikes = LookalikeIndex::new(&amounts);
         let search =
-            TwinSearch { opener: self, guard, table, index, other_index, lookalikes, has_warned: Cell::new(false) };
+            TwinSearch { opener: self, guard, table, index, other_index, lookalikes, doubts: RefCell::default() };
         let found = search.find_accounts(access).await?;
         let twins = search.twins_of_unloaded_rows(&found).await?;
 
@@ -82,16 +86,23 @@ impl TableOpener {
         let finding = judge(&twins, traits);
         match &finding {
             Some(finding) if finding.verdict == Verdict::Repeat => return Err(search.rejection(finding)),
-            Some(finding) => search.warn(&search.warning(finding)),
+            Some(finding) => search.doubt(search.twin_doubt(finding)),
             None => {}
         }
         search.check_lookalikes(&found, finding.map_or(0, |finding| finding.rows)).await?;
         search.check_other_columns(&found).await?;
 
-        if let Some([one, other]) = search.index.rows_with_same_code() {
-            search.warn(&format!("{file} has both {one} and {other}. If they are the same card, delete one of them"));
+        let mut doubts = search.doubts.take();
+        if let Some(last) = doubts.last_mut() {
+            *last = format!("{last} {ADVICE}");
         }
-        Ok(search.has_warned.get())
+
+        if let Some(pair @ [one, other]) = search.index.rows_with_same_code()
+            && self.first_pending(cards(table).filter(|card| pair.contains(&card.account))).await.is_some()
+        {
+            doubts.push(format!("{file} has both {one} and {other}. If they are the same card, delete one of them."));
+        }
+        Ok(doubts)
     }
 
     /// Returns the balance of a row, or else the total of its refill.
@@ -116,7 +127,7 @@ impl TwinSearch<'_> {
         let listed = match self.guard.accounts_with_prefix(String::new(), &is_wanted).await {
             Ok(listed) => listed,
             Err(error) if matches!(error, ClientError::Failed(_)) || error.code() == "version" => {
-                self.warn_of_gap(&format!("the accounts cannot be listed ({error})"));
+                remark(self.gap_text(&format!("the accounts cannot be listed ({error})")));
                 // Nodes that have no lists may have no searches either.
                 return Ok(self.probe(self.all_homes().await?).await.unwrap_or_default());
             }
@@ -126,7 +137,7 @@ impl TwinSearch<'_> {
         // A list silently leaves out the accounts that the client may not read.
         let mut homes = Vec::new();
         if access.is_reading_restricted {
-            self.warn_of_gap("you may not read all accounts");
+            remark(self.gap_text("you may not read all accounts"));
             homes = self.all_homes().await?;
         }
         let mut found = self.probe(homes).await?;
@@ -150,14 +161,12 @@ impl TwinSearch<'_> {
         Ok(found.into_iter().flatten().collect())
     }
 
-    fn warn(&self, warning: &str) {
-        remark(warning);
-        self.has_warned.set(true);
+    fn doubt(&self, doubt: String) {
+        self.doubts.borrow_mut().push(doubt);
     }
 
-    fn warn_of_gap(&self, cause: &str) {
-        let file = self.guard.file;
-        self.warn(&format!("{cause}, so make sure that no card in {file} was already imported under another name"));
+    fn gap_text(&self, cause: &str) -> String {
+        format!("{cause}, so make sure that no card in {} was already imported under another name.", self.guard.file)
     }
 
     /// Returns the twins of the rows that are not loaded yet, with their loads, in the order of the table.
@@ -175,15 +184,16 @@ impl TwinSearch<'_> {
         };
         let searches = iter(rows).map(|(card, twins)| search(card, twins));
         let twins = searches.buffered(SEARCHES_IN_FLIGHT).try_concat().await?;
-        self.warn_of_unreachable_site();
+        self.doubt_unreachable_site();
         Ok(twins)
     }
 
-    fn warn_of_unreachable_site(&self) {
+    /// Adds a doubt if an unreachable site may have loaded an empty twin.
+    fn doubt_unreachable_site(&self) {
         // The rows of these sites get their own attempt.
         let unreachable: BTreeSet<_> = self.opener.silent_homes.take();
         if let Some(site) = unreachable.first() {
-            self.warn_of_gap(&format!("{site} is unreachable"));
+            self.doubt(self.gap_text(&format!("{site} is unreachable")));
         }
     }
 
@@ -269,20 +279,20 @@ impl TwinSearch<'_> {
         }
     }
 
-    fn warning(&self, finding: &Finding<'_>) -> String {
+    fn twin_doubt(&self, finding: &Finding<'_>) -> String {
         let Twin { card, account, money, load, .. } = finding.first;
         let unit = Unit::of(*account);
         let state = match load {
             Some(load) => format!("was loaded with {}", unit.show(*load)),
             None => format!("has {}", unit.show(*money)),
         };
-        self.same_card_warning(*card, *account, &state, finding.rows)
+        self.same_card_doubt(*card, *account, &state, finding.rows)
     }
 
-    fn same_card_warning(&self, card: AccountId, account: AccountId, state: &str, rows: usize) -> String {
+    fn same_card_doubt(&self, card: AccountId, account: AccountId, state: &str, rows: usize) -> String {
         format!(
             "{}: {card} may be the same card as {account}, which {state}{}. They are treated as different cards. If \
-             they are the same, this import pays their balances a second time",
+             they are the same, this import pays their balances a second time.",
             self.place_of(card),
             further_rows(rows),
         )

@@ -8,7 +8,7 @@ use paxos_banking::entropy::Entropy;
 type FlagValue = fn(&mut Clerk) -> String;
 
 /// The flags of `open` that the clerk adds, changes and removes.
-pub(super) const VARIED_FLAGS: [(&str, FlagValue); 19] = [
+pub(super) const VARIED_FLAGS: [(&str, FlagValue); 20] = [
     ("home", |clerk| clerk.pick(&["A", "B", "C"]).into()),
     ("prefix", |clerk| clerk.pick(&["card-", "card-", "gift-", "GC"]).into()),
     ("from", |clerk| clerk.pick(&["A", "B"]).into()),
@@ -24,6 +24,7 @@ pub(super) const VARIED_FLAGS: [(&str, FlagValue); 19] = [
     ("dry-run", |_| String::new()),
     ("update", |_| String::new()),
     ("load-anyway", |_| String::new()),
+    ("yes", |_| String::new()),
     ("same-customers", |_| String::new()),
     ("visible-only", |_| String::new()),
     // `Clerk::flags` takes these two values from the file.
@@ -232,7 +233,7 @@ impl Clerk {
         (0..count).map(|_| group()).collect()
     }
 
-    /// Returns true if her names are no long codes, or so few that they may lack digits. A warning is then enough.
+    /// Returns true if her names are no long codes, or so few that they may lack digits. A question is then enough.
     pub(super) fn may_be_new_cards(&self) -> bool {
         let few = self.cards.len() < 3;
         few || matches!(self.format, Format::Counter | Format::Customers)
@@ -261,9 +262,6 @@ impl Clerk {
         let mut flags = self.flags.clone();
         flags.entry("expect-total").and_modify(|value| *value = euros(self.cards.iter().map(|card| card.cents).sum()));
         flags.entry("expect-rows").and_modify(|value| *value = self.cards.len().to_string());
-        if self.has_flag("load-anyway") {
-            flags.insert("update", String::new());
-        }
         if self.is_site_down {
             flags.insert("deadline", "1s".into());
         }

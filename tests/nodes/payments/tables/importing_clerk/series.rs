@@ -99,14 +99,16 @@ impl SeriesClerk {
         let may_warn = matches!(self.scheme, Scheme::SeatAtEachSite | Scheme::DateAtEachSite | Scheme::Prefix);
 
         for position in 0..FILE_NUMBERS.len() {
-            let (text, flags) = self.file(position, self.separator);
+            let (text, mut flags) = self.file(position, self.separator);
+            flags.extend(may_warn.then(|| "--yes".to_owned()));
             let valid = import(bank, &text, &flags).await;
             if valid.status != 0 || valid.json["loaded"] != counters().count() || (valid.has_warned() && !may_warn) {
                 return Err(format!("IMPORT_SEED={}: a valid file is doubted\n{}", self.seed, valid.describe()));
             }
         }
 
-        let (text, flags) = self.file(0, if self.separator == "-" { "_" } else { "-" });
+        let (text, mut flags) = self.file(0, if self.separator == "-" { "_" } else { "-" });
+        flags.push("--yes".to_owned());
         let repeat = import(bank, &text, &flags).await;
         if !repeat.is_rejected() {
             return Err(format!("IMPORT_SEED={}: a repeat is accepted\n{}", self.seed, repeat.describe()));

@@ -1,5 +1,6 @@
 //! Tests the questions that `run` and `open` ask at a terminal before they may pay something again.
 
+mod dead_cards;
 mod job_control;
 mod packs;
 
@@ -202,13 +203,16 @@ async fn cards_that_may_have_been_imported_are_loaded_only_after_a_yes() {
     desk.type_command("open file --from A --home B", cards, "yes\n").await.assert_ends(0, 1);
     desk.type_command("open file --from A --home B", cards, "\n").await.assert_ends(0, 0);
 
-    // A script only gets the warning.
+    // A script is not asked, and needs the flag.
     let script = desk.type_command("open file --from A --home C </dev/null", cards, "\n").await;
-    script.assert_ends(0, 0);
+    script.assert_ends(2, 0);
     script.assert_shows("may be the same card");
     let json = "open file --from A --home A --column account=Number --output json";
-    desk.type_command(json, customers, "\n").await.assert_ends(0, 0);
-    assert_eq!(desk.balance("A").await, 10_000_000 - 16_000);
+    desk.type_command(json, customers, "\n").await.assert_ends(2, 0);
+    assert_eq!(desk.balance("A").await, 10_000_000 - 10_500);
+
+    desk.type_command("open file --from A --home C --yes", cards, "\n").await.assert_ends(0, 0);
+    assert_eq!(desk.balance("A").await, 10_000_000 - 15_500);
 }
 
 #[tokio::test]

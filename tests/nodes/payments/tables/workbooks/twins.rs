@@ -1,4 +1,4 @@
-//! Tests which second files `open FILE` rejects, which get a warning, and which it takes for new cards.
+//! Tests which second files `open FILE` rejects, which it asks about, and which it takes for new cards.
 
 use super::{Answer, bank};
 use crate::common::proxy::Way;
@@ -21,7 +21,7 @@ fn verdict(answer: &Answer) -> &'static str {
 }
 
 #[tokio::test]
-async fn twins_reject_a_repeat_and_only_warn_of_what_may_be_new_cards() {
+async fn twins_reject_a_repeat_and_only_ask_about_what_may_be_new_cards() {
     let (_bank, desk) = bank().await;
     let varied = [11, 23, 37, 41, 53, 67, 71, 83, 97, 19];
     let customers = "Anna Bert Carl Dora Emil Fred Gus Hana Ida Jon";
@@ -160,10 +160,12 @@ async fn a_name_that_loses_a_separator_or_gains_zeros_gets_a_warning() {
         assert_eq!(verdict(&answer), expected, "--home {flags}\n{second}{answer:?}");
     }
 
-    // A script continues, and its repeat has nothing left to warn of.
-    let answer = desk.read(import, &padded).await;
+    // A script needs --yes, and its repeat has nothing left to ask about.
     let said = "line 2: gift-000101@A may be the same card as gift-101@A, which has already got 11.00 EUR, and the same \
                 applies to 2 more rows";
+    let stopped = desk.read(import, &padded).await;
+    assert!(stopped.status == 2 && stopped.json["error"]["message"].to_string().contains(said), "{stopped:?}");
+    let answer = desk.read(&format!("{import} --yes"), &padded).await;
     assert!(answer.json["loaded"] == 3 && answer.said.contains(said), "{answer:?}");
     assert_eq!(verdict(&desk.read(import, &padded).await), "silent");
 }

@@ -16,7 +16,7 @@ use crate::types::text::printable;
 use crate::types::{AccountId, Amount};
 
 impl TwinSearch<'_> {
-    /// Fails if an unread column names the cards of an earlier import, and warns if it may do so.
+    /// Fails if an unread column names the cards of an earlier import, and adds a doubt if it may do so.
     pub(super) async fn check_other_columns(&self, found: &BTreeMap<AccountId, Amount>) -> Result<(), CommandFailure> {
         let twins = found.iter().flat_map(|(account, money)| self.other_index.twins(*account, *money));
         let twins: Vec<_> = twins.filter(may_be_earlier_import).collect();
@@ -34,7 +34,7 @@ impl TwinSearch<'_> {
                     option("column", format_args!("account={}", printable(&name.title)))
                 )));
             }
-            self.warn(&format!("{text}. If they are the same cards, this import pays their balances a second time"));
+            self.doubt(format!("{text}. If they are the same cards, this import pays their balances a second time."));
         }
         Ok(())
     }

@@ -1,4 +1,4 @@
-//! Warns of a table whose cards were loaded under names with other separators or leading zeros.
+//! Suspects a table whose cards were loaded under names with other separators or leading zeros.
 //!
 //! A *lookalike* of a row is an account at the same home whose name either omits separators or changes leading zeros,
 //! as in `G24001` for `G24-001`, or `gift-101` for `gift-000101`. Such names may also belong to a second series with
@@ -59,9 +59,9 @@ impl LookalikeIndex {
 }
 
 impl TwinSearch<'_> {
-    /// Warns if lookalikes have got the amounts of most rows, unless all these amounts are equal.
+    /// Adds a doubt if lookalikes have got the amounts of most rows, unless all these amounts are equal.
     ///
-    /// `rows_reported` is the number of rows in an earlier warning about twins, which is not repeated.
+    /// `rows_reported` is the number of rows in an earlier doubt about twins, which is not repeated.
     pub(super) async fn check_lookalikes(
         &self,
         found: &BTreeMap<AccountId, Amount>,
@@ -81,7 +81,7 @@ impl TwinSearch<'_> {
         let searches = iter(rows).map(|(card, accounts)| self.find_repeat(card, accounts, found));
         let repeated: Vec<_> = searches.buffered(SEARCHES_IN_FLIGHT).try_collect().await?;
         let repeated: Vec<_> = repeated.into_iter().flatten().collect();
-        self.warn_of_unreachable_site();
+        self.doubt_unreachable_site();
 
         let amounts: BTreeSet<_> = repeated.iter().map(|row| row.amount).collect();
         let mut unloaded = repeated.iter().filter(|row| !row.is_loaded);
@@ -90,7 +90,7 @@ impl TwinSearch<'_> {
             && let Some(first) = unloaded.next()
         {
             let state = format!("has already got {}", Unit::of(first.card).show(first.amount));
-            self.warn(&self.same_card_warning(first.card, first.lookalike, &state, 1 + unloaded.count()));
+            self.doubt(self.same_card_doubt(first.card, first.lookalike, &state, 1 + unloaded.count()));
         }
         Ok(())
     }

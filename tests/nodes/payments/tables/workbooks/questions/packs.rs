@@ -41,11 +41,22 @@ async fn an_expiry_column_opens_accounts_without_packs_only_after_a_yes() {
     // Two reasons make one question.
     let declined = desk.type_command("open file --from A --home B --prefix packs-", DATED, "\n").await;
     declined.assert_ends(2, 1);
-    declined.assert_shows("as new cards, and open them without packs");
+    declined.assert_shows("may be the same card");
+    declined.assert_shows("will never get packs");
 
     let script = desk.read(IMPORT, format!("{DATED}1002,7.00,2099-03-31\n")).await;
-    assert!(script.json["opened"] == 1 && script.said.contains("packs-1002@A will never get packs"), "{script:?}");
+    assert!(script.status == 2 && script.said.contains("packs-1002@A will never get packs"), "{script:?}");
     assert_advises_both_ways(&script.said);
+}
+
+#[tokio::test]
+async fn a_dated_balance_gets_the_term_of_a_pack_account_only_after_a_yes() {
+    let (bank, desk) = bank_with_packs().await;
+    succeeds(&bank, "open packs-1001@A").await;
+
+    desk.assert_refuses_text(IMPORT, DATED, "get the term of their rule instead").await;
+    desk.assert_accepts_text(&format!("{IMPORT} --yes"), DATED).await;
+    assert_eq!(desk.balance("packs-1001@A").await, 500);
 }
 
 #[tokio::test]

@@ -1,0 +1,137 @@
+//! Finds the reasons for which `paxbank open FILE` stops before it overrides the dates and states in its file.
+//!
+//! A doubt counts only for a *pending* row, whose account this run would open or load. An import that was confirmed
+//! once can therefore be repeated without a question.
+
+use futures_util::StreamExt as _;
+use futures_util::stream::iter;
+
+use super::packs::{WAYS_TO_KEEP_DATES, accounts_under_packs};
+use super::plan::{Card, cards};
+use super::schedules::RowSchedule;
+use super::table::{SEARCHES_IN_FLIGHT, TableOpener};
+use crate::client::ReadLevel;
+use crate::input::genesis_table::{GenesisTable, ignore_flag};
+use crate::types::shell::option;
+use crate::types::text::brief;
+use crate::types::{AccountId, Amount};
+
+impl TableOpener {
+    /// Returns the doubts about the dates and states in a table, each in whole sentences.
+    pub(super) async fn doubts_of_cells(&self, table: &GenesisTable, now_ms: u64) -> Vec<String> {
+        let doubts = [
+            self.uncovered_dates(table).await,
+            self.withheld_balance(table).await,
+            self.missing_packs(table).await,
+            self.replaced_pack_dates(table).await,
+            self.missing_refill_totals(table).await,
+            self.dead_cards(table).await,
+        ];
+        doubts.into_iter().flatten().chain(self.unread_dates(table, now_ms).await).collect()
+    }
+
+    async fn uncovered_dates(&self, table: &GenesisTable) -> Option<String> {
+        let mut dated = self.cards_with(table, |row| row.has_uncovered_date);
+        // An update is meant to date the accounts that exist, too.
+        let account = if self.updates { dated.next()?.account } else { self.first_pending(dated).await? };
+        Some(format!(
+            "Accounts such as {account} get no expiry date, because no rule covers them. Add a rule with paxbank \
+             expiry, or leave out the dates with --ignore-column TITLE."
+        ))
+    }
+
+    /// Returns a doubt if a date that may be misread takes the money of a card.
+    async fn withheld_balance(&self, table: &GenesisTable) -> Option<String> {
+        let loses_money = async |card: &Card<'_>| {
+            let has_balance = self.schedules.get(&card.account).is_some_and(|row| row.unloaded > Amount::ZERO);
+            match self.present(card.account, ReadLevel::Local).await {
+                Ok(present) if present.is_expired => false,
+                Ok(present) if self.updates && present.total > Amount::ZERO => true,
+                _ => has_balance && !self.has_load(card.account).await.unwrap_or(false),
+            }
+        };
+
+        let account = first_where(self.cards_with(table, |row| row.expiry_doubt.is_some()), loses_money).await?;
+        let doubt = self.schedules.get(&account)?.expiry_doubt.as_ref()?;
+        Some(format!("Accounts such as {account} would lose their balances, because {doubt}."))
+    }
+
+    async fn missing_refill_totals(&self, table: &GenesisTable) -> Option<String> {
+        let account = self.first_pending(self.cards_with(table, |row| row.lacks_refill_column)).await?;
+        Some(format!(
+            "Accounts such as {account} get no refill: give their total in the column refill to, or leave out their \
+             periods with --ignore-column TITLE."
+        ))
+    }
+
+    async fn dead_cards(&self, table: &GenesisTable) -> Option<String> {
+        let has_refill =
+            |account| self.schedules.get(&account).is_some_and(|row| row.refill.is_some() && !row.has_expired);
+        let funded = cards(table).filter(|card| card.balance > Amount::ZERO || has_refill(card.account));
+        let dead = funded.filter(|card| table.left_out.is_dead(table.line_by_account[&card.account]));
+
+        let account = self.first_pending(dead).await?;
+        table.left_out.dead_state_doubt(table.line_by_account[&account], account)
+    }
+
+    async fn unread_dates(&self, table: &GenesisTable, now_ms: u64) -> Vec<String> {
+        let titles: Vec<_> = table.left_out.titles_with_mixed_dates(now_ms).collect();
+        if titles.is_empty() || self.first_pending(cards(table)).await.is_none() {
+            return Vec::new();
+        }
+
+        let has_packs = accounts_under_packs(table, &self.rules).next().is_some();
+        let doubt = |title: &str| {
+            let shown = brief(title, 80);
+            let way_to_read = match has_packs {
+                true => WAYS_TO_KEEP_DATES.to_owned(),
+                false => {
+                    format!("If they are expiry dates, add {}.", option("column", format_args!("expires={shown}")))
+                }
+            };
+            format!(
+                "The column {shown:?} is left out, although it has both past and future dates, so expired cards may \
+                 get money. {way_to_read} If the dates do not matter, pass {}.",
+                ignore_flag(title)
+            )
+        };
+        titles.into_iter().map(doubt).collect()
+    }
+
+    /// Returns the rows whose schedule is wanted.
+    pub(super) fn cards_with<'a>(
+        &'a self,
+        table: &'a GenesisTable,
+        is_wanted: fn(&RowSchedule) -> bool,
+    ) -> impl Iterator<Item = Card<'a>> {
+        cards(table).filter(move |card| self.schedules.get(&card.account).is_some_and(is_wanted))
+    }
+
+    /// Returns the account of the first pending row. A row that cannot be looked up counts as pending.
+    pub(super) async fn first_pending<'a>(&self, rows: impl Iterator<Item = Card<'a>>) -> Option<AccountId> {
+        let is_pending = async |card: &Card<'_>| {
+            let is_done = match card.balance {
+                Amount::ZERO => self.is_in_ledger(card.account).await,
+                _ => self.is_loaded(card).await,
+            };
+            !is_done.unwrap_or(false)
+        };
+        first_where(rows, is_pending).await
+    }
+}
+
+/// Returns the account of the first row that passes a test, which may ask the nodes.
+pub(super) async fn first_where<'a>(
+    rows: impl Iterator<Item = Card<'a>>,
+    test: impl AsyncFn(&Card<'a>) -> bool,
+) -> Option<AccountId> {
+    let test = &test;
+    let results = iter(rows).map(|card| async move { test(&card).await.then_some(card.account) });
+    let mut results = results.buffered(SEARCHES_IN_FLIGHT);
+    while let Some(result) = results.next().await {
+        if result.is_some() {
+            return result;
+        }
+    }
+    None
+}
