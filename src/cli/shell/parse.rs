@@ -134,7 +134,7 @@ fn transfer(mut rest: CommandArguments<'_>) -> Result<Command, ParseError> {
     let from = rest.required("the account to debit")?;
     let to = rest.required("the account to credit")?;
     let amount: String = rest.required("the amount")?;
-    let amount = Unit::of(from).read(&amount).map_err(|error| rest.wrong(error.to_string()))?;
+    let amount = Unit::of(from).read_typed(&amount).map_err(|error| rest.wrong(error.to_string()))?;
     let settled = rest.settled();
     rest.end()?;
     Ok(Command::Transfer { transfer: Triplet { from, to, amount }, settled })

@@ -91,6 +91,20 @@ impl Unit {
         self.read_with(text, DecimalMark::current())
     }
 
+    /// Like [`Unit::read`], for an amount in a command. Rejects `€12.500`, because both readings are valid, and writers
+    /// of this currency use both decimal marks.
+    #[cfg(feature = "cli")]
+    pub(crate) fn read_typed(self, text: &str) -> Result<Amount, SumError> {
+        let amount = self.read(text)?;
+        let is_mark_unknown = DecimalMark::current().or(usual_mark(self.name())).is_none();
+        let has_other_reading = |written| self.read_counting(text, Some(written), true).is_ok_and(|other| other != amount);
+
+        if is_mark_unknown && DecimalMark::doubtful_in(text).is_some_and(has_other_reading) {
+            return Err(self.mark_doubt(text));
+        }
+        Ok(amount)
+    }
+
     /// Like [`Unit::read`]. `mark` is the writer's decimal mark, if known. It decides a doubtful amount.
     pub(crate) fn read_with(self, text: &str, mark: Option<DecimalMark>) -> Result<Amount, SumError> {
         self.read_counting(text, mark, false)

@@ -245,3 +245,23 @@ async fn u3_points_stay_points_in_commands_files_http_and_a_restored_bank() {
     let restored = paxos_banking::genesis_file::read(&genesis).unwrap();
     assert_eq!(restored.totals().to_string(), "300.00 EUR, 1000 PTS");
 }
+
+#[tokio::test]
+async fn a_typed_amount_of_euros_with_two_valid_readings_needs_the_decimal_mark() {
+    let bank = Bank::start(Stores::Redb, 10_000_000).await;
+    assert_eq!(run_json(&bank, "unit EUR --yes").await.0, 0);
+
+    for command in ["transfer A B 12.500EUR", "hold A B €12,500", "shell -c 'A B €12.500'"] {
+        let output = bank.shell(&format!("paxbank {command}")).await;
+        let has_advice = String::from_utf8_lossy(&output.stderr).contains("--decimal-mark");
+        assert_eq!((output.status.code(), has_advice), (Some(2), true), "{command}: {output:?}");
+    }
+    for (amount, cents) in [
+        ("€12.500 --decimal-mark point", 1_250),
+        ("€12.500 --decimal-mark comma", 1_250_000),
+        ("€1.250,00", 125_000),
+        ("€1.255", 125_500),
+    ] {
+        assert_eq!(run_json(&bank, &format!("transfer A B {amount}")).await.1["amount"], cents, "{amount}");
+    }
+}

@@ -129,7 +129,7 @@ impl TypedAmount {
 
     /// Like [`Self::in_unit`], without a warning if the text is read as thousands.
     pub(in crate::cli::commands) fn in_unit_quietly(&self, unit: Unit) -> Result<Amount, CommandFailure> {
-        unit.read(&self.0).map_err(|error| CommandFailure::usage(error.to_string()))
+        unit.read_typed(&self.0).map_err(|error| CommandFailure::usage(error.to_string()))
     }
 }
 
