@@ -97,7 +97,8 @@ impl Unit {
     pub(crate) fn read_typed(self, text: &str) -> Result<Amount, SumError> {
         let amount = self.read(text)?;
         let is_mark_unknown = DecimalMark::current().or(usual_mark(self.name())).is_none();
-        let has_other_reading = |written| self.read_counting(text, Some(written), true).is_ok_and(|other| other != amount);
+        let has_other_reading =
+            |written| self.read_counting(text, Some(written), true).is_ok_and(|other| other != amount);
 
         if is_mark_unknown && DecimalMark::doubtful_in(text).is_some_and(has_other_reading) {
             return Err(self.mark_doubt(text));
