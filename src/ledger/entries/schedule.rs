@@ -10,6 +10,10 @@ use super::calendar::{DAY_MS, Period, TIME_MAX_MS, Term, ZoneName};
 use super::level::{LEVEL_WITH_PACKS, LEVEL_WITH_RENEWALS, LEVEL_WITH_SCHEDULES};
 use crate::types::{AccountId, Amount, Hasher, UnitTable};
 
+/// The time before an expiry in which a new period gets no refill (F5). It covers the last valid day even if the refill
+/// and the expiry date have different time zones.
+const LAST_DAYS_MS: u64 = 2 * DAY_MS;
+
 /// The bank's rule for accounts that can expire, chosen by the beginning of their names.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -195,6 +199,15 @@ impl Refill {
     /// Returns true if a period begins at this time.
     pub(crate) fn begins_period(&self, ms: u64) -> bool {
         self.start_ms.is_some() && self.next_period_ms(ms.saturating_sub(1)) == ms
+    }
+
+    /// Returns true if the period at `now_ms` is a week or longer, and has begun too shortly before `expires_ms` to be
+    /// paid (F5).
+    pub(in crate::ledger) fn begins_too_late(&self, expires_ms: u64, now_ms: u64) -> bool {
+        // A first refill is due from the moment of its request, and may still be waiting for its source.
+        let is_first = || !self.begins_period(self.next_ms) && self.next_period_ms(self.next_ms) > now_ms;
+        let late_ms = || self.next_period_ms(expires_ms.saturating_sub(LAST_DAYS_MS));
+        self.every != Period::Day && late_ms() <= now_ms && !is_first()
     }
 
     /// Returns true if the wanted next time is more than one period ahead.

@@ -36,6 +36,7 @@ use crate::world::simulate;
 const ACCOUNTS: &[&str] = &["pool", "rest"];
 const ZONES: [&str; 4] = ["UTC", "America/New_York", "Asia/Tokyo", "America/Santiago"];
 const EPISODES: [&str; 5] = ["changed plans", "early sales", "replaced cards", "sweeps at the shop", "lost stores"];
+const DAY_MS: u64 = 24 * 3_600_000;
 const GRACE_MS: u64 = 40_000;
 const TOTAL: u64 = 10;
 
@@ -177,6 +178,27 @@ impl ChainOfShops {
         sleep_until_ms(next_ms + 1 + self.dice.below(150)).await;
         self.sell(account, site, 1).await;
         assert_eq!(self.total(account).await, TOTAL - 1, "F2: {account} has spent 1 in this period, at {site}");
+    }
+
+    /// F5: a pass gets no refill on its last day, until it is extended.
+    async fn extend_a_pass(&mut self) {
+        let home = self.dice.pick(&sites());
+        let pass = self.open("gift", home, 1).await;
+        self.change(Order::expire(pass, End::At(now_ms() + DAY_MS))).await;
+        let next_ms = now_ms() + 5_000;
+        let mut wanted = refill(pass, self.dice.pick(&[Period::Week, Period::Month, Period::Year]));
+        wanted.zone = ZoneName::new(self.dice.pick(&ZONES)).unwrap();
+        wanted.wanted_next_ms = Some(next_ms);
+        self.change(Order::refill(pass, wanted)).await;
+
+        sleep_until_ms(next_ms).await;
+        self.crash_a_voter().await;
+        assert_eq!(self.total(pass).await, 1, "F5: {pass} is refilled on its last day");
+
+        let site = self.dice.pick(&sites());
+        self.change(Order::expire(pass, End::Never).at(site)).await;
+        sleep(Duration::from_secs(15)).await;
+        assert_eq!(self.total(pass).await, TOTAL, "F5: {pass} is extended, and not refilled");
     }
 
     /// E3: money reaches the successor of a card after the end of that card, from any site.
@@ -327,4 +349,16 @@ fn plans_and_sweeps_are_exact_through_changes_lost_stores_and_a_limited_shop() {
         println!("{what}: {} in {} runs", counts.get(what), seeds.count());
         assert!(!seeds.is_default() || counts.get(what) > 0, "no {what}");
     }
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "slow; tests/all.sh runs all tests")]
+fn passes_and_replaced_cards_keep_their_terms_through_crashes() {
+    let run = async |mut chain: ChainOfShops| {
+        chain.bank.set_expiry_rule(gift_rule(), WITHIN).await.unwrap();
+        chain.extend_a_pass().await;
+        Counts::default()
+    };
+    let seeds = Seeds::choose(100).divided_by(10);
+    crate::campaign("passes_and_replaced_cards", seeds, |seed| simulate(with_chain(seed, run)), drop);
 }

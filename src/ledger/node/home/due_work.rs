@@ -125,7 +125,7 @@ impl Home {
         let next = match chore {
             Chore::Sweep(_) if self.local.has_packs(account) => judge.sweep_packs(account, at, collected_ms),
             Chore::Sweep(_) => judge.sweep(account, self.agenda.sweep_times(&self.local, at, voters_ms)),
-            Chore::Refill(_) => judge.refill(account),
+            Chore::Refill(_) => judge.refill(account, false),
         };
 
         // Without a clearance, no money may move, and requested money cannot have arrived. The chore stays first on the
@@ -216,7 +216,8 @@ impl Home {
     }
 
     /// Makes the first refill together with the entry that sets it. The order has waited for a collection.
-    pub(super) fn refill_at_once(&mut self, step: &mut Step, order: &AccountOrder) {
+    /// `is_first` is false if the order only changes or repeats a running refill.
+    pub(super) fn refill_at_once(&mut self, step: &mut Step, order: &AccountOrder, is_first: bool) {
         let is_refill = order.schedule().and_then(Schedule::refill).is_some();
         let Some(voters_ms) = is_refill.then(|| self.time_for_due_work()).flatten() else { return };
 
@@ -236,7 +237,7 @@ impl Home {
             has_fetched: false,
         };
 
-        if let NextStep::Refill(entry) = judge.refill(order.account()) {
+        if let NextStep::Refill(entry) = judge.refill(order.account(), is_first) {
             let missed = self.local.other_sites_with_money(order.account()).filter(|site| not_heard.contains(site));
             self.agenda.note_missed_sites(missed);
             self.append_own(step, entry);

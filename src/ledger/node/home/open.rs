@@ -155,6 +155,7 @@ impl Home {
             return step.actions.reply(ticket, Answer::Busy);
         }
 
+        let had_refill = self.local.refill_of(account).is_some_and(|refill| !refill.is_stopped);
         let details =
             Some(&order.details).filter(|details| !details.is_empty() && details.level() <= self.local.level());
         step.repeated_ms = self.repetitions.repeated_ms(account, id);
@@ -163,7 +164,7 @@ impl Home {
         step.repeated_ms = None;
 
         // The first refill is a new payment, so it gets the present time even if the order is a repeated one.
-        self.refill_at_once(step, order);
+        self.refill_at_once(step, order, !had_refill);
         self.reply_approved(step, ticket, wait, seq, None);
     }
 

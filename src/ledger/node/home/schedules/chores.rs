@@ -201,8 +201,8 @@ impl ChoreJudge<'_> {
         Timing { local: self.local, clock: self.clock, voters_ms: self.voters_ms }
     }
 
-    /// Returns the next step in refilling an account.
-    pub(in crate::ledger::node::home) fn refill(&self, account: AccountId) -> NextStep {
+    /// Returns the next step in refilling an account. `is_first` is true if the refill has just been started.
+    pub(in crate::ledger::node::home) fn refill(&self, account: AccountId, is_first: bool) -> NextStep {
         let local = self.local;
         let Some(refill) = local.refill_of(account).filter(|refill| !refill.is_stopped) else {
             return NextStep::Nothing;
@@ -219,6 +219,11 @@ impl ChoreJudge<'_> {
         }
         let next_period_ms = || refill.next_period_ms(self.voters_ms);
         let Some(at) = self.open_place(account) else { return NextStep::Later(next_period_ms()) };
+
+        // The period stays unpaid, so a later expiry date still brings its refill.
+        if !is_first && self.is_held_back(account, refill) {
+            return NextStep::Later(next_period_ms());
+        }
 
         if self.limited.is_limited() {
             return NextStep::Hindered(OverdueReason::SiteLimit);
@@ -256,6 +261,14 @@ impl ChoreJudge<'_> {
         NextStep::Refill(OwnEntry::transfer(source, account, lacks.min(here)).with_details(details))
     }
 
+    /// Returns true if an account expires so soon after the beginning of this period that it gets no refill (F5).
+    /// Otherwise a pass for one month would get a second month's credits on its last day.
+    fn is_held_back(&self, account: AccountId, refill: &Refill) -> bool {
+        let Some(expires_ms) = self.local.expires_ms(account) else { return false };
+        let renews = self.local.bank.expiry_rule_for(account).is_some_and(|rule| rule.renew);
+        !renews && refill.begins_too_late(expires_ms, self.voters_ms)
+    }
+
     /// Returns the amount that an account lacks of the total of its refill.
     fn shortfall(&self, account: AccountId, at: Place, refill: &Refill) -> Amount {
         let local = self.local;
@@ -278,7 +291,8 @@ impl ChoreJudge<'_> {
     /// a daily allowance could be paid out of the rest of last month's plan.
     fn waits_for_source(&self, account: AccountId, refill: &Refill, source_at: Place) -> bool {
         let active_refill = |account| self.local.refill_of(account).filter(|refill| !refill.is_stopped);
-        let is_source_due = active_refill(refill.source).is_some_and(|own| own.next_ms <= self.voters_ms);
+        let is_due = |own: &Refill| own.next_ms <= self.voters_ms && !self.is_held_back(refill.source, own);
+        let is_source_due = active_refill(refill.source).is_some_and(is_due);
         if !is_source_due || self.agenda.has_refill_failed(source_at, refill.next_ms) {
             return false;
         }

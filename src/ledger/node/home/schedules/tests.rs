@@ -1,3 +1,4 @@
+mod last_period;
 mod packs;
 mod renewal;
 mod timing;
