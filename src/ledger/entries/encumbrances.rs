@@ -115,6 +115,8 @@ pub struct Encumbrances {
     states: BTreeMap<AccountId, AccountState>,
     /// The successors, by the replaced account and by its part whose freeze names them.
     successors: BTreeMap<(AccountId, AccountId), AccountId>,
+    /// The parts in `successors`, by the account that they name.
+    by_successor: BTreeSet<(AccountId, AccountId)>,
     /// The holds of 0, with which sites claim payments for a refund (C7).
     claims: BTreeSet<HoldId>,
     debts: Debts,
@@ -127,11 +129,11 @@ impl Encumbrances {
             AccountEvent::Ended(id) => self.set_hold(id, None),
             AccountEvent::State(account, AccountState::Open) => {
                 self.states.remove(&account);
-                self.successors.remove(&(account.whole(), account));
+                self.set_successor(account, None);
             }
             AccountEvent::Replaced { part, successor } => {
                 self.states.insert(part, AccountState::Frozen);
-                self.successors.insert((part.whole(), part), successor);
+                self.set_successor(part, Some(successor));
             }
             AccountEvent::State(account, state) => drop(self.states.insert(account, state)),
             AccountEvent::Debt(mark, debt) => self.debts.apply(mark, debt),
@@ -142,6 +144,19 @@ impl Encumbrances {
     #[inline]
     pub fn debts(&self) -> &Debts {
         &self.debts
+    }
+
+    /// Sets or removes the successor that the freeze of a part names.
+    fn set_successor(&mut self, part: AccountId, successor: Option<AccountId>) {
+        let key = (part.whole(), part);
+        if let Some(before) = self.successors.remove(&key) {
+            self.by_successor.remove(&(before.whole(), part));
+        }
+
+        if let Some(successor) = successor {
+            self.successors.insert(key, successor);
+            self.by_successor.insert((successor.whole(), part));
+        }
     }
 
     /// Sets or removes the hold with this id.
@@ -236,6 +251,13 @@ impl Encumbrances {
         let whole = account.whole();
         let own = self.successors.range((whole, AccountId::FIRST)..).take_while(move |((of, _), _)| *of == whole);
         own.map(|((_, part), successor)| (*part, *successor))
+    }
+
+    /// Returns the parts whose freezes name an account as their successor.
+    pub(in crate::ledger) fn parts_naming(&self, successor: AccountId) -> impl Iterator<Item = AccountId> {
+        let whole = successor.whole();
+        let naming = self.by_successor.range((whole, AccountId::FIRST)..).take_while(move |(named, _)| *named == whole);
+        naming.map(|(_, part)| *part)
     }
 
     /// Returns the accounts that are frozen or closed.

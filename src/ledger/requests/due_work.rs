@@ -32,6 +32,10 @@ pub struct DueWork {
     /// The sites that delay sweeps, because they may have renewed an expired account while they were offline (G3).
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub sweeps_wait_for: BTreeSet<NodeId>,
+    /// Up to 100 replacements, as the old and the new account, that only a limited site has made, and whose new account
+    /// lacks the later expiry date of the old one (C10). `sweeps` counts all of them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unconfirmed: Vec<(AccountId, AccountId)>,
     /// The periods in which this shop may have renewed accounts of any home for too short a time (E8).
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) lags: Vec<ClockLag>,
@@ -65,6 +69,7 @@ impl DueWork {
             overdue.example.take_if(|(account, _)| !is_kept(*account));
         }
         self.mistimed.retain(|(account, _)| is_kept(*account));
+        self.unconfirmed.retain(|(old, new)| is_kept(*old) && is_kept(*new));
     }
 }
 
@@ -123,6 +128,9 @@ pub enum OverdueReason {
     /// A site may have a top-up that renews the account. [`DueWork::sweeps_wait_for`] lists these sites.
     #[error("an unreachable site may have a top-up that renews it")]
     SiteNotHeard,
+    /// The account lacks the later expiry date of a card that it replaces. [`DueWork::unconfirmed`] lists these cards.
+    #[error("a limited site has made it the replacement of a card that lasts longer; repeat paxbank replace")]
+    Unconfirmed,
 }
 
 /// Reads an unknown name as [`OverdueReason::Other`]. Serde does that only for the last variant, and a released variant
@@ -135,7 +143,7 @@ impl<'de> Deserialize<'de> for OverdueReason {
 }
 
 impl OverdueReason {
-    const KNOWN: [Self; 10] = [
+    const KNOWN: [Self; 11] = [
         Self::RestClosed,
         Self::MoneyElsewhere,
         Self::SourceEmpty,
@@ -146,6 +154,7 @@ impl OverdueReason {
         Self::WrongTerm,
         Self::OwesAdvance,
         Self::SiteNotHeard,
+        Self::Unconfirmed,
     ];
 
     /// Returns the stable, machine-readable name of the reason.
@@ -162,6 +171,7 @@ impl OverdueReason {
             Self::WrongTerm => "wrong_term",
             Self::OwesAdvance => "owes_advance",
             Self::SiteNotHeard => "site_not_heard",
+            Self::Unconfirmed => "unconfirmed",
         }
     }
 

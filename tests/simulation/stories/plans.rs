@@ -1,4 +1,5 @@
-//! Plans change, a store is lost, and a limited shop sells, all while sweeps and refills are due (E3, E4, E7, F2, R19).
+//! Plans change, a store is lost, and a limited shop sells, all while sweeps and refills are due
+//! (C9, C10, E3, E4, E7, F2, F5, R19).
 //!
 //! A run is a random sequence of episodes, between which voters crash. Each episode knows the exact balances that it
 //! must end with.
@@ -201,6 +202,33 @@ impl ChainOfShops {
         assert_eq!(self.total(pass).await, TOTAL, "F5: {pass} is extended, and not refilled");
     }
 
+    /// C9, C10: a new card is not swept by its own date, whichever site has replaced the old one.
+    async fn replace_by_a_short_lived_card(&mut self) {
+        let homes = [self.dice.pick(&sites()), self.dice.pick(&[sites()[0], sites()[2], shop()])];
+        let old = self.open("gift", homes[0], TOTAL).await;
+        let new = self.open("gift", homes[1], 0).await;
+        let old_end = self.dice.pick(&[End::Never, End::At(now_ms() + DAY_MS)]);
+        let new_end_ms = now_ms() + 20_000;
+        self.change(Order::expire(old, old_end)).await;
+        self.change(Order::expire(new, End::At(new_end_ms)).at(sites()[0])).await;
+        settle_all(&self.shops.0).await;
+
+        let site = self.dice.pick(&[sites()[0], sites()[1], shop()]);
+        self.change(Order::replace(old, new).at(site)).await;
+        assert_eq!(self.total(new).await, TOTAL, "C2: the money of {old}");
+        self.crash_a_voter().await;
+        sleep_until_ms(new_end_ms + 2 * GRACE_MS).await;
+        assert_eq!(self.total(new).await, TOTAL, "C9, C10: {new} is swept after a replacement at {site}");
+
+        let end = |chain: &Self| End::from(chain.shops.0.record.borrow().chain.tip().expires_ms(new));
+        if site == shop() {
+            assert_eq!(end(self), End::At(new_end_ms), "E2: a limited site has changed the date of {new}");
+            self.change(Order::replace(old, new)).await;
+            settle_all(&self.shops.0).await;
+        }
+        assert_eq!(end(self), old_end, "C9, C10: the date of {new} after a replacement at {site}");
+    }
+
     /// E3: money reaches the successor of a card after the end of that card, from any site.
     async fn pay_a_replaced_card(&mut self) {
         let homes = [self.dice.pick(&sites()), self.dice.pick(&sites())];
@@ -357,6 +385,7 @@ fn passes_and_replaced_cards_keep_their_terms_through_crashes() {
     let run = async |mut chain: ChainOfShops| {
         chain.bank.set_expiry_rule(gift_rule(), WITHIN).await.unwrap();
         chain.extend_a_pass().await;
+        chain.replace_by_a_short_lived_card().await;
         Counts::default()
     };
     let seeds = Seeds::choose(100).divided_by(10);

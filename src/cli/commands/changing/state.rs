@@ -56,6 +56,9 @@ The old account is frozen. Each site repays the account's advances from its site
 new account. Offline sites, which the command lists, do so when they reconnect. Until the old account is reopened,
 later top-ups, refunds, released holds and debts are forwarded too. Its payments can be refunded to the new account.
 
+The new account gets the old one's expiry date if that is later, or none if the old one had none. A limited site cannot
+set that date, so repeat the command at head office when paxbank doctor asks for it.
+
 The command is safe to repeat. It requires permission to freeze the old account, and to debit both accounts.
 
 Exit status: 0 success, 1 refused and nothing frozen, 2 usage error, 3 no node reachable and nothing sent, 4 outcome

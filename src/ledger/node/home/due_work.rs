@@ -48,7 +48,7 @@ impl Home {
         let working_ms = self.time_for_due_work();
         if let Some(voters_ms) = working_ms {
             // The review comes first, because it can add chores that are due at once.
-            self.agenda.review(Timing { local: &self.local, clock: &self.clock, voters_ms });
+            self.agenda.review(Timing { local: &self.local, limited: &self.limited, clock: &self.clock, voters_ms });
             self.do_due_chores(step, voters_ms);
             if self.agenda.begin_hearing(&self.links, now) {
                 self.collect_for_agenda(step, voters_ms);
@@ -286,6 +286,16 @@ impl Home {
 
     /// Returns the sweeps and refills of this home that are due.
     pub fn due_work(&self) -> DueWork {
-        DueWork { lags: self.clock.long_lags(), ..self.agenda.due_work(&self.local, self.clock.now(), self.bank_ms()) }
+        let replacement = |at| {
+            let account = self.local.bank.balances().name_at(at);
+            let (succession, _) = successors::unconfirmed_date(&self.local, &self.limited, account)?;
+            Some((succession.old, succession.new))
+        };
+
+        DueWork {
+            lags: self.clock.long_lags(),
+            unconfirmed: self.agenda.unconfirmed().filter_map(replacement).collect(),
+            ..self.agenda.due_work(&self.local, self.clock.now(), self.bank_ms())
+        }
     }
 }

@@ -7,7 +7,7 @@
 //! *Grounds* are the reason and the cause of a refusal.
 
 use super::paying::earlier::Earlier;
-use super::successors::FORWARDING_ENTRIES_MAX;
+use super::successors::{FORWARDING_ENTRIES_MAX, InheritedDate};
 use super::{Home, HomeAction, Step, holds, schedules, successors};
 use crate::ledger::node::effect::Effect;
 use crate::ledger::node::outcome::{Content, Lookup};
@@ -126,7 +126,7 @@ impl Home {
 
         match order.operation.action {
             Action::Set { state, .. } => holds::grounds_against_state(&self.local, state, account)
-                .or_else(|| successors::grounds_against_successor(&self.local, order)),
+                .or_else(|| successors::grounds_against_successor(&self.local, order, self.inherited_date(order))),
             // A change of an end or a refill is a transfer of 0 (E2, F1).
             Action::Transfer { .. } => schedules::grounds_against(&self.local, order),
             _ if !self.local.can_open(account) => Some(self.local.grounds(account, Refusal::AccountExists { account })),
@@ -147,12 +147,21 @@ impl Home {
             self.open_part(step, id, account);
         }
 
-        // The record of a replacement, or the first refill, needs room in the same write.
-        let following =
-            order.successor().map_or(0, |_| FORWARDING_ENTRIES_MAX) + usize::from(order.schedule().is_some());
-        if !self.local.has_room_for(1 + following) {
+        // The record of a replacement, or the first refill, needs room in the same write. The record is a single entry,
+        // which leaves room for the successor's date, but not for the opening of its part.
+        let inherited = self.inherited_date(order);
+        let opens_part = inherited.is_some_and(|date| self.local.usable_place(date.part).is_none());
+        let for_successor = order.successor().map_or(0, |_| FORWARDING_ENTRIES_MAX + usize::from(opens_part));
+        if !self.local.has_room_for(1 + for_successor + usize::from(order.schedule().is_some())) {
             step.settle = true;
             return step.actions.reply(ticket, Answer::Busy);
+        }
+
+        // The date precedes the freeze, so that no block confirms a replacement whose successor could be swept (C10).
+        if let Some(date) = inherited
+            && (!opens_part || self.open_part(step, id, date.part))
+        {
+            self.append_own(step, date.entry());
         }
 
         let had_refill = self.local.refill_of(account).is_some_and(|refill| !refill.is_stopped);
@@ -166,6 +175,13 @@ impl Home {
         // The first refill is a new payment, so it gets the present time even if the order is a repeated one.
         self.refill_at_once(step, order, !had_refill);
         self.reply_approved(step, ticket, wait, seq, None);
+    }
+
+    /// Returns the expiry date that a replacement gives to its successor (C9). The repetition of a lost approval gives
+    /// none, because the lost change of the date is repeated separately, unless a later change has overruled it (R19).
+    fn inherited_date(&self, order: &AccountOrder) -> Option<InheritedDate> {
+        let is_repetition = self.repetitions.repeated_ms(order.account(), order.operation.id).is_some();
+        if is_repetition { None } else { InheritedDate::of(&self.local, &self.limited, order) }
     }
 
     /// Returns what became of an earlier request with the same id or reference, or `None` if the order is new.

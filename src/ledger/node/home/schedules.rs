@@ -1,5 +1,5 @@
-//! Accounts that expire, and accounts that are refilled periodically (E1 to E8, F1 to F5, P1). An *end* is an expiry date,
-//! and a *sweep* moves the leftover money of an expired account to the account that its expiry rule names.
+//! Accounts that expire, and accounts that are refilled periodically (E1 to E8, F1 to F5, P1). An *end* is an expiry
+//! date, and a *sweep* moves the leftover money of an expired account to the account that its expiry rule names.
 //!
 //! - This file decides the requests for ends and refills, and refuses the payments of expired accounts.
 //! - `agenda.rs` knows which accounts are due, and sets the pace.

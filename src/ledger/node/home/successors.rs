@@ -1,8 +1,9 @@
 //! Replaced accounts (C1 to C4). A freeze can name a *successor*, such as the new card for a lost one. From then on,
 //! each site uses the old account's money to pay its debts, and *forwards* the rest to the successor.
 //!
-//! This file decides the request, and `forward.rs` moves the money.
+//! This file decides the request, `forward.rs` moves the money, and `dates.rs` passes on the expiry date.
 
+mod dates;
 mod forward;
 
 use std::collections::BTreeSet;
@@ -13,6 +14,7 @@ use crate::ledger::refusal::Refusal;
 use crate::ledger::requests::log_search::LogKey;
 use crate::ledger::{AccountOrder, Grounds};
 use crate::types::{AccountId, Amount};
+pub(super) use dates::{InheritedDate, unconfirmed_date};
 pub(super) use forward::{ForwardQueue, Succession, funded_parts};
 
 /// The most entries that one transfer to a successor needs: the opening of a part, and the transfer itself.
@@ -64,7 +66,11 @@ pub(super) fn is_other_replacement(local: &LocalBank, order: &AccountOrder) -> b
 }
 
 /// Returns why an account cannot get the successor that an order names (C1).
-pub(super) fn grounds_against_successor(local: &LocalBank, order: &AccountOrder) -> Option<Grounds> {
+pub(super) fn grounds_against_successor(
+    local: &LocalBank,
+    order: &AccountOrder,
+    inherited: Option<InheritedDate>,
+) -> Option<Grounds> {
     let old = local.bank.whole_of(order.account());
     let new = local.bank.whole_of(order.successor()?);
     let because = |refusal| local.grounds(order.account(), refusal);
@@ -77,6 +83,8 @@ pub(super) fn grounds_against_successor(local: &LocalBank, order: &AccountOrder)
 
     Some(match successor_of(local, old) {
         _ if old == new => because(Refusal::SameAccount),
+        // The old date revives a successor that has expired while its replacement was unconfirmed (C10).
+        Some(named) if named == new && inherited.is_some() => return None,
         Some(named) if named == new && local.has_expired(new) => expired_account_grounds(local, new),
         // The successor was closed since, or the replacements form a circle.
         Some(named) if named == new && receiver_for(local, old).is_none() => because(Refusal::NotOpen { account: new }),

@@ -32,3 +32,23 @@ async fn e7_a_limited_shop_sweeps_beyond_its_limit_and_diverts_no_refill() {
     office.ok("paxbank replace card-5@A card-6@A").await;
     office.until("paxbank balance card-6@A --output json | jq -e '.total == 40 and .refill.total == 40'").await;
 }
+
+#[tokio::test]
+async fn c10_head_office_passes_on_the_date_of_a_card_that_a_limited_shop_has_replaced() {
+    let office = Office::start().await;
+    office.edit("\"supply\"]", "\"supply\", \"schedule\"]");
+    let cards = "paxbank open rest@B --wait settled
+        paxbank open card-4@north --wait settled; paxbank transfer A card-4@north 30 --wait settled
+        paxbank expiry --for 'card-*' --rest-to rest@B --after 2mo --grace 0s; paxbank settle";
+    office.ok(cards).await;
+    office.ok("till open card-5@north --wait settled; till replace card-4@north card-5@north").await;
+    office.until(&has("card-5@north", 30)).await;
+    office.until("paxbank doctor | grep 'head office: paxbank replace card-4@north card-5@north'").await;
+
+    // The shop's log is not blocked, and the expired card keeps its money.
+    office.ok("till transfer card-1@A sales@north 10 --at north --wait settled").await;
+    office.until("paxbank expire card-5@north --on 2020-01-01").await;
+    office.ok("paxbank settle; paxbank replace card-4@north card-5@north").await;
+    office.until("paxbank balance card-5@north --output json | jq -e '.total == 30 and .expires_ms == null'").await;
+    office.until("! paxbank doctor | grep card-5").await;
+}

@@ -7,6 +7,7 @@ use crate::cli::commands::changing::expiry::findings::{Finding, Harm, Search, Sw
 use crate::cli::commands::changing::schedule::rule_of;
 use crate::cli::moment::Zone;
 use crate::client::{Client, Fault, ReadLevel, STATUS_WITHIN, Status, StatusReport};
+use crate::ledger::OverdueReason;
 use crate::types::nodes_text;
 use crate::types::shell::paxbank;
 
@@ -35,8 +36,12 @@ pub(super) fn check(status: &Status, findings: &mut CheckResults) {
     let failures =
         [("accounts whose expired funds could not be swept", &due.sweeps), ("refills not paid", &due.refills)];
     for (what, overdue) in failures {
-        // `check_bank` names the mistimed accounts, which are the example only if there is no other.
-        if overdue.count > 0 && !overdue.example.is_some_and(|(_, why)| why.is_mistimed()) {
+        // Mistimed and unconfirmed accounts have their own findings, and are the example only if there is no other.
+        let has_own_finding = |why: OverdueReason| match why {
+            OverdueReason::Unconfirmed => !due.unconfirmed.is_empty(),
+            _ => why.is_mistimed(),
+        };
+        if overdue.count > 0 && !overdue.example.is_some_and(|(_, why)| has_own_finding(why)) {
             let example = overdue.example.map(|(account, why)| format!(", such as {account}: {why}"));
             let message = format!("{what}: {}{}", overdue.count, example.unwrap_or_default());
             findings.warning(
@@ -46,6 +51,15 @@ pub(super) fn check(status: &Status, findings: &mut CheckResults) {
                 "Fix the cause, and the node will retry automatically.",
             );
         }
+    }
+
+    for (old, new) in &due.unconfirmed {
+        let repeat = paxbank("replace").arg(old).arg(new);
+        let message = format!(
+            "{new} lacks the later expiry date of {old}, which a limited site has replaced. To set it, run this at \
+             head office: {repeat}"
+        );
+        findings.warning(Fault::DueWorkFails, subject, message, None);
     }
 
     if !due.sweeps_wait_for.is_empty() {

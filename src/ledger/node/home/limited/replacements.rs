@@ -101,6 +101,17 @@ impl LimitedSites {
         !self.is_limited() && self.namers_of(local, old, new).is_some_and(|namers| namers.is_empty())
     }
 
+    /// Returns true if only limited sites have named `new` as the successor of `old`, by the chain and the log.
+    pub(in crate::ledger::node::home) fn is_unconfirmed(
+        &self,
+        local: &LocalBank,
+        old: AccountId,
+        new: AccountId,
+    ) -> bool {
+        let namers = limited_namers(&local.bank, &local.encumbrances, &self.listed, old, new);
+        namers.is_some_and(|namers| !namers.is_empty())
+    }
+
     /// Like [`limited_namers`], by the chain and the log.
     fn namers_of(&self, local: &LocalBank, old: AccountId, new: AccountId) -> Option<BTreeSet<NodeId>> {
         if self.listed.is_empty() {

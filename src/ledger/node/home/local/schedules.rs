@@ -6,7 +6,7 @@
 use crate::ledger::chain::bank::packs::{Loads, PackEvent};
 use crate::ledger::chain::bank::schedules::{EndRecord, ScheduleEvent, Schedules};
 use crate::ledger::node::home::{LocalBank, successors};
-use crate::ledger::{AccountState, Refill};
+use crate::ledger::{AccountState, End, Refill};
 use crate::types::{AccountId, Amount, Seq, sum};
 
 impl LocalBank {
@@ -73,6 +73,15 @@ impl LocalBank {
         let unsettled = &self.unsettled_schedules.packs;
         let logged = if unsettled.is_empty() { None } else { unsettled.get(&part.whole()) };
         logged.or_else(|| self.bank.loads_of(part))
+    }
+
+    /// Returns the date until which the money of an account lasts at most: its end, or the date of its latest pack.
+    /// Returns `None` for a pack account without loads.
+    pub(in crate::ledger::node::home) fn last_date_of(&self, account: AccountId) -> Option<End> {
+        match self.loads_of(account) {
+            Some(loads) => loads.last_date(),
+            None => Some(self.expires_ms(account).into()),
+        }
     }
 
     /// Returns true if a part belongs to a pack account.

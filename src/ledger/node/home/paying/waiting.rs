@@ -46,7 +46,8 @@ impl Home {
         let mut step = Step::default();
         self.decide_pending(&mut step, for_orders.map(|not_heard| CompleteCollection { began, not_heard }));
         if let Some(not_heard) = for_orders {
-            let timing = Timing { local: &self.local, clock: &self.clock, voters_ms: self.bank_ms() };
+            let timing =
+                Timing { local: &self.local, limited: &self.limited, clock: &self.clock, voters_ms: self.bank_ms() };
             self.agenda.note_collection(timing, began, not_heard);
         }
         if let Some(not_heard) = not_heard {

@@ -141,7 +141,7 @@ impl Agenda {
     /// All ends and refills are thus checked again when a shop learns of a lag, or when that time falls by over a
     /// minute.
     pub(in crate::ledger::node::home) fn review(&mut self, timing: Timing<'_>) {
-        let Timing { local, clock, voters_ms } = timing;
+        let Timing { local, clock, voters_ms, .. } = timing;
         let present = Review { lead_ms: voters_ms.saturating_sub(clock.now().0), is_guess: clock.is_guess() };
         let last = self.review.replace(present);
         let is_unchanged =
@@ -155,7 +155,8 @@ impl Agenda {
             self.note_all(local);
             self.heard_sites = HeardSites::default();
         }
-        for chore in timing.all_suspects() {
+        let replaced = local.bank.marks().successors().map(|(part, _)| part);
+        for chore in timing.all_suspects().chain(timing.unconfirmed_among(replaced)) {
             self.add(0, chore);
         }
         for debt in local.bank.marks().debts().iter() {
@@ -174,9 +175,14 @@ impl Agenda {
             self.heard_sites.note_block(block, now_ms);
         }
 
+        // The accounts whose state or expiry date has changed.
+        let mut changed = Vec::new();
         for (entry, _, details) in block.entries() {
             match entry.operation.action {
-                Action::Set { account, .. } => self.note_change(local, account),
+                Action::Set { account, .. } => {
+                    self.note_change(local, account);
+                    changed.push(account);
+                }
                 // The end of a hold frees money at its site.
                 Action::Transfer { from, .. } | Action::Hold { from, .. }
                     if details.is_some_and(|details| details.ends_hold()) =>
@@ -196,6 +202,7 @@ impl Agenda {
 
         // Record a late expiry date before the sweep is scheduled, because it moves the grace period.
         for event in ScheduleEvent::all_in(block) {
+            changed.extend(matches!(event.schedule, Schedule::End(_)).then_some(event.part));
             let Some(at) = local.own_place(local.bank.whole_of(event.part)) else { continue };
             if let Schedule::End(End::At(end_ms)) | Schedule::Renewal(end_ms) = event.schedule
                 && end_ms < now_ms
@@ -204,6 +211,13 @@ impl Agenda {
             }
             self.note_change(local, event.part);
             self.note_timing(timing, at, &event.schedule);
+        }
+
+        // A successor that lacks its date is reported at once, so that it can get the date before it expires (C10).
+        if local.encumbrances.has_successors() {
+            for chore in timing.unconfirmed_among(changed) {
+                self.add(0, chore);
+            }
         }
 
         // Most blocks come while no refill is due, and need no look-up for each entry.
@@ -479,6 +493,11 @@ impl Agenda {
 
         self.stalled_since = (wait_ms == 0).then(|| self.stalled_since.unwrap_or(now));
         self.missed_sites.retain(|site| unheard.contains(site));
+    }
+
+    /// Returns some of the successors that wait for the confirmation of a replacement (C10).
+    pub(in crate::ledger::node::home) fn unconfirmed(&self) -> impl Iterator<Item = Place> {
+        self.hindered.unconfirmed()
     }
 
     /// Returns the work that is due at `voters_ms`.

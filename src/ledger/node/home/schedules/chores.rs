@@ -84,6 +84,9 @@ impl ChoreJudge<'_> {
         if self.timing().has_wrong_term(account) {
             return NextStep::Hindered(OverdueReason::WrongTerm);
         }
+        if let Some(step) = self.wait_for_old_date(account, rule) {
+            return step;
+        }
         if times.first_ms() > self.voters_ms {
             return NextStep::Later(times.first_ms());
         }
@@ -177,6 +180,19 @@ impl ChoreJudge<'_> {
         }
     }
 
+    /// Returns the next step for a successor that lacks the date of the card that a limited site has replaced, until
+    /// that card would have been swept (C10).
+    fn wait_for_old_date(&self, account: AccountId, rule: &ExpiryRule) -> Option<NextStep> {
+        let (_, end) = successors::unconfirmed_date(self.local, self.limited, account)?;
+        let can_be_confirmed = end.latest_ms() > self.voters_ms && self.local.state_of(account) != AccountState::Closed;
+        if can_be_confirmed {
+            return Some(NextStep::Hindered(OverdueReason::Unconfirmed));
+        }
+
+        let due_ms = end.latest_ms().saturating_add(rule.grace_ms);
+        (due_ms > self.voters_ms).then_some(NextStep::Later(due_ms))
+    }
+
     /// Returns why this home can sweep no account of a rule now.
     fn reason_against_sweeps(&self, rule: &ExpiryRule) -> Option<OverdueReason> {
         let local = self.local;
@@ -198,7 +214,7 @@ impl ChoreJudge<'_> {
     }
 
     fn timing(&self) -> Timing<'_> {
-        Timing { local: self.local, clock: self.clock, voters_ms: self.voters_ms }
+        Timing { local: self.local, limited: self.limited, clock: self.clock, voters_ms: self.voters_ms }
     }
 
     /// Returns the next step in refilling an account. `is_first` is true if the refill has just been started.

@@ -8,8 +8,8 @@ use crate::ledger::chain::accounts::Place;
 use crate::ledger::node::home::LocalBank;
 use crate::ledger::{DueWork, Overdue, OverdueReason};
 
-/// The most accounts with clock-related problems (E8) that a status lists.
-const MISTIMED_LISTED_MAX: usize = 100;
+/// The most accounts that a status lists for a repair (E8), and for a confirmation (C10).
+const LISTED_MAX: usize = 100;
 
 /// The hindered accounts. Each kind of problem has its own table, so that a frequent kind cannot hide a rare one.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -26,6 +26,8 @@ pub(super) struct Hindered {
     wrong_terms: BTreeSet<Place>,
     /// Expired accounts that owe more than they have.
     debtors: BTreeSet<Place>,
+    /// Successors that lack the date of the card that a limited site has replaced.
+    unconfirmed: BTreeSet<Place>,
 }
 
 impl Hindered {
@@ -37,6 +39,7 @@ impl Hindered {
             (Chore::Refill(at), _) => _ = self.refills.insert(at, why),
             (Chore::Sweep(at), OverdueReason::WrongTerm) => _ = self.wrong_terms.insert(at),
             (Chore::Sweep(at), OverdueReason::OwesAdvance) => _ = self.debtors.insert(at),
+            (Chore::Sweep(at), OverdueReason::Unconfirmed) => _ = self.unconfirmed.insert(at),
             (Chore::Sweep(at), _) => _ = self.sweeps.insert(at, why),
         }
     }
@@ -61,6 +64,7 @@ impl Hindered {
                 self.awaiting_sites.remove(&at);
                 self.wrong_terms.remove(&at);
                 self.debtors.remove(&at);
+                self.unconfirmed.remove(&at);
             }
             Chore::Refill(at) => {
                 self.refills.remove(&at);
@@ -77,7 +81,12 @@ impl Hindered {
 
     pub(super) fn len(&self) -> usize {
         let mistimed = self.late_refills.len() + self.wrong_terms.len() + self.debtors.len();
-        self.sweeps.len() + self.refills.len() + self.spent_sources.len() + mistimed
+        self.sweeps.len() + self.refills.len() + self.spent_sources.len() + self.unconfirmed.len() + mistimed
+    }
+
+    /// Returns the successors whose replacements a status lists.
+    pub(super) fn unconfirmed(&self) -> impl Iterator<Item = Place> {
+        self.unconfirmed.iter().copied().take(LISTED_MAX)
     }
 
     /// Returns true if a refill is due, and waits for its source.
@@ -91,17 +100,19 @@ impl Hindered {
         let late_refills = self.late_refills.iter().map(|at| (name(at), OverdueReason::NextTooLate));
         let wrong_terms = self.wrong_terms.iter().map(|at| (name(at), OverdueReason::WrongTerm));
         let ends = wrong_terms.chain(self.debtors.iter().map(|at| (name(at), OverdueReason::OwesAdvance)));
+        let unconfirmed = self.unconfirmed.first().map(|at| (name(at), OverdueReason::Unconfirmed));
+        let listed_sweeps = self.wrong_terms.len() + self.debtors.len() + self.unconfirmed.len();
 
-        let overdue = |hindered: &BTreeMap<Place, OverdueReason>, mistimed_count: usize, first_mistimed| Overdue {
-            count: (hindered.len() + mistimed_count) as u64,
-            example: hindered.first_key_value().map(|(at, why)| (name(at), *why)).or(first_mistimed),
+        let overdue = |hindered: &BTreeMap<Place, OverdueReason>, listed_count: usize, first_listed| Overdue {
+            count: (hindered.len() + listed_count) as u64,
+            example: hindered.first_key_value().map(|(at, why)| (name(at), *why)).or(first_listed),
         };
         DueWork {
-            sweeps: overdue(&self.sweeps, self.wrong_terms.len() + self.debtors.len(), ends.clone().next()),
+            sweeps: overdue(&self.sweeps, listed_sweeps, ends.clone().next().or(unconfirmed)),
             refills: overdue(&self.refills, self.late_refills.len(), late_refills.clone().next()),
             spent_sources: overdue(&self.spent_sources, 0, None),
             // Debts come last, because a repair may not clear them, and they must not crowd out the other accounts.
-            mistimed: late_refills.chain(ends).take(MISTIMED_LISTED_MAX).collect(),
+            mistimed: late_refills.chain(ends).take(LISTED_MAX).collect(),
             ..DueWork::default()
         }
     }
@@ -112,9 +123,7 @@ impl Hindered {
 impl Hindered {
     pub(super) fn contains(&self, chore: Chore) -> bool {
         match chore {
-            Chore::Sweep(at) => {
-                self.sweeps.contains_key(&at) || self.wrong_terms.contains(&at) || self.debtors.contains(&at)
-            }
+            Chore::Sweep(at) => self.has_sweep(at) || self.wrong_terms.contains(&at) || self.unconfirmed.contains(&at),
             Chore::Refill(at) => {
                 self.refills.contains_key(&at)
                     || self.spent_sources.contains_key(&at)
@@ -132,7 +141,8 @@ impl Hindered {
 
         let wrong_terms = self.wrong_terms.iter().map(|at| (at, &OverdueReason::WrongTerm));
         let debtors = self.debtors.iter().map(|at| (at, &OverdueReason::OwesAdvance));
-        let sweeps = self.sweeps.iter().chain(wrong_terms).chain(debtors);
+        let unconfirmed = self.unconfirmed.iter().map(|at| (at, &OverdueReason::Unconfirmed));
+        let sweeps = self.sweeps.iter().chain(wrong_terms).chain(debtors).chain(unconfirmed);
 
         let late_refills = self.late_refills.iter().map(|at| (at, &OverdueReason::NextTooLate));
         let refills = self.refills.iter().chain(&self.spent_sources).chain(late_refills);

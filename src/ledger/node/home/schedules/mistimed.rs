@@ -4,12 +4,17 @@
 //! A home cannot prevent this, because a clock that jumps forward looks the same as a long shutdown. An automatic
 //! repair would be unsafe too, because it would pay all refills again after a clock was set back. So the home only
 //! reports these accounts, and an operator starts the repair.
+//!
+//! The same goes for a successor that lacks the date of the card that a limited site has replaced (C10).
+
+use std::collections::BTreeSet;
 
 use super::Chore;
 use crate::ledger::AccountState;
 use crate::ledger::chain::bank::schedules::EndRecord;
 use crate::ledger::entries::calendar::DAY_MS;
-use crate::ledger::node::home::{Clock, LocalBank};
+use crate::ledger::node::home::limited::LimitedSites;
+use crate::ledger::node::home::{Clock, LocalBank, successors};
 use crate::types::AccountId;
 
 /// The longest time between computing an expiry date and dating its entry, in milliseconds.
@@ -19,6 +24,7 @@ const DATING_DELAY_MAX_MS: u64 = 5_000;
 #[derive(Clone, Copy)]
 pub(in crate::ledger::node::home) struct Timing<'a> {
     pub(in crate::ledger::node::home) local: &'a LocalBank,
+    pub(in crate::ledger::node::home) limited: &'a LimitedSites,
     pub(in crate::ledger::node::home) clock: &'a Clock,
     pub(in crate::ledger::node::home) voters_ms: u64,
 }
@@ -32,6 +38,17 @@ impl Timing<'_> {
         let ends = schedules.ends.entries().filter(move |(_, record)| self.is_wrong_date(record.1));
         let refills = refills.filter_map(|(account, _)| local.own_place(account)).map(Chore::Refill);
         refills.chain(ends.filter_map(|(account, _)| local.own_place(account)).map(Chore::Sweep))
+    }
+
+    /// Returns the sweeps of this home that wait for the confirmation of a replacement, among these accounts and their
+    /// last successors.
+    pub(super) fn unconfirmed_among(self, parts: impl IntoIterator<Item = AccountId>) -> Vec<Chore> {
+        let local = self.local;
+        let last = |part| successors::last_successor(local, part).unwrap_or_else(|| local.bank.whole_of(part));
+        let places: BTreeSet<_> = parts.into_iter().filter_map(|part| local.own_place(last(part))).collect();
+
+        let lacks_date = |account| successors::unconfirmed_date(local, self.limited, account).is_some();
+        places.into_iter().filter(|at| lacks_date(local.bank.balances().name_at(*at))).map(Chore::Sweep).collect()
     }
 
     /// Returns true if the next refill of an account is more than two periods ahead.

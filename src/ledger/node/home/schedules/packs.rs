@@ -45,10 +45,7 @@ fn date_of_load(local: &LocalBank, account: AccountId, details: Option<&Details>
     let term = local.bank.expiry_rule_for(account).and_then(|rule| rule.end_of_term(start_ms)).unwrap_or(End::Never);
 
     let replaced = details.and_then(|details| details.replaces.as_deref());
-    let inherited = replaced.and_then(|old| match local.loads_of(*old) {
-        Some(loads) => loads.last_date(),
-        None => Some(local.expires_ms(*old).into()),
-    });
+    let inherited = replaced.and_then(|old| local.last_date_of(*old));
     inherited.filter(|date| date.latest_ms() > term.latest_ms()).unwrap_or(term)
 }
 

@@ -1,6 +1,7 @@
 mod last_period;
 mod packs;
 mod renewal;
+mod replacement;
 mod timing;
 
 use std::collections::BTreeSet;

@@ -260,7 +260,8 @@ impl Home {
         for event in ScheduleEvent::all_in(block) {
             self.local.cache_end(event.part);
         }
-        let timing = Timing { local: &self.local, clock: &self.clock, voters_ms: self.bank_ms() };
+        let timing =
+            Timing { local: &self.local, limited: &self.limited, clock: &self.clock, voters_ms: self.bank_ms() };
         self.agenda.note_block(timing, block);
     }
 

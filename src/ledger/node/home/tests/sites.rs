@@ -9,7 +9,7 @@ use crate::ledger::node::home::{Home, HomeAction, HomeLimits, HomeStart};
 use crate::ledger::requests::past::{Described, Past, Used};
 use crate::ledger::{
     Answer, Bank, Block, Candidate, Cause, Change, Deadline, Details, Entry, Extras, Genesis, LogOffer, Logs, Memory,
-    Request, Value, Wait,
+    Request, SiteLimits, Value, Voters, Wait,
 };
 use crate::types::{AccountId, Amount, Height, Incarnation, NodeId};
 
@@ -45,6 +45,8 @@ pub(crate) struct Sites {
     chain: Vec<Arc<Block>>,
     /// True if a home restarts before each step, so that only its durable state counts.
     restarts: bool,
+    /// The limits of the homes that are limited sites. The other homes are the voters.
+    limits: BTreeMap<NodeId, SiteLimits>,
 }
 
 impl Sites {
@@ -55,8 +57,18 @@ impl Sites {
         let names = ["A", "B", "C"].map(node);
         let genesis = Genesis::new(names, opening).unwrap().in_unit("kWh:0".parse().unwrap());
         for restarts in [false, true] {
-            let home = |me| (me, started(me, HomeStart { bank: Bank::new(&genesis), ..start() }, Extras::default()));
-            test(&mut Self { homes: names.map(home).into(), chain: Vec::new(), restarts });
+            let limits = BTreeMap::new();
+            let stored = || HomeStart { bank: Bank::new(&genesis), ..start() };
+            let homes = names.map(|me| (me, started(me, stored(), Extras::default(), &limits))).into();
+            test(&mut Self { homes, chain: Vec::new(), restarts, limits });
+        }
+    }
+
+    /// Makes a home a limited site, which restarts all homes.
+    pub(crate) fn limit(&mut self, name: &str, limits: SiteLimits) {
+        self.limits.insert(node(name), limits);
+        for name in ["A", "B", "C"] {
+            self.restart(name);
         }
     }
 
@@ -82,7 +94,7 @@ impl Sites {
             memory.settled(home.bank().balances(), (&entry.operation, details), entry.seq);
         }
         let stored = HomeStart { bank: home.bank().clone(), log: home.log().copied().collect(), memory, ..start() };
-        self.homes.insert(me, started(me, stored, home.extras_from(home.log_first(), usize::MAX)));
+        self.homes.insert(me, started(me, stored, home.extras_from(home.log_first(), usize::MAX), &self.limits));
     }
 
     /// Returns the outcome of a payment at a home.
@@ -140,10 +152,18 @@ impl Sites {
     }
 }
 
-fn started(me: NodeId, stored: HomeStart, extras: Extras) -> Home {
+fn started(me: NodeId, stored: HomeStart, extras: Extras, site_limits: &BTreeMap<NodeId, SiteLimits>) -> Home {
     let limits = HomeLimits { settle_at_entries: None, ..HomeLimits::default() };
     let (home, _) = Home::new(me, 2, limits, stored).unwrap();
     let mut home = home.with_extras(extras).of_store(Incarnation(1), true);
+    if !site_limits.is_empty() {
+        home.local.voters =
+            Voters::named(&home.bank().nodes().filter(|node| !site_limits.contains_key(node)).collect());
+        for site in site_limits.keys() {
+            home.limit_site(*site);
+        }
+        home.set_site_limits(site_limits);
+    }
     home.set_ready();
     home
 }

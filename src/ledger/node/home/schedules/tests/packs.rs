@@ -391,14 +391,14 @@ fn p9_forwarded_money_gets_the_later_of_the_term_and_an_ordinary_cards_date() {
 }
 
 #[test]
-fn p9_an_ordinary_new_card_keeps_its_own_date() {
+fn c9_an_ordinary_new_card_gets_the_date_of_the_latest_pack() {
     run_with_packs(|sites| {
         assert_eq!(send(at(sites, "A", NOON), order(4, "gift-3@A", None)), "approved");
         assert_eq!(send(at(sites, "A", NOON), replace(5, ANN, "gift-3@A")), "approved");
         settle(sites, &NODES);
 
         let card = sites.at("A").whole_balance(account("gift-3@A"));
-        assert_eq!((card.total.units(), card.expires_ms, card.packs), (50, Some(TOMORROW), None));
+        assert_eq!((card.total.units(), card.expires_ms, card.packs), (50, Some(FIRST), None));
     });
 }
 

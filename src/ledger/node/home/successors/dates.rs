@@ -1,0 +1,96 @@
+//! Keeps a replacement from shortening the life of a card's money (C9, C10). Changes nothing.
+//!
+//! For example, a lost card is valid for three more years, and the rule gives new cards two months. The site that
+//! decides the replacement then gives the old date to the new card, the *successor*.
+//!
+//! A limited site may change no date. Its replacement is *unconfirmed* until a site without limits repeats it.
+
+use std::collections::BTreeSet;
+
+use super::{Succession, is_replaced, last_successor, successor_of};
+use crate::ledger::node::home::LocalBank;
+use crate::ledger::node::home::limited::LimitedSites;
+use crate::ledger::node::home::own_entry::OwnEntry;
+use crate::ledger::{AccountOrder, AccountState, Details, End, Schedule};
+use crate::types::{AccountId, Amount};
+
+/// The change of a successor's expiry date that is written together with a replacement.
+#[derive(Clone, Copy)]
+pub(in crate::ledger::node::home) struct InheritedDate {
+    /// The successor's part at this site, which may not be open yet.
+    pub(in crate::ledger::node::home) part: AccountId,
+    rest_to: AccountId,
+    end: End,
+}
+
+impl InheritedDate {
+    /// Returns the date that an order passes on, or `None` if the successor keeps its own.
+    pub(in crate::ledger::node::home) fn of(
+        local: &LocalBank,
+        limited: &LimitedSites,
+        order: &AccountOrder,
+    ) -> Option<Self> {
+        let named = local.bank.whole_of(order.successor()?);
+        let old = local.bank.whole_of(order.account());
+        let new = match successor_of(local, old) {
+            // The voters would reject the entry, which would block the log of this site (E2).
+            _ if limited.is_limited() => return None,
+            None => named,
+            Some(_) if limited.is_unconfirmed(local, old, named) => last_successor(local, old)?,
+            // The first replacement has set the date, and a repeat must not undo a later change.
+            Some(_) => return None,
+        };
+
+        let end = local.last_date_of(old)?;
+        let is_later = end.latest_ms() > local.expires_ms(new)?.max(local.wall_ms);
+        if !is_later || local.state_of(new) == AccountState::Closed {
+            return None;
+        }
+
+        let part = if local.is_home_of(new) { new } else { new.at(local.me).ok()? };
+        let rest_to = local.bank.expiry_rule_for(new)?.rest_to;
+        (local.bank.whole_of(part) == new).then_some(Self { part, rest_to, end })
+    }
+
+    /// Returns the entry, which is the same as for any other change of a date (E2).
+    pub(in crate::ledger::node::home) fn entry(self) -> OwnEntry {
+        let details = Details { schedule: Some(Schedule::End(self.end).into()), ..Details::default() };
+        OwnEntry::transfer(self.part, self.rest_to, Amount::ZERO).with_details(details)
+    }
+}
+
+/// Returns the unconfirmed replacement that would give an account the latest date, with that date, if it is later than
+/// the account's own. Earlier replacements count too, because their money has been passed on to this account.
+pub(in crate::ledger::node::home) fn unconfirmed_date(
+    local: &LocalBank,
+    limited: &LimitedSites,
+    account: AccountId,
+) -> Option<(Succession, End)> {
+    if is_replaced(local, account) {
+        return None;
+    }
+    let mut latest_ms = local.expires_ms(account)?;
+    let mut latest = None;
+
+    // Each account has one successor, and this one has none, so the search meets no circle.
+    let mut unvisited = vec![account];
+    while let Some(new) = unvisited.pop() {
+        for old in predecessors(local, new) {
+            unvisited.push(old);
+            if let Some(end) = local.last_date_of(old)
+                && end.latest_ms() > latest_ms
+                && limited.is_unconfirmed(local, old, new)
+            {
+                latest_ms = end.latest_ms();
+                latest = Some((Succession { old, new }, end));
+            }
+        }
+    }
+    latest
+}
+
+/// Returns the accounts whose place an account has taken.
+fn predecessors(local: &LocalBank, new: AccountId) -> BTreeSet<AccountId> {
+    let naming = local.encumbrances.parts_naming(new).map(|part| local.bank.whole_of(part));
+    naming.filter(|old| successor_of(local, *old) == Some(new)).collect()
+}
