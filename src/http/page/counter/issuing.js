@@ -70,6 +70,7 @@ export function* replaceCard(form) {
     const path = `/v1/accounts/${encodeURIComponent(lost)}`;
     // The first step must outlast the five seconds for which a starting node approves nothing.
     const frozen = yield* change(`${path}/state?within_ms=8000`, { state: 'frozen' });
+    if (yield* hasOtherSuccessor(lost, card)) return alreadyReplaced(lost);
     yield* after(`${lost} is frozen.`, openReplacement(card, lost));
     const move = change(`${path}/replace?within_ms=4000`, { to: card, at: site });
     const moved = yield* after(`${lost} is frozen, and ${card} is open.`, move);
@@ -83,6 +84,23 @@ export function* replaceCard(form) {
         answers: [frozen, moved],
     };
 }
+
+/**
+ * Returns true if this site knows that another card has replaced the lost one. The replacement would be refused, and
+ * leave the new number open. A balance that cannot be read must not stop a replacement, so the node decides then.
+ * @type {(lost: string, card: string) => Counter.Script<boolean>}
+ */
+function* hasOtherSuccessor(lost, card) {
+    const balance = yield* caught(call('balance', lost));
+    return !(balance instanceof Failed) && (balance.replaced_by ?? card) !== card;
+}
+
+/** @type {(lost: string) => Counter.Message} */
+const alreadyReplaced = (lost) => ({
+    kind: 'no',
+    title: 'Already replaced',
+    text: `${lost} was already replaced, so no new card was opened. If its replacement is lost too, replace that card.`,
+});
 
 /** @type {(card: string, lost: string) => Counter.Script<void>} */
 function* openReplacement(card, lost) {
