@@ -66,7 +66,7 @@ pub(super) enum BankCommand {
     /// Reopens a frozen or closed account (alias: unfreeze).
     #[command(alias = "unfreeze")]
     #[command(before_long_help = state::REOPEN_EXAMPLES, after_long_help = state::REOPEN_NOTES)]
-    Reopen(state::SetState),
+    Reopen(state::ReopenAccount),
     Expiry(expiry::SetRule),
     Expire(schedule::SetEnd),
     Refill(schedule::SetRefill),
@@ -175,9 +175,8 @@ impl BankCommand {
             Self::Expire(command) => (&command.change.nodes, vec![command.account.0]),
             Self::Refill(command) => (&command.change.nodes, vec![command.account.0]),
             Self::Replace(command) => (command.nodes(), vec![command.old.0, command.new.0]),
-            Self::Freeze(command) | Self::Close(command) | Self::Reopen(command) => {
-                (command.nodes(), vec![command.account.0])
-            }
+            Self::Freeze(command) | Self::Close(command) => (command.nodes(), vec![command.account.0]),
+            Self::Reopen(command) => (command.state.nodes(), vec![command.state.account.0]),
             _ => return None,
         })
     }
@@ -197,7 +196,7 @@ impl BankCommand {
             Self::Replace(command) => Box::pin(command.run()),
             Self::Freeze(command) => Box::pin(command.run(AccountState::Frozen)),
             Self::Close(command) => Box::pin(command.run(AccountState::Closed)),
-            Self::Reopen(command) => Box::pin(command.run(AccountState::Open)),
+            Self::Reopen(command) => Box::pin(command.run(output)),
             Self::Expiry(command) => Box::pin(command.run(output)),
             Self::Expire(command) => Box::pin(command.run()),
             Self::Refill(command) => Box::pin(command.run()),

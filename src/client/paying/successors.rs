@@ -50,6 +50,42 @@ impl Client {
         Ok(Receipt { balance: money.map(|money| PayerBalance::new(money, is_incomplete)), ..receipt })
     }
 
+    /// Returns the balance of an account if it is replaced, and readable. Asks `site`, or else all sites that a
+    /// reopening would reach, because only its own site knows an unsettled replacement.
+    #[cfg(feature = "cli")]
+    pub(crate) async fn balance_if_replaced(
+        &self,
+        account: AccountId,
+        site: Option<NodeId>,
+        deadline: Duration,
+    ) -> Result<Option<WholeBalance>, ClientError> {
+        use futures_util::future::join_all;
+
+        let is_replaced = |balance: &WholeBalance| balance.replaced_by.is_some() || balance.has_hidden_successor;
+        let began = Instant::now();
+        let patience = READ_WITHIN.min(deadline / 4);
+        // The first connection brings the names of the sites. If there is none, the last read reports why.
+        let is_connected = self.directory.connection(None, began + patience).await.is_ok();
+        let sites = match site {
+            Some(site) => [site].into(),
+            None if is_connected => self.deciders(crate::client::Payer::Account(account)).unwrap_or_default(),
+            None => [].into(),
+        };
+
+        let read = |site| tokio::time::timeout(patience, self.read_once_at(site, account, ReadLevel::Local));
+        let balances: Vec<_> = join_all(sites.into_iter().map(read)).await.into_iter().flatten().flatten().collect();
+        if !balances.is_empty() {
+            return Ok(balances.into_iter().find(is_replaced));
+        }
+
+        match self.whole_balance(account, ReadLevel::Local, deadline.saturating_sub(began.elapsed())).await {
+            Ok(balance) => Ok(Some(balance.told).filter(is_replaced)),
+            // The account is unknown, or the client may not read it.
+            Err(ClientError::Failed(_)) => Ok(None),
+            Err(error) => Err(error),
+        }
+    }
+
     /// Reads the balance of a replaced account. If the replacement is settled, first waits for the sites that respond.
     async fn balance_after_forwarding(&self, old: AccountId, approval: Approval) -> Option<WholeBalance> {
         let mut last = None;

@@ -10,7 +10,7 @@ import { expiryDate, packDate } from './expiry.js';
 import { taskForm } from './forms.js';
 import { holdsOf } from './holds.js';
 import { badge, downloadButton, table } from './list.js';
-import { readBalance } from './lookup.js';
+import { readBalance, unfreezeWarning } from './lookup.js';
 import { menu } from './menu.js';
 import { paymentsCsv } from './payments.js';
 import { resultArea } from './result.js';
@@ -80,12 +80,14 @@ function actionsOf(name, visit, freeze) {
 
 /**
  * Returns the button that freezes or unfreezes an account.
- * @type {(name: string, state: string, said: HTMLElement, changed: () => Promise<void>) => HTMLElement}
+ * @type {(name: string, state: string, visit: Visit, said: HTMLElement, changed: () => Promise<void>) => HTMLElement}
  */
-function stateForm(name, state, said, changed) {
+function stateForm(name, state, visit, said, changed) {
     const [next, text] = state === 'open' ? ['frozen', 'Freeze'] : ['open', state === 'frozen' ? 'Unfreeze' : 'Reopen'];
     const form = taskForm(text, [], async (_, step, task) => {
         if (next === 'frozen') await task.confirm(`Freeze ${name}? It cannot pay at any site until it is unfrozen.`, 'Freeze it');
+        const warning = next === 'open' && await unfreezeWarning([name], visit);
+        if (warning) await task.confirm(`${warning} Unfreeze it anyway?`, 'Undo the replacement');
 
         // Only a request that waits for settlement learns which sites were not reached.
         const told = await step(`/v1/accounts/${encodeURIComponent(name)}/state?within_ms=8000`, { state: next, id: newId() });
@@ -212,7 +214,7 @@ export function account(root, visit) {
         put(balance, summary(told));
         put(packs, packList(told));
         if (told.packs) actions.removeSchedules();
-        if (state !== shownState && mayFreeze(rights, name)) put(freeze, stateForm(name, state, said, look));
+        if (state !== shownState && mayFreeze(rights, name)) put(freeze, stateForm(name, state, visit, said, look));
         shownState = state;
         controls.hidden = false;
 

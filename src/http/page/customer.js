@@ -6,6 +6,7 @@ import { Failed, keepTrying, newId } from './ask.js';
 import { count, el, list, put, sum, unitName } from './dom.js';
 import { taskForm } from './forms.js';
 import { pagedList, tile } from './list.js';
+import { unfreezeWarning } from './lookup.js';
 import { paymentsCsv, readPayments } from './payments.js';
 import { resultArea } from './result.js';
 import { mayFreeze } from './rights.js';
@@ -28,12 +29,14 @@ const totals = (accounts) => [...new Set(accounts.map(({ account }) => unitName(
 /**
  * Changes the state of all accounts at once, so that a slow home leaves no other account paying. Throws unless all have
  * changed. Returns a sentence.
- * @type {(accounts: ListedAccount[], state: string, task: import('./task.js').Task) => Promise<string>}
+ * @type {(accounts: ListedAccount[], state: string, visit: Visit, task: import('./task.js').Task) => Promise<string>}
  */
-async function setAll(accounts, state, task) {
+async function setAll(accounts, state, visit, task) {
     // Unfreezing asks too, because one of the accounts may be a card that was lost.
     const verb = state === 'open' ? 'Unfreeze' : 'Freeze';
-    await task.confirm(`${verb} ${list(accounts.map(({ account }) => account))}?`, verb);
+    const names = accounts.map(({ account }) => account);
+    const warning = state === 'open' ? await unfreezeWarning(names, visit).catch(() => '') : '';
+    await task.confirm(`${warning} ${verb} ${list(names)}?`.trim(), verb);
     const results = await Promise.allSettled(accounts.map(async (one) => {
         // A state may be set twice. An id from an earlier try would be answered without changing the account again.
         await task.step(`/v1/accounts/${encodeURIComponent(one.account)}/state?within_ms=8000`, { state, id: newId() });
@@ -48,12 +51,13 @@ async function setAll(accounts, state, task) {
 }
 
 /** @type {(accounts: ListedAccount[], visit: Visit) => unknown[]} */
-function overview(accounts, { rights, query }) {
+function overview(accounts, visit) {
+    const { rights, query } = visit;
     const [rows, said] = [el('div'), resultArea()];
     const tiles = el('div', { class: 'tiles' });
     const changes = [['Freeze all accounts', 'open', 'frozen'], ['Unfreeze all', 'frozen', 'open']].map(([text, from, to]) => ({
         from,
-        form: taskForm(text, [], (_values, _step, task) => setAll(accounts.filter(({ state }) => state === from), to, task).finally(draw), said),
+        form: taskForm(text, [], (_values, _step, task) => setAll(accounts.filter(({ state }) => state === from), to, visit, task).finally(draw), said),
     }));
     const draw = () => {
         put(tiles, totals(accounts));

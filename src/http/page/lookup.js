@@ -61,6 +61,20 @@ export async function isFrozen(account, visit) {
 }
 
 /**
+ * Returns what unfreezing would do to those of these accounts that are replaced, or '' if none is.
+ * @type {(accounts: string[], visit: Pick<Visit, 'rights' | 'site'>) => Promise<string>}
+ */
+export async function unfreezeWarning(accounts, visit) {
+    /** @type {Balance[]} */
+    const balances = await Promise.all(accounts.map((account) => readBalance(account, visit)));
+    const replaced = balances.flatMap(({ account, replaced_by: successor }) => (successor ? `${account} was replaced by ${successor}.` : []));
+    if (!replaced.length) return '';
+
+    return `${replaced.join(' ')} Unfreezing undoes the replacement: whoever has the old card can pay with it again, `
+        + 'and its later refunds and top-ups no longer reach the new card.';
+}
+
+/**
  * Reads the outcome of a payment. With its payer and site, no other site is asked.
  * @type {(payment: Pick<OrderBody, 'id' | 'from' | 'at'>) => Promise<Outcome>}
  */

@@ -58,6 +58,9 @@ pub struct WholeBalance {
     /// The last account that has taken the place of this one, if the client may read it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replaced_by: Option<AccountId>,
+    /// True if the account is replaced by one that the client may not read.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub has_hidden_successor: bool,
     /// The packs that have credits left, the earliest first. `None` unless this is a pack account.
     ///
     /// The packs add up to `total` less `owed`, unless several sites have loads that are not settled yet.
@@ -132,6 +135,7 @@ impl WholeBalance {
             refill_moved_to: None,
             zone: None,
             replaced_by: None,
+            has_hidden_successor: false,
             packs: None,
         }
     }
@@ -186,7 +190,8 @@ impl WholeBalance {
     pub(crate) fn with_parts(&self, parts: Vec<PartBalance>) -> Self {
         let balance = Self::new(self.account, self.height, self.state, parts);
         let packs = balance.packs_of_closest([self]);
-        Self { not_heard: self.not_heard.clone(), replaced_by: self.replaced_by, packs, ..balance }
+        let Self { replaced_by, has_hidden_successor, .. } = *self;
+        Self { not_heard: self.not_heard.clone(), replaced_by, has_hidden_successor, packs, ..balance }
             .with_schedule_of(self)
     }
 

@@ -154,7 +154,8 @@ impl Reads {
             ReplyBody::WholeBalance { balance, .. } => {
                 let readable = balance.parts.iter().filter(|part| self.may_read(part.account));
                 *balance = balance.with_parts(readable.copied().collect());
-                balance.replaced_by.take_if(|successor| !self.may_read(*successor));
+                let hidden = balance.replaced_by.take_if(|successor| !self.may_read(*successor));
+                balance.has_hidden_successor |= hidden.is_some();
                 balance.packs.take_if(|_| !self.may_read(balance.account.whole()));
             }
             ReplyBody::ShutOut(left) => {

@@ -198,6 +198,17 @@ test('a clerk with a phone serves customers', async (test) => {
         await says(said, /gift-2@C replaces this card, and has 25\.00\sEUR\.Print receipt$/);
         await page.getByText('gift-1@C is frozen, so it cannot pay.').waitFor();
         await look(page, 'replaced');
+
+        await chooseMore(page, 'Replace a lost card');
+        await fill(page, { 'new card': 'gift-3' });
+        await press(page, 'Freeze and replace');
+        await says(said, /gift-1@C was already replaced, so no new card was opened/);
+        assert.equal((await fetch(`${at}/v1/accounts/gift-3@C`)).status, 404);
+        await press(page, 'Unfreeze');
+        await page.getByText('gift-1@C was replaced by gift-2@C. Unfreezing undoes the replacement').waitFor();
+        await press(page, 'Cancel');
+        await page.getByText('Nothing was changed.').waitFor();
+
         const widthOf = async (selector) => (await page.locator(selector).first().boundingBox()).width;
         assert.ok(await widthOf('#state') < await widthOf('.drawer button'), 'the state is not the largest button');
         assert.ok((await page.locator('header').boundingBox()).height < 60, 'the header takes one line');

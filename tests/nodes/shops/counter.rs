@@ -93,7 +93,10 @@ async fn c2_a_card_is_replaced_while_its_home_is_off_and_its_debt_is_paid_first(
     assert_eq!(refusal(&bank, &refund("C", "new@B", 1, &sale)).await["code"], "refund_too_large");
     until_totals(&bank, &[("newer@B", 50)]).await;
 
-    ends(&bank, 0, "reopen old@A").await;
+    let stopped = ends(&bank, 2, "reopen old@A").await.to_string();
+    assert!(stopped.contains("replaced by newer@B") && stopped.contains("--yes"), "{stopped}");
+    assert_eq!(ends(&bank, 0, "balance old@A").await["state"], "frozen");
+    ends(&bank, 0, "reopen old@A --yes").await;
     ends(&bank, 0, "transfer A old@A 3 --wait settled").await;
     until_totals(&bank, &[("old@A", 3), ("newer@B", 50)]).await;
     ends(&bank, 0, "verify").await;

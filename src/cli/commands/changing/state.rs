@@ -5,8 +5,9 @@ use clap::Args;
 use crate::cli::commands::money::transfer::{checked_reference, finished, parse_text};
 use crate::cli::commands::shared::sending::{Typed, send_change};
 use crate::cli::commands::{DeadlineArgs, NodesArgs, WaitArg};
+use crate::cli::consent::Consent;
 use crate::cli::signals::Signals;
-use crate::cli::{CommandFailure, Finished};
+use crate::cli::{CommandFailure, Finished, Output};
 use crate::client::{AccountChange, ClientError, Order, Receipt, Refusal};
 use crate::ledger::{AccountState, Details};
 use crate::output::json::{OutcomeJson, ReachJson};
@@ -42,10 +43,10 @@ pub(in crate::cli::commands) const REOPEN_EXAMPLES: &str = "Examples:
 
 pub(in crate::cli::commands) const REOPEN_NOTES: &str = "\
 Only the site that froze an account can lift that freeze, so the command asks all sites, and lists those that it could
-not reach.
+not reach. Reopening a replaced card undoes its replacement, so the command asks first, and a script needs --yes.
 
-Exit status: 0 reopened, 1 refused, 2 usage error, 3 no node reachable and nothing sent, 4 outcome unknown, or an
-unreachable site keeps the account frozen: retry with the printed id in --id.";
+Exit status: 0 reopened, 1 refused, 2 usage error or not confirmed, 3 no node reachable and nothing sent, 4 outcome
+unknown, or an unreachable site keeps the account frozen: retry with the printed id in --id.";
 
 const REPLACE_EXAMPLES: &str = "Examples:
   paxbank open card1043@A && paxbank replace card1042@A card1043@A
@@ -74,6 +75,16 @@ pub(in crate::cli) struct ReplaceAccount {
     pub(in crate::cli::commands) new: ShortName,
     #[command(flatten)]
     change: StateArgs,
+}
+
+/// Opens a frozen or closed account again.
+#[derive(Args)]
+pub(in crate::cli) struct ReopenAccount {
+    #[command(flatten)]
+    pub(in crate::cli::commands) state: SetState,
+    /// Do not ask before undoing the replacement of a lost card.
+    #[arg(long)]
+    yes: bool,
 }
 
 /// Freezes an account, closes it, or opens it again.
@@ -128,6 +139,31 @@ impl SetState {
 
     pub(in crate::cli::commands) async fn run(self, state: AccountState) -> Result<Finished, CommandFailure> {
         self.change.run(self.account, state, None).await
+    }
+}
+
+impl ReopenAccount {
+    pub(in crate::cli::commands) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
+        if !self.yes {
+            self.confirm_if_replaced(output).await?;
+        }
+        self.state.run(AccountState::Open).await
+    }
+
+    /// Asks before a replacement is undone. The reopening has its own deadline, because the answer may take long.
+    async fn confirm_if_replaced(&self, output: Output) -> Result<(), CommandFailure> {
+        let SetState { account, change: StateArgs { at, change } } = &self.state;
+        let client = change.nodes.client()?;
+        let left = change.deadline.start();
+        let account = client.full_name(*account, left()).await?;
+        let Some(balance) = client.balance_if_replaced(account, *at, left()).await? else { return Ok(()) };
+
+        let new = balance.replaced_by.map_or_else(|| "another card".to_owned(), |new| new.to_string());
+        let cause = format!(
+            "{account} was replaced by {new}. Reopening it undoes the replacement: whoever has the old card can pay \
+             with it again, and its later refunds and top-ups no longer reach the new card."
+        );
+        Consent::Required(output).confirm(&cause, "Reopen it anyway?")
     }
 }
 

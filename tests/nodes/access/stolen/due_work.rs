@@ -52,3 +52,10 @@ async fn c10_head_office_passes_on_the_date_of_a_card_that_a_limited_shop_has_re
     office.until("paxbank balance card-5@north --output json | jq -e '.total == 30 and .expires_ms == null'").await;
     office.until("! paxbank doctor | grep card-5").await;
 }
+
+#[tokio::test]
+async fn reopening_a_replaced_card_asks_without_naming_a_successor_that_the_client_may_not_read() {
+    let office = Office::start().await;
+    office.ok("paxbank open secret@B --wait settled; paxbank replace card-1@A secret@B --at A; paxbank settle").await;
+    office.until("{ till reopen card-1@A 2>&1 || true; } | grep 'card-1@A was replaced by another card'").await;
+}

@@ -81,6 +81,30 @@ async fn ends_that_nobody_has_asked_for_are_named_with_the_command_that_removes_
 }
 
 #[tokio::test]
+async fn c9_an_offline_site_passes_on_the_date_of_a_lost_card_and_reopening_that_card_asks() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    let setup = [
+        "expiry --for card-* --after 2mo --rest-to A",
+        "open card-1@A --expires 2099-01-01",
+        "open card-2@B",
+        "transfer A card-1@A 50 --wait settled",
+    ];
+    run_all(&bank, &setup).await;
+    bank.settled().await;
+
+    bank.set_around("C", Way::Cut);
+    run_all(&bank, &["replace card-1@A card-2@B --at C --wait local"]).await;
+    for reopen in ["reopen card-1@A", "unfreeze card-1@A --at C --wait local"] {
+        let stopped = ends(&bank, 2, reopen).await.to_string();
+        assert!(stopped.contains("replaced by card-2@B"), "{stopped}");
+    }
+
+    bank.set_around("C", Way::Open);
+    let new = until(&bank, "balance card-2@B", |balance| balance["total"] == 50).await;
+    assert_eq!(new["valid_through"], "2099-01-01");
+}
+
+#[tokio::test]
 async fn a_plan_whose_date_differs_in_its_zone_is_rejected_unless_that_zone_is_given() {
     let bank = Bank::start(Stores::Redb, 1_000).await;
     run_all(&bank, &["open plan@A"]).await;
