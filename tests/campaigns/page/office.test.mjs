@@ -199,7 +199,6 @@ test('a clerk with a phone serves customers', async (test) => {
         await page.getByText('gift-1@C is frozen, so it cannot pay.').waitFor();
         await look(page, 'replaced');
 
-        await chooseMore(page, 'Replace a lost card');
         await fill(page, { 'new card': 'gift-3' });
         await press(page, 'Freeze and replace');
         await says(said, /gift-1@C was already replaced, so no new card was opened/);
