@@ -17,7 +17,8 @@ use crate::types::{Height, NodeId, nodes_text};
 use crate::wire::remarks;
 
 const DUPLICATES_ADVICE: &str = "Search that node's log for \"two sites have paid\". For each reference there, \
-                                 paxbank find --reference shows both payments, and prints the refund that is due.";
+                                 paxbank find --reference shows both payments, and prints the refund that is due. If a \
+                                 reference is masked, paxbank outcome shows it for one of the ids in that line.";
 const UNREACHABLE_ADVICE: &str = "Start the node, or check that its client port is reachable from here.";
 const VERSION_ADVICE: &str = "Use the same version of paxbank as the nodes.";
 const OTHER_BANK_ADVICE: &str = "Correct the addresses in --nodes. If it should be the same bank, compare its \

@@ -22,6 +22,7 @@ use crate::ledger::Block;
 use crate::output::json::event::{entries_of, payment_event};
 use crate::output::render::{action_text, details_text};
 use crate::types::entropy::Entropy;
+use crate::types::mask::mask_cards;
 use crate::types::{AccountId, Hash, Height};
 use crate::wire::client::Status;
 use crate::wire::clock::system_clock_ms;
@@ -202,6 +203,7 @@ impl Webhook {
     /// Sends one message until the receiver accepts it or wants no more, or the operator skips it.
     async fn deliver(&mut self, message: &WebhookRequest) -> Result<(), CommandFailure> {
         let WebhookRequest { id, payment, .. } = message;
+        let payment = mask_cards(payment);
         let name = self.endpoint.name().to_owned();
         let mut backoff = RETRY_MIN;
         while !self.file.is_skipped(id) {
