@@ -64,7 +64,8 @@ impl Http {
     pub async fn post_with(&self, path: &str, body: &Value, headers: &[&str]) -> Response {
         let mut body = body.clone();
         let is_order = ["/v1/transfers", "/v1/holds", "/v1/batches"].contains(&path.split('?').next().unwrap());
-        let has_key = headers.iter().any(|header| header.starts_with("Idempotency-Key"));
+        let mut all_headers = self.more.iter().map(String::as_str).chain(headers.iter().copied());
+        let has_key = all_headers.any(|header| header.starts_with("Idempotency-Key"));
         if is_order && !has_key && !path.contains("give_up=true") {
             add_missing_ids(&mut body);
         }
