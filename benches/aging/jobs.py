@@ -59,7 +59,7 @@ def new_box(bank: Bank) -> None:
 
     def sells_card() -> bool:
         # Release 0.7.0 may wait for a further block before its index has the last one.
-        bank.send("hq", "POST", "/v1/transfers", {"from": "hq", "to": "breakage@hq", "amount": 1, "reference": new_uuid()})
+        bank.send("hq", "POST", "/v1/transfers", {"from": "hq", "to": "breakage@hq", "amount": 1, "id": new_id()})
         return bank.send("shop", "POST", "/v1/transfers?within_ms=2000", order)[0] == 200
 
     with bank.meter.job("shop: a new box, until a sale"):

@@ -166,7 +166,7 @@ export function pairsOf(metadata: unknown): [key: string, value: string | null |
     throw new TypeError('The metadata must be a plain object whose values are strings.');
 }
 
-/** Rejects `NaN` and `Infinity` for `JSON.stringify`, which would write `null`. In most fields, that means the default. */
+/** Rejects `NaN` and `Infinity` for `JSON.stringify`, which would write `null`, as if a field were omitted. */
 export function finite(name: string, value: unknown): unknown {
     if (typeof value !== 'number' || Number.isFinite(value)) return value;
     throw new TypeError(`The field "${name}" must be a finite number, and is ${value}.`);

@@ -20,8 +20,8 @@ use crate::wire::client::FailureCode;
 /// - `final`: the answer stands.
 /// - `repeat`: send the same request with the same id, to the next address if you have one.
 /// - `new_id`: only the id or the timing failed. You may try again with the same reference and a new id.
-/// - `other_node`: this node is offline or behind, or cannot reach the home of an unknown account. Ask each other address
-///   once, and keep this answer unless one is better.
+/// - `other_node`: this node is offline or behind, or cannot reach the home of an unknown account. Ask each other
+///   address once, and keep this answer unless one is better.
 /// - `person`: retrying cannot help until somebody acts. The order may be paid, so park it and carry on.
 ///
 /// Only `approved` and `refused` end a doubt. While an earlier attempt is in doubt, read any other `final` as `person`,

@@ -99,7 +99,11 @@ async fn an_unknown_account_is_final_only_while_its_home_is_reachable() {
     let mut bank = bank(100, &["A", "B"]).await;
     let http = Http::of(&bank, "B").await;
     let till = Http { at: http.at.clone(), more: vec!["--header".into(), "Paxbank-Till: B".into()] };
-    let unknown = |step, obstacle: Option<&str>| json!({ "error/code": "unknown_account", "error/obstacle": obstacle, "error/next_step": step, "next_step": step });
+    let unknown = |step, obstacle: Option<&str>| {
+        json!({
+            "error/code": "unknown_account", "error/obstacle": obstacle, "error/next_step": step, "next_step": step,
+        })
+    };
     assert_has(&http.get("/v1/accounts/card@A").await, 404, &unknown("final", None));
 
     bank.set_around("A", Way::Cut);

@@ -119,8 +119,10 @@ func hold() {
 	api := bank.HoldsAPI
 	request := paxbank.HoldRequest{From: []string{"ann@A"}, To: paxbank.PtrString("B")}
 	request.SetAmount(20)
-	first := must(api.HoldMoney(ctx).HoldRequest(request).IdempotencyKey("first").Execute()).GetId()
-	second := must(api.HoldMoney(ctx).HoldRequest(request).IdempotencyKey("second").Execute()).GetId()
+	request.SetReference("first")
+	first := must(api.HoldMoney(ctx).HoldRequest(request).Execute()).GetId()
+	request.SetReference("second")
+	second := must(api.HoldMoney(ctx).HoldRequest(request).Execute()).GetId()
 	show("released", must(api.ReleaseHold(ctx, first).Execute()).GetOutcome())
 
 	var larger paxbank.ReplacementRequest
