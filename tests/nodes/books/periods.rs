@@ -44,7 +44,7 @@ async fn v11_an_absent_site_is_missing_only_from_the_periods_that_ended_after_it
     bank.settled().await;
 
     bank.set_around("C", Way::Cut);
-    succeeds(&bank, "transfer C A 4 --alone").await;
+    succeeds(&bank, "transfer C A 4 --at C --alone").await;
     let february = end_period().await;
     bank.kill("C").await;
     assert_lack(&bank, &january, &[]).await;

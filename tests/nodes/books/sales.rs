@@ -117,9 +117,9 @@ async fn a7_a_site_that_is_cut_off_names_the_missing_sites_and_lists_its_own_sal
         let gaps = columns(&json!([answer["incomplete"]]), &["not_heard", "cut_off"]);
         assert_eq!((status, gaps), (200, json!([[["A", "B"], true]])), "{path}: {answer}");
     }
-    let report = format!("report {ALWAYS}");
+    let books = format!("report {ALWAYS}");
     for (command, status) in
-        [("accounts", 0), ("payments --payer A --amount 9", 0), ("statement ann@A", 0), (&report, 4)]
+        [("accounts", 0), ("payments --payer A --amount 9", 0), ("statement ann@A", 0), (&books, 4)]
     {
         let output = bank.shell(&format!("paxbank {command} {at_c}")).await;
         assert_eq!(output.status.code(), Some(status), "{command}: {output:?}");
