@@ -82,7 +82,7 @@ impl MakeGenesis {
         }
 
         let name = shown(&self.file);
-        let (input, options) = opened(&self.file, &self.table)?;
+        let (input, options) = opened(&self.file, &TableOptions { drops_notes: true, ..self.table.clone() })?;
         let table = GenesisTable::read_with_options(input, &nodes, self.home, &options);
         let table = table.map_err(|error| CommandFailure::usage(format!("{name}, {error}")))?;
         let genesis = table.genesis(&nodes).map_err(|error| CommandFailure::usage(format!("--nodes: {error}")))?;

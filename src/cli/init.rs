@@ -83,7 +83,7 @@ impl Init {
         let _lock = lock_folder(&office.folder)?;
         let marker = office.folder.join(MARKER);
         match read_file(&marker).map_err(CommandFailure::usage)? {
-            Some(earlier) => check_same_command(&office, earlier.text.trim())?,
+            Some(earlier) => check_same_command(&office, earlier.trim())?,
             None => {
                 check_unused(&office)?;
                 // A wrong --store or --user fails here, while it can still be corrected.

@@ -28,7 +28,6 @@ use crate::input::toml_edit::{NewValue, with_values};
 use crate::input::toml_file::{FilePosition, TomlFileError, TomlText, nearest, number};
 use crate::platform::permissions::mode_of;
 use crate::types::shell::quoted_path;
-use crate::types::text_file::SavedText;
 use crate::types::{Amount, AmountError, ClientName, Unit};
 use crate::wire::access::Rights;
 use crate::wire::access::identity::Fingerprint;
@@ -126,7 +125,7 @@ pub(crate) fn read_even_if_empty(path: &Path) -> Result<AccessFile, AccessFileEr
 
 /// Returns the withdrawn certificates of an invalid file. Searches its lines, because it may not be valid TOML.
 pub(crate) fn withdrawn(path: &Path) -> BTreeSet<Fingerprint> {
-    let text = File::open(path).and_then(SavedText::read).unwrap_or_default().text;
+    let text = storage::read(path).ok().flatten().unwrap_or_default();
     // All fingerprints above the first client are those of withdrawn certificates, even if the key is misspelt.
     let mut withdraws = true;
     let mut found = BTreeSet::new();
@@ -184,8 +183,8 @@ pub(crate) fn checked_with(path: &Path, text: &str, values: &[NewValue]) -> Resu
 /// Writes new values into an access file.
 pub(crate) fn set_values(path: &Path, values: &[NewValue]) -> Result<(), String> {
     let saved = storage::read(path)?.unwrap_or_default();
-    let text = checked_with(path, &saved.text, values).map_err(|error| error.to_string())?;
-    if text == saved.text { Ok(()) } else { storage::rewrite(path, &saved, &text, 0o644) }
+    let text = checked_with(path, &saved, values).map_err(|error| error.to_string())?;
+    if text == saved { Ok(()) } else { storage::rewrite(path, &text, 0o644) }
 }
 
 /// Like [`parse`], for all content of the file.

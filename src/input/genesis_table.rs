@@ -130,7 +130,7 @@ impl GenesisTable {
     /// # Errors
     /// The first row that is invalid or ambiguous.
     pub fn read(input: impl Read, nodes: &BTreeSet<NodeId>, home: Option<NodeId>) -> Result<Self, TableError> {
-        Self::read_with_options(input, nodes, home, &TableOptions::default())
+        Self::read_with_options(input, nodes, home, &TableOptions { drops_notes: true, ..TableOptions::default() })
     }
 
     /// Reads a file that may be a workbook as `paxbank open` does, for tests.

@@ -4,20 +4,22 @@ use std::fs;
 use std::path::Path;
 
 use crate::store::durable;
-use crate::types::text_file::SavedText;
+use crate::types::text_file::read_whole;
 
 /// Returns the text of a file, or `None` if the file is missing.
-pub(crate) fn read(file: &Path) -> Result<Option<SavedText>, String> {
-    match fs::File::open(file).and_then(SavedText::read) {
-        Ok(saved) => Ok(Some(saved)),
+pub(crate) fn read(file: &Path) -> Result<Option<String>, String> {
+    match fs::File::open(file).and_then(read_whole) {
+        Ok(text) => Ok(Some(text)),
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(format!("{} cannot be read: {error}", file.display())),
     }
 }
 
-/// Gives a file that people edit a new text. Keeps the form in which it was `saved`, and a link that leads to it.
-pub(crate) fn rewrite(file: &Path, saved: &SavedText, text: &str, mode: u32) -> Result<(), String> {
-    write(file.canonicalize().as_deref().unwrap_or(file), saved.encode(text), mode)
+/// Gives a file that people edit a new text, in UTF-8. Keeps the line ends of Windows, and a link to the file.
+pub(crate) fn rewrite(file: &Path, text: &str, mode: u32) -> Result<(), String> {
+    let has_returns = fs::read(file).is_ok_and(|bytes| bytes.contains(&b'\r'));
+    let text = if has_returns { &text.replace('\n', "\r\n") } else { text };
+    write(file.canonicalize().as_deref().unwrap_or(file), text, mode)
 }
 
 /// Writes a file atomically and durably. An existing file keeps its permissions, and a new one gets `mode`.

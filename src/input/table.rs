@@ -1,6 +1,6 @@
 //! Reads rows of tables as spreadsheets save them: CSV with commas or semicolons, TSV, or cells separated by blanks.
 //!
-//! - [`RowReader`] returns the text of each row, also if it has several lines.
+//! - [`RowReader`] returns the text of each row, also if it has several lines. `decoding` notices a wrong encoding.
 //! - [`Separator::of`] finds the separator of a row, and [`cells`] splits the row into [`Cell`]s.
 //! - [`Header`] reads a first row that names the [`Column`]s of a [`Layout`], and finds their cells in the other rows.
 //!   [`TableOptions`] are the flags that name further ones.
@@ -25,6 +25,7 @@ mod columns;
 mod control;
 mod date_columns;
 mod dates;
+mod decoding;
 mod denomination;
 mod header;
 mod identifier_form;

@@ -10,8 +10,8 @@ use std::io::Read;
 use self::columns::LAYOUT;
 use self::rows::EarlierRows;
 use crate::input::table::{
-    Cell, CellAmountError, ColumnUses, ProvenMark, RoundNumber, RowReader, RowText, Separator, SkippedRows,
-    TableOptions, cells, heading, split_number, without_margins,
+    Cell, CellAmountError, ColumnUses, ProvenMark, RoundNumber, RowReader, Separator, SkippedRows, TableOptions, cells,
+    heading, split_number, without_margins,
 };
 use crate::ledger::{Details, DetailsError};
 use crate::types::names::NODE_NAME_BYTES_MAX;
@@ -196,7 +196,7 @@ impl<R: Read> Reader<R> {
 
     pub(crate) fn with_options(input: R, options: TableOptions) -> Self {
         Self {
-            rows: RowReader::new(input),
+            rows: RowReader::new(input, &options),
             table: EarlierRows::new(options),
             count: 0,
             has_begun: false,
@@ -244,38 +244,31 @@ impl<R: Read> Reader<R> {
                 .map_err(at_line)?;
         }
 
-        // Invalid characters are harmless in a comment, because names and amounts are ASCII.
-        while let Some(RowText { line: number, text: row, undecoded }) =
-            self.rows.next_row(self.table.header.as_ref())?
-        {
-            match self.table.read_row(number, &row) {
+        while let Some(row) = self.rows.next_row(self.table.header.as_ref())? {
+            let read = self.table.read_row(row.line, &row.text);
+            self.rows.decoding.check(&row, self.table.header.as_ref())?;
+
+            match read {
                 Ok(None) => {}
                 Ok(Some(line)) => {
                     self.count += 1;
-                    // A wrongly decoded letter is harmless in a note. In a reference, it would name another invoice.
-                    let is_guessed = |parsed: &Details| parsed.reference.as_ref().is_some_and(|text| !text.is_ascii());
-                    let details = match line.details {
-                        Ok(parsed) if is_guessed(&parsed) && undecoded.is_some() => {
-                            Err(DetailsError::Control("reference"))
-                        }
-                        details => details,
-                    };
-                    return Ok(Some(TripletLine { details, ..line }));
+                    return Ok(Some(line));
                 }
                 Err(fault) => {
-                    if let Some(error) = undecoded {
-                        return Err(error.into());
-                    }
+                    self.rows.decoding.check_cause(&row, &fault.to_string(), self.table.header.is_some())?;
+
                     // A single transfer above this line may be a title of the same form, such as Payments November
                     // 2026.
                     let heading = (self.table.header.is_none() && self.count < 2)
-                        .then(|| heading(&row, &mut self.rows, &LAYOUT, &self.table.options))
+                        .then(|| heading(&row.text, &mut self.rows, &LAYOUT, &self.table.options))
                         .flatten();
                     let fault = match heading {
-                        Some(what) => TripletFault::Form(format!("{:?} is not a transfer; {what}", shown(row.trim()))),
+                        Some(what) => {
+                            TripletFault::Form(format!("{:?} is not a transfer; {what}", shown(row.text.trim())))
+                        }
                         None => fault,
                     };
-                    return Err(TripletError { line: line_number(number), fault });
+                    return Err(TripletError { line: line_number(row.line), fault });
                 }
             }
         }

@@ -19,7 +19,7 @@ use crate::input::access_file;
 use crate::input::storage::{read, rewrite, write};
 use crate::store::durable::create_parents;
 use crate::types::shell::paxbank;
-use crate::types::text_file::SavedText;
+use crate::types::text_file::read_whole;
 use crate::types::{ClientName, NodeId};
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::rights::PLAIN;
@@ -109,7 +109,7 @@ impl Folder {
     pub(super) fn open(path: &Path) -> Result<Self, String> {
         let file = path.join(AUTHORITY);
         let wrong = |why: String| format!("{}: {why}", file.display());
-        let SavedText { text, .. } = fs::File::open(&file).and_then(SavedText::read).map_err(|error| {
+        let text = fs::File::open(&file).and_then(read_whole).map_err(|error| {
             wrong(format!(
                 "{error}. Pass the folder that paxbank certs new created, which contains the CA key. If you keep that \
                  key elsewhere, copy it back for this command"
@@ -194,7 +194,7 @@ impl Folder {
         let former = if self.next.is_none() { self.trusted[1..].concat() } else { String::new() };
         let text = format!("{}{next}{former}", self.signer.pem());
         // The key may be a link to a removable disk, and must stay there.
-        rewrite(&self.path.join(AUTHORITY), &SavedText::default(), &text, 0o600)?;
+        rewrite(&self.path.join(AUTHORITY), &text, 0o600)?;
         self.save_trusted()
     }
 
@@ -224,7 +224,7 @@ impl Folder {
     fn check_new(&self, parties: &BTreeMap<Party, Vec<String>>) -> Result<(), String> {
         let access = self.access();
         match read(&access)? {
-            Some(saved) => drop(access_file::parse(&access, &saved.text).map_err(|error| error.to_string())?),
+            Some(saved) => drop(access_file::parse(&access, &saved).map_err(|error| error.to_string())?),
             None if self.is_new => {}
             None => {
                 let access = access.display();
@@ -315,7 +315,7 @@ impl Folder {
             _ if has_role && may_keep_key => drop(self.renew_with_same_keys(&[(party, all)].into())?),
             _ => drop(self.issue_as(party, is_limited, &all)?),
         }
-        Ok(read(&file)?.unwrap_or_default().text)
+        Ok(read(&file)?.unwrap_or_default())
     }
 
     /// Returns the parties with these names and their hosts, or all parties with a file in the folder.
@@ -328,7 +328,7 @@ impl Folder {
         for file in wanted {
             let identity = Identity::read(&file).map_err(|error| error.to_string())?;
             let party = identity.party().ok_or_else(|| format!("{} is not an identity file", file.display()))?;
-            let text = read(&file)?.unwrap_or_default().text;
+            let text = read(&file)?.unwrap_or_default();
             let hosts = text.lines().find_map(|line| line.strip_prefix(HOSTS)).unwrap_or_default();
             let hosts: Vec<_> = hosts.split(',').map(str::trim).filter(|host| !host.is_empty()).collect();
             parties.insert(party, with_hosts(Vec::new(), &hosts));
@@ -346,9 +346,8 @@ impl Folder {
     /// Adds new clients to the access file.
     fn grant<'a>(&self, parties: impl Iterator<Item = &'a Party>) -> Result<(), String> {
         let file = self.access();
-        let saved = read(&file)?;
         let header = || format!("{ACCESS_FILE_HEADER}\nwithdrawn = []\n");
-        let mut text = saved.as_ref().map_or_else(header, |saved| saved.text.clone());
+        let mut text = read(&file)?.unwrap_or_else(header);
         let rights = access_file::parse(&file, &text).map_err(|error| error.to_string())?;
         for party in parties {
             let Party::Client(name) = party else { continue };
@@ -369,7 +368,7 @@ impl Folder {
         }
         // An inline table of clients can take no further section.
         access_file::parse(&file, &text).map_err(|error| error.to_string())?;
-        rewrite(&file, &saved.unwrap_or_default(), &text, 0o644)
+        rewrite(&file, &text, 0o644)
     }
 
     /// Writes an access file in which one client has all rights. `till` is the site and the token of a till that may
@@ -391,7 +390,7 @@ impl Folder {
     pub(super) fn withdraw(&mut self, names: &[String]) -> Result<(usize, Vec<String>), String> {
         let file = self.access();
         let saved = read(&file)?.ok_or_else(|| format!("{} is missing", file.display()))?;
-        let rights = access_file::parse(&file, &saved.text).map_err(|error| error.to_string())?;
+        let rights = access_file::parse(&file, &saved).map_err(|error| error.to_string())?;
         let mut lines = Vec::new();
         for name in names {
             let name = party_name(name);
@@ -399,8 +398,8 @@ impl Folder {
             let new = found.into_iter().filter(|fingerprint| !rights.withdrawn.contains(fingerprint));
             lines.extend(new.map(|fingerprint| format!("{name} {fingerprint}")));
         }
-        let text = access_file::with_withdrawn(&file, &saved.text, &lines).map_err(|error| error.to_string())?;
-        rewrite(&file, &saved, &text, 0o644)?;
+        let text = access_file::with_withdrawn(&file, &saved, &lines).map_err(|error| error.to_string())?;
+        rewrite(&file, &text, 0o644)?;
         let has_tokens = |name: &&str| {
             let grants = name.parse().ok().and_then(|name: ClientName| rights.clients.get(&name));
             grants.is_some_and(|grants| !grants.tokens.is_empty())
@@ -461,7 +460,7 @@ mod tests {
         let clients = ["admin", "web"].map(|name| Party::Client(name.parse().unwrap()));
         folder.grant(clients.iter()).unwrap();
         let file = folder.access();
-        let made = read(&file).unwrap().unwrap().text;
+        let made = read(&file).unwrap().unwrap();
         let [top, end] = examples("Move a running cluster to TLS").try_into().unwrap();
         let rights = access_file::parse(&file, &format!("{top}\n{made}\n{end}")).unwrap();
         assert!(rights.plain_nodes && rights.clients.len() == 3, "{rights:?}");

@@ -11,7 +11,7 @@ use crate::cli::Report;
 use crate::input::access_file;
 use crate::input::toml_edit::NewValue;
 use crate::types::ClientName;
-use crate::types::text_file::SavedText;
+use crate::types::text_file::read_whole;
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::rights::PLAIN;
 
@@ -80,15 +80,15 @@ pub(in crate::cli) fn given_token() -> Result<Option<String>, String> {
     let saved = match (std::env::var_os("PAXBANK_TOKEN"), std::env::var_os("PAXBANK_TOKEN_FILE")) {
         (None, None) => return Ok(None),
         (Some(_), Some(_)) => return Err("PAXBANK_TOKEN and PAXBANK_TOKEN_FILE are both set; unset one".to_owned()),
-        (None, Some(file)) => File::open(file).and_then(SavedText::read),
+        (None, Some(file)) => File::open(file).and_then(read_whole),
         (Some(token), None) => {
             // If the token is `$(cat FILE)` of a file in UTF-16, the shell has dropped the zeros, and left the byte
             // order mark.
             let ([0xff, 0xfe, bytes @ ..] | [0xfe, 0xff, bytes @ ..] | bytes) = token.as_encoded_bytes();
-            SavedText::read(bytes)
+            read_whole(bytes)
         }
     };
-    let text = saved.map_err(|error| format!("the token of PAXBANK_TOKEN(_FILE) cannot be read: {error}"))?.text;
+    let text = saved.map_err(|error| format!("the token of PAXBANK_TOKEN(_FILE) cannot be read: {error}"))?;
     // The output of `paxbank certs token` has further lines.
     Ok(Some(text.trim_start().lines().next().unwrap_or_default().trim_end().to_owned()))
 }

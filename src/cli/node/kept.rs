@@ -82,11 +82,7 @@ impl NodeFlags {
 impl KeptSettings {
     /// Reads the file about the voters. A missing or damaged file counts as empty, because they send its content again.
     fn read(&self) -> KeptVoters {
-        read_file(&self.voters)
-            .ok()
-            .flatten()
-            .and_then(|saved| serde_json::from_str(&saved.text).ok())
-            .unwrap_or_default()
+        read_file(&self.voters).ok().flatten().and_then(|saved| serde_json::from_str(&saved).ok()).unwrap_or_default()
     }
 
     pub(super) fn addresses(&self) -> VoterAddresses {
@@ -135,7 +131,7 @@ impl KeptSettings {
         }
         let mut texts = Vec::new();
         for (name, file) in self.files() {
-            texts.extend(read_file(file)?.map(|saved| (name, saved.text)));
+            texts.extend(read_file(file)?.map(|saved| (name, saved)));
         }
         RedisStore::write_settings(address, self.node, &texts).map_err(|error| error.to_string())
     }

@@ -77,11 +77,14 @@ pub(crate) struct LostTable {
 }
 
 /// Returns true if a file is a table of lost approvals, and the same input from its beginning.
-pub(crate) fn peek(mut input: impl Read) -> io::Result<(bool, impl Read)> {
+pub(crate) fn peek<R: Read>(mut input: R, options: &TableOptions) -> io::Result<(bool, impl Read + use<R>)> {
     let mut beginning = Vec::new();
     input.by_ref().take(PEEKED_BYTES).read_to_end(&mut beginning)?;
-    let header =
-        read_header(&mut RowReader::new(&beginning[..]), &TableOptions::default(), &mut SkippedRows::default());
+    let header = read_header(
+        &mut RowReader::new(&beginning[..], options),
+        &TableOptions::default(),
+        &mut SkippedRows::default(),
+    );
     Ok((header.is_ok(), Cursor::new(beginning).chain(input)))
 }
 
@@ -121,7 +124,7 @@ pub(crate) fn read(input: impl Read, options: &TableOptions) -> Result<LostTable
 }
 
 fn read_rows(input: impl Read, options: &TableOptions, amounts: &mut Amounts) -> Result<LostTable, Mistake> {
-    let mut rows = RowReader::new(input);
+    let mut rows = RowReader::new(input, options);
     let mut skipped = SkippedRows::default();
     let header = read_header(&mut rows, options, &mut skipped)?;
     amounts.next_table(header.denomination()).map_err(|what| (1, what))?;
@@ -130,8 +133,9 @@ fn read_rows(input: impl Read, options: &TableOptions, amounts: &mut Amounts) ->
     let mut references = Identifiers::new("reference");
     let mut sheet = SheetReader::new(options);
     let mut totals = Totals::new(&LAYOUT, options);
-    while let Some(RowText { line, text, undecoded }) = rows.next_row(Some(&header)).map_err(text_mistake)? {
-        undecoded.map_or(Ok(()), |error| Err(text_mistake(error)))?;
+    while let Some(row) = rows.next_row(Some(&header)).map_err(text_mistake)? {
+        rows.decoding.check(&row, Some(&header)).map_err(text_mistake)?;
+        let RowText { line, text } = row;
         let at_line = |what| (line, what);
 
         let candidate = TotalsCandidate {
@@ -345,12 +349,18 @@ ann@B,,,,,,stop-refill,01ARZ3NDEKTSV4RRFFQ69G5FAA,7,,,,,,2027-01-08T10:00:09Z";
         let saved = format!("\u{feff}{}\r\n,,,\r\n# checked\r\n", TABLE.replace('\n', "\r\n"));
         let utf_16: Vec<u8> = saved.encode_utf16().flat_map(u16::to_le_bytes).collect();
         for bytes in [TABLE.as_bytes(), saved.as_bytes(), &utf_16] {
-            let (has_header, input) = peek(bytes).unwrap();
+            let (has_header, input) = peek(bytes, &TableOptions::default()).unwrap();
             assert!(has_header);
             assert_eq!(write(&read(input, &TableOptions::default()).unwrap().approvals), TABLE);
         }
-        assert!(peek("from,to,amount,reference,action,id,block".as_bytes()).unwrap().0, "without its empty columns");
-        assert!(!peek("from,to,amount,id,action\nA,B,4,1,x".as_bytes()).unwrap().0, "a table of payments");
+        assert!(
+            peek("from,to,amount,reference,action,id,block".as_bytes(), &TableOptions::default()).unwrap().0,
+            "without its empty columns"
+        );
+        assert!(
+            !peek("from,to,amount,id,action\nA,B,4,1,x".as_bytes(), &TableOptions::default()).unwrap().0,
+            "a table of payments"
+        );
     }
 
     #[test]

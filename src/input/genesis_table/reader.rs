@@ -81,47 +81,16 @@ impl<'a> TableReader<'a> {
     }
 
     fn read_rows(&mut self, input: impl Read) -> Result<(), TableError> {
-        let mut rows = RowReader::new(input);
+        let mut rows = RowReader::new(input, self.options);
         let titles = rows.skip_titles(self.layout(), self.options, &mut self.table.skipped);
         titles.map_err(|(line, what)| TableError { line, what })?;
 
-        while let Some(RowText { line, text, undecoded }) = rows.next_row(self.header.as_ref())? {
-            let error = |what| TableError { line, what };
-            if let Some(header) = self.header_in(&text) {
-                self.begin_table(line, header.map_err(error)?)?;
-                continue;
-            }
-
-            let header = self.header.as_ref();
-            let candidate = TotalsCandidate {
-                line,
-                text: &text,
-                header,
-                amounts: &self.balances,
-                sheet: &self.sheet,
-                may_be_total: &|name, unit, amount| self.sums.may_be_total(name, unit, amount),
-            };
-            if self.totals.skip(&candidate, &mut self.table.skipped).map_err(error)? {
-                continue;
-            }
-
-            let read = match row(line, &text, header, &mut self.sheet) {
-                Ok(None) => check_comment(&text),
-                Ok(Some(row)) => match undecoded {
-                    Some(undecoded) if !row.account.text.is_ascii() => return Err(undecoded.into()),
-                    _ => self.add_row(line, &row).map(|account| self.add_former_accounts(line, &text, &row, account)),
-                },
-                Err(what) => Err(what),
-            };
-            if let Err(what) = read {
-                // Blame the encoding only if it may be the cause. Below a header, text in another code page may be in a
-                // harmless cell, such as a note.
-                let is_cause =
-                    self.header.is_none() || what.contains(char::REPLACEMENT_CHARACTER) || text.contains('\0');
-                if is_cause && let Some(undecoded) = undecoded {
-                    return Err(undecoded.into());
-                }
-                return Err(error(self.advice_on_heading(&text, &mut rows).unwrap_or(what)));
+        while let Some(row) = rows.next_row(self.header.as_ref())? {
+            let read = self.read_row(&row, &mut rows);
+            rows.decoding.check(&row, self.header.as_ref())?;
+            if let Err(error) = read {
+                rows.decoding.check_cause(&row, &error.what, self.header.is_some())?;
+                return Err(error);
             }
         }
 
@@ -129,6 +98,41 @@ impl<'a> TableReader<'a> {
         self.table.reading_warnings.extend(warnings.into_iter().flatten());
         self.table.expiry_hint = self.dates.warning(&self.options.ignored);
         Ok(())
+    }
+
+    /// Reads a header, a totals row or an account. After a mistake, the rows `below` may be consumed.
+    fn read_row(
+        &mut self,
+        RowText { line, text }: &RowText,
+        below: &mut RowReader<impl Read>,
+    ) -> Result<(), TableError> {
+        let line = *line;
+        let error = |what| TableError { line, what };
+        if let Some(header) = self.header_in(text) {
+            return self.begin_table(line, header.map_err(error)?);
+        }
+
+        let header = self.header.as_ref();
+        let candidate = TotalsCandidate {
+            line,
+            text,
+            header,
+            amounts: &self.balances,
+            sheet: &self.sheet,
+            may_be_total: &|name, unit, amount| self.sums.may_be_total(name, unit, amount),
+        };
+        if self.totals.skip(&candidate, &mut self.table.skipped).map_err(error)? {
+            return Ok(());
+        }
+
+        let read = match row(line, text, header, &mut self.sheet) {
+            Ok(None) => check_comment(text),
+            Ok(Some(row)) => {
+                self.add_row(line, &row).map(|account| self.add_former_accounts(line, text, &row, account))
+            }
+            Err(what) => Err(what),
+        };
+        read.map_err(|what| error(self.advice_on_heading(text, below).unwrap_or(what)))
     }
 
     /// Reads a row as a header. Returns `None` if it is another kind of row.

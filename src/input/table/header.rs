@@ -2,14 +2,15 @@
 //!
 //! A *title* is a cell of the header. `K` is the enum of the columns that this kind of table may have.
 
+use std::borrow::Cow;
 use std::io::Read;
 use std::ops::Range;
 
 use super::columns::{Matches, listed, metadata_key};
 use super::titles::filled;
 use super::{
-    Cell, CellContent, Column, ColumnCount, ColumnKind, Denomination, Layout, OPEN_QUOTE, RowReader, Separator,
-    TableOptions, cells, check_readable, split_number,
+    Cell, CellContent, CellRole, Column, ColumnCount, ColumnKind, Denomination, Layout, OPEN_QUOTE, RowReader,
+    Separator, TableOptions, cells, check_readable, split_number,
 };
 use crate::ledger::metadata::MetadataKeys;
 use crate::types::Unit;
@@ -343,6 +344,20 @@ impl<K: Copy + PartialEq> Header<K> {
             ColumnCount::PerKey => true,
             ColumnCount::One | ColumnCount::AtMostOne | ColumnCount::First => self.position(column.kind) == Some(at),
         }
+    }
+
+    /// Returns the titles of the columns that are read, and their cells in a row, each with the role of its column.
+    pub(super) fn used_texts<'a>(&'a self, row: &'a str) -> Vec<(CellRole, Cow<'a, str>)>
+    where
+        K: ColumnKind,
+    {
+        let cells = self.cells(row).unwrap_or_default();
+        let mut texts = Vec::new();
+        for (at, column) in self.read_columns() {
+            texts.push((column.kind.role(), self.titles[at].as_str().into()));
+            texts.extend(cells.get(at).map(|cell| (column.kind.role(), cell.text.clone())));
+        }
+        texts
     }
 
     /// Returns the positions of the columns that name the accounts of a row.

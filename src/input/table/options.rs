@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use clap::Args;
+use encoding_rs::{Encoding, UTF_8};
 
 use super::columns::{is_title, is_title_among};
 use super::control::ControlTotals;
@@ -14,6 +15,9 @@ use crate::types::{AccountId, NameError, NodeId};
 /// Facts about a table that its header does not tell.
 #[derive(Args, Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct TableOptions {
+    /// The encoding of a text file without a byte order mark, such as windows-1252 or shift_jis [default: utf-8].
+    #[arg(long, value_name = "LABEL", value_parser = parse_encoding)]
+    pub encoding: Option<&'static Encoding>,
     /// The sheet of a workbook, if several have rows.
     #[arg(long, value_name = "NAME")]
     pub sheet: Option<String>,
@@ -61,6 +65,9 @@ pub(crate) struct TableOptions {
     /// True if the caller checks names such as `6.004.711`, and rows that look like sums, against a ledger.
     #[arg(skip)]
     pub may_name_existing_accounts: bool,
+    /// True if the caller does not use the notes.
+    #[arg(skip)]
+    pub drops_notes: bool,
     /// The prefix for bare card numbers in a table of accounts.
     #[arg(skip)]
     pub prefix: String,
@@ -84,7 +91,17 @@ fn parse_choice(text: &str) -> Result<ColumnChoice, &'static str> {
     }
 }
 
+fn parse_encoding(label: &str) -> Result<&'static Encoding, &'static str> {
+    Encoding::for_label_no_replacement(label.as_bytes())
+        .ok_or("unknown encoding. Use a WHATWG label, such as windows-1252, windows-1250, macintosh or shift_jis")
+}
+
 impl TableOptions {
+    /// Returns the encoding that the user has named, unless it is the default. The text of a workbook is always UTF-8.
+    pub(super) fn named_encoding(&self) -> Option<&'static Encoding> {
+        self.encoding.filter(|encoding| *encoding != UTF_8 && self.cells.is_none())
+    }
+
     /// Reads the payer or the payee of a payment. The name of a node is always that node's own account.
     pub(crate) fn read_account(&self, text: &str) -> Result<AccountId, NameError> {
         let is_complete = || text.contains('@') || self.nodes.iter().any(|node| node.as_str() == text);

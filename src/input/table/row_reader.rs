@@ -3,7 +3,8 @@
 use std::collections::VecDeque;
 use std::io::Read;
 
-use super::Header;
+use super::decoding::DecodingCheck;
+use super::{Header, TableOptions};
 use crate::types::text_file::{TextError, TextReader};
 
 /// Maximum length of a line in bytes. Accounts and amounts are short, and a note may take the rest.
@@ -20,6 +21,8 @@ pub(crate) struct RowReader<R> {
     ahead: VecDeque<Result<RowText, TextError>>,
     /// The first line that continues a text, although it has a number in the column of the amounts.
     doubtful_line: Option<u64>,
+    /// Must get each row, once the caller knows whether that is a header.
+    pub(crate) decoding: DecodingCheck,
 }
 
 /// The text of a row, with blanks for its line breaks.
@@ -28,13 +31,12 @@ pub(crate) struct RowText {
     /// Number of its first line.
     pub line: u64,
     pub text: String,
-    /// The error if the row is not valid text. Notes may be in any code page, but names may not.
-    pub undecoded: Option<TextError>,
 }
 
 impl<R: Read> RowReader<R> {
-    pub(crate) fn new(input: R) -> Self {
-        Self { lines: TextReader::new(input, LINE_BYTES_MAX), ahead: VecDeque::new(), doubtful_line: None }
+    pub(crate) fn new(input: R, options: &TableOptions) -> Self {
+        let lines = TextReader::with_encoding(input, LINE_BYTES_MAX, options.named_encoding());
+        Self { lines, ahead: VecDeque::new(), doubtful_line: None, decoding: DecodingCheck::new(options) }
     }
 
     pub(super) fn next_line(&mut self) -> Result<Option<RowText>, TextError> {
@@ -42,7 +44,7 @@ impl<R: Read> RowReader<R> {
             return ahead.map(Some);
         }
         let Some(line) = self.lines.next_line()? else { return Ok(None) };
-        Ok(Some(RowText { line: line.number(), text: line.notes().into_owned(), undecoded: line.text().err() }))
+        Ok(Some(RowText { line: line.number(), text: self.decoding.text_of(line) }))
     }
 
     /// Makes the reader return these lines next.
@@ -63,7 +65,7 @@ impl<R: Read> RowReader<R> {
             if row.text.len() > LINE_BYTES_MAX || row.text.starts_with('#') || !header.ends_within_cell(&row.text) {
                 break;
             }
-            let Some(RowText { line, text, undecoded }) = self.next_line()? else { break };
+            let Some(RowText { line, text }) = self.next_line()? else { break };
             // A quote that was not closed must not swallow the next row. The row with the quote is rejected then.
             if !header.closes_quote_before_amount(&text) {
                 if header.is_row_like(&text, &row.text) {
@@ -74,7 +76,6 @@ impl<R: Read> RowReader<R> {
                 }
             }
             row.text = format!("{} {text}", row.text);
-            row.undecoded = row.undecoded.or(undecoded);
         }
         Ok(Some(row))
     }

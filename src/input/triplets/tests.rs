@@ -269,14 +269,22 @@ fn the_columns_reference_note_and_for_say_why_a_transfer_is_made() {
 }
 
 #[test]
-fn invalid_utf_8_is_an_error_only_in_names_and_references() {
+fn undecodable_bytes_reject_a_file_only_if_a_used_text_is_not_ascii() {
     let read = |bytes: &[u8]| Reader::new(bytes).collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string());
-    let notes = read(b"from,to,amount,reference,note\nA,B,4,R-1,caf\xe9\nA,B,4,M\xfcller,\n").unwrap();
-    assert_eq!(notes[0].details, Details::new("R-1", "café", None));
-    assert_eq!(notes[1].details, Err(DetailsError::Control("reference")), "another letter is another invoice");
+    for (bytes, expected) in [
+        (&b"from,to,amount,note\nA,B,4,caf\xe9"[..], "line 2: \"caf\u{fffd}\" has bytes"),
+        (b"from,to,amount,R\xe9f\nA,B,4,R-1", "line 1: \"from,to,amount,R\u{fffd}f\" has bytes"),
+        (b"from,to,amount,note\nA,B,4,caf\xc3\xa9\n# caf\xe9", "line 2: \"café\" may be misread, because line 3"),
+        (b"A,B,4\nM\xfcller,B,4", "line 2: \"M\u{fffd}ller,B,4\" has bytes"),
+        (b"A\0 \0B\0 \x004\0", "line 1: "),
+    ] {
+        let message = read(bytes).unwrap_err();
+        assert!(message.starts_with(expected) && message.contains("--encoding windows-1252"), "{message}");
+    }
+    assert!(read("from,to,amount,note,text\nA,B,4,café,\u{fffd}".as_bytes()).is_ok(), "it is valid UTF-8");
+    assert!(!read(b"from,to,amount,text\nA,B,ten,M\xfcller").unwrap_err().contains("encoding"));
     let lines = read(b"from,to,amount,text\nA,B,4,M\xfcller\n\nB,C,12 # M\xfcller\n").unwrap();
     assert_eq!(lines.iter().map(|line| line.number).collect::<Vec<_>>(), [2, 4]);
-    assert_eq!(read(b"A,B,4\nM\xfcller,B,4").unwrap_err(), "line 2: this is not UTF-8; save the file as UTF-8");
     assert!(read(b"PK\x03\x04...").unwrap_err().starts_with("line 1: this is a workbook"));
 }
 

@@ -8,21 +8,16 @@ fn read(bytes: &[u8]) -> Result<Vec<String>, String> {
     Ok(lines)
 }
 
-#[cfg(feature = "cli")]
 #[test]
-fn a_whole_text_is_written_back_as_it_was_saved() {
-    let utf16 = |text: &str, bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect::<Vec<_>>();
-    for bytes in [
-        "a = 1\n# zwölf\n".as_bytes().to_vec(),
-        "\u{feff}a = 1\r\n# zwölf\r\n".as_bytes().to_vec(),
-        b"a = 1\r\n# zw\xf6lf \x81 \xc3\xb6\r\n".to_vec(),
-        utf16("\u{feff}a = 1\r\n# \u{1f4b6}\r\n", u16::to_le_bytes),
-        utf16("a = 1\n", u16::to_be_bytes),
-    ] {
-        let saved = SavedText::read(&bytes[..]).unwrap();
-        assert!(saved.text.starts_with("a = 1\n"), "{saved:?}");
-        assert_eq!(saved.encode(&saved.text), bytes);
+fn a_named_encoding_counts_unless_a_mark_overrides_it() {
+    let first_line = |bytes: &[u8]| {
+        let mut reader = TextReader::with_encoding(bytes, 1 << 10, Some(encoding_rs::WINDOWS_1250));
+        reader.next_line().map(|line| line.unwrap().text().unwrap().to_owned()).map_err(|error| error.to_string())
+    };
+    for saved in [&b"P\xf8i\r\n"[..], "\u{feff}Při".as_bytes(), b"\xff\xfeP\0\x59\x01i\0"] {
+        assert_eq!(first_line(saved).as_deref(), Ok("Při"), "{saved:?}");
     }
+    assert!(first_line(b"\x1f\x8b\x08").unwrap_err().contains("gzip"));
 }
 
 #[test]
@@ -34,8 +29,7 @@ fn a_text_has_the_same_lines_however_it_is_saved() {
         format!("\u{feff}{text}\n").into_bytes(),
         text.replace('\n', "\r").into_bytes(),
         format!("{text}\n\x1a").replace('\n', "\r\n").into_bytes(),
-        utf16(text, u16::to_le_bytes),
-        utf16(text, u16::to_be_bytes),
+        utf16(&format!("\u{feff}{text}"), u16::to_be_bytes),
         utf16(&format!("\u{feff}{text}\r\n"), u16::to_le_bytes),
     ] {
         let mut lines = read(&saved).unwrap();
@@ -54,7 +48,9 @@ fn errors_name_the_format_of_a_file_that_is_not_text() {
         (b"\x1f\x8b\x08", "line 1: this is compressed with gzip; unpack it first, with gunzip"),
         (b"one\ntwo\nM\xfcller", "line 3: this is not UTF-8; save the file as UTF-8"),
         (b"one\nt\0w\0o\0", "line 2: this contains NUL bytes"),
-        (b"\xff\xfea\0\0\xd8b\0", "line 1: this is not UTF-16; save the file as UTF-8"),
+        (b"\xff\xfea\0\0\xd8b\0", "line 1: this is not UTF-8; save the file as UTF-8"),
+        (b"o\0n\0e\0", "line 1: this contains NUL bytes"),
+        (b"\xff\xfe\0\0a\0\0\0", "line 1: this is in UTF-32"),
         (&[b'x'; 1100], "line 1: it is longer than 1 KiB"),
     ] {
         let message = read(bytes).unwrap_err();
@@ -74,19 +70,6 @@ fn a_comment_in_another_code_page_is_left_out_and_nothing_else() {
 }
 
 #[test]
-fn notes_in_windows_1252_are_read_and_those_in_other_code_pages_are_not_taken_for_it() {
-    let notes = |bytes: &[u8]| {
-        let mut reader = TextReader::new(bytes, 1 << 10);
-        reader.next_line().unwrap().unwrap().notes().into_owned()
-    };
-    assert_eq!(notes(b"M\xfcller \x80 5 \x96 caf\xe9"), "Müller € 5 – café");
-    assert_eq!(notes("Müller".as_bytes()), "Müller");
-    for other in [&b"\xc0\xf0\xe5\xed\xe4\xe0"[..], b"M\x81ller", b"M\xc3\xbcller \xe9"] {
-        assert!(notes(other).contains(char::REPLACEMENT_CHARACTER), "{other:?}");
-    }
-}
-
-#[test]
 fn a_line_is_returned_before_the_next_one_arrives() {
     struct Typed(Vec<&'static [u8]>);
     impl Read for Typed {
@@ -95,8 +78,8 @@ fn a_line_is_returned_before_the_next_one_arrives() {
             self.0.remove(0).read(buffer)
         }
     }
-    let mut reader = TextReader::new(Typed(vec![b"a\r", b"\nb", b"c\n"]), 1 << 10);
-    for expected in ["a", "bc"] {
+    let mut reader = TextReader::new(Typed(vec![b"ls\r", b"\nb", b"c\n"]), 1 << 10);
+    for expected in ["ls", "bc"] {
         assert_eq!(reader.next_line().unwrap().unwrap().bytes(), expected.as_bytes());
     }
 }

@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use super::Folder;
 use crate::cli::remark;
 use crate::input::storage::{read, rewrite};
-use crate::types::text_file::SavedText;
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::{Identity, Party};
 
@@ -16,12 +15,12 @@ pub(super) const ISSUED: &str = "issued.txt";
 impl Folder {
     pub(super) fn add_issued(&self, line: &str) -> Result<(), String> {
         let issued = self.read_issued()?;
-        rewrite(&self.path.join(ISSUED), &issued, &format!("{}{line}", issued.text), 0o600)
+        rewrite(&self.path.join(ISSUED), &format!("{issued}{line}"), 0o600)
     }
 
     /// Returns the certificates of all parties with this name. Fails if there is none.
     pub(super) fn issued_to(&self, name: &str) -> Result<Vec<Fingerprint>, String> {
-        let issued = self.read_issued()?.text;
+        let issued = self.read_issued()?;
         let found: Vec<_> = certificates_of(&issued, name).map(|(_, fingerprint)| fingerprint).collect();
         if found.is_empty() {
             return Err(format!("{} lists no certificate of {name}", self.path.join(ISSUED).display()));
@@ -31,34 +30,34 @@ impl Folder {
 
     /// Returns the URI and the fingerprint of the last certificate of each name.
     pub(super) fn last_issued(&self) -> Result<BTreeMap<String, (String, Fingerprint)>, String> {
-        let issued = self.read_issued()?.text;
+        let issued = self.read_issued()?;
         Ok(certificates(&issued).map(|(name, uri, print)| (name.to_owned(), (uri.to_owned(), print))).collect())
     }
 
     /// Returns true if the last certificate of a party was that of a limited site. Its file may have left the folder.
     pub(super) fn was_issued_as_limited(&self, party: Party) -> Result<bool, String> {
         let Party::Node(node) = party else { return Ok(false) };
-        let issued = self.read_issued()?.text;
+        let issued = self.read_issued()?;
         Ok(certificates_of(&issued, node.as_str()).last().is_some_and(|(uri, _)| uri == party.uri(true)))
     }
 
     /// Reads the list. A lost one is begun anew with the identity files in the folder, whose keys would otherwise
     /// outlive a renewal and a withdrawal.
-    fn read_issued(&self) -> Result<SavedText, String> {
+    fn read_issued(&self) -> Result<String, String> {
         let file = self.path.join(ISSUED);
         if let Some(issued) = read(&file)? {
             return Ok(issued);
         }
-        let mut issued = SavedText::default();
+        let mut issued = String::new();
         if self.is_new {
             return Ok(issued);
         }
         for identity in self.identity_files()?.iter().filter_map(|file| Identity::read(file).ok()) {
             if let Some((party, fingerprint)) = identity.party().zip(identity.fingerprint()) {
-                issued.text += &format!("{} {fingerprint}\n", party.uri(identity.is_limited()));
+                issued += &format!("{} {fingerprint}\n", party.uri(identity.is_limited()));
             }
         }
-        rewrite(&file, &issued, &issued.text, 0o600)?;
+        rewrite(&file, &issued, 0o600)?;
         remark(format_args!(
             "{} was missing, and was rebuilt from the files in its folder. To revoke other certificates, add its old \
              lines",

@@ -30,13 +30,13 @@ pub(in crate::cli) fn trace_of_authority(folder: &Path) -> Option<PathBuf> {
 fn is_identity(file: &Path) -> bool {
     // `Identity` rejects a copy that others can read, such as one from a USB stick.
     let has_own_certificate = |text: &str| !own_certificates(&blocks(text, "CERTIFICATE")).is_empty();
-    read(file).ok().flatten().is_some_and(|saved| has_own_certificate(&saved.text))
+    read(file).ok().flatten().is_some_and(|saved| has_own_certificate(&saved))
         || Identity::read(file).is_ok_and(|identity| identity.party().is_some())
 }
 
 /// Returns the authorities in `bank.pem`, or none if that file is missing.
 fn published_authorities(folder: &Path) -> Result<BTreeSet<Vec<u8>>, String> {
-    let text = read(&folder.join(TRUSTED))?.unwrap_or_default().text;
+    let text = read(&folder.join(TRUSTED))?.unwrap_or_default();
     Ok(own_certificates(&blocks(&text, "CERTIFICATE")))
 }
 

@@ -59,7 +59,7 @@ impl Folder {
         let mut renewed = Vec::new();
         for (party, hosts) in parties {
             let name = name(*party);
-            let key = blocks(&read(&self.file(&name))?.unwrap_or_default().text, "PRIVATE KEY").pop();
+            let key = blocks(&read(&self.file(&name))?.unwrap_or_default(), "PRIVATE KEY").pop();
             let key = key.ok_or_else(|| format!("the key of {name} was not created by paxbank certs"))?;
             let signed = self.signer.sign(*party, self.is_limited(*party), hosts, Some(&key))?;
 

@@ -71,8 +71,8 @@ impl Folder {
         }
         // Release 0.6.0 has kept no invitation. The shop itself reports a certificate that it cannot use.
         let file = self.path.join(format!("{shop}.{INVITATION}"));
-        let invitation = read(&file).ok()??.text;
-        if blocks(&invitation, "PRIVATE KEY") != blocks(&identity.text, "PRIVATE KEY") {
+        let invitation = read(&file).ok()??;
+        if blocks(&invitation, "PRIVATE KEY") != blocks(&identity, "PRIVATE KEY") {
             return Some(Obstacle::OtherKey);
         }
         let settings = config::settings(&file, &invitation).ok()?;

@@ -146,7 +146,7 @@ impl Invite {
     /// Writes all files, unless the access file would be invalid.
     fn write(&self, bank: &InvitingBank, plans: &[ShopPlan]) -> Result<Report, String> {
         let access = self.folder.join(certs::ACCESS);
-        let read_access = || certs::read_file(&access).map(|saved| saved.unwrap_or_default().text);
+        let read_access = || certs::read_file(&access).map(Option::unwrap_or_default);
         let before = read_access()?;
         let values: Vec<NewValue> = plans.iter().flat_map(|plan| plan.values.clone()).collect();
         access_file::checked_with(&access, &before, &values).map_err(|error| error.to_string())?;
@@ -192,7 +192,7 @@ impl Invite {
     fn is_access_file_of(&self, voter: NodeId, access: &Path) -> bool {
         let path = self.folder.join(format!("{voter}.toml"));
         let Ok(Some(saved)) = certs::read_file(&path) else { return false };
-        let Some(named) = config::node_flags(&path, &saved.text).ok().and_then(|flags| flags.access) else {
+        let Some(named) = config::node_flags(&path, &saved).ok().and_then(|flags| flags.access) else {
             return false;
         };
         named.is_absolute() && named.canonicalize().is_ok_and(|named| access.canonicalize().ok() == Some(named))
@@ -207,11 +207,11 @@ impl Invite {
         let before = certs::read_file(&self.folder.join(format!("{name}.pem")))?;
         // Limits and tokens can change while the CA key is in a safe.
         if plan.keeps_certificate && !self.folder.join(certs::AUTHORITY).exists() {
-            return Ok(before.map(|before| before.text));
+            return Ok(before);
         }
 
         let identity = certs::node_identity(&self.folder, &plan.identity)?;
-        if before.is_some_and(|before| !have_same_key(&before.text, &identity)) {
+        if before.is_some_and(|before| !have_same_key(&before, &identity)) {
             remark(format_args!("{name} has a new key, so you must copy {name}.toml to the shop"));
         }
         Ok(Some(identity))

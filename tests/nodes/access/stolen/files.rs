@@ -56,7 +56,7 @@ async fn a_later_invitation_keeps_values_that_share_one_text() {
 }
 
 #[tokio::test]
-async fn files_from_windows_are_read_and_keep_their_form() {
+async fn files_from_windows_are_read_and_rewritten_as_utf_8() {
     let office = Office::start().await;
     office.save("marked.token", format!("\u{feff}{}\r\n", office.text("north.token").trim()));
     let access = office.text("keys/access.toml");
@@ -69,12 +69,14 @@ async fn files_from_windows_are_read_and_keep_their_form() {
 
     // The first comment is in Windows-1251.
     let code_page = [b"# \xcf\xe5\xea\xe0\xf0\xed\xff\r\n", access.replace('\n', "\r\n").as_bytes()].concat();
-    for (shop, saved) in [("east", code_page), ("west", utf16(&format!("# Bäckerei\n{access}")))] {
+    let wide = utf16(&format!("# Bäckerei\n{access}"));
+    for (shop, saved, comment) in [("east", code_page, "\u{fffd}".repeat(7)), ("west", wide, "Bäckerei".to_owned())] {
+        let kept = format!("# {comment}\n{access}").replace('\n', "\r\n").into_bytes();
         office.save("keys/access.toml", &saved);
         office.ok(&format!("paxbank invite keys {shop}; paxbank certs new keys --client of-{shop}")).await;
-        assert!(office.bytes("keys/access.toml").starts_with(&saved), "{shop}");
+        assert!(office.bytes("keys/access.toml").starts_with(&kept), "{shop}");
         office.ok(&format!("paxbank certs withdraw keys {shop} | grep '^1 cert'")).await;
-        assert!(office.bytes("keys/access.toml").starts_with(&saved[..100]), "{shop}");
+        assert!(office.bytes("keys/access.toml").starts_with(&kept[..100]), "{shop}");
         office.ok(&format!("paxbank certs access keys/access.toml | grep till-{shop}")).await;
     }
 }

@@ -20,6 +20,7 @@ mod random;
 mod repeating;
 mod resuming;
 mod spellings;
+mod text_encodings;
 mod totals;
 mod twins;
 mod writer;

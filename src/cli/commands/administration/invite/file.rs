@@ -14,7 +14,6 @@ use crate::input::toml_edit::text_in;
 use crate::input::toml_file::TomlText;
 use crate::store::durable::move_aside;
 use crate::types::NodeId;
-use crate::types::text_file::SavedText;
 
 /// The first line of the file. A file without it is not overwritten.
 const HEADER: &str = "# Written by paxbank invite. This file has the key of a node: only its user may read it.";
@@ -23,7 +22,7 @@ const HEADER: &str = "# Written by paxbank invite. This file has the key of a no
 pub(super) struct Invitation {
     pub(super) path: PathBuf,
     copy: PathBuf,
-    earlier: SavedText,
+    earlier: String,
     settings: BTreeMap<String, Vec<String>>,
 }
 
@@ -34,16 +33,16 @@ impl Invitation {
         let copy = folder.join(format!("{shop}.{INVITATION}"));
         let source = if path.exists() { &path } else { &copy };
         let earlier = read_file(source)?;
-        if earlier.as_ref().is_some_and(|earlier| !earlier.text.starts_with(HEADER)) {
+        if earlier.as_ref().is_some_and(|earlier| !earlier.starts_with(HEADER)) {
             return Err(format!("{} exists, but is not an invitation. Move it away", source.display()));
         }
         let earlier = earlier.unwrap_or_default();
-        let settings = config::settings(source, &earlier.text)?;
+        let settings = config::settings(source, &earlier)?;
         Ok(Self { path, copy, earlier, settings })
     }
 
     pub(super) fn exists(&self) -> bool {
-        !self.earlier.text.is_empty()
+        !self.earlier.is_empty()
     }
 
     /// Returns the value of a key that has a single one.
@@ -59,7 +58,7 @@ impl Invitation {
     /// Returns the checked text with those settings that are not null, without the identity. Keeps all other lines.
     pub(super) fn text_with(&self, settings: &[(&str, Value)]) -> Result<String, String> {
         let replaced: Vec<_> = settings.iter().map(|(key, _)| *key).chain(["identity"]).collect();
-        let earlier = TomlText::new(&self.path, &self.earlier.text);
+        let earlier = TomlText::new(&self.path, &self.earlier);
         let rest = earlier.without(&replaced).map_err(|error| error.to_string())?;
         let added = rest.lines().skip(1).filter(|line| !line.trim().is_empty()).map(|line| format!("{line}\n"));
         // These values are the same in JSON and in TOML.
@@ -72,24 +71,24 @@ impl Invitation {
 
     /// Returns the text of the shop's identity file, which the invitation contains.
     pub(super) fn identity(&self) -> Option<String> {
-        let file = TomlText::new(&self.path, &self.earlier.text);
+        let file = TomlText::new(&self.path, &self.earlier);
         let table = file.parse().ok()?;
         text_in(&table, &[], "identity").map(str::to_owned)
     }
 
     /// Returns true if the invitation has the key of this identity.
     pub(super) fn has_key_of(&self, identity: &str) -> bool {
-        have_same_key(&self.earlier.text, identity)
+        have_same_key(&self.earlier, identity)
     }
 
     /// Writes the copy, and the file itself if it is wanted or there. Returns true if the text has changed.
     pub(super) fn write(&self, settings: &str, identity: &str, is_wanted: bool) -> Result<bool, String> {
         let text = format!("{settings}identity = '''\n{identity}'''\n");
-        write_file(&self.copy, self.earlier.encode(&text), 0o600)?;
+        write_file(&self.copy, &text, 0o600)?;
         if is_wanted || self.path.exists() {
-            rewrite_file(&self.path, &self.earlier, &text, 0o600)?;
+            rewrite_file(&self.path, &text, 0o600)?;
         }
-        Ok(text != self.earlier.text)
+        Ok(text != self.earlier)
     }
 }
 

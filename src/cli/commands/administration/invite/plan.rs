@@ -271,7 +271,7 @@ fn usual_till_name(shop: NodeId) -> String {
 /// Returns the fingerprint of the token in a shop's file. That of a missing file belongs to no client.
 fn saved_token(shop: NodeId) -> Fingerprint {
     let saved = read_file(&token_file(shop)).ok().flatten().unwrap_or_default();
-    Fingerprint::of(saved.text.split_whitespace().next().unwrap_or_default().as_bytes())
+    Fingerprint::of(saved.split_whitespace().next().unwrap_or_default().as_bytes())
 }
 
 fn token_file(shop: NodeId) -> PathBuf {

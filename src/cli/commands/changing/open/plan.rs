@@ -46,7 +46,7 @@ fn fit_note(note: &str, balance: Amount) -> Result<String, &'static str> {
         return Err("left out, because an account with the balance 0 gets no payment");
     }
     if note.contains(char::REPLACEMENT_CHARACTER) {
-        return Err("left out, because the file is not in UTF-8");
+        return Err("left out for having a character that cannot be read");
     }
     let note = note.replace(char::is_control, " ");
     let end = (0..=NOTE_BYTES_MAX.min(note.len())).rfind(|end| note.is_char_boundary(*end)).unwrap_or(0);

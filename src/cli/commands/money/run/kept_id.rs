@@ -16,7 +16,7 @@ use crate::cli::{CommandFailure, remark};
 use crate::store::durable::{create_new, directory_of, sync, sync_name};
 use crate::types::TransferId;
 use crate::types::text::printable;
-use crate::types::text_file::SavedText;
+use crate::types::text_file::read_whole;
 
 /// Precedes an edit that the next resume must check again.
 const UNCHECKED: &str = "unchecked ";
@@ -151,8 +151,8 @@ impl KeptId {
 
 /// Returns the text of a file, or `None` if there is no such file.
 fn read(path: &Path) -> Result<Option<String>, CommandFailure> {
-    match File::open(path).and_then(SavedText::read) {
-        Ok(saved) => Ok(Some(saved.text)),
+    match File::open(path).and_then(read_whole) {
+        Ok(text) => Ok(Some(text)),
         Err(error) if is_missing(&error) => Ok(None),
         Err(error) => Err(read_error(path, &error)),
     }

@@ -202,7 +202,7 @@ impl RunFile {
         let (input, options) = opened(&self.file, &self.table)?;
 
         // A table from `paxbank members lost` is recognized by its header, and is replayed instead.
-        let peeked = approvals::peek(input);
+        let peeked = approvals::peek(input, &options);
         let (has_lost_approvals, input) =
             peeked.map_err(|error| CommandFailure::usage(format!("{shown} cannot be read: {error}")))?;
         if has_lost_approvals {

@@ -19,7 +19,7 @@ use crate::platform::files::try_lock_advisory;
 use crate::store::durable;
 use crate::types::shell::{ShellCommand, paxbank};
 use crate::types::text::printable;
-use crate::types::text_file::SavedText;
+use crate::types::text_file::read_whole;
 use crate::types::{Hash, Height};
 
 /// Length of the file, which is padded with blanks.
@@ -218,7 +218,7 @@ impl PositionFile {
 
     /// Returns true if [`request_skip`] was called for this payment.
     pub(super) fn is_skipped(&self, id: &str) -> bool {
-        File::open(skip_path(&self.path)).and_then(SavedText::read).is_ok_and(|skipped| skipped.text.trim() == id)
+        File::open(skip_path(&self.path)).and_then(read_whole).is_ok_and(|skipped| skipped.trim() == id)
     }
 
     /// Removes the request to skip a payment. If that fails, the request stays, and concerns no other payment.
@@ -261,11 +261,11 @@ fn read(file: &File, path: &Path) -> Result<Option<ChainPosition>, CommandFailur
     if file.metadata().map_err(|error| file_error(path, &error))?.len() > SAVED_BYTES_MAX {
         return Err(foreign());
     }
-    let saved = SavedText::read(file.take(SAVED_BYTES_MAX)).map_err(|error| file_error(path, &error))?;
-    if saved.text.is_empty() {
+    let saved = read_whole(file.take(SAVED_BYTES_MAX)).map_err(|error| file_error(path, &error))?;
+    if saved.is_empty() {
         return Ok(None);
     }
-    let position = serde_json::from_str::<ChainPosition>(&saved.text).ok();
+    let position = serde_json::from_str::<ChainPosition>(&saved).ok();
     position.filter(|position| position.height > Height(0)).map(Some).ok_or_else(foreign)
 }
 

@@ -10,7 +10,6 @@ use crate::cli::{CommandFailure, config};
 use crate::platform::users::{SystemUser, set_directory_mode as set_path_mode};
 use crate::store::StoreAddress;
 use crate::types::Hash;
-use crate::types::text_file::SavedText;
 
 const CA_FILE: &str = "bank.pem";
 
@@ -21,7 +20,7 @@ pub(super) struct OfficeSettings {
     pub(super) flags: NodeFlags,
     /// The directory of the store.
     pub(super) store: PathBuf,
-    saved: SavedText,
+    saved: String,
 }
 
 impl OfficeSettings {
@@ -36,7 +35,7 @@ impl OfficeSettings {
                  not run init again. For a bank that was set up in another way, restore with --continue."
             )));
         };
-        let flags = config::node_flags(&file, &saved.text).map_err(CommandFailure::usage)?;
+        let flags = config::node_flags(&file, &saved).map_err(CommandFailure::usage)?;
 
         if let Some(missing) = flags.identity.iter().chain(&flags.access).find(|path| !path.exists()) {
             return Err(CommandFailure::usage(format!(
@@ -69,13 +68,13 @@ impl OfficeSettings {
             let key = line.split('=').next().unwrap_or_default();
             matches!(key.trim().trim_matches(['"', '\'']), "bank" | "restored")
         };
-        let mut lines: Vec<_> = self.saved.text.lines().filter(|line| !names_a_bank(line)).collect();
+        let mut lines: Vec<_> = self.saved.lines().filter(|line| !names_a_bank(line)).collect();
         let bank = format!("bank = \"{cluster}\"\n");
         lines.push(&bank);
 
         let text = lines.join("\n");
         config::node_flags(&self.file, &text).map_err(CommandFailure::usage)?;
-        rewrite_file(&self.file, &self.saved, &text, 0o644).map_err(CommandFailure::usage)
+        rewrite_file(&self.file, &text, 0o644).map_err(CommandFailure::usage)
     }
 
     /// Gives the files the owners and modes that `init` has set, because a copy often loses them.
