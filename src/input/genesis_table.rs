@@ -26,7 +26,7 @@ use self::reader::TableReader;
 pub(crate) use self::rows::former_account;
 pub(crate) use self::suspects::SuspectedSum;
 use crate::input::genesis_file::beginning;
-use crate::input::table::{ColumnUses, RoundNumber, SkippedRows, TableOptions, as_text};
+use crate::input::table::{ColumnUses, RoundNumber, SkippedRows, TableOptions, as_text, repaired_spellings};
 use crate::ledger::{Genesis, GenesisError, ZoneName};
 use crate::types::names::error::{EMAIL_ADVICE, is_email_address};
 use crate::types::text::printable;
@@ -58,7 +58,8 @@ pub struct Renamed {
     name: String,
 }
 
-/// A row whose account an earlier release read otherwise, because of the formats and the merged cells of a workbook.
+/// A row that may have named another account before, because its accents are garbled, or because an earlier release
+/// ignored the formats and the merged cells of a workbook.
 #[derive(Debug)]
 pub(crate) struct RespelledRow {
     pub(crate) line: u64,
@@ -156,12 +157,26 @@ impl GenesisTable {
             .map_err(|error| TableError { line: 1, what: format!("the file cannot be read: {error}") })?;
 
         let table = TableReader::new(nodes, home, &options).read(input)?;
-        match table.accounts.first() {
-            Some((first, _)) if table.has_dotted_numbers && !options.may_name_existing_accounts => {
-                Err(table.dotted_number_error(*first))
-            }
-            _ => Ok(table),
+        if options.may_name_existing_accounts {
+            return Ok(table);
         }
+        match table.accounts.first() {
+            Some((first, _)) if table.has_dotted_numbers => Err(table.dotted_number_error(*first)),
+            _ => table.check_not_garbled().map(|()| table),
+        }
+    }
+
+    /// Fails if a row has the name of another one with garbled accents.
+    pub(crate) fn check_not_garbled(&self) -> Result<(), TableError> {
+        for RespelledRow { line, account, former } in &self.respelled {
+            if let Some(other) = self.renamed.get(former)
+                && repaired_spellings(self.spelling(account)).contains(&other.name)
+            {
+                let what = format!("this row has the name of line {} with garbled accents", other.line);
+                return Err(TableError { line: *line, what });
+            }
+        }
+        Ok(())
     }
 
     /// Returns sentences about the parts of the table that may not have been read as its author expects.

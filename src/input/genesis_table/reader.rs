@@ -16,7 +16,7 @@ use super::{GenesisTable, Renamed, RespelledRow, ScheduleCells, TableError};
 use crate::input::table::{
     Amounts, Cell, CellType, DateColumns, Header, Identifiers, Layout, ProvenMark, RivalColumns, RowReader, RowText,
     SheetReader, SumLabel, TableOptions, Totals, TotalsCandidate, heading, may_be_rounded, note_without_mark,
-    split_date_title,
+    repaired_spellings, split_date_title,
 };
 use crate::types::{AccountId, Amount, NodeId, Unit};
 
@@ -275,19 +275,23 @@ impl<'a> TableReader<'a> {
         self.add_schedule(line, account, row).map(|()| Some(account))
     }
 
-    /// Notes the other accounts that earlier releases made of a row in a workbook.
+    /// Notes the other accounts that a row may have named before: with its accents intact, or in an earlier release.
     fn add_former_accounts(&mut self, line: u64, text: &str, cells: &AccountCells<'_>, now: Option<AccountId>) {
         let Some(now) = now else { return };
-        if !self.sheet.is_workbook() {
-            return;
+        let named = |name: String| {
+            let mut reading = cells.clone();
+            reading.account = Cell { text: name.into(), ..Cell::default() };
+            reading
+        };
+        let mut readings: Vec<_> = repaired_spellings(&cells.account.text).into_iter().map(named).collect();
+
+        // Release 0.8.0 read the stored values of a workbook, and release 0.9.0 the shown texts.
+        if self.sheet.is_workbook() {
+            readings.extend(row(line, text, self.header.as_ref(), &mut SheetReader::default()).ok().flatten());
+            readings.push(named(cells.account.shown().to_owned()));
         }
 
-        // Release 0.8.0 read the stored values, and release 0.9.0 the shown texts.
-        let stored = row(line, text, self.header.as_ref(), &mut SheetReader::default()).ok().flatten();
-        let mut shown = cells.clone();
-        shown.account = Cell::plain(cells.account.shown());
-
-        for reading in stored.iter().chain([&shown]) {
+        for reading in &readings {
             if let Ok((former, _)) = self.account_of(reading)
                 && former != now
             {

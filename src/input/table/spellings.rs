@@ -1,4 +1,7 @@
 //! The spellings of a number that identifies a card or an invoice: `100123`, `100,123`, `100.123,00` or `00100123`.
+//! A text has another spelling too, if a spreadsheet has garbled its accents.
+
+use encoding_rs::WINDOWS_1252;
 
 /// Maximum length of a text that is searched for a number, in bytes. No name or reference is that long.
 const LENGTH_MAX: usize = 255;
@@ -85,6 +88,21 @@ pub(crate) fn usual_spellings(number: u64) -> Vec<String> {
     spellings
 }
 
+/// Returns the texts of which a spreadsheet would have made this one by reading UTF-8 as Windows-1252, once or more
+/// often: `März` for `MÃ¤rz`. That is no proof, because real words such as `KRÍŽ` have the same form.
+pub(crate) fn repaired_spellings(text: &str) -> Vec<String> {
+    let repair = |text: &str| {
+        if text.is_ascii() {
+            return None;
+        }
+        let (bytes, _, has_other_characters) = WINDOWS_1252.encode(text);
+        // A garbled `à` is `Ã` and a no-break space, which is trimmed at the end of a cell.
+        let trimmed = text.ends_with('Ã').then_some(0xa0);
+        String::from_utf8(bytes.iter().copied().chain(trimmed).collect()).ok().filter(|_| !has_other_characters)
+    };
+    std::iter::successors(repair(text), |text| repair(text)).collect()
+}
+
 /// Returns true for a single group of digits, and for groups of thousands. India groups by hundreds above the first.
 fn are_thousands(groups: &[&str]) -> bool {
     let [first, middle @ .., last] = groups else { return true };
@@ -128,6 +146,14 @@ mod tests {
         ] {
             assert_eq!(without_grouping(value, shown), expected);
         }
+    }
+
+    #[test]
+    fn only_garbled_accents_are_repaired() {
+        assert_eq!(repaired_spellings("MÃ¤rz-17"), ["März-17"]);
+        assert_eq!(repaired_spellings("MÃƒÂ¤rz"), ["MÃ¤rz", "März"]);
+        assert_eq!(repaired_spellings("CittÃ"), ["Città"]);
+        assert!(["R-17", "März", "Café", "Příspěvek"].iter().all(|text| repaired_spellings(text).is_empty()));
     }
 
     #[test]

@@ -2,7 +2,8 @@
 //! invoice `100123`, so it would pay the row again, or give a card's new date to an empty twin.
 //!
 //! The other spellings of a row are its number with any padding and grouping, and its *former readings*: release 0.8.0
-//! ignored the formats and merged cells of workbooks, and release 0.9.0 kept their grouping.
+//! ignored the formats and merged cells of workbooks, and release 0.9.0 kept their grouping. If a spreadsheet
+//! has garbled the accents of a row, the repaired spelling counts as a former reading too.
 //!
 //! - `accounts` searches the names of accounts, for `open`.
 //! - `references` searches the references that are numbers, for `run`.

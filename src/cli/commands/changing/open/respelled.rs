@@ -19,6 +19,7 @@ impl TableOpener {
             return Ok(());
         }
         let guard = SpellingGuard { client: &self.client, within: self.within, file };
+        table.check_not_garbled().map_err(|error| guard.stop(error.line, error.what))?;
 
         // A client that may not read the former account still finds its load among the payments of the payer.
         let load = |to| self.load_reading(to);

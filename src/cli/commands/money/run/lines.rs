@@ -234,8 +234,12 @@ impl Checked {
     /// advice.
     fn first_invalid_details(&mut self) -> io::Result<Option<(u64, String)>> {
         if let Some((number, why)) = &self.invalid_details {
-            let advice = "to leave it out of the chain, give its column another name, such as comment";
-            return Ok(Some((*number, format!("{why}; {advice}"))));
+            // Without its references, a file is paid again at each run.
+            let advice = match why {
+                DetailsError::Control("reference") | DetailsError::TooLong { name: "reference", .. } => "",
+                _ => "; to leave it out of the chain, give its column another name, such as comment",
+            };
+            return Ok(Some((*number, format!("{why}{advice}"))));
         }
         let Some(uses) = self.references.uses.take() else { return Ok(None) };
         let mut numbers = uses.count()?;

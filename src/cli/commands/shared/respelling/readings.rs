@@ -1,4 +1,4 @@
-//! Looks up the payments that earlier releases would have made of the rows of a workbook.
+//! Looks up the payments of former readings: those of earlier releases, and those before the accents were garbled.
 
 use futures_util::stream::iter;
 use futures_util::{StreamExt as _, TryStreamExt as _};
@@ -19,7 +19,7 @@ pub(in crate::cli::commands) struct PaymentReading {
     pub home: Option<NodeId>,
 }
 
-/// A row that an earlier release read differently.
+/// A row with one of its former readings.
 pub(in crate::cli::commands) struct RespelledPayment {
     pub line: u64,
     pub now: PaymentReading,

@@ -28,3 +28,24 @@ async fn undecodable_bytes_are_harmless_where_nothing_is_read() {
     let answer = desk.read("genesis file --nodes A", cards).await;
     assert!(answer.json["genesis"].as_str().is_some_and(|text| text.contains("\"gift-1@A\" = 25")), "{answer:?}");
 }
+
+#[tokio::test]
+async fn garbled_accents_stop_a_file_only_if_the_ledger_or_the_file_has_the_intact_text() {
+    let (bank, desk) = bank().await;
+    let open = "open file --home A --from A";
+    for (command, header, before, after) in
+        [("run file", "from;to;amount;reference", "A;B;1.50;", ""), (open, "customer;balance", "", ";1.50")]
+    {
+        let file = |texts: &[&str]| {
+            texts.iter().fold(header.to_owned(), |file, text| format!("{file}\n{before}{text}{after}"))
+        };
+        desk.assert_refuses_text(command, &file(&["MÃ¤rz", "März"]), "of line 3 with garbled accents").await;
+
+        desk.assert_accepts_text(command, &file(&["März", "KRÍŽ", "ZoÃ«"])).await;
+        bank.settled().await;
+        desk.assert_refuses_text(command, &file(&["KRÍŽ", "MÃ¤rz"]), "line 3: this row was already paid").await;
+    }
+    assert_eq!(desk.balance("A").await, 10_000_000 - 900);
+
+    desk.assert_refuses_text("genesis file --nodes A", "Zoë,1\nZoÃ«,1", "garbled accents").await;
+}
