@@ -1,4 +1,7 @@
-//! Reads rows of tables as spreadsheets save them: CSV with commas or semicolons, TSV, or cells separated by blanks.
+//! Reads rows of tables as people save them: with commas, semicolons, tabs, vertical bars or blanks between cells.
+//!
+//! The crate `csv` is not used, because it lacks the checks that protect money. It does not tell which cells had
+//! quotes, lets an unclosed quote swallow the rows below, and knows neither aligned columns nor comments after a cell.
 //!
 //! - [`RowReader`] returns the text of each row, also if it has several lines. `decoding` notices a wrong encoding.
 //! - [`Separator::of`] finds the separator of a row, and [`cells`] splits the row into [`Cell`]s.
@@ -73,6 +76,9 @@ use workbook::check_readable;
 const OPEN_QUOTE: &str =
     "a quoted cell is not closed in this line. Write the row on one line, and use \"\" for a quote inside a cell";
 
+/// The characters that may stand between cells, apart from blanks.
+pub(crate) const SEPARATORS: [char; 4] = [',', ';', '\t', '|'];
+
 /// The separator between the cells of a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Separator {
@@ -114,13 +120,17 @@ impl<'a> Cell<'a> {
 }
 
 impl Separator {
+    const BAR: Self = Self::Character('|');
+
     /// Returns the separator of a row whose cells contain separators only in quotes. A tab after a comma only aligns
-    /// the cells.
+    /// the cells, and a vertical bar among commas may be part of a text.
     pub(crate) fn of(row: &str) -> Self {
         let mut is_quoted = false;
         // The last character that is no blank and no tab.
         let mut before = ',';
         let mut found = Self::Blanks;
+        let mut bars = 0;
+        let mut commas = 0;
         for (at, character) in row.char_indices() {
             match character {
                 '"' => is_quoted = !is_quoted,
@@ -128,14 +138,21 @@ impl Separator {
                 '#' if failed_formula(&row[at..], at == 0).is_none() => break,
                 ';' => return Self::Character(';'),
                 '\t' if before != ',' => found = Self::Character('\t'),
-                ',' if found == Self::Blanks => found = Self::Character(','),
+                ',' => commas += 1,
+                '|' => bars += 1,
                 _ => {}
             }
             if !matches!(character, ' ' | '\t') {
                 before = character;
             }
         }
-        found
+
+        let ends_with_amount = || row.rsplit('|').next().is_some_and(|last| may_be_amount(last.trim()));
+        match found {
+            Self::Blanks if bars > commas || bars > 0 && ends_with_amount() => Self::BAR,
+            Self::Blanks if commas > 0 => Self::Character(','),
+            found => found,
+        }
     }
 
     fn is(self, character: char) -> bool {
@@ -197,7 +214,7 @@ pub(crate) fn cells(row: &str, separator: Separator, is_text: impl Fn(usize) -> 
 /// Returns the cell at the beginning of `rest` if it is the error of a formula, such as `#DIV/0!`, and not a comment.
 fn failed_formula(rest: &str, is_first_cell: bool) -> Option<&str> {
     let name = rest.strip_prefix('#')?;
-    let end = name.find([',', ';', '\t']);
+    let end = name.find(SEPARATORS);
     let name = name[..end.unwrap_or(name.len())].trim_end();
     // Lines such as #TODO! and ##### are comments.
     let is_comment = name.contains(char::is_lowercase) || is_first_cell && (end.is_none() || name.starts_with('#'));
@@ -248,7 +265,8 @@ pub(crate) fn split_number(first: &Cell<'_>, second: &Cell<'_>, separator: Separ
     let length = second.text.find(|c: char| !c.is_ascii_digit()).unwrap_or(second.text.len());
     let (digits, rest) = second.text.split_at(length);
     // The number may have a currency, as in €12,50 and EUR 1,250.00.
-    let (currency, whole) = first.text.split_at(first.text.find(|c: char| c.is_ascii_digit()).unwrap_or(0));
+    let unsigned = without_plus(&first.text);
+    let (currency, whole) = unsigned.split_at(unsigned.find(|c: char| c.is_ascii_digit()).unwrap_or(0));
     let names_unit =
         |name: &str| name.is_empty() || is_currency(name) || Unit::current().name().eq_ignore_ascii_case(name);
     let is_thousand = length == 3 && matches!(whole.len(), 1..=3);
@@ -273,10 +291,25 @@ pub(crate) fn split_number(first: &Cell<'_>, second: &Cell<'_>, separator: Separ
     (is_split && !first.is_quoted && !second.is_quoted).then(|| (written(), instead))
 }
 
+/// Returns an amount without the plus sign that some banks write before it.
+fn without_plus(amount: &str) -> &str {
+    amount.strip_prefix('+').map_or(amount, str::trim_start)
+}
+
+/// Returns true if a cell is an amount in some unit.
+fn may_be_amount(text: &str) -> bool {
+    Unit::may_read(without_plus(text))
+}
+
+/// Returns true for the characters at both ends of a row that belong to no cell.
+pub(crate) fn is_margin(character: char) -> bool {
+    character.is_whitespace() || SEPARATORS.contains(&character)
+}
+
 /// Returns true if no cell of a row has text, or if the row only names the separator, as in `sep=;`, which spreadsheets
 /// write.
 pub(crate) fn is_empty(row: &str) -> bool {
-    let text = row.trim_matches(|c: char| c.is_whitespace() || matches!(c, ',' | ';' | '"'));
+    let text = row.trim_matches(|c| is_margin(c) || c == '"');
     text.is_empty() || text.eq_ignore_ascii_case("sep=")
 }
 

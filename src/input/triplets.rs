@@ -11,7 +11,7 @@ use self::columns::LAYOUT;
 use self::rows::EarlierRows;
 use crate::input::table::{
     Cell, CellAmountError, ColumnUses, ProvenMark, RoundNumber, RowReader, Separator, SkippedRows, TableOptions, cells,
-    heading, split_number, without_margins,
+    heading, is_margin, split_number, without_margins,
 };
 use crate::ledger::{Details, DetailsError};
 use crate::types::names::NODE_NAME_BYTES_MAX;
@@ -326,16 +326,17 @@ fn read_without_header(
     options: &TableOptions,
     read_amount: ReadAmount<'_>,
 ) -> Result<Option<Triplet>, TripletFault> {
-    let margin = |c: char| c.is_whitespace() || matches!(c, ',' | ';');
-    let content = row.split('#').next().unwrap_or_default().trim_matches(margin);
+    let content = row.split('#').next().unwrap_or_default().trim_matches(is_margin);
     if content.starts_with('(') {
         return in_brackets(content, options, read_amount).map(Some);
     }
-    // If a unit has decimals, the comma in 12,50 does not separate cells.
+
+    // Tabs and blanks may be mixed. If a unit has decimals, the comma in 12,50 does not separate cells.
     if let [from, to, amount] = content.split_whitespace().collect::<Vec<_>>()[..]
-        && UnitTable::with_current(|units| units.iter().any(|unit| unit.decimals() > 0))
-        && ![from, to].iter().any(|name| name.contains([',', ';']))
-        && !amount.starts_with(',')
+        && (content.contains('\t') && !content.contains([',', '"'])
+            || UnitTable::with_current(|units| units.iter().any(|unit| unit.decimals() > 0)))
+        && ![from, to].iter().any(|name| name.contains(is_margin))
+        && !amount.starts_with(is_margin)
     {
         return Triplet::read([from, to, amount], options, read_amount).map(Some);
     }
@@ -361,9 +362,13 @@ fn read_without_header(
 fn in_brackets(content: &str, options: &TableOptions, read_amount: ReadAmount<'_>) -> Result<Triplet, TripletFault> {
     let inner = content.strip_prefix('(').and_then(|rest| rest.strip_suffix(')'));
     let inner = inner.ok_or_else(|| no_transfer(content, &[]))?;
-    let separator = [';', ',', '\t'].into_iter().find(|separator| inner.contains(*separator)).unwrap_or(' ');
-    let parts: Vec<_> =
-        inner.split(separator).map(without_quotes).filter(|part| separator != ' ' || !part.is_empty()).collect();
+
+    // Among three words, tabs and blanks may be mixed. With more, a blank may be part of the amount.
+    let is_separator = |c: &char| inner.contains(*c) && (*c != '\t' || inner.split_whitespace().count() > 3);
+    let parts: Vec<_> = match [';', '|', ',', '\t'].into_iter().find(is_separator) {
+        Some(separator) => inner.split(separator).map(without_quotes).collect(),
+        None => inner.split_whitespace().map(without_quotes).collect(),
+    };
     match parts[..] {
         [from, to, amount] => Triplet::read([from, to, amount], options, read_amount),
         _ => Err(no_transfer(content, &parts)),

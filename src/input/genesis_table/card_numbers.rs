@@ -7,7 +7,7 @@ use std::ops::Range;
 use deunicode::deunicode;
 
 use super::columns::GenesisColumnKind;
-use crate::input::table::{Cell, CellType, Header, TableOptions};
+use crate::input::table::{Cell, CellType, Header, SEPARATORS, TableOptions};
 use crate::types::text::brief;
 
 /// Number of X's or `#` that make a mask. Fewer occur in ordinary codes, such as `XX-1234` and `#1234`.
@@ -112,7 +112,7 @@ pub(super) fn is_dotted_number(name: &Cell<'_>) -> bool {
 
 /// Fails for a row such as `####1234,25`, which would otherwise be skipped as a comment.
 pub(super) fn check_comment(row: &str) -> Result<(), String> {
-    let (name, rest) = row.trim().split_once([',', ';', '\t']).unwrap_or((row.trim(), ""));
+    let (name, rest) = row.trim().split_once(SEPARATORS).unwrap_or((row.trim(), ""));
 
     // Comments such as `#### 2026` and `#### North, 2026` have a space after their marks.
     let is_one_word = !name.contains(' ');

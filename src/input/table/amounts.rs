@@ -6,7 +6,7 @@
 
 use super::denomination::{Denomination, is_name_of};
 use super::marks::DecimalMarks;
-use super::{Cell, CellType, ProvenMark, TableOptions};
+use super::{Cell, CellType, ProvenMark, TableOptions, without_plus};
 use crate::types::number::DecimalMark;
 use crate::types::{Amount, AmountError, SumError, Unit};
 
@@ -69,7 +69,7 @@ impl Amounts {
     /// Reads the next amount. Without a denomination, a whole number counts as whole units, which holds only if
     /// [`Self::end`] confirms it.
     pub(crate) fn read(&mut self, line: u64, unit: Unit, cell: &Cell<'_>) -> Result<Amount, CellAmountError> {
-        let text = cell.text.strip_prefix('\'').unwrap_or(&cell.text);
+        let text = without_plus(cell.text.strip_prefix('\'').unwrap_or(&cell.text));
         let CellType::Number(number) = &cell.kind else { return Ok(self.read_text(line, unit, text)?) };
         let in_cents = self.denomination().is_some_and(|denomination| denomination.is_cents);
         let counts_units =

@@ -1,6 +1,7 @@
 //! Reads a column of expiry dates, as shop systems and spreadsheets write them.
 
 use clap::ValueEnum;
+use deunicode::deunicode;
 use jiff::Timestamp;
 use jiff::civil::{Date, Time};
 
@@ -14,20 +15,36 @@ const NEVER: &str =
 /// Beginnings of the days that databases write instead of none.
 const NEVER_DAYS: [&str; 3] = ["0000-", "0001-", "9999-"];
 
+/// The names of each month without accents, in English, German, French, Spanish, Italian, Portuguese, Dutch and the
+/// Scandinavian languages. The beginning of a name counts too, such as `Januar`.
 const MONTHS: [&str; 12] = [
-    "january",
-    "february",
-    "march",
-    "april",
-    "may",
-    "june",
-    "july",
-    "august",
-    "september",
-    "october",
-    "november",
-    "december",
+    "january januari janner janvier enero gennaio janeiro",
+    "february februari fevrier febrero febbraio fevereiro",
+    "march marzo maerz mrz mars marco maart mrt marts",
+    "april avril abril aprile",
+    "mayo maio maggio mei maj",
+    "june junio juin giugno junho",
+    "july julio juillet luglio julho",
+    "augustus augusti aout agosto",
+    "september septembre septiembre settembre setembro",
+    "october oktober octobre octubre ottobre outubro",
+    "november novembre noviembre novembro",
+    "december dezember decembre diciembre dicembre dezembro desember",
 ];
+
+/// The names of each day of the week, from Monday on.
+const WEEKDAYS: [&str; 7] = [
+    "monday montag lundi lunes lunedi segunda maandag mandag",
+    "tuesday dienstag mardi martes martedi terca dinsdag tirsdag tisdag",
+    "wednesday mittwoch mercredi miercoles mercoledi quarta woensdag onsdag",
+    "thursday donnerstag jeudi jueves giovedi quinta donderdag torsdag",
+    "friday freitag vendredi viernes venerdi sexta vrijdag fredag",
+    "saturday samstag samedi sabado sabato zaterdag lordag",
+    "sunday sonntag dimanche domingo domenica zondag sondag",
+];
+
+/// Words in long dates that say nothing, as in `31 de marzo de 2027`.
+const FILLERS: [&str; 5] = ["de", "den", "of", "at", "feira"];
 
 /// The order of the numbers in dates such as 03/04/2027.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -189,12 +206,18 @@ fn iso_text(text: &str, order: DateOrder) -> Option<String> {
 }
 
 fn iso_day(text: &str, order: DateOrder) -> Option<String> {
-    let fields: Vec<_> = text.split([' ', '-', '/', '.', ',']).filter(|field| !field.is_empty()).collect();
-    let [first, second, third] = fields[..] else { return None };
+    let fields = text.split(|c: char| c.is_whitespace() || "-/.,年月日".contains(c));
+    let fields: Vec<_> = fields.filter(|field| !field.is_empty() && !FILLERS.contains(field)).collect();
+    let (weekday, [first, second, third]) = match fields.split_last_chunk::<3>()? {
+        ([], date) => (None, *date),
+        ([weekday], date) => (Some(*weekday), *date),
+        _ => return None,
+    };
+
     let is_name = |field: &str| field.starts_with(char::is_alphabetic);
     let [year, month, day] = match order {
         _ if is_name(first) => [third, first, second],
-        _ if first.len() == 4 => [first, second, third],
+        _ if first.len() == 4 && !first.ends_with(char::is_alphabetic) => [first, second, third],
         _ if is_name(second) => [third, second, first],
         DateOrder::YearFirst => [first, second, third],
         // In 27-03-31, the year could also be the first number.
@@ -202,11 +225,29 @@ fn iso_day(text: &str, order: DateOrder) -> Option<String> {
         DateOrder::DayFirst => [third, second, first],
         DateOrder::MonthFirst => [third, first, second],
     };
-    let named = MONTHS.iter().position(|name| month.len() >= 3 && name.starts_with(&month.to_lowercase()));
-    let month = named.map(|index| index + 1).or(month.parse().ok())?;
-    let day: u8 = day.trim_end_matches(['s', 't', 'n', 'd', 'r', 'h']).parse().ok()?;
+
+    let month = month.parse().ok().or_else(|| month_named(month))?;
+    let day: u8 = day.trim_end_matches(['s', 't', 'n', 'd', 'r', 'h', 'e']).parse().ok()?;
     let century = if year.len() == 2 { "20" } else { "" };
-    Some(format!("{century}{year}-{month:02}-{day:02}"))
+    let iso = format!("{century}{year}-{month:02}-{day:02}");
+
+    // If the day of the week contradicts the date, either of them may be meant.
+    if let Some(weekday) = weekday {
+        let index = iso.parse::<Date>().ok()?.weekday().to_monday_zero_offset();
+        return begins_one_of(WEEKDAYS[usize::from(index.unsigned_abs())], weekday).then_some(iso);
+    }
+    Some(iso)
+}
+
+/// Returns the number of the only month whose name begins with a word of at least three letters.
+fn month_named(word: &str) -> Option<usize> {
+    let mut months = (1..=MONTHS.len()).filter(|month| begins_one_of(MONTHS[month - 1], word));
+    months.next().filter(|_| word.chars().count() >= 3 && months.next().is_none())
+}
+
+fn begins_one_of(names: &str, word: &str) -> bool {
+    let word = deunicode(word).to_lowercase();
+    !word.is_empty() && names.split(' ').any(|name| name.starts_with(&word))
 }
 
 /// Returns the text that follows the day in ISO 8601. It is empty for midnight, which spreadsheets add to a mere day.
@@ -240,6 +281,27 @@ mod tests {
         let mut dates = Dates::new(order, column.split(' ').map(|text| (2, text)));
         let days: Result<Vec<_>, _> = column.split(' ').map(|text| dates.read(text)).collect();
         Ok((days?.into_iter().flatten().map(|day| day.text).collect(), dates.warnings().collect()))
+    }
+
+    #[test]
+    fn names_of_months_and_weekdays_are_read_if_they_leave_no_doubt() {
+        let day = |text| Dates::new(None, std::iter::once((2, text))).read(text).map(|day| day.unwrap().text);
+        for text in [
+            "31 März 2027",
+            "31. Mrz 27",
+            "31-mars-27",
+            "31st March 2027",
+            "Wednesday, March 31, 2027",
+            "Mi., 31.03.2027",
+            "miércoles, 31 de marzo de 2027",
+            "2027年3月31日",
+        ] {
+            assert_eq!(day(text).as_deref(), Ok("2027-03-31"), "{text}");
+        }
+        assert_eq!(day("31-Dez-27").as_deref(), Ok("2027-12-31"));
+        for wrong in ["1 jui 2027", "1 ma 2027", "Monday, March 31, 2027", "until 31 March 2027"] {
+            assert!(day(wrong).is_err(), "{wrong}");
+        }
     }
 
     #[test]

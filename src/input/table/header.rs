@@ -10,7 +10,7 @@ use super::columns::{Matches, listed, metadata_key};
 use super::titles::filled;
 use super::{
     Cell, CellContent, CellRole, Column, ColumnCount, ColumnKind, Denomination, Layout, OPEN_QUOTE, RowReader,
-    Separator, TableOptions, cells, check_readable, split_number,
+    Separator, TableOptions, cells, check_readable, may_be_amount, split_number,
 };
 use crate::ledger::metadata::MetadataKeys;
 use crate::types::Unit;
@@ -49,7 +49,7 @@ impl<K: Copy + PartialEq> Header<K> {
     /// A column is unknown, missing or ambiguous.
     pub(crate) fn read(row: &str, layout: &'static Layout<K>, options: &TableOptions) -> Option<Result<Self, String>> {
         // A # alone is the title of a column that numbers the rows.
-        if row.trim_start().strip_prefix('#').is_some_and(|rest| !rest.starts_with([',', ';'])) {
+        if row.trim_start().strip_prefix('#').is_some_and(|rest| !rest.starts_with([',', ';', '|'])) {
             return None;
         }
         // A # may belong to a name, as in "Reference #", or begin a comment after the last name. Try both.
@@ -193,7 +193,7 @@ impl<K: Copy + PartialEq> Header<K> {
     pub(crate) fn has_amount(&self, row: &str) -> bool {
         let cells = self.split(row).unwrap_or_default();
         let amount = self.amount_position().and_then(|at| cells.get(at));
-        amount.is_some_and(|cell| Unit::may_read(&cell.text) && !self.titles.iter().any(|title| *title == cell.text))
+        amount.is_some_and(|cell| may_be_amount(&cell.text) && !self.titles.iter().any(|title| *title == cell.text))
     }
 
     /// Returns true if a line ends a quoted text before the column of the amounts, as `all the best",3` does.

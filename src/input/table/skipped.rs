@@ -4,6 +4,7 @@ use std::fmt;
 
 use serde_json::{Value, json};
 
+use super::is_margin;
 use crate::types::text::brief;
 
 /// Number of rows that are kept for JSON.
@@ -65,5 +66,5 @@ impl fmt::Display for SkippedRows {
 
 /// Returns the beginning of a row for a message, without its empty cells at both ends.
 pub(super) fn excerpt(row: &str) -> String {
-    brief(row.trim_matches(|c: char| c.is_whitespace() || matches!(c, ',' | ';')), 60)
+    brief(row.trim_matches(is_margin), 60)
 }

@@ -163,11 +163,14 @@ impl<K: ColumnKind> Beginning<'_, K> {
     /// Returns the number of rows at the beginning that are titles or comments. `index` is that of the header.
     fn count_titles(&self, index: usize, header: Option<&Header<K>>) -> Result<usize, Doubt> {
         let header_row = &self.rows[index];
+        // Titles such as `Gift cards | 2026` have vertical bars, even if the table has none.
+        let has_bars = |row: &RowText| Separator::of(&row.text) == Separator::BAR;
+        let is_prose = |row: &RowText| self.is_one_text(row) || has_bars(row) && !has_bars(header_row);
         let is_doubtful = |row: &RowText| match self.is_one_text(header_row) {
             true => {
                 self.may_be_data(row) || !is_comment(row) && header.is_some_and(|header| header.has_amount(&row.text))
             }
-            false => self.may_be_data(row) && (!self.is_one_text(row) || self.begins_with_account(row)),
+            false => self.may_be_data(row) && (!is_prose(row) || self.begins_with_account(row)),
         };
         let Some(first) = self.rows[..index].iter().position(is_doubtful) else { return Ok(index) };
         let row = &self.rows[first];
@@ -285,7 +288,7 @@ fn is_code(cell: &Cell<'_>) -> bool {
 fn is_amount(text: &str) -> bool {
     let is_unit =
         |word: &str| word.is_empty() || is_currency(word) || word.eq_ignore_ascii_case(Unit::current().name());
-    let text = text.trim_start_matches(['\'', '-']);
+    let text = text.trim_start_matches(['\'', '-', '+']);
     Unit::may_read(text) && text.split(|c: char| !c.is_alphabetic()).all(is_unit)
 }
 

@@ -141,7 +141,7 @@ impl Totals {
         let Some((cells, amount_at, accounts_at)) = self.split(row) else { return Ok(false) };
         let text = |at: usize| cells.get(at).map_or("", |cell| &cell.text);
         let accounts: Vec<_> = accounts_at.into_iter().map(text).collect();
-        let readings = |unit| row.amounts.readings(unit, text(amount_at).trim_start_matches('\''));
+        let readings = |unit| row.amounts.readings(unit, text(amount_at).trim_start_matches(['\'', '+']));
 
         let has_label = accounts.iter().all(|name| self.is_no_account(name))
             && cells.iter().any(|cell| SumLabel::is_bare(&cell.text));

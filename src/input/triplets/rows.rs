@@ -17,7 +17,7 @@ use super::metadata::MetadataValues;
 use super::{TripletFault, TripletLine};
 use crate::input::table::{
     Amounts, ColumnUses, Header, Identifiers, Layout, SheetReader, SkippedRows, TableOptions, Totals, TotalsCandidate,
-    is_empty, names_account,
+    is_empty, is_margin, names_account,
 };
 use crate::types::{AccountId, Unit};
 
@@ -121,7 +121,7 @@ impl EarlierRows {
     /// Returns true for a totals row.
     fn skip_total(&mut self, line: u64, text: &str) -> Result<bool, String> {
         // The fast path: most rows begin with their payer, and only a workbook has formulas.
-        let first = text.split([',', ';', '\t', ' ']).next().unwrap_or_default();
+        let first = text.split(is_margin).next().unwrap_or_default();
         let is_payment = first.starts_with('(') || names_account(first, &self.options.nodes);
         if self.options.lacks_amounts || is_payment && !self.sheet.is_workbook() {
             return Ok(false);
@@ -172,7 +172,7 @@ impl EarlierRows {
 
 /// Returns true for a title that may stand above a column of triplets.
 fn is_title(row: &str) -> bool {
-    let title = row.trim_matches(|c: char| c.is_whitespace() || matches!(c, ',' | ';' | '"')).to_lowercase();
+    let title = row.trim_matches(|c| is_margin(c) || c == '"').to_lowercase();
     matches!(title.as_str(), "transfers" | "transfer" | "triplets" | "triplet")
 }
 

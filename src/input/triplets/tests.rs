@@ -269,6 +269,12 @@ fn the_columns_reference_note_and_for_say_why_a_transfer_is_made() {
 }
 
 #[test]
+fn tabs_and_blanks_may_be_mixed_in_a_triplet() {
+    let read = |text| parse(text, |_| true, "").unwrap();
+    assert_eq!(read("A B\t4\nA\t\tB 4\n(A\tB 4)"), read("A B 4\nA B 4\nA B 4"));
+}
+
+#[test]
 fn undecodable_bytes_reject_a_file_only_if_a_used_text_is_not_ascii() {
     let read = |bytes: &[u8]| Reader::new(bytes).collect::<Result<Vec<_>, _>>().map_err(|error| error.to_string());
     for (bytes, expected) in [

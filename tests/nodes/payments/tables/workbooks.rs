@@ -19,6 +19,7 @@ mod questions;
 mod random;
 mod repeating;
 mod resuming;
+mod separators;
 mod spellings;
 mod text_encodings;
 mod totals;
