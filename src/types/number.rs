@@ -1,7 +1,8 @@
 //! Numbers as people write them: their digits, and the marks between thousands and before decimals.
 //!
 //! A *mark* is a point or a comma. Countries differ in which of them stands before decimals, so a single mark before
-//! three digits is *doubtful*: `1.250` may be 1250 or 1.25.
+//! three digits is *doubtful*: `1.250` may be 1250 or 1.25. Libraries are not used, because they need to know the
+//! locale, and do not report such doubts.
 
 use std::borrow::Cow;
 use std::str::FromStr;

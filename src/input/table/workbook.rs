@@ -2,6 +2,9 @@
 //! semicolons between the values of its cells, so that all rules of tables hold for it. The [`Sheet`] keeps the rest:
 //! the type of each cell, the text that it shows, and whether it is hidden or merged.
 //!
+//! calamine reads the values, but reports neither number formats nor hidden rows and columns, and does not limit the
+//! unpacked size. So the modules below make their own passes over the file.
+//!
 //! - `file_format` tells workbooks from other files, and `size` refuses one that would take too much memory.
 //! - `xlsx`, `xls` and `ods` read the three formats. `xml` and `styles` have what two of them share.
 //! - `values` turns a stored cell into a [`SheetCell`], with the help of `number_format` and `formulas`.

@@ -3,7 +3,8 @@
 //! A format has up to four *sections*: for positive numbers, negative numbers, zero and text. Numbers are shown as in
 //! English. Fractions and exponents are not supported, because no name or amount is written that way.
 //!
-//! The crate `ssfmt` applies such formats too, but its version 0.1.2 would add a second `hashbrown` to the build.
+//! Libraries such as `ssfmt` return only the shown text. The checks also need to know which of its characters are
+//! literal, and whether the format has a feature that may show another value.
 
 use std::iter::Peekable;
 use std::str::Chars;

@@ -1,5 +1,5 @@
 //! Reads `.xls` files. calamine reads the values, formulas and merged areas. A pass of our own over the records reads
-//! the number formats, and the hidden rows and columns. [MS-XLS] describes the records.
+//! the number formats, and the hidden rows and columns, which calamine does not report. [MS-XLS] describes the records.
 //!
 //! [MS-XLS]: https://learn.microsoft.com/en-us/openspecs/office_file_formats/ms-xls/
 

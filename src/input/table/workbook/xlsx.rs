@@ -1,5 +1,5 @@
 //! Reads `.xlsx` files. calamine reads the values and formulas. A pass of our own reads the number formats, the hidden
-//! rows and columns, and the merged areas.
+//! rows and columns, and the merged areas, because the checks need more about them than calamine reports.
 
 use std::collections::BTreeMap;
 use std::io::Cursor;
