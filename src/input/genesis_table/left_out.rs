@@ -161,7 +161,10 @@ impl LeftOutColumn {
     }
 
     fn is_dead_state(&self, text: &str, is_date: bool) -> bool {
-        let is_dead = |word: &str| DEAD_STATES.split(' ').any(|state| state == word);
+        // A file in Windows-1252 is accepted if only such columns have accents, which are then undecodable.
+        let is_undecoded =
+            |word: &str, state: &str| word.contains('\u{fffd}') && word.replace('\u{fffd}', "é") == state;
+        let is_dead = |word: &str| DEAD_STATES.split(' ').any(|state| state == word || is_undecoded(word, state));
         let text = text.to_lowercase();
 
         // A reason may follow the state, as in `Blocked (fraud)`. `Frozen Foods` is a customer.

@@ -27,6 +27,9 @@ async fn undecodable_bytes_are_harmless_where_nothing_is_read() {
     let cards = b"Gutscheine f\xfcr M\xe4rz\ncard,balance,Stra\xdfe,note\ngift-1,25,K\xf6ln,caf\xe9\n# gepr\xfcft\n";
     let answer = desk.read("genesis file --nodes A", cards).await;
     assert!(answer.json["genesis"].as_str().is_some_and(|text| text.contains("\"gift-1@A\" = 25")), "{answer:?}");
+
+    let answer = desk.read("genesis file --nodes A", b"card,balance,statut\ngift-1,25,bloqu\xe9e").await;
+    assert!(answer.status == 2 && answer.said.contains("would get money"), "{answer:?}");
 }
 
 #[tokio::test]
