@@ -41,6 +41,8 @@ async fn c10_head_office_passes_on_the_date_of_a_card_that_a_limited_shop_has_re
         paxbank open card-4@north --wait settled; paxbank transfer A card-4@north 30 --wait settled
         paxbank expiry --for 'card-*' --rest-to rest@B --after 2mo --grace 0s; paxbank settle";
     office.ok(cards).await;
+    // The block of this sale follows that of the rule, which the shop must know before it opens the new card.
+    office.ok("till transfer card-2@A sales@north 1 --at north --wait settled").await;
     office.ok("till open card-5@north --wait settled; till replace card-4@north card-5@north").await;
     office.until(&has("card-5@north", 30)).await;
     office.until("paxbank doctor | grep 'head office: paxbank replace card-4@north card-5@north'").await;
