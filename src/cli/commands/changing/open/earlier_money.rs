@@ -13,10 +13,9 @@ impl TableOpener {
     /// Returns true if an account without a load has had money. Fails if its load depends on an answer that cannot be
     /// found now.
     pub(super) async fn has_had_money(&self, account: AccountId) -> Result<bool, CommandFailure> {
-        // With `--load-anyway`, the answer only serves a warning. Otherwise a failed search is repeated below.
-        let has_money = self.find_money(account).await.unwrap_or(false);
-        if has_money || self.loads_anyway {
-            return Ok(has_money);
+        if self.loads_anyway {
+            // The answer only serves a warning.
+            return Ok(self.find_money(account).await.unwrap_or(false));
         }
 
         // Only a fresh read shows the money that another site has just paid in.
