@@ -25,7 +25,8 @@ async fn bare_card_numbers_stop_an_import_and_pay_with_the_prefix_that_it_names(
 async fn a_second_series_loads_beside_the_prefix_of_the_tills_unless_most_amounts_match() {
     let office = Office::start().await;
     let import = |rows: &str, flags: &str| format!("printf '%s\\n' {rows} | paxbank open - --from A --home A {flags}");
-    office.ok(&import("1,11 2,23 3,37", "--prefix card-")).await;
+    // The office has already sold these three cards.
+    office.ok(&import("1,11 2,23 3,37", "--prefix card- --load-anyway")).await;
 
     office.fails(&import("1,11 2,23 3,38", "--prefix card-south-"), "already loaded as card-1@A").await;
     office.fails(&import("1,12 2,24 3,38", ""), "already loaded as card-1@A").await;
