@@ -1,6 +1,6 @@
 //! Ends and refills at a limited site (E2, E6, E7).
 
-use super::Office;
+use super::{Duration, Instant, Office, PATIENCE, sleep};
 
 fn has(account: &str, total: u64) -> String {
     format!("paxbank balance {account} --output json | jq -e '.total == {total}'")
@@ -53,6 +53,32 @@ async fn c10_head_office_passes_on_the_date_of_a_card_that_a_limited_shop_has_re
     office.ok("paxbank settle; paxbank replace card-4@north card-5@north").await;
     office.until("paxbank balance card-5@north --output json | jq -e '.total == 30 and .expires_ms == null'").await;
     office.until("! paxbank doctor | grep card-5").await;
+}
+
+#[tokio::test]
+async fn c10_a_replacement_stays_unconfirmed_after_its_shop_is_removed() {
+    let mut office = Office::start().await;
+    office.edit("\"supply\"]", "\"supply\", \"schedule\"]");
+    let cards = "paxbank open rest@B --wait settled
+        paxbank open card-4@north --wait settled; paxbank transfer A card-4@north 30 --wait settled
+        paxbank expiry --for 'card-*' --rest-to rest@B --after 2mo --grace 0s; paxbank settle";
+    office.ok(cards).await;
+    office.ok("till open card-5@north --wait settled; till replace card-4@north card-5@north").await;
+    office.until(&has("card-5@north", 30)).await;
+
+    office.nodes.remove("north").unwrap().terminate().await;
+    office.ok("paxbank members remove north --heir A --yes --deadline 50s").await;
+    let reloads = || office.nodes["A"].log().matches("new credentials are in force").count();
+    let (before, began) = (reloads(), Instant::now());
+    office.edit("[site.north]", "[site.south]");
+    while reloads() == before {
+        assert!(began.elapsed() < PATIENCE, "{}", office.nodes["A"].log());
+        sleep(Duration::from_millis(50)).await;
+    }
+
+    office.until("paxbank doctor | grep 'head office: paxbank replace card-4@north card-5@north'").await;
+    office.until("paxbank replace card-4@north card-5@north").await;
+    office.until("paxbank balance card-5@north --output json | jq -e '.total == 30 and .expires_ms == null'").await;
 }
 
 #[tokio::test]

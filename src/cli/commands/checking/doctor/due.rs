@@ -44,12 +44,14 @@ pub(super) fn check(status: &Status, findings: &mut CheckResults) {
         if overdue.count > 0 && !overdue.example.is_some_and(|(_, why)| has_own_finding(why)) {
             let example = overdue.example.map(|(account, why)| format!(", such as {account}: {why}"));
             let message = format!("{what}: {}{}", overdue.count, example.unwrap_or_default());
-            findings.warning(
-                Fault::DueWorkFails,
-                subject,
-                message,
-                "Fix the cause, and the node will retry automatically.",
-            );
+            let advice = match overdue.example {
+                // A limited site is not believed about the old card, because a thief could name any (T4).
+                Some((_, OverdueReason::Unconfirmed)) => {
+                    "Find the replaced card in that account's statement, and repeat its paxbank replace at head office."
+                }
+                _ => "Fix the cause, and the node will retry automatically.",
+            };
+            findings.warning(Fault::DueWorkFails, subject, message, advice);
         }
     }
 

@@ -108,7 +108,11 @@ impl LimitedSites {
         old: AccountId,
         new: AccountId,
     ) -> bool {
-        let namers = limited_namers(&local.bank, &local.encumbrances, &self.listed, old, new);
+        // A site that has left may have been limited, and its section is then deleted from the access file.
+        let sites = local.encumbrances.successors_of(old).map(|(part, _)| part.home());
+        let limited = sites.filter(|site| !local.bank.has_node(*site)).chain(self.listed.iter().copied()).collect();
+
+        let namers = limited_namers(&local.bank, &local.encumbrances, &limited, old, new);
         namers.is_some_and(|namers| !namers.is_empty())
     }
 
