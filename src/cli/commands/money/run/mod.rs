@@ -229,9 +229,10 @@ impl RunFile {
         let mut dismissed = Vec::new();
         if self.run_id.is_some() {
             match &earlier {
-                Some(rows) => confirm_edits(rows, &mut lines, consent, &shown)?,
-                None if referenced == Referenced::All => {}
-                None => confirm_edits(&Box::pin(homes.paid_rows(&report)).await, &mut lines, consent, &shown)?,
+                Some(rows) if !rows.is_empty() => confirm_edits(rows, &mut lines, consent, &shown)?,
+                _ if referenced == Referenced::All => {}
+                // An id of the user's own choice does not show whether it has been used, so the ledger is asked.
+                _ => confirm_edits(&Box::pin(homes.paid_rows(&report)).await, &mut lines, consent, &shown)?,
             }
         } else if let Some(files) = files.as_ref().filter(|_| total > 0) {
             dismissed =

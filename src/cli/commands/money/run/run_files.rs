@@ -53,8 +53,10 @@ impl RunFiles {
     }
 
     fn rows_of(&self, run: TransferId) -> Result<Option<Rows>, CommandFailure> {
+        // A dismissed record lacks the rows that the run has since paid under another file name.
+        let is_current = |ended: &EndedRun| ended.run == run && !ended.is_dismissed;
         match self.flags_file.file.rows(run)? {
-            None if self.refusals_file.runs().iter().any(|ended| ended.run == run) => self.refusals_file.file.rows(run),
+            None if self.refusals_file.runs().iter().any(is_current) => self.refusals_file.file.rows(run),
             rows => Ok(rows),
         }
     }

@@ -112,6 +112,25 @@ async fn a_correction_is_found_in_the_ledger_if_its_run_has_no_record() {
 }
 
 #[tokio::test]
+async fn a_correction_is_found_under_an_id_of_the_users_choice() {
+    let (bank, desk) = bank().await;
+    let run = format!("run file --run-id {}", bank.client().new_id());
+    desk.assert_accepts_text(&run, "A B 50.00\n").await;
+    desk.assert_refuses_text(&run, "A B 60.00\n", MAY_BE_CORRECTION).await;
+    desk.assert_b_has_got(5_000).await;
+}
+
+#[tokio::test]
+async fn the_record_of_an_earlier_file_name_hides_no_correction() {
+    let (_bank, desk) = bank().await;
+    let first = desk.run_named("wages", "", "A C 50.00\nA B 900000.00\n").await;
+    let resume = format!("run file --run-id {}", first.json["run_id"].as_str().unwrap());
+    desk.assert_accepts_text(&resume, "A C 50.00\nA B 50.00\n").await;
+    desk.assert_refuses_text(&resume, "A C 50.00\nA B 60.00\n", MAY_BE_CORRECTION).await;
+    desk.assert_b_has_got(5_000).await;
+}
+
+#[tokio::test]
 async fn a_refusal_gives_status_1_unless_a_retry_would_pay_again() {
     let (_bank, desk) = bank().await;
     let mixed = "from,to,amount,reference\nA,B,1.00,R-1\nA,nobody@A,2.00,\n";
