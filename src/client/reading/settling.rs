@@ -46,7 +46,13 @@ impl Client {
     ) -> Result<PriorSettlement, ClientError> {
         self.nodes(within).await?;
         let heights = self.learn_heights(within).await;
-        let Some(mut status) = heights.settler(at).cloned() else { return Ok(PriorSettlement::default()) };
+
+        // The heights lack a node that is slow or far away, which gets the whole time limit here.
+        let mut status = match (heights.settler(at), at) {
+            (Some(status), _) => status.clone(),
+            (None, Some(node)) => self.status_of(node, within).await?,
+            (None, None) => self.status_of(self.own_site(within).await?, within).await?,
+        };
         heights.add_settled_times(&mut status);
         let unsettled = status.sites_unsettled_in(period_ms);
 
