@@ -173,7 +173,8 @@ async fn an_import_pays_no_balance_to_an_account_that_has_had_money() {
 
     let (answer, _) = open(&bank, "card,balance\ngift-spent,20", "--update --load-anyway").await;
     assert_eq!(answer["paid"], 20, "{answer}");
-    let (answer, _) = open(&bank, "card,balance\ngift-sold,30\ngift-new,7", "--yes").await;
+    let (answer, remarks) = open(&bank, "card,balance\ngift-sold,30\ngift-new,7", "--yes").await;
+    assert!(remarks.contains("prevented the load of accounts such as gift-sold@A"), "{remarks}");
     assert_eq!([&answer["paid"], &answer["failed"], &total(&bank, "gift-sold@A").await], [7, 1, 30], "{answer}");
     assert!(answer["accounts"][0]["error"]["message"].to_string().contains("--load-anyway"), "{answer}");
     let (answer, remarks) = open(&bank, "card,balance\ngift-sold,30", "--load-anyway").await;

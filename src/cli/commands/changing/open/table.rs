@@ -91,6 +91,17 @@ impl TableOpener {
                 "Existing accounts could not be read, and keep their expiry dates. Change a date with paxbank expire.",
             );
         }
+
+        // The user of `--update` expects such accounts. A plain import may not, so its log shows them too.
+        let protected = rows.iter().find(|row| row.effects.earlier_money == Some(EarlierMoney::NotLoaded));
+        if !self.updates
+            && let Some(RowResult { account, .. }) = protected
+        {
+            remark(format_args!(
+                "earlier money has prevented the load of accounts such as {account}. To pay their balances on top, add \
+                 --load-anyway"
+            ));
+        }
         summary(&rows, table, &self.schedules, self.from)
     }
 
