@@ -11,7 +11,7 @@ use tracing::warn;
 use super::cannot_start;
 use super::flags::NodeFlags;
 use super::origin::BankOrigin;
-use crate::cli::CommandFailure;
+use crate::cli::{CommandFailure, remark};
 use crate::store::{STORE_WAIT, StoreAddress, patiently};
 use crate::types::NodeId;
 use crate::types::shell::quoted;
@@ -56,6 +56,13 @@ impl NodeFlags {
         let store = self.store()?;
         let is_missing = !matches!(store, StoreAddress::Redis(_)) && matches!(store.exists(self.id), Ok(false));
         match self.new_ledger_error(origin) {
+            // A file is often checked from another directory than that in which its node starts.
+            Some(error)
+                if is_missing && self.sources.is_store_from_file && self.sources.unknown_variables.is_empty() =>
+            {
+                remark(format_args!("a node would not start in this directory: {}", error.message));
+                Ok(())
+            }
             Some(error) if is_missing => Err(error),
             _ => Ok(()),
         }

@@ -30,7 +30,8 @@ async fn assert_creates_nothing(flags: &str, directory_name: &str) {
     let advice = format!("--store redb:{}", elsewhere.path().canonicalize().unwrap().join(directory_name).display());
     for command in ["node", "config"] {
         let (status, output) = run(elsewhere.path(), &format!("{command} {NODE} {flags}")).await;
-        assert!(status == Some(2) && output.contains(&advice), "{output}");
+        let only_warns = command == "config" && flags.contains("--config");
+        assert!(status == Some(if only_warns { 0 } else { 2 }) && output.contains(&advice), "{output}");
     }
     assert_eq!(elsewhere.path().read_dir().unwrap().count(), 0);
 }
