@@ -265,18 +265,21 @@ async fn k4_a_key_is_checked_at_the_restarting_site_for_which_its_order_waits() 
 }
 
 #[tokio::test]
-async fn k4_tills_stand_ins_and_batches_with_a_key_do_not_need_the_home() {
+async fn k4_tills_local_orders_and_batches_with_a_key_do_not_need_the_home() {
     let mut bank = bank().await;
     let http = Http::of(&bank, "B").await;
     let sale = |reference| with_reference(&transfer("card@A", "B", 1), reference);
     let at_c = |reference| with_reference(&json!({ "from": "card@A", "to": "B", "amount": 1, "at": "C" }), reference);
+    let alone = |reference| {
+        with_reference(&json!({ "from": "card@A", "to": "B", "amount": 1, "at": "C", "alone": true }), reference)
+    };
     bank.kill("A").await;
 
     let of_till = http.post_with("/v1/transfers", &sale("R-1"), &["Idempotency-Key: key-1", "Paxbank-Till: B"]).await;
-    let stand_in = post(&http, "/v1/transfers", "key-2", &at_c("R-2")).await;
+    let local = post(&http, "/v1/transfers", "key-2", &alone("R-2")).await;
     let hold = post(&http, "/v1/holds?wait=local", "key-3", &at_c("R-3")).await;
-    let (_, batch) = post(&http, "/v1/batches", "key-4", &json!({ "transfers": [at_c("R-4")] })).await;
-    for answer in [&of_till.1, &stand_in.1, &hold.1, &batch["outcomes"][0]] {
+    let (_, batch) = post(&http, "/v1/batches", "key-4", &json!({ "transfers": [alone("R-4")] })).await;
+    for answer in [&of_till.1, &local.1, &hold.1, &batch["outcomes"][0]] {
         assert_eq!(answer["outcome"], "approved", "{answer} {batch}");
     }
 

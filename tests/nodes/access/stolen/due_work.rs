@@ -33,9 +33,8 @@ async fn e7_a_limited_shop_sweeps_beyond_its_limit_and_diverts_no_refill() {
     office.until("paxbank balance card-6@A --output json | jq -e '.total == 40 and .refill.total == 40'").await;
 }
 
-#[tokio::test]
-async fn c10_head_office_passes_on_the_date_of_a_card_that_a_limited_shop_has_replaced() {
-    let office = Office::start().await;
+/// Has the limited shop replace a card that never expires by one that lasts two months.
+async fn replace_at_the_shop(office: &Office) {
     office.edit("\"supply\"]", "\"supply\", \"schedule\"]");
     let cards = "paxbank open rest@B --wait settled
         paxbank open card-4@north --wait settled; paxbank transfer A card-4@north 30 --wait settled
@@ -45,6 +44,12 @@ async fn c10_head_office_passes_on_the_date_of_a_card_that_a_limited_shop_has_re
     office.ok("till transfer card-2@A sales@north 1 --at north --wait settled").await;
     office.ok("till open card-5@north --wait settled; till replace card-4@north card-5@north").await;
     office.until(&has("card-5@north", 30)).await;
+}
+
+#[tokio::test]
+async fn c10_head_office_passes_on_the_date_of_a_card_that_a_limited_shop_has_replaced() {
+    let office = Office::start().await;
+    replace_at_the_shop(&office).await;
     office.until("paxbank doctor | grep 'head office: paxbank replace card-4@north card-5@north'").await;
 
     // The shop's log is not blocked, and the expired card keeps its money.
@@ -58,13 +63,7 @@ async fn c10_head_office_passes_on_the_date_of_a_card_that_a_limited_shop_has_re
 #[tokio::test]
 async fn c10_a_replacement_stays_unconfirmed_after_its_shop_is_removed() {
     let mut office = Office::start().await;
-    office.edit("\"supply\"]", "\"supply\", \"schedule\"]");
-    let cards = "paxbank open rest@B --wait settled
-        paxbank open card-4@north --wait settled; paxbank transfer A card-4@north 30 --wait settled
-        paxbank expiry --for 'card-*' --rest-to rest@B --after 2mo --grace 0s; paxbank settle";
-    office.ok(cards).await;
-    office.ok("till open card-5@north --wait settled; till replace card-4@north card-5@north").await;
-    office.until(&has("card-5@north", 30)).await;
+    replace_at_the_shop(&office).await;
 
     office.nodes.remove("north").unwrap().terminate().await;
     office.ok("paxbank members remove north --heir A --yes --deadline 50s").await;
