@@ -229,7 +229,7 @@ impl<R: Read> Reader<R> {
     /// Returns sentences about doubtful readings, which the user must confirm.
     pub(crate) fn doubts(&self) -> Vec<String> {
         let quoted_row = self.rows.warning().map(|warning| format!("A payment may be missing, because {warning}."));
-        self.table.sheet.doubt().into_iter().chain(quoted_row).collect()
+        self.table.sheet.doubt().into_iter().chain(quoted_row).chain(self.rows.decoding.doubt()).collect()
     }
 
     /// Returns the first references that a spreadsheet may have rounded, although the lines so far do not prove it.

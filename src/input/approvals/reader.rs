@@ -168,7 +168,8 @@ fn read_rows(input: impl Read, options: &TableOptions, amounts: &mut Amounts) ->
         return Err(mistake);
     }
     let warnings = skipped.sentences().into_iter().chain(sheet.warning()).chain(amounts.warning()).collect();
-    Ok(LostTable { approvals, skipped, warnings, doubts: sheet.doubt().into_iter().collect() })
+    let doubts = sheet.doubt().into_iter().chain(rows.decoding.doubt()).collect();
+    Ok(LostTable { approvals, skipped, warnings, doubts })
 }
 
 struct ApprovalCells<'a> {

@@ -96,6 +96,7 @@ impl<'a> TableReader<'a> {
 
         let warnings = [self.sheet.warning(), rows.warning(), self.balances.warning()];
         self.table.reading_warnings.extend(warnings.into_iter().flatten());
+        self.table.doubts.extend(rows.decoding.doubt());
         self.table.expiry_hint = self.dates.warning(&self.options.ignored);
         Ok(())
     }
@@ -435,8 +436,8 @@ impl<'a> TableReader<'a> {
         if self.names.doubtful().is_empty() {
             self.table.doubtful.clear();
         }
+        self.table.doubts.extend(self.sheet.doubt());
         Ok(GenesisTable {
-            doubts: self.sheet.doubt().into_iter().collect(),
             suspected_sums,
             possible_sums,
             line_by_account: self.line_by_account,

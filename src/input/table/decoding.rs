@@ -2,8 +2,12 @@
 //!
 //! Such bytes are harmless in comments and unused cells. But they show that the file is read in the wrong encoding, so
 //! any other character outside ASCII may be misread too, even if it could be decoded.
+//!
+//! A code page can decode any bytes, so a UTF-8 file that is read in one has no such bytes. The user is asked about it.
 
 use std::borrow::Cow;
+
+use encoding_rs::Encoding;
 
 use super::skipped::excerpt;
 use super::{CellRole, ColumnKind, Header, RowText, TableOptions};
@@ -15,6 +19,10 @@ const REPLACEMENT: char = char::REPLACEMENT_CHARACTER;
 #[derive(Debug, Default)]
 pub(crate) struct DecodingCheck {
     has_named_encoding: bool,
+    /// The named code page, as long as every line is valid UTF-8 too.
+    doubtful_code_page: Option<&'static Encoding>,
+    /// True if a line has a plausible text outside ASCII when it is read as UTF-8.
+    looks_like_utf8: bool,
     drops_notes: bool,
     /// The first line with undecodable bytes.
     undecodable_line: Option<u64>,
@@ -28,6 +36,8 @@ impl DecodingCheck {
     pub(super) fn new(options: &TableOptions) -> Self {
         Self {
             has_named_encoding: options.named_encoding().is_some(),
+            // The library cannot encode UTF-16, and offers UTF-8 in its place.
+            doubtful_code_page: options.named_encoding().filter(|named| named.output_encoding() == *named),
             drops_notes: options.drops_notes,
             ..Self::default()
         }
@@ -36,6 +46,7 @@ impl DecodingCheck {
     /// Returns the text of a line, with replacement characters for its undecodable bytes and its NUL bytes.
     pub(super) fn text_of(&mut self, line: TextLine<'_>) -> String {
         if let Ok(text) = line.text() {
+            self.compare_with_utf8(text);
             return text.to_owned();
         }
 
@@ -50,6 +61,26 @@ impl DecodingCheck {
             self.first_damage.get_or_insert_with(|| damaged(line.number(), &text));
         }
         text
+    }
+
+    /// Notes what the bytes of a line that was read in a code page would mean in UTF-8.
+    fn compare_with_utf8(&mut self, text: &str) {
+        let Some(code_page) = self.doubtful_code_page.filter(|_| !text.is_ascii()) else { return };
+        let (bytes, _, has_other_characters) = code_page.encode(text);
+        match str::from_utf8(&bytes) {
+            Ok(other) if !has_other_characters => self.looks_like_utf8 |= has_plausible_accent(other),
+            _ => self.doubtful_code_page = None,
+        }
+    }
+
+    /// Returns a doubt if a used text is not ASCII, and the whole file seems to be UTF-8 instead of its named code page.
+    pub(crate) fn doubt(&self) -> Option<String> {
+        let code_page = self.doubtful_code_page.filter(|_| self.looks_like_utf8)?.name();
+        let (line, text) = self.first_accent.as_ref()?;
+        Some(format!(
+            "The file seems to be UTF-8, so {code_page} garbles {text:?} in line {line}, and a correct copy could be \
+             paid again. To read it as UTF-8, leave out --encoding."
+        ))
     }
 
     /// Fails if a used text of this row or of an earlier one may be misread. The row may be the `header` itself.
@@ -85,6 +116,15 @@ impl DecodingCheck {
             _ => Ok(()),
         }
     }
+}
+
+/// Returns true if a text has a character outside ASCII that is no coincidence. The bytes of real words such as `KRÍŽ`
+/// are valid UTF-8 too, but they put a rare mark or another script directly after a Latin letter.
+fn has_plausible_accent(text: &str) -> bool {
+    let is_coincidence = |at: usize, character: char| {
+        ('\u{340}'..'\u{800}').contains(&character) && text[..at].ends_with(|c: char| c.is_ascii_alphabetic())
+    };
+    text.char_indices().any(|(at, character)| !character.is_ascii() && !is_coincidence(at, character))
 }
 
 fn before_comment(row: &str) -> &str {

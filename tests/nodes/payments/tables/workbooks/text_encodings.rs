@@ -22,6 +22,29 @@ async fn a_code_page_is_read_only_if_it_is_named() {
 }
 
 #[tokio::test]
+async fn a_code_page_for_a_file_in_utf8_needs_a_yes() {
+    let (_bank, desk) = bank().await;
+    for (command, beginning) in [
+        ("run file", "from;to;amount;reference\nA;B;1.50;"),
+        ("open file --home A --from A", "card;balance;note\ngift-1;1.50;"),
+    ] {
+        for (code_page, text) in [("windows-1252", "März-18"), ("windows-1252", "Città"), ("windows-1251", "Март")] {
+            let stopped = desk.read(&format!("{command} --encoding {code_page}"), format!("{beginning}{text}")).await;
+            let message = stopped.json["error"]["message"].as_str().unwrap_or_default();
+            assert!(stopped.status == 2 && message.contains("leave out --encoding"), "{stopped:?}");
+        }
+    }
+    assert_eq!(desk.balance("A").await, 10_000_000);
+
+    // These are KRÍŽ, and TĚŽ beside a word that is no UTF-8.
+    for rows in [&b"A;B;1.50;KR\xcd\x8e"[..], &b"A;B;1.50;T\xcc\x8e\nA;B;2.50;M\xe4rz"[..]] {
+        let file = [&b"from;to;amount;reference\n"[..], rows].concat();
+        let answer = desk.read("run file --encoding windows-1250", file).await;
+        assert_eq!(answer.status, 0, "{answer:?}");
+    }
+}
+
+#[tokio::test]
 async fn undecodable_bytes_are_harmless_where_nothing_is_read() {
     let desk = Desk::without_bank();
     let cards = b"Gutscheine f\xfcr M\xe4rz\ncard,balance,Stra\xdfe,note\ngift-1,25,K\xf6ln,caf\xe9\n# gepr\xfcft\n";
