@@ -107,7 +107,7 @@ async fn a_misread_table_is_corrected_by_an_update_which_can_be_repeated() {
     };
     assert_eq!(counts("--dry-run").await, json!([4, 0, null, 0]));
     assert_eq!(counts("--dry-run --update").await, json!([0, 4, null, 0]));
-    assert_eq!(counts("--update").await, json!([0, 4, 70, 0]));
+    assert_eq!(counts("--update --yes").await, json!([0, 4, 70, 0]));
     assert_eq!(counts("--update").await, json!([0, 0, 0, 0]));
     let balance = async |account: &str| run_json(&bank, &format!("balance {account} --read fresh")).await.1;
     let card = balance("gift-1@A").await;
@@ -225,6 +225,29 @@ async fn a_file_without_balances_opens_and_updates_accounts_and_a_dry_run_lists_
     let (answer, _) = open(&bank, "card,expires\ngift-1,2100-01-01", "--update").await;
     assert_eq!([&answer["updated"], &answer["failed"], &total(&bank, "gift-1@A").await], [1, 0, 25], "{answer}");
     assert_eq!(answer["accounts"][0]["before"]["expires"], "2099-04-01T00:00:00Z");
+}
+
+#[tokio::test]
+async fn an_update_asks_before_it_expires_money_or_stops_a_refill() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    run_all(&bank, &["expiry --for gift-* --rest-to A"]).await;
+    open(&bank, "card,balance,refill to,refill every\ngift-1,25,,\ngift-2,0,,\nplan-1,0,10,day", "").await;
+
+    for (table, cause) in [
+        ("card,expires\ngift-1,2020-01-01", "still have money, such as gift-1@A"),
+        ("card,refill to\nplan-1,", "stop the refills of accounts such as plan-1@A"),
+    ] {
+        let (answer, _) = open(&bank, table, "--update").await;
+        assert!(answer["error"]["message"].to_string().contains(cause), "{answer}");
+
+        for (flags, updated) in [("--update --yes", 1), ("--update", 0)] {
+            let (answer, _) = open(&bank, table, flags).await;
+            assert_eq!(answer["updated"], updated, "{flags}: {answer}");
+        }
+    }
+
+    let (answer, _) = open(&bank, "card,expires,refill to\ngift-2,2020-01-01,", "--update").await;
+    assert_eq!(answer["updated"], 1, "{answer}");
 }
 
 #[tokio::test]

@@ -6,6 +6,7 @@
 use futures_util::StreamExt as _;
 use futures_util::stream::iter;
 
+use super::outlook::Update;
 use super::packs::{WAYS_TO_KEEP_DATES, accounts_under_packs};
 use super::plan::{Card, cards};
 use super::schedules::RowSchedule;
@@ -22,6 +23,8 @@ impl TableOpener {
         let doubts = [
             self.uncovered_dates(table).await,
             self.withheld_balance(table).await,
+            self.expired_money(table).await,
+            self.stopped_refill(table).await,
             self.missing_packs(table).await,
             self.replaced_pack_dates(table).await,
             self.missing_refill_totals(table).await,
@@ -54,6 +57,41 @@ impl TableOpener {
         let account = first_where(self.cards_with(table, |row| row.expiry_doubt.is_some()), loses_money).await?;
         let doubt = self.schedules.get(&account)?.expiry_doubt.as_ref()?;
         Some(format!("Accounts such as {account} would lose their balances, because {doubt}."))
+    }
+
+    async fn expired_money(&self, table: &GenesisTable) -> Option<String> {
+        // A date that may be misread has a doubt of its own.
+        let expired = self.cards_with(table, |row| row.has_expired && row.expiry_doubt.is_none());
+        let account = self.first_update(expired, |update| update.expired_money > Amount::ZERO).await?;
+        Some(format!(
+            "The update would expire accounts that still have money, such as {account}, because the dates in their \
+             rows have passed."
+        ))
+    }
+
+    async fn stopped_refill(&self, table: &GenesisTable) -> Option<String> {
+        let without_refill = self.cards_with(table, |row| row.names_refill && row.refill.is_none());
+        let account = self.first_update(without_refill, |update| update.stops_refill).await?;
+        Some(format!("The update would stop the refills of accounts such as {account}, because their rows have none."))
+    }
+
+    /// Returns the account of the first row that `--update` would change in a harmful way. An account that cannot be
+    /// read is not updated.
+    async fn first_update<'a>(
+        &self,
+        rows: impl Iterator<Item = Card<'a>>,
+        is_harmful: fn(&Update) -> bool,
+    ) -> Option<AccountId> {
+        if !self.updates {
+            return None;
+        }
+
+        let does_harm = async |card: &Card<'_>| {
+            let Ok(present) = self.present(card.account, ReadLevel::Local).await else { return false };
+            let differences = self.schedules.get(&card.account).map(|row| row.compare(&present)).unwrap_or_default();
+            self.describe_update(&present, differences).is_some_and(|update| is_harmful(&update))
+        };
+        first_where(rows, does_harm).await
     }
 
     async fn missing_refill_totals(&self, table: &GenesisTable) -> Option<String> {
