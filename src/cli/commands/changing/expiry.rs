@@ -48,6 +48,9 @@ shows its plan, asks for confirmation, and is safe to repeat.
 
 Exit status: 0 success, 1 a repair failed, 2 usage error or a node is too old, 3 timed out, 130 interrupted.";
 
+/// The usual names of a site's own accounts, which must not expire.
+const SITE_ACCOUNTS: [&str; 3] = ["float", "cash", "sales"];
+
 /// Shows or sets the rules for which accounts can expire.
 #[derive(Args)]
 #[command(before_long_help = EXAMPLES, after_long_help = NOTES)]
@@ -75,7 +78,7 @@ pub(in crate::cli) struct SetRule {
     /// Correct the sweeps, expiry dates and refills that a wrong clock or a long outage has affected.
     #[arg(long, conflicts_with = "accounts")]
     repair: bool,
-    /// Repair, or reset the settings that a changed rule omits, without being asked.
+    /// Repair, reset the settings that a changed rule omits, or cover a site's own accounts, without being asked.
     #[arg(long, requires = "change")]
     yes: bool,
     #[command(flatten)]
@@ -115,6 +118,15 @@ impl SetRule {
         if let Some(resets) = client.rule_resets(&old_rules, &rule, is_given, left() / 2).await {
             confirm_resets(&resets, consent)?;
             // The time that a person takes to answer does not count.
+            left = self.deadline.start();
+        }
+
+        if let Some(name) = newly_dated_site_account(&rule, &old_rules) {
+            let cause = format!(
+                "This rule also covers the name {name}, so the money in each such account that a site opens would \
+                 expire. Give card accounts a prefix of their own, such as 'gift-*'."
+            );
+            consent.confirm(&cause, "Set the rule anyway?")?;
             left = self.deadline.start();
         }
 
@@ -161,6 +173,17 @@ impl SetRule {
             RuleSetting::Packs => self.packs,
         }
     }
+}
+
+/// Returns the first of the [`SITE_ACCOUNTS`] that gets a term from this rule, and has had none before.
+fn newly_dated_site_account(rule: &ExpiryRule, old_rules: &[ExpiryRule]) -> Option<&'static str> {
+    let is_newly_dated = |account: AccountId| {
+        let is_covered = rule_of(std::slice::from_ref(rule), account).is_some();
+        let is_unaffected = rule_of(old_rules, account)
+            .is_some_and(|old| old.after.is_some() || old.prefix.len() > rule.prefix.len());
+        rule.after.is_some() && is_covered && !is_unaffected
+    };
+    SITE_ACCOUNTS.into_iter().find(|name| AccountId::new(name, rule.rest_to.home()).is_ok_and(is_newly_dated))
 }
 
 /// Asks before a change resets settings that its flags omit.

@@ -56,7 +56,15 @@ async fn ends_that_nobody_has_asked_for_are_named_with_the_command_that_removes_
     }
     bank.run_with("C", &[bank.arguments("C"), vec!["--advance".into(), "float@C=20".into()]].concat()).await;
     bank.all_ready().await;
-    let rule = remarks(&bank, "expiry --for '*' --after 1y --zone Asia/Tokyo --rest-to A").await;
+    let for_all = "expiry --for '*' --after 1y --zone Asia/Tokyo --rest-to A";
+    let stopped = bank.shell(&format!("paxbank {for_all}")).await;
+    let cause = String::from_utf8_lossy(&stopped.stderr);
+    assert!(stopped.status.code() == Some(2) && cause.contains("covers the name float"), "{stopped:?}");
+    assert_eq!(succeeds(&bank, "expiry").await["rules"], Value::Array(Vec::new()));
+
+    remarks(&bank, &format!("{for_all} --yes")).await;
+    // The unchanged rule needs no second yes.
+    let rule = remarks(&bank, for_all).await;
     assert!(rule.contains("--never-expires"), "{rule}");
     follow_advice(&bank, &remarks(&bank, "open sales@A").await).await;
     assert_eq!(succeeds(&bank, "balance sales@A").await["expires_ms"], Value::Null);
