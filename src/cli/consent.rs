@@ -55,7 +55,7 @@ impl Consent {
         if self == Self::Given {
             remark(&cause);
         }
-        self.confirm(&cause, "Read the file that way?")
+        self.confirm(&cause, "Continue anyway?")
     }
 }
 

@@ -117,7 +117,7 @@ pub struct GenesisTable {
     /// The rows whose amounts match a sum, perhaps by coincidence.
     possible_sums: Vec<SuspectedSum>,
     /// True if some accounts are listed below a header without a column of balances.
-    lacks_balances: bool,
+    pub(crate) lacks_balances: bool,
     /// Sentences about lines and amounts that could be read in another way.
     reading_warnings: Vec<String>,
     /// A sentence about unused columns that may have expiry dates.

@@ -437,11 +437,6 @@ impl<'a> TableReader<'a> {
             self.table.doubtful.clear();
         }
         self.table.doubts.extend(self.sheet.doubt());
-        Ok(GenesisTable {
-            suspected_sums,
-            possible_sums,
-            line_by_account: self.line_by_account,
-            ..self.table
-        })
+        Ok(GenesisTable { suspected_sums, possible_sums, line_by_account: self.line_by_account, ..self.table })
     }
 }

@@ -32,6 +32,11 @@ impl ColumnUses {
         }
     }
 
+    /// Returns the first title that is read as this column.
+    pub(crate) fn title_of(&self, column: &str) -> Option<&str> {
+        self.0.iter().find(|(_, name)| name.as_deref() == Some(column)).map(|(title, _)| title.as_str())
+    }
+
     /// Returns true if the file has no header.
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()

@@ -179,8 +179,8 @@ impl SetRule {
 fn newly_dated_site_account(rule: &ExpiryRule, old_rules: &[ExpiryRule]) -> Option<&'static str> {
     let is_newly_dated = |account: AccountId| {
         let is_covered = rule_of(std::slice::from_ref(rule), account).is_some();
-        let is_unaffected = rule_of(old_rules, account)
-            .is_some_and(|old| old.after.is_some() || old.prefix.len() > rule.prefix.len());
+        let is_unaffected =
+            rule_of(old_rules, account).is_some_and(|old| old.after.is_some() || old.prefix.len() > rule.prefix.len());
         rule.after.is_some() && is_covered && !is_unaffected
     };
     SITE_ACCOUNTS.into_iter().find(|name| AccountId::new(name, rule.rest_to.home()).is_ok_and(is_newly_dated))

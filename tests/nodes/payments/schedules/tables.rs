@@ -261,3 +261,22 @@ async fn an_update_and_its_dry_run_list_the_accounts_that_get_a_refill() {
         assert_eq!(answer["updated"], updated, "{flags}: {answer}");
     }
 }
+
+#[tokio::test]
+async fn the_advice_of_an_import_does_not_contradict_itself() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    let (answer, remarks) = open(&bank, "card,balance,Expiry\ngift-1,25,2099-03-31", "").await;
+    assert!(
+        answer.to_string().contains("--ignore-column Expiry") && !remarks.contains("left out"),
+        "{answer} {remarks}"
+    );
+
+    run_all(&bank, &["expiry --for gift-* --rest-to A"]).await;
+    open(&bank, "card,balance\ngift-1,25", "").await;
+    let corrected = bank.shell("echo 'card,balance\ngift-1,30' | paxbank open - --home A --from A").await;
+    let result = String::from_utf8_lossy(&corrected.stdout);
+    assert!(result.contains("use paxbank transfer") && !result.contains("repeat the command"), "{corrected:?}");
+
+    let dated = bank.shell("echo 'card,expires\ngift-1,2099-03-31' | paxbank open - --home A --update").await;
+    assert!(dated.status.success() && !String::from_utf8_lossy(&dated.stderr).contains("no column"), "{dated:?}");
+}

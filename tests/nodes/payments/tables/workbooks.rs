@@ -280,7 +280,7 @@ async fn hidden_cells_merged_cells_and_totals_are_named() {
 
         // Text that is typed before the question is discarded.
         let mut shown = Vec::new();
-        while !shown.ends_with(b"Read the file that way? Type yes:") {
+        while !shown.ends_with(b"Continue anyway? Type yes:") {
             shown.push(screen.read_u8().await.unwrap());
         }
         keyboard.write_all(format!("{answer}\n").as_bytes()).await.unwrap();

@@ -39,7 +39,8 @@ impl TableOpener {
         let account = if self.updates { dated.next()?.account } else { self.first_pending(dated).await? };
         Some(format!(
             "Accounts such as {account} get no expiry date, because no rule covers them. Add a rule with paxbank \
-             expiry, or leave out the dates with --ignore-column TITLE."
+             expiry, or leave out the dates with {}.",
+            ignore_flag(table.columns.title_of("expires").unwrap_or("TITLE"))
         ))
     }
 
@@ -98,7 +99,8 @@ impl TableOpener {
         let account = self.first_pending(self.cards_with(table, |row| row.lacks_refill_column)).await?;
         Some(format!(
             "Accounts such as {account} get no refill: give their total in the column refill to, or leave out their \
-             periods with --ignore-column TITLE."
+             periods with {}.",
+            ignore_flag(table.columns.title_of("refillevery").unwrap_or("TITLE"))
         ))
     }
 

@@ -128,7 +128,7 @@ impl ScheduleReader<'_> {
                 remark(warning);
             }
         }
-        if schedules.values().all(|schedule| schedule.end.is_none()) {
+        if schedules.values().all(|schedule| schedule.end.is_none() && !schedule.has_uncovered_date) {
             table.columns.leave_out("expires");
         }
         for (account, balance) in

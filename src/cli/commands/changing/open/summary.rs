@@ -87,7 +87,8 @@ pub(super) fn summary(
         failures.len()
     ));
     lines.extend(outlook.lines());
-    if !failures.is_empty() {
+    // A repeat does not resolve a conflict, whose message has its own advice.
+    if failures.iter().any(|(_, failure)| failure.code != "conflict") {
         lines.push("Correct the cause, and repeat the command: no account is loaded twice.".to_owned());
     }
 

@@ -162,6 +162,9 @@ impl TableOpener {
         doubts.extend(self.unusable_cards(&table, &access.patterns).await);
         doubts.extend(self.doubts_of_cells(&table, now_ms).await);
 
+        // An update without a payer is not meant to load anything.
+        table.lacks_balances &= !self.updates || self.from.is_some();
+
         // The user sees how the file was read before being asked to confirm it.
         warn_of_names(&table, &kept_names);
         report_reading(&table, "--output json lists all");

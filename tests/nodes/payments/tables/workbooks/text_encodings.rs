@@ -28,7 +28,8 @@ async fn a_code_page_for_a_file_in_utf8_needs_a_yes() {
         ("run file", "from;to;amount;reference\nA;B;1.50;"),
         ("open file --home A --from A", "card;balance;note\ngift-1;1.50;"),
     ] {
-        for (code_page, text) in [("windows-1252", "März-18"), ("windows-1252", "Città"), ("windows-1251", "Март")] {
+        for (code_page, text) in [("windows-1252", "März-18"), ("windows-1252", "Città"), ("windows-1251", "Март")]
+        {
             let stopped = desk.read(&format!("{command} --encoding {code_page}"), format!("{beginning}{text}")).await;
             let message = stopped.json["error"]["message"].as_str().unwrap_or_default();
             assert!(stopped.status == 2 && message.contains("leave out --encoding"), "{stopped:?}");
