@@ -73,7 +73,7 @@ impl DecodingCheck {
         }
     }
 
-    /// Returns a doubt if a used text is not ASCII, and the whole file seems to be UTF-8 instead of its named code page.
+    /// Returns a doubt if a used text is not ASCII, and the file seems to be UTF-8 instead of its named code page.
     pub(crate) fn doubt(&self) -> Option<String> {
         let code_page = self.doubtful_code_page.filter(|_| self.looks_like_utf8)?.name();
         let (line, text) = self.first_accent.as_ref()?;
