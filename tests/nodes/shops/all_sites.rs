@@ -5,7 +5,7 @@ use std::slice::from_ref;
 use serde_json::{Value, json};
 
 use crate::common::bank::{Bank, Stores};
-use crate::common::commands::succeeds;
+use crate::common::commands::{ends, succeeds};
 use crate::http::requests::Http;
 
 async fn text(bank: &Bank, command: &str) -> String {
@@ -94,6 +94,6 @@ async fn the_past_is_read_without_the_home(bank: &Bank, http: &Http) {
     let (_, at_home) = http.get("/v1/accounts/alice@A/entries").await;
     assert_eq!(column(&at_home["entries"], "balance"), json!([590, 593, 600]), "{at_home}");
     assert_eq!(succeeds(bank, "balance alice@A --at 2100-01-01").await["settled"], 988);
-    let report = succeeds(bank, "report --from 2020-01-01 --to 2100-01-01").await;
+    let report = ends(bank, 4, "report --from 2020-01-01 --to 2100-01-01").await;
     assert_eq!(column(&report["lines"], "after"), json!([988, 12]), "{report}");
 }

@@ -114,7 +114,10 @@ async fn of_two_orders_at_two_sites_that_need_the_same_money_one_is_paid() {
     let bank = bank().await;
     let directory = tempfile::tempdir().unwrap();
     let order = |site: &str| {
-        let file = directory.path().join(site).display().to_string();
+        // In one folder, the second run would stop, because the unfinished one may have paid its rows.
+        let folder = directory.path().join(site);
+        std::fs::create_dir_all(&folder).unwrap();
+        let file = folder.join("order").display().to_string();
         std::fs::write(&file, format!("from,to,amount,at\nalice@A,A,18,{site}\nalice@A,B,18,{site}\n")).unwrap();
         file
     };

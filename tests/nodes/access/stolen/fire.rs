@@ -12,7 +12,8 @@ impl Office {
     /// Starts the only voter on a new machine, and returns its address for peers.
     pub(super) async fn run_voter(&mut self, origin: &str) -> String {
         let address = free_address();
-        let files = "--store redb:A --identity keys/A.pem --access keys/access.toml";
+        let store = if origin.contains("--store") { "" } else { "--store redb:A" };
+        let files = format!("{store} --identity keys/A.pem --access keys/access.toml");
         self.run("A", &format!("--id A --peer-listen {address} --client-listen 127.0.0.1:0 {files} {origin}")).await;
         address
     }

@@ -27,9 +27,10 @@ const SEEDS: u64 = 60;
 const CLERKS_AT_WORK: usize = 6;
 
 /// The flags that the clerk does not vary, with the reasons.
-const EXEMPT_FLAGS: [(&str, &str); 10] = [
+const EXEMPT_FLAGS: [(&str, &str); 11] = [
     ("distinct-spellings", "It is the override, and loads the cards again."),
     ("sheet", "Another sheet is another file, and she already changes the rows."),
+    ("encoding", "Her files are ASCII, and `workbooks/text_encodings.rs` varies it."),
     ("expires", "A FILE rejects it."),
     ("never-expires", "A FILE rejects it."),
     ("id", "A FILE rejects it."),

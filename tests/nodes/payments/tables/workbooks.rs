@@ -166,7 +166,7 @@ async fn the_format_of_an_amount_confirms_it_or_gets_it_refused() {
     }
     // The point of a number is no evidence that the point in a text stands before decimals.
     let mixed = cards(["Balance"], &[[number(12.5)], [text("1.250 €")]]);
-    desk.assert_reads(OPEN, &mixed, "balance", json!([1_250, 125_000]), "read as thousands").await;
+    desk.assert_refuses(OPEN, &mixed, "could mean 1250.00 or 1.25").await;
 }
 
 #[tokio::test]

@@ -124,7 +124,7 @@ impl Boxes {
             self.sell(shop, &format!("L-{shop}"), &format!("card-2@H1 sales@{shop} 3")).await;
         }
         self.chain.ok(OFFICE, "rm -r H1; paxbank restore bank.jsonl --continue --voters H1 --out restored.jsonl").await;
-        self.run_voter("H1", "10.0.0.1", "--restored restored.jsonl").await;
+        self.run_voter("H1", "10.0.0.1", "--restored restored.jsonl --store redb:H1").await;
 
         let question = "paxbank members replace --waiting 2>&1 | grep 'ask to return: north, old, south.*add --yes'";
         self.chain.until(OFFICE, question).await;
