@@ -78,9 +78,7 @@ pub(super) fn advise_on_silent_home(result: LegResult, home: NodeId) -> LegResul
             NodeError::Unreachable { address, why } => {
                 NodeError::Unreachable { address, why: followed_by(&why, &advice) }
             }
-            other => {
-                NodeError::Unreachable { address: home.to_string(), why: followed_by(&other.to_string(), &advice) }
-            }
+            other => NodeError::Unreachable { address: home.to_string(), why: followed_by(other, &advice) },
         })
     };
 
