@@ -125,13 +125,17 @@ impl<R: Read> TextReader<R> {
     pub fn next_line(&mut self) -> Result<Option<TextLine<'_>>, TextError> {
         let number = self.number + 1;
         let is_ended = self.read_line().map_err(|fault| TextError { line: number, fault })?;
-        if !is_ended && self.line.is_empty() {
+
+        // Each line may begin with marks, because several files may have been joined.
+        let mut bytes = &self.line[..];
+        while let Some(rest) = bytes.strip_prefix(MARK) {
+            bytes = rest;
+        }
+        if !is_ended && bytes.is_empty() {
             return Ok(None);
         }
-        self.number = number;
 
-        // Each line may begin with a mark, because several files may have been joined.
-        let mut bytes = self.line.strip_prefix(MARK).unwrap_or(&self.line);
+        self.number = number;
         if !is_ended || bytes == [CTRL_Z] {
             bytes = bytes.strip_suffix(&[CTRL_Z]).unwrap_or(bytes);
         }
