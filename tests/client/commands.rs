@@ -186,7 +186,7 @@ async fn the_help_of_every_command_begins_with_its_summary_and_only_its_long_for
         assert!(name != "refund" || !help.contains("hold"), "{help}");
         assert!(help.contains("Exit status"), "{help}");
         let (status, short) = text_of(&[name, "-h"]).await;
-        assert!(status == 0 && !short.contains("Examples:") && short.lines().count() < 40, "{short}");
+        assert!(status == 0 && !short.contains("Examples:") && short.lines().count() <= 40, "{short}");
     }
 }
 

@@ -11,6 +11,9 @@ use crate::node::{Act, Bank, Node, failed};
 /// The client protocol of release 0.8.0.
 const WITHOUT_JOURNAL: u32 = 10;
 
+/// The exit status of every answer here, because scripted nodes have no links.
+const INCOMPLETE: i32 = 4;
+
 /// Starts a node that has nothing to settle, and whose script answers the calls for the books.
 fn start(bank: &mut Bank, name: &str, newest: u32, script: fn(&Call) -> Vec<Act>) -> Node {
     let welcome = Welcome { newest, ..bank.welcome(name) };
@@ -52,7 +55,7 @@ async fn the_only_upgraded_node_answers() {
     let old = ["A", "C"].map(|name| start_old(&mut bank, name));
     let _upgraded = start(&mut bank, "B", CLIENT_PROTOCOL_NEWEST, empty_books);
     let (status, answer) = november("journal", &old[0]).await;
-    assert_eq!((status, answer["node"].as_str()), (0, Some("B")), "{answer}");
+    assert_eq!((status, answer["node"].as_str()), (INCOMPLETE, Some("B")), "{answer}");
 }
 
 #[tokio::test]
@@ -63,7 +66,7 @@ async fn the_only_node_with_an_index_answers() {
     let _sound = start(&mut bank, "B", CLIENT_PROTOCOL_NEWEST, empty_books);
     for command in ["journal", "clearing"] {
         let (status, answer) = november(command, &broken[0]).await;
-        assert_eq!((status, answer["node"].as_str()), (0, Some("B")), "{answer}");
+        assert_eq!((status, answer["node"].as_str()), (INCOMPLETE, Some("B")), "{answer}");
     }
 }
 

@@ -312,11 +312,11 @@ async fn a_home_that_is_away_stops_only_its_own_lines_and_those_that_need_their_
     bank.close("A");
     let b = bank.start("B", |call| vec![all(call, &approved("B", 1, None))]);
     let _c = bank.start("C", |call| vec![all(call, &approved("C", 1, None))]);
-    let directory = tempfile::tempdir().unwrap();
     let lines = ["A, x@B, 1", "B, C, 2", "x@B, y@B, 3", "B, x@B, 4", "y@B, C, 5", "C, B, 6", "A, C, 7", "z@B, A, 8"];
     // In order, the credits to x@B and to A must not overtake the undecided debits of these accounts.
     for (window, credits_pass) in [("1", false), ("1000", true)] {
         let approved = [false, true, false, credits_pass, false, false, false, credits_pass];
+        let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join(window);
         std::fs::write(&file, lines.map(|line| format!("({line})\n")).concat()).unwrap();
         let run = ["run", file.to_str().unwrap(), "--nodes", &b.address, "--deadline", "3s", "--window", window];

@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use jiff::civil::DateTime;
-use paxos_banking::client::{AccountChange, Client, Order};
+use paxos_banking::client::{AccountChange, Client, ClientOptions, Order};
 use paxos_banking::ledger::{
     Answer, End, ExpiryRule, HomeLimits, LEVEL_NEWEST, Opening, Period, Refill, Request, Wait, ZoneName,
 };
@@ -383,6 +383,11 @@ fn plans_and_sweeps_are_exact_through_changes_lost_stores_and_a_limited_shop() {
 #[cfg_attr(debug_assertions, ignore = "slow; tests/all.sh runs all tests")]
 fn passes_and_replaced_cards_keep_their_terms_through_crashes() {
     let run = async |mut chain: ChainOfShops| {
+        // The simulation forwards no calls, so the client also gets the shop's address, which follows the voters'.
+        let addresses = (0..=sites().len()).map(|port| format!("127.0.0.1:{port}"));
+        let client = Client::new(addresses, ClientOptions::default()).unwrap();
+        chain.bank = client.with_entropy(chain.shops.0.entropy.split());
+
         chain.bank.set_expiry_rule(gift_rule(), WITHIN).await.unwrap();
         chain.extend_a_pass().await;
         chain.replace_by_a_short_lived_card().await;

@@ -50,7 +50,7 @@ const VARIED: [Flag; 17] = [
 ];
 
 /// The other flags, each with the reason why the clerk leaves it alone.
-const EXEMPT: [(&str, &str); 9] = [
+const EXEMPT: [(&str, &str); 10] = [
     ("run-id", "she passes it with each resume"),
     ("dry-run", "it sends nothing"),
     ("output", "it only formats the results"),
@@ -58,6 +58,7 @@ const EXEMPT: [(&str, &str); 9] = [
     ("identity", "it changes a row only by making the client a till, as --till does"),
     ("home", "her rows name their sites, so tests/nodes/payments/tables/workbooks/homes.rs varies it"),
     ("sheet", "the simulation has no workbooks, so tests/nodes/payments/tables/workbooks/resuming.rs varies it"),
+    ("encoding", "it changes neither accounts nor amounts, and a run that began without it must be resumed with it"),
     ("visible-only", "like --sheet"),
     ("decimal-mark", "it is set once for a process, so tests/nodes/payments/tables/workbooks/resuming.rs varies it"),
 ];
