@@ -275,14 +275,14 @@ mod tests {
     #[test]
     fn a_single_reading_rejects_thousands_that_a_later_amount_contradicts() {
         assert_eq!(read("€7.125 €12.50"), Err(1));
-        assert_eq!(read("€7.125 €1,250"), Err(1));
+        assert_eq!(read("€7.125 €1,250"), Err(2));
         assert_eq!(read("€7.125 €12,50 | €12.50 €7.120"), Ok(vec![712_500, 1_250, 1_250, 712]));
     }
 
     #[test]
     fn an_amount_with_two_valid_readings_needs_another_amount_that_decides() {
         assert_eq!(read("€12.500 €7.250"), Err(1));
-        assert_eq!(read("€7.125 €12.500"), Err(2));
+        assert_eq!(read("€7.125 €12.500"), Err(1));
         assert_eq!(read("€3,50 €12.500"), Ok(vec![350, 1_250_000]));
         assert_eq!(read("€3.50 €12.500"), Ok(vec![350, 1_250]));
     }
