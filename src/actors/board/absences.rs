@@ -177,7 +177,10 @@ impl Absences {
         let now_ms = wall_clock_ms();
         let is_due =
             self.saved_ms.is_none_or(|saved_ms| Duration::from_millis(now_ms.abs_diff(saved_ms)) >= SAVE_INTERVAL);
-        let Some(writer) = self.writer.as_ref().filter(|_| is_due) else { return };
+        if !is_due {
+            return;
+        }
+        let Some(writer) = &self.writer else { return };
 
         let mut contacts = self.contacts.clone();
         if !has_named_voters {

@@ -242,7 +242,8 @@ fn iso_day(text: &str, order: DateOrder) -> Option<String> {
 /// Returns the number of the only month whose name begins with a word of at least three letters.
 fn month_named(word: &str) -> Option<usize> {
     let mut months = (1..=MONTHS.len()).filter(|month| begins_one_of(MONTHS[month - 1], word));
-    months.next().filter(|_| word.chars().count() >= 3 && months.next().is_none())
+    let month = months.next()?;
+    (word.chars().count() >= 3 && months.next().is_none()).then_some(month)
 }
 
 fn begins_one_of(names: &str, word: &str) -> bool {

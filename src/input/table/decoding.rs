@@ -65,7 +65,11 @@ impl DecodingCheck {
 
     /// Notes what the bytes of a line that was read in a code page would mean in UTF-8.
     fn compare_with_utf8(&mut self, text: &str) {
-        let Some(code_page) = self.doubtful_code_page.filter(|_| !text.is_ascii()) else { return };
+        let Some(code_page) = self.doubtful_code_page else { return };
+        if text.is_ascii() {
+            return;
+        }
+
         let (bytes, _, has_other_characters) = code_page.encode(text);
         match str::from_utf8(&bytes) {
             Ok(other) if !has_other_characters => self.looks_like_utf8 |= has_plausible_accent(other),
@@ -75,7 +79,11 @@ impl DecodingCheck {
 
     /// Returns a doubt if a used text is not ASCII, and the file seems to be UTF-8 instead of its named code page.
     pub(crate) fn doubt(&self) -> Option<String> {
-        let code_page = self.doubtful_code_page.filter(|_| self.looks_like_utf8)?.name();
+        if !self.looks_like_utf8 {
+            return None;
+        }
+
+        let code_page = self.doubtful_code_page?.name();
         let (line, text) = self.first_accent.as_ref()?;
         Some(format!(
             "The file seems to be UTF-8, so {code_page} garbles {text:?} in line {line}, and a correct copy could be \

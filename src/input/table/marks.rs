@@ -128,7 +128,7 @@ impl DecimalMarks {
 /// Returns true unless thousands are the only valid reading of a doubtful amount with the mark `written`.
 fn needs_proof(unit: Unit, text: &str, written: DecimalMark) -> bool {
     let is_valid = |mark| unit.read_counting(text, mark, true).is_ok();
-    // Nobody writes one yen as 1,000. But a database pads every number with a point and zeros, whatever it counts.
+    // One yen is never written as 1,000, but a database pads every number with a point and zeros, whatever it counts.
     let may_be_decimal = unit.decimals() > 0 || written == DecimalMark::Point;
     !is_valid(None) || may_be_decimal && is_valid(Some(written))
 }

@@ -96,9 +96,13 @@ pub(crate) fn repaired_spellings(text: &str) -> Vec<String> {
             return None;
         }
         let (bytes, _, has_other_characters) = WINDOWS_1252.encode(text);
+        if has_other_characters {
+            return None;
+        }
+
         // A garbled `à` is `Ã` and a no-break space, which is trimmed at the end of a cell.
         let trimmed = text.ends_with('Ã').then_some(0xa0);
-        String::from_utf8(bytes.iter().copied().chain(trimmed).collect()).ok().filter(|_| !has_other_characters)
+        String::from_utf8(bytes.iter().copied().chain(trimmed).collect()).ok()
     };
     std::iter::successors(repair(text), |text| repair(text)).collect()
 }

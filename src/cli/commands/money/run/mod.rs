@@ -234,7 +234,9 @@ impl RunFile {
                 // An id of the user's own choice does not show whether it has been used, so the ledger is asked.
                 _ => confirm_edits(&Box::pin(homes.paid_rows(&report)).await, &mut lines, consent, &shown)?,
             }
-        } else if let Some(files) = files.as_ref().filter(|_| total > 0) {
+        } else if total > 0
+            && let Some(files) = &files
+        {
             dismissed =
                 NewRun::new(&mut lines, referenced, &shown).confirm(files, &self.flags.for_repeats(), consent)?;
         }

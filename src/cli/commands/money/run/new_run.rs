@@ -60,7 +60,7 @@ impl<'a> NewRun<'a> {
     /// Compares with an unfinished run of the same file, in which every line had a reference.
     fn compare_with_last_try(&mut self, files: &RunFiles, flags: &RepeatFlags) -> Result<(), CommandFailure> {
         let Some(earlier) = files.flags_file.earlier_flags() else { return Ok(()) };
-        let other_text = earlier.reference.as_ref().filter(|_| earlier.reference != flags.reference);
+        let other_text = if earlier.reference == flags.reference { None } else { earlier.reference.as_ref() };
         if other_text.is_none() && self.referenced == Referenced::All {
             return Ok(());
         }
