@@ -26,6 +26,8 @@ fn nothing_paid(call: &Call) -> Act {
         CallBody::Chain { .. } => ReplyBody::Chain { height: Height(0), blocks: Vec::new() },
         // Without balances, `run` sends each line alone.
         CallBody::Balance { .. } => return failed(FailureCode::BadCall),
+        // A resumed run looks for rows that it has paid.
+        CallBody::Payments(_) => return failed(FailureCode::BadCall),
         _ => panic!("{call:?}"),
     })
 }

@@ -16,12 +16,15 @@ import { atEnd } from './cleanup.mjs';
 const { PAXBANK, SHOTS } = process.env;
 
 /** Runs a command of the program to its end, and returns what it printed. */
-export async function paxbank(...words) {
+export const paxbank = (...words) => paxbankWithStatus(0, ...words);
+
+/** Like `paxbank`, for a command that must end with this exit status. */
+export async function paxbankWithStatus(expected, ...words) {
     const child = spawn(PAXBANK, words, { stdio: ['ignore', 'pipe', 'inherit'] });
     let told = '';
     child.stdout.on('data', (text) => { told += text; });
     const status = await new Promise((ended) => { child.once('close', ended); });
-    if (status !== 0) throw new Error(`${words.join(' ')}: ${status} ${told}`);
+    if (status !== expected) throw new Error(`${words.join(' ')}: ${status} ${told}`);
     return told;
 }
 

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
-import { close, demo, get, open, paxbank, post, says, shoot } from './bank.mjs';
+import { close, demo, get, open, paxbank, paxbankWithStatus, post, says, shoot } from './bank.mjs';
 import { attention, audit, csv, fill, look, PHONE, press, rows, tile, timezoneId, until, visit, WIDE } from './clerk.mjs';
 
 after(close);
@@ -27,9 +27,9 @@ test('the retail demo', async (test) => {
         const total = (name) => lines.filter(({ account }) => sites.some((site) => account === `sales@${site}`)).reduce((all, line) => all + line[name], 0);
         return { gross: euros(total('credits')), net: euros(total('credits') - total('debits')) };
     };
-    const outstanding = async () => {
+    const outstanding = async (status = 0) => {
         const filter = ['--by', 'site', '--contains', 'card-'];
-        const { totals } = JSON.parse(await paxbank('report', '--from', dayAgo(0), '--to', dayAgo(0), '--zone', timezoneId, ...filter, '--nodes', nodes, '--output', 'json'));
+        const { totals } = JSON.parse(await paxbankWithStatus(status, 'report', '--from', dayAgo(0), '--to', dayAgo(0), '--zone', timezoneId, ...filter, '--nodes', nodes, '--output', 'json'));
         return euros(totals[0].after);
     };
     const submit = async (form, values) => {
@@ -173,7 +173,7 @@ test('the retail demo', async (test) => {
         await visit(page, 'Today');
         await says(attention(page), 'C is unreachable');
         await says(page.locator('.headline'), /after refundsincomplete$/);
-        await says(tile(page, 'Outstanding'), `${await outstanding()}incomplete`);
+        await says(tile(page, 'Outstanding'), `${await outstanding(4)}incomplete`);
         await page.goto(`${at}/#/counter`);
         await page.reload();
         await page.route('**/v1/transfers?*', (route) => route.abort(), { times: 3 });

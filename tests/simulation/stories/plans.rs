@@ -214,7 +214,12 @@ impl ChainOfShops {
         settle_all(&self.shops.0).await;
 
         let site = self.dice.pick(&[sites()[0], sites()[1], shop()]);
-        self.change(Order::replace(old, new).at(site)).await;
+        // The simulation forwards no calls to a shop, so the client gets the address of the site itself.
+        let port = sites().iter().position(|voter| *voter == site).unwrap_or(sites().len());
+        let clerk = Client::new([format!("127.0.0.1:{port}")], ClientOptions::default()).unwrap();
+        let clerk = clerk.with_entropy(self.shops.0.entropy.split());
+        let receipt = clerk.send(&Order::replace(old, new).at(site).settled()).await.unwrap();
+        assert!(is_approved(&receipt), "the replacement at {site}: {receipt:?}");
         assert_eq!(self.total(new).await, TOTAL, "C2: the money of {old}");
         self.crash_a_voter().await;
         sleep_until_ms(new_end_ms + 2 * GRACE_MS).await;
@@ -383,11 +388,6 @@ fn plans_and_sweeps_are_exact_through_changes_lost_stores_and_a_limited_shop() {
 #[cfg_attr(debug_assertions, ignore = "slow; tests/all.sh runs all tests")]
 fn passes_and_replaced_cards_keep_their_terms_through_crashes() {
     let run = async |mut chain: ChainOfShops| {
-        // The simulation forwards no calls, so the client also gets the shop's address, which follows the voters'.
-        let addresses = (0..=sites().len()).map(|port| format!("127.0.0.1:{port}"));
-        let client = Client::new(addresses, ClientOptions::default()).unwrap();
-        chain.bank = client.with_entropy(chain.shops.0.entropy.split());
-
         chain.bank.set_expiry_rule(gift_rule(), WITHIN).await.unwrap();
         chain.extend_a_pass().await;
         chain.replace_by_a_short_lived_card().await;

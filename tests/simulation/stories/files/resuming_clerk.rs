@@ -50,9 +50,10 @@ const VARIED: [Flag; 17] = [
 ];
 
 /// The other flags, each with the reason why the clerk leaves it alone.
-const EXEMPT: [(&str, &str); 10] = [
+const EXEMPT: [(&str, &str); 11] = [
     ("run-id", "she passes it with each resume"),
     ("dry-run", "it sends nothing"),
+    ("yes", "it is the override, and lets a corrected row be paid again"),
     ("output", "it only formats the results"),
     ("nodes", "all addresses lead to the same sites"),
     ("identity", "it changes a row only by making the client a till, as --till does"),
