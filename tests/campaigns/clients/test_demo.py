@@ -139,7 +139,7 @@ def test_balances_and_lists_have_exact_packs(driver: subprocess.Popen[str]) -> N
 
         # Under a rule without a term, a load never expires.
         assert isinstance(bank.pay("A", "packs-ann", rounded_by_javascript, reference="1"), Paid)
-        bank.post("expiry", rule)
+        bank.post("expiry", rule | {"after": None, "packs": False})
         assert isinstance(bank.pay("A", "packs-ann", 5, reference="2"), Paid)
         demo.advance("35d")
 
