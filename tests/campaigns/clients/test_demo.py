@@ -162,7 +162,7 @@ def test_the_node_helper_obeys_its_variable_in_a_webpack_bundle() -> None:
     subprocess.run(["node", "app/dist/packed.cjs"], check=True, timeout=3 * PATIENCE)
 
 
-def test_a_refill_tops_up_through_the_last_valid_day_and_never_resets() -> None:
+def test_a_refill_skips_the_last_valid_day_and_never_resets() -> None:
     with Demo(opening=1000) as demo:
         bank = demo.client("A")
         bank.post("expiry", {"accounts": "pass-*", "rest_to": "A", "after": "1mo"})
@@ -180,7 +180,7 @@ def test_a_refill_tops_up_through_the_last_valid_day_and_never_resets() -> None:
             assert isinstance(bank.pay(account, "A", 100, reference=f"call of {account}"), Paid)
 
         demo.advance("1mo")
-        assert [bank.balance(account).total for account in ("pass-1@A", "pass-2@A", "plan@A")] == [100, 0, 100]
+        assert [bank.balance(account).total for account in ("pass-1@A", "pass-2@A", "plan@A")] == [0, 0, 100]
 
         assert isinstance(bank.refund("call of plan@A", 50, payer="plan@A", reference="2"), Paid)
         demo.advance("2mo")
