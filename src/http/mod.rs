@@ -40,7 +40,7 @@ pub(crate) use self::console::demo::DemoFront;
 use self::console::{demo, now, tour};
 use self::operating::{metrics, nodes, probes, watch};
 use self::orders::{batches, cancel, hold_ends, holds, payments, refunds, schedules, states};
-use self::reading::{accounts, chain, cut_off, debts, journal, lists, report, tables, totals, turnover};
+use self::reading::{accounts, chain, cut_off, debts, journal, lists, report, statement_csv, tables, totals, turnover};
 use self::requests::{answer, body, guard, waiting};
 use self::streams::events;
 use crate::actors::shared::steady::SteadyClock;
@@ -237,6 +237,7 @@ fn routes(config: &mut utoipa_actix_web::service_config::ServiceConfig<'_>) {
                 .service(accounts::get_balance)
                 .service(debts::get_debts)
                 .service(accounts::get_whole_statement)
+                .service(statement_csv::download_statement)
                 .service(accounts::get_statement)
                 .service(events::follow_account)
                 .service(chain::get_blocks)

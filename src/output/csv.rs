@@ -9,7 +9,7 @@ use clap::ValueEnum;
 use deunicode::deunicode;
 
 pub(crate) use self::misread::{begins_with_month, is_error, is_formula, is_misread};
-pub(crate) use self::tables::{ExpiryColumns, time_in};
+pub(crate) use self::tables::{ExpiryColumns, time_in, time_title};
 use crate::types::Unit;
 use crate::types::currency::is_currency;
 

@@ -8,3 +8,5 @@ pub(crate) mod json;
 pub(crate) mod csv;
 #[cfg(feature = "cli")]
 pub(crate) mod journal;
+#[cfg(feature = "cli")]
+pub(crate) mod statement;

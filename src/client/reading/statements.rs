@@ -251,6 +251,12 @@ impl WholeStatement {
         }
         Ok(self.entries.pop_front())
     }
+
+    /// Makes another client read the further pages.
+    #[cfg(feature = "http")]
+    pub(crate) fn continue_with(&mut self, client: &Client) {
+        self.pages.client = client.clone();
+    }
 }
 
 impl StatementPages {

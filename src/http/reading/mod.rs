@@ -8,6 +8,7 @@ pub(super) mod journal;
 pub(super) mod lists;
 mod metadata;
 pub(super) mod report;
+pub(super) mod statement_csv;
 pub(super) mod tables;
 pub(super) mod totals;
 pub(super) mod turnover;

@@ -6,13 +6,20 @@ use jiff::tz::TimeZone;
 
 use super::Dialect;
 use crate::client::{ListedAccount, ListedPayment, Metadata, Pack, PeriodReport, PeriodSums, ReportLine, TotalsLine};
+use crate::ledger::DueMark;
 use crate::ledger::metadata::MetadataKeys;
 use crate::types::time::timestamp;
 use crate::types::{AccountId, Unit};
+use crate::wire::journal::MovementKind;
 
 /// Formats a time for people and spreadsheets: `2026-11-30 17:00:00`.
 pub(crate) fn time_in(zone: &TimeZone, unix_ms: u64) -> String {
     timestamp(unix_ms).to_zoned_datetime(zone.clone()).strftime("%Y-%m-%d %H:%M:%S").to_string()
+}
+
+/// Returns the title of a column with the times of [`time_in`].
+pub(crate) fn time_title(zone: &TimeZone) -> &'static str {
+    if zone.iana_name() == Some("UTC") { "time_utc" } else { "time" }
 }
 
 /// Number of the columns of figures that every report has. In a table, the unit follows them.
@@ -95,10 +102,10 @@ impl Dialect {
     }
 
     pub(crate) fn payments_header(self, zone: &TimeZone, metadata_columns: &MetadataKeys) -> String {
-        let time = if zone.iana_name() == Some("UTC") { "time_utc" } else { "time" };
         let others = "from at to amount unit reference note refund_of refunded id height status";
-        let titles: Vec<_> = std::iter::once(time).chain(others.split(' ')).collect();
-        self.header_with_metadata(&titles, metadata_columns)
+        let titles: Vec<_> = std::iter::once(time_title(zone)).chain(others.split(' ')).collect();
+        // Programs read the metadata by the numbers of its columns, so the kind comes after it.
+        self.header_with_metadata(&titles, metadata_columns, &["kind"])
     }
 
     pub(crate) fn payment_row(
@@ -125,7 +132,8 @@ impl Dialect {
             if *is_unsettled { "".into() } else { height.to_string().into() },
             if *is_unsettled { "unsettled" } else { "settled" }.into(),
         ];
-        self.row(cells.into_iter().chain(self.metadata_cells(&details.metadata, metadata_columns)))
+        let metadata = self.metadata_cells(&details.metadata, metadata_columns);
+        self.row(cells.into_iter().chain(metadata).chain([kind_of(payment).name().into()]))
     }
 
     pub(crate) fn totals_header(self, group_by: &MetadataKeys) -> String {
@@ -144,10 +152,10 @@ impl Dialect {
         self.row(cells)
     }
 
-    /// Returns a header with these titles, followed by `metadata.KEY` for each key.
-    pub(crate) fn header_with_metadata(self, titles: &[&str], keys: &MetadataKeys) -> String {
+    /// Returns a header with these titles, followed by `metadata.KEY` for each key, and then by `last`.
+    pub(crate) fn header_with_metadata(self, titles: &[&str], keys: &MetadataKeys, last: &[&str]) -> String {
         let added = metadata_titles(keys);
-        self.header(titles.iter().copied().chain(added.iter().map(String::as_str)))
+        self.header(titles.iter().copied().chain(added.iter().map(String::as_str)).chain(last.iter().copied()))
     }
 
     /// Returns a cell for each key, which is empty if the metadata lacks that key.
@@ -170,8 +178,19 @@ impl Dialect {
     }
 
     /// Returns the cell of an account. It is written in full, because spreadsheets take some names of nodes for dates.
-    fn account(self, account: AccountId) -> Cow<'static, str> {
+    pub(crate) fn account(self, account: AccountId) -> Cow<'static, str> {
         self.text(&format!("{}@{}", account.name(), account.home())).into_owned().into()
+    }
+}
+
+/// Returns the kind of a payment in the journal's words. A list cannot tell a replacement from other payments.
+fn kind_of(payment: &ListedPayment) -> MovementKind {
+    match payment.details.due {
+        _ if payment.returns_sweep => MovementKind::SweepRefund,
+        _ if payment.details.is_refund() => MovementKind::Refund,
+        Some(DueMark::Expired) => MovementKind::Sweep,
+        Some(DueMark::Refill) => MovementKind::Refill,
+        None => MovementKind::Payment,
     }
 }
 

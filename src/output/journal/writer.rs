@@ -59,7 +59,7 @@ impl JournalWriter {
     pub(crate) fn header(&self, journal: &Journal) -> String {
         let directive = match self.format {
             JournalFormat::Csv => {
-                return self.dialect.header_with_metadata(&CSV_COLUMNS, &self.metadata_columns) + "\n";
+                return self.dialect.header_with_metadata(&CSV_COLUMNS, &self.metadata_columns, &[]) + "\n";
             }
             JournalFormat::Hledger => hledger::DIRECTIVE,
             JournalFormat::Beancount => beancount::DIRECTIVE,

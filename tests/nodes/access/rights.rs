@@ -168,6 +168,7 @@ pub const REQUESTS: &[(&str, Needs, &str, &str)] = &[
     ("get /v1/accounts/{account}", Read, "/v1/accounts/A", ""),
     ("get /v1/accounts/{account}/debts", Read, "/v1/accounts/A/debts", ""),
     ("get /v1/accounts/{account}/statement", Read, "/v1/accounts/A/statement", ""),
+    ("get /v1/accounts/{account}/statement.csv", Read, "/v1/accounts/A/statement.csv?unsettled=true", ""),
     ("get /v1/accounts/{account}/entries", Read, "/v1/accounts/A/entries", ""),
     ("get /v1/accounts/{account}/events", Read, "/v1/accounts/A/events", ""),
     ("get /v1/blocks", All, "/v1/blocks", ""),

@@ -57,6 +57,12 @@ async fn lists_and_reports_are_the_same_tables_on_the_command_line_and_over_http
         ("payments --csv", "payments.csv"),
         ("payments --csv=excel-semicolon --zone Asia/Tokyo", "payments.csv?for=excel-semicolon&zone=Asia/Tokyo"),
         (&format!("report {ALWAYS} --by site --csv"), &format!("report.csv?{ALWAYS_MS}&by=site")),
+        ("statement ann@A --csv", "accounts/ann@A/statement.csv"),
+        (&format!("statement ann@A {ALWAYS} --csv"), &format!("accounts/ann@A/statement.csv?{ALWAYS_MS}")),
+        (
+            "statement ann@A --csv=excel-semicolon --zone Asia/Tokyo",
+            "accounts/ann@A/statement.csv?for=excel-semicolon&zone=Asia/Tokyo",
+        ),
     ] {
         let (table, _) = prints(&bank, command).await;
         assert_eq!(http.get(&format!("/v1/{path}")).await, (200, json!(table)), "{path}");
@@ -70,8 +76,14 @@ async fn lists_and_reports_are_the_same_tables_on_the_command_line_and_over_http
         tables[2].starts_with("time_utc,from,at,to,amount,unit,reference,note,refund_of,refunded,id,height,status")
     );
     assert!(tables[2].contains(",ann@A,B,B@B,5,") && tables[2].contains(",A@A,A,ann@A,40,,'007,\"'=1+1,ü\",,0,"));
-    assert!(tables[3].starts_with("\u{feff}time;from;") && tables[3].ends_with(";settled\r\n"), "{}", tables[3]);
+    assert!(
+        tables[3].starts_with("\u{feff}time;from;") && tables[3].ends_with(";settled;payment\r\n"),
+        "{}",
+        tables[3]
+    );
     assert_eq!(tables[4], "site,before,credits,debits,after\nA,100,40,45,95\nB,100,5,0,105\nC,100,0,0,100\n");
+    assert!(tables[5].contains(",40,0,40,A@A,") && tables[5].contains(",'007,\"'=1+1,ü\","), "{}", tables[5]);
+    assert_eq!(http.get("/v1/accounts/nobody@A/statement.csv").await.0, 404);
 
     let (report, (_, served)) =
         (succeeds(&bank, &format!("report {ALWAYS}")).await, http.get(&format!("/v1/report?{ALWAYS_MS}")).await);
@@ -89,6 +101,20 @@ async fn lists_and_reports_are_the_same_tables_on_the_command_line_and_over_http
         let lengths: Vec<_> = table.lines().skip(title_lines).map(str::len).collect();
         assert!(table.contains(&long) && lengths.iter().all(|length| *length == lengths[0]), "{table}");
     }
+}
+
+#[tokio::test]
+async fn a_download_has_all_pages_of_a_statement() {
+    let bank = http::bank(2_000, &["A"]).await;
+    let file = bank.store_directory("many.csv");
+    let rows: Vec<_> = (0..1_001).map(|number| format!("A,B,1,R-{number}")).collect();
+    std::fs::write(&file, format!("from,to,amount,reference\n{}\n", rows.join("\n"))).unwrap();
+    prints(&bank, &format!("run {}", file.display())).await;
+    bank.settled().await;
+
+    let (table, _) = prints(&bank, "statement A --csv").await;
+    assert_eq!(table.lines().count(), 1_003);
+    assert_eq!(Http::of(&bank, "A").await.get("/v1/accounts/A/statement.csv").await, (200, json!(table)));
 }
 
 #[tokio::test]
@@ -133,13 +159,16 @@ async fn a7_a_site_that_is_cut_off_names_the_missing_sites_and_lists_its_own_sal
     let expected = json!([[4, "C", true], [3, "C", true], [2, "C", true], [1, "C", null]]);
     assert_eq!(columns(&listed["payments"], &["amount", "at", "unsettled"]), expected);
     let (table, _) = prints(&bank, &format!("payments --reference R-3 --unsettled --csv {at_c}")).await;
-    assert!(table.lines().count() == 2 && table.ends_with(",,unsettled\n"), "{table}");
+    assert!(table.lines().count() == 2 && table.ends_with(",,unsettled,payment\n"), "{table}");
     let statement = succeeds(&bank, &format!("statement ann@A --unsettled {at_c}")).await;
     let rows = columns(&statement["entries"], &["debit", "balance", "unsettled"]);
     let (_, served) = http.get("/v1/accounts/ann@A/statement?unsettled=true").await;
     assert_eq!(columns(&served["unsettled"], &["debit", "balance"]), json!([[4, 30], [3, 34], [2, 37]]));
     assert_eq!([&rows[0], &rows[3]], [&json!([4, 30, true]), &json!([1, 39, null])]);
     assert_eq!((&statement["settled"], &statement["opening"]), (&json!(39), &json!(0)));
+    let (table, _) = prints(&bank, &format!("statement ann@A --unsettled --csv {at_c}")).await;
+    assert_eq!(table.matches(",unsettled,").count(), 3, "{table}");
+    assert_eq!(http.get("/v1/accounts/ann@A/statement.csv?unsettled=true").await, (200, json!(table)));
     let (_, report) = http.get(&format!("/v1/{report}&unsettled=true&by=site")).await;
     let sums = columns(&report["lines"], &["site", "credits", "unsettled_credits", "unsettled_debits", "after"]);
     assert_eq!(sums, json!([["A", 40, 0, 9, 90], ["B", 0, 0, 0, 100], ["C", 10, 9, 0, 110]]));

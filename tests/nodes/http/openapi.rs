@@ -115,6 +115,7 @@ async fn a_client_that_names_all_types_of_the_simple_document_gets_plain_text_an
     let http = Http::of(&bank, "A").await;
     let (_, simple) = http.get(SIMPLE).await;
     let type_for = async |path: &str, accept: &str| {
+        let path = path.replace("{account}", "A");
         let target = format!("{path}?{}", if path.contains("accounts") { "" } else { "from_ms=0&to_ms=86400000" });
         let arguments = ["--fail", "--header", &format!("Accept: {accept}"), "--write-out", "\n%{content_type}"];
         let answer = String::from_utf8(http.curl(&target, &arguments).output().await.unwrap().stdout).unwrap();
@@ -135,7 +136,8 @@ async fn a_client_that_names_all_types_of_the_simple_document_gets_plain_text_an
         }
         texts.push(path);
     }
-    assert_eq!(texts, ["/metrics", "/v1/accounts.csv", "/v1/journal", "/v1/payments.csv", "/v1/report.csv"]);
+    let statement = "/v1/accounts/{account}/statement.csv";
+    assert_eq!(texts, ["/metrics", "/v1/accounts.csv", statement, "/v1/journal", "/v1/payments.csv", "/v1/report.csv"]);
 }
 
 #[tokio::test]

@@ -334,10 +334,13 @@ async fn totals_agree_with_the_list_and_count_a_refund_under_its_sale() {
     }
 
     let journal = (format!("journal {ALWAYS}"), "journal?from_ms=946684800000&to_ms=4102444800000&");
-    for (command, route) in [("payments --csv".to_owned(), "payments.csv?"), journal] {
+    let statement = ("statement api@C --csv".to_owned(), "accounts/api@C/statement.csv?");
+    for (command, route) in [("payments --csv".to_owned(), "payments.csv?"), journal, statement] {
         assert!(!text(&bank, &command).await.contains("large"), "{command} keeps its columns");
         let extended = text(&bank, &format!("{command} --metadata-columns team,model")).await;
-        assert!(extended.contains(",metadata.team,metadata.model\n") && extended.contains(",'=1+1,large\n"));
+        let (title, cell) = if route == "payments.csv?" { (",kind", ",payment") } else { ("", "") };
+        assert!(extended.contains(&format!(",metadata.team,metadata.model{title}\n")), "{extended}");
+        assert!(extended.contains(&format!(",'=1+1,large{cell}\n")), "{extended}");
         assert_eq!(http.get(&format!("/v1/{route}metadata_columns=team,model")).await, (200, json!(extended)));
     }
 

@@ -97,7 +97,13 @@ pub const EXEMPT: &[(&str, &[&str])] = &[
     ("A stream has no end.", &["GET /v1/events", "GET /v1/accounts/{account}/events"]),
     (
         "An export must be complete, and takes as long as its size demands.",
-        &["GET /v1/accounts.csv", "GET /v1/payments.csv", "GET /v1/report.csv", "GET /v1/journal"],
+        &[
+            "GET /v1/accounts.csv",
+            "GET /v1/accounts/{account}/statement.csv",
+            "GET /v1/payments.csv",
+            "GET /v1/report.csv",
+            "GET /v1/journal",
+        ],
     ),
     (
         "An operator changes the whole bank, which needs a block.",

@@ -6,14 +6,14 @@ use serde_json::{Value, json};
 use crate::cli::commands::money::hold;
 use crate::cli::commands::shared::listing::{ListFormat, Listing, UnsettledArgs, report_gaps};
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
-use crate::cli::csv::{CsvArgs, Dialect};
+use crate::cli::csv::CsvArgs;
 use crate::cli::moment::{Moment, PeriodArgs, Zone};
 use crate::cli::{CommandFailure, Finished, Output, remark};
 use crate::client::{Client, FromNode, Hold, StatementEntry, StatementPage};
-use crate::ledger::Details;
 use crate::ledger::metadata::MetadataKeys;
 use crate::output::json;
 use crate::output::render::details_text;
+use crate::output::statement::{RunningBalance, StatementCsv, opening_entry};
 use crate::types::{AccountId, Amount, ShortName, Unit};
 use crate::wire::client::HOLDS_TOLD_MAX;
 
@@ -63,7 +63,7 @@ pub(in crate::cli) struct ShowStatement {
 
 impl ShowStatement {
     pub(in crate::cli::commands) async fn run(mut self, output: Output) -> Result<Finished, CommandFailure> {
-        let csv = self.csv.dialect(output)?;
+        let dialect = self.csv.dialect(output)?;
         let period = self.period.range()?;
 
         // The first pages are fetched before anything is printed, so that most errors appear alone.
@@ -80,16 +80,17 @@ impl ShowStatement {
             Some(_) => Vec::new(),
         };
 
-        let keys = self.metadata_columns.take().unwrap_or_default();
-        let mut listing = self.begin(&statement.head, &holds, output.into(), csv, &keys);
-        let row = |entry: &StatementEntry, balance: RunningBalance| match csv {
-            Some(dialect) => csv_row(entry, balance, Unit::of(self.account), &self.period.zone, dialect, &keys),
-            None => line(entry, balance, Unit::of(self.account), &self.period.zone),
+        let unit = Unit::of(self.account);
+        let metadata_columns = self.metadata_columns.take().unwrap_or_default();
+        let zone = self.period.zone.rules().clone();
+        let csv = dialect.map(|dialect| StatementCsv { dialect, unit, zone, metadata_columns });
+        let mut listing = self.begin(&statement.head, &holds, output.into(), csv.as_ref());
+        let row = |entry: &StatementEntry, balance: RunningBalance| match &csv {
+            Some(csv) => csv.row(entry, balance),
+            None => line(entry, balance, unit, &self.period.zone),
         };
 
-        // The rows go back in time, so the balance begins at the end of the period.
-        let mut balance = RunningBalance::of(statement.head.told.settled, statement.head.told.uncovered);
-        balance.0 += statement.unsettled_change;
+        let mut balance = RunningBalance::closing(&statement);
         while listing.is_read() {
             let entry = match statement.next().await {
                 Ok(Some(entry)) => entry,
@@ -110,9 +111,7 @@ impl ShowStatement {
         }
 
         if let (Some(from), ListFormat::Text) = (&self.period.from, ListFormat::from(output)) {
-            let details = Details::new("", "opening balance", None).ok();
-            let opening =
-                StatementEntry { time_ms: Some(self.period.zone.of(from).0), details, ..StatementEntry::new(0) };
+            let opening = opening_entry(self.period.zone.of(from).0);
             listing.item(|| row(&opening, balance), || Value::Null);
         }
         let [opening, opening_text] = json::sum(balance.0);
@@ -138,8 +137,7 @@ impl ShowStatement {
         FromNode { node, told }: &FromNode<StatementPage>,
         holds: &[Hold],
         layout: ListFormat,
-        csv: Option<Dialect>,
-        metadata_columns: &MetadataKeys,
+        csv: Option<&StatementCsv>,
     ) -> Listing {
         let height = told.height;
         let settled = told.settled.unwrap_or_default();
@@ -165,78 +163,16 @@ impl ShowStatement {
                 self.account,
                 Unit::of(self.account).show(settled)
             );
-            if let Some(dialect) = csv {
+            if let Some(csv) = csv {
                 // In the table, this text would look like a row.
                 remark(heading);
-                let mut columns = CSV_COLUMNS;
-                if self.period.zone.name() != "UTC" {
-                    columns[0] = "time";
-                }
-                listing.item(|| dialect.header_with_metadata(&columns, metadata_columns), || Value::Null);
+                listing.item(|| csv.header(), || Value::Null);
             } else {
                 listing.item(|| format!("{heading}\n{}", table_header(&self.period.zone)), || Value::Null);
             }
         }
         listing
     }
-}
-
-/// Balance after an entry, counting the entries of the statement and all entries before its period.
-///
-/// The rows therefore add up, from the balance before the first to that after the last, although the chain may have
-/// entries of other times between them. It is negative if money was spent before it came in, by these times.
-#[derive(Clone, Copy)]
-struct RunningBalance(i128);
-
-impl RunningBalance {
-    /// Returns the balance at the end of the period. `uncovered` is what the account had paid by then out of money that
-    /// came in later.
-    fn of(settled: Option<Amount>, uncovered: Option<Amount>) -> Self {
-        let units = |amount: Option<Amount>| i128::from(amount.unwrap_or_default().units());
-        Self(units(settled) - units(uncovered))
-    }
-
-    /// Returns the balance before an entry.
-    fn before(self, StatementEntry { credit, debit, .. }: &StatementEntry) -> Self {
-        Self(self.0 - i128::from(credit.units()) + i128::from(debit.units()))
-    }
-}
-
-const CSV_COLUMNS: [&str; 10] =
-    ["time_utc", "credit", "debit", "balance", "other", "id", "height", "reference", "note", "refund_of"];
-
-fn csv_row(
-    entry: &StatementEntry,
-    balance: RunningBalance,
-    unit: Unit,
-    zone: &Zone,
-    dialect: Dialect,
-    metadata_columns: &MetadataKeys,
-) -> String {
-    let StatementEntry { height, time_ms, id, other, credit, debit, details, .. } = entry;
-    let Details { reference, note, refund_of, debt, due, metadata, .. } = details.clone().unwrap_or_default();
-    // Entries that the bank makes by itself have no notes, so their label needs no column of its own.
-    let label = debt.map(|mark| mark.name()).or(due.map(|mark| mark.name()));
-    let note = label.map(|label| format!("[{label}]").into_boxed_str()).or(note);
-    let [reference, note] = [reference, note].map(Option::unwrap_or_default);
-    let refund_of = refund_of.map(|id| id.to_string()).unwrap_or_default();
-    // The account is written in full, because spreadsheets take some names of nodes for dates.
-    let other = other.map(AccountId::whole).map(|other| format!("{}@{}", other.name(), other.home()));
-    let other = other.unwrap_or_default();
-    let id = id.map(|id| id.to_string()).unwrap_or_default();
-    let cells = [
-        time_ms.map(|time_ms| zone.text(time_ms)).unwrap_or_default().into(),
-        dialect.sum(unit, credit.units().into()),
-        dialect.sum(unit, debit.units().into()),
-        dialect.sum(unit, balance.0),
-        dialect.text(&other),
-        dialect.text(&id),
-        if entry.is_unsettled { "unsettled".into() } else { height.to_string().into() },
-        dialect.text(&reference),
-        dialect.text(&note),
-        dialect.text(&refund_of),
-    ];
-    dialect.row(cells.into_iter().chain(dialect.metadata_cells(&metadata, metadata_columns)))
 }
 
 fn table_header(zone: &Zone) -> String {

@@ -36,6 +36,7 @@ accounts: 2
 debts: 0
 entries: 80
 statement: 80
+statement.csv: true
 report: 1
 accounts.csv: true
 report.csv: true

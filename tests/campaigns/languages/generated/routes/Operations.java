@@ -154,6 +154,8 @@ public final class Operations {
     show("entries", entries.getSettled());
     var statement = api.getWholeStatement("ann@A", null, null, null, null, null, null, null);
     show("statement", statement.getSettled());
+    var history = api.downloadStatement("ann@A", null, null, null, null, null, null, null, null);
+    show("statement.csv", history.contains("balance"));
     show("report", api.getReport(FROM, TO, null, null, null, null, null, null).getTotals().size());
 
     var accounts = api.downloadAccounts(null, null, null, null, null, null, null, null);

@@ -154,6 +154,7 @@ func readAccounts() {
 	show("debts", len(must(api.GetDebts(ctx, "ann@A").Execute()).Debts))
 	show("entries", must(api.GetStatement(ctx, "ann@A").Execute()).GetSettled())
 	show("statement", must(api.GetWholeStatement(ctx, "ann@A").Execute()).GetSettled())
+	show("statement.csv", strings.Contains(must(api.DownloadStatement(ctx, "ann@A").Execute()), "balance"))
 	show("report", len(must(api.GetReport(ctx).FromMs(now-day).ToMs(now+day).Execute()).Totals))
 
 	show("accounts.csv", strings.Contains(must(api.DownloadAccounts(ctx).Execute()), "ann@A"))
