@@ -43,9 +43,11 @@ enum TourEvent {
     /// Like `Pay`, but the node with the last name is killed when ACCEPT is sent to it.
     PayWhileDying(&'static str, &'static str, u64, &'static str),
     Revive(&'static str),
+    /// This node settles all logs.
+    Settle(&'static str),
 }
 
-const SCRIPT: [TourEvent; 12] = [
+const SCRIPT: [TourEvent; 13] = [
     TourEvent::Begin,
     TourEvent::Pay("A", "C", 20),
     TourEvent::Pay("A", "B", 60),
@@ -58,6 +60,7 @@ const SCRIPT: [TourEvent; 12] = [
     TourEvent::PayWhileDying("A", "B", 150, "C"),
     TourEvent::Pay("B", "A", 200),
     TourEvent::Revive("C"),
+    TourEvent::Settle("B"),
 ];
 
 /// The result of an event.
@@ -177,6 +180,10 @@ impl Stage {
                 self.cluster.wait_until_connected().await?;
                 None
             }
+            TourEvent::Settle(node) => {
+                self.cluster.node(node.parse().expect("a node's name"))?.collect().await?;
+                None
+            }
         };
         let mut nodes: BTreeMap<_, _> = self.genesis.nodes().iter().map(|node| (*node, None)).collect();
         let before = self.height;
@@ -283,14 +290,16 @@ mod tests {
         let approved = steps.iter().filter(|step| step["paid"]["approved"] == true).count();
         assert_eq!(approved, 10, "each payment");
         let rounds: Vec<usize> = (1..steps.len()).filter(|at| !steps[*at]["blocks"][0].is_null()).collect();
-        assert_eq!(rounds, [5, 8, 9, 10], "where money was short");
+        assert_eq!(rounds, [5, 8, 9, 10, 12], "where money was short, and at the end");
         let lost = steps[9]["messages"].as_array().unwrap().iter().filter(|message| message["lost"] == true);
         assert_eq!(lost.map(|message| &message["to"]).collect::<Vec<_>>(), ["C"]);
         assert!(steps[9]["nodes"]["C"].is_null() && steps[10]["nodes"]["C"].is_null());
-        let last = &steps[11];
-        assert!(last["messages"].to_string().contains("R_BLOCKS_RESP"), "{last}");
-        let settled = |node: &str| last["nodes"][node]["settled"].as_u64().unwrap();
-        assert_eq!(["A", "B", "C"].map(settled).iter().sum::<u64>(), 3 * OPENING, "no money is made or lost");
-        assert_eq!(["A", "B", "C"].map(|node| last["nodes"][node]["height"].as_u64()), [Some(4); 3]);
+        assert!(steps[11]["messages"].to_string().contains("R_BLOCKS_RESP"), "{}", steps[11]);
+        let last = &steps[12];
+        for balance in ["settled", "spendable"] {
+            let of = |node: &str| last["nodes"][node][balance].as_u64().unwrap();
+            assert_eq!(["A", "B", "C"].map(of).iter().sum::<u64>(), 3 * OPENING, "no money is made or lost");
+        }
+        assert_eq!(["A", "B", "C"].map(|node| last["nodes"][node]["height"].as_u64()), [Some(5); 3]);
     }
 }
