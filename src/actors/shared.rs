@@ -11,6 +11,7 @@ pub mod links;
 pub(crate) mod neighbours;
 #[doc(hidden)]
 pub mod outbox;
+pub(crate) mod round_cause;
 #[doc(hidden)]
 pub mod steady;
 pub(crate) mod store_health;

@@ -27,6 +27,7 @@ use crate::actors::network::{
     AdmittedStore, AfterRestore, AttachTo, NetworkTiming, OwnBank, SayFarewell, ServeCalls, WhenReturned,
 };
 use crate::actors::shared::counts::{CountWith, Counts};
+use crate::actors::shared::round_cause::ReportSettling;
 use crate::actors::shared::steady::SteadyClock;
 use crate::actors::shared::task::Task;
 use crate::actors::{Board, TcpNetwork};
@@ -195,6 +196,7 @@ impl Server {
         node.advance_also(more.advance_also);
         let facts = more.access.as_ref().map(Access::facts).cloned().unwrap_or_default();
         prepare_for_clients(&mut node, &facts, more.kept_names).await;
+        node.ledger.do_send(ReportSettling(network.clone().recipient()));
         node.ledger.do_send(ShareTime { saved: saved_time, board: board.clone().recipient() });
         let following_limits = more.access.clone().map(|access| follow_site_limits(node.clone(), access));
         board.do_send(node.summary().clone());

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::{Ballot, Hash, Height, NodeId, Seq};
+use crate::types::{Ballot, CollectionNumber, Hash, Height, NodeId, Seq};
 
 #[cfg(feature = "node")]
 mod short;
@@ -45,4 +45,13 @@ pub struct SentMessage {
     /// Reason why the receiver gets no promise or no vote.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub why: Option<Cow<'static, str>>,
+    /// The collection of a PREPARE or PROMISE, which tells rounds with the same ballot and height apart.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) collection: Option<CollectionNumber>,
+    /// The ballot that the sender of a NACK has promised.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) promised: Option<Ballot>,
+    /// The reason why the sender of a PREPARE or ACCEPT wants a round, if the reason is its own.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub(crate) cause: Option<Cow<'static, str>>,
 }

@@ -16,7 +16,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use actix::{AsyncContext as _, Context};
+use actix::{AsyncContext as _, Context, Handler, Recipient};
 use tokio::time::Instant;
 
 use super::LedgerActor;
@@ -24,6 +24,7 @@ use super::pacing::SettlementPacing;
 use crate::actors::message::RoleMessage;
 use crate::actors::narration;
 use crate::actors::shared::neighbours::Neighbours;
+use crate::actors::shared::round_cause::{ReportSettling, RoundCause, Settling};
 use crate::ledger::home::Demand;
 use crate::ledger::{ArrivalNumber, BLOCKS_AHEAD_MAX, Home};
 use crate::paxos::liaison::BEAT;
@@ -48,6 +49,8 @@ pub(super) struct Settlements {
     oldest: Option<OldestEntry>,
     /// The last entry for which a shop has set a timer to ask for the beat.
     beat_for: Option<Seq>,
+    /// The network, which records the cause of each round with its messages.
+    observer: Option<Recipient<Settling>>,
 }
 
 #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
@@ -82,6 +85,7 @@ impl Settlements {
             is_age_timer_running: false,
             oldest: None,
             beat_for: None,
+            observer: None,
         }
     }
 
@@ -91,7 +95,18 @@ impl Settlements {
         if narration::is_on() && demand.is_none() && all_logs_for.is_some() {
             narration::ledger::announce_round(home);
         }
+        if demand.is_none() {
+            self.report(Some(RoundCause::of(home, all_logs_for)));
+        }
+
         self.neighbours.send(demand.map_or(RoleMessage::Settle(all_logs_for), RoleMessage::Delegate));
+    }
+
+    /// Reports the cause of a settlement that begins, or with `None` the end of a settlement.
+    pub(super) fn report(&self, cause: Option<RoundCause>) {
+        if let Some(observer) = &self.observer {
+            observer.do_send(Settling(cause));
+        }
     }
 
     /// Keeps a request until Persistence confirms a write. Two requests merge into the one that asks for more.
@@ -149,6 +164,14 @@ impl Settlements {
         self.is_age_timer_running = false;
         self.pacing.record_settlement();
         self.oldest.take_if(|oldest| oldest.seq == seq).is_some() && home.log_first() == seq
+    }
+}
+
+impl Handler<ReportSettling> for LedgerActor {
+    type Result = ();
+
+    fn handle(&mut self, ReportSettling(observer): ReportSettling, _: &mut Context<Self>) {
+        self.settlements.observer = Some(observer);
     }
 }
 

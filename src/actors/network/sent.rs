@@ -5,6 +5,7 @@ use std::collections::VecDeque;
 use actix::{Context, Handler, Message as ActixMessage, MessageResult};
 
 use super::TcpNetwork;
+use crate::actors::shared::round_cause::{RoundCause, Settling};
 use crate::paxos::Message;
 use crate::types::NodeId;
 use crate::wire::client::{SENT_MAX, SentMessage};
@@ -22,11 +23,17 @@ pub struct ReadSent {
 pub(super) struct SentLog {
     last: VecDeque<SentMessage>,
     number: u64,
+    /// The cause of the settlement that the Ledger waits for.
+    cause: Option<RoundCause>,
 }
 
 impl SentLog {
     pub(super) fn record(&mut self, to: NodeId, message: &Message) {
-        let Some(sent) = SentMessage::new(self.number + 1, wall_clock_ms(), to, message) else { return };
+        let Some(mut sent) = SentMessage::new(self.number + 1, wall_clock_ms(), to, message) else { return };
+        if matches!(message, Message::Prepare(_) | Message::Accept(_)) {
+            sent.cause = self.cause.map(|cause| cause.name().into());
+        }
+
         self.number += 1;
         if self.last.len() >= SENT_MAX {
             self.last.pop_front();
@@ -46,6 +53,14 @@ impl Handler<ReadSent> for TcpNetwork {
 
     fn handle(&mut self, ReadSent { after }: ReadSent, _: &mut Context<Self>) -> Self::Result {
         MessageResult(self.sent.after(after))
+    }
+}
+
+impl Handler<Settling> for TcpNetwork {
+    type Result = ();
+
+    fn handle(&mut self, Settling(cause): Settling, _: &mut Context<Self>) {
+        self.sent.cause = cause;
     }
 }
 

@@ -39,7 +39,7 @@ pub(in crate::http) struct MessagesParams {
 #[schema(as = Message)]
 pub(in crate::http) struct MessageSummary {
     /// Number of the message. Its sender counts from 1 each time it starts.
-    number: u64,
+    pub(in crate::http) number: u64,
     /// Time by the sender's clock, in milliseconds since 1970.
     at_ms: u64,
     /// The sender.
@@ -69,13 +69,25 @@ pub(in crate::http) struct MessageSummary {
     /// Reason why the receiver gets no promise or no vote.
     #[serde(skip_serializing_if = "Option::is_none")]
     why: Option<Cow<'static, str>>,
+    /// Identifies the round of a `PREPARE` or `PROMISE` among those of its proposer. 0 if no `PREPARE` has asked for it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    collection: Option<u64>,
+    /// The ballot that the sender of a `NACK` has promised.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    promised: Option<String>,
+    /// Why the sender of a `PREPARE` or `ACCEPT` wants a round: `funds` if a payment lacks them, `request` if anything
+    /// else needs all logs, and `log` to settle its own log. Absent if the sender acts for other nodes.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    cause: Option<Cow<'static, str>>,
 }
 
 impl MessageSummary {
     pub(in crate::http) fn new(from: NodeId, sent: SentMessage) -> Self {
-        let SentMessage { number, at_ms, to, name, ballot, height, last, hash, seq, entries, why, .. } = sent;
+        let SentMessage { number, at_ms, to, name, ballot, height, last, hash, seq, entries, why, cause, .. } = sent;
         let ballot = ballot.map(|ballot| ballot.to_string());
-        Self { number, at_ms, from, to, name, ballot, height, last, hash, seq, entries, why }
+        let promised = sent.promised.map(|ballot| ballot.to_string());
+        let collection = sent.collection.map(|collection| collection.0);
+        Self { number, at_ms, from, to, name, ballot, height, last, hash, seq, entries, why, collection, promised, cause }
     }
 }
 

@@ -22,6 +22,9 @@ impl SentMessage {
             seq: None,
             entries: None,
             why: None,
+            collection: None,
+            promised: None,
+            cause: None,
         };
         let count = |count: usize| Some(count as u64);
 
@@ -31,12 +34,18 @@ impl SentMessage {
             }
             Message::Hello(_) | Message::Refused(_) => return None,
             Message::ReconcileRequest(_) => bare,
-            Message::Prepare(prepare) => Self { ballot: Some(prepare.ballot), height: Some(prepare.height), ..bare },
+            Message::Prepare(prepare) => Self {
+                ballot: Some(prepare.ballot),
+                height: Some(prepare.height),
+                collection: Some(prepare.collection),
+                ..bare
+            },
             Message::Promise(promise) => {
                 let LogOffer { first, operations, .. } = &promise.log;
                 Self {
                     ballot: Some(promise.ballot),
                     height: Some(promise.height),
+                    collection: Some(promise.collection),
                     hash: promise.accepted.as_ref().map(|slot| slot.block.hash()),
                     seq: (!operations.is_empty()).then_some(*first),
                     entries: count(operations.len()),
@@ -66,7 +75,13 @@ impl SentMessage {
                     NackKind::Ahead => "ahead",
                     NackKind::Invalid => "invalid",
                 };
-                Self { ballot: Some(nack.ballot), height: Some(nack.asked), why: Some(why.into()), ..bare }
+                Self {
+                    ballot: Some(nack.ballot),
+                    height: Some(nack.asked),
+                    why: Some(why.into()),
+                    promised: nack.promised,
+                    ..bare
+                }
             }
             Message::Idle(idle) => Self { ballot: Some(idle.ballot), height: Some(idle.height), ..bare },
             Message::EntryFailed(failed) => {
