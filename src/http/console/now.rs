@@ -6,12 +6,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use actix_web::web;
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use serde::Serialize;
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use crate::client::{Client, ClientError, FromNode, ReadLevel};
+use crate::client::{Client, ClientError, ReadLevel};
 use crate::http::callers::clients::HttpCaller;
 use crate::http::operating::watch::MessageSummary;
 use crate::http::requests::answer::Problem;
@@ -19,7 +19,7 @@ use crate::ledger;
 use crate::output::json::{BalanceJson, BlockJson, EntryJson, StatusJson};
 use crate::types::{AccountId, Height, NodeId};
 use crate::wire::access::identity::Fingerprint;
-use crate::wire::client::{SentMessage, State};
+use crate::wire::client::{State, Status};
 
 /// Time for which the data is cached.
 const CACHE_TIME: Duration = Duration::from_millis(500);
@@ -36,8 +36,14 @@ const BLOCK_ENTRIES_MAX: usize = 20;
 /// Maximum number of unsettled entries of each node.
 const LOG_ENTRIES_MAX: usize = 6;
 
-/// Maximum age of messages of recovery, in milliseconds.
+/// Maximum time between the first and the last message of each node, in milliseconds.
 const RECENT_MS: u64 = 10_000;
+
+/// Maximum number of messages of each shop, because there may be hundreds of shops.
+const SHOP_MESSAGES_MAX: usize = 8;
+
+/// The last messages of each node, without a gap in their numbers.
+type RecentMessages = BTreeMap<NodeId, Arc<Vec<MessageSummary>>>;
 
 /// The cached data: with accounts for callers that may read all of them, and without for others.
 #[derive(Default)]
@@ -50,6 +56,7 @@ struct CachedPage {
     since: Instant,
     body: web::Bytes,
     shown: BankSnapshot,
+    messages: RecentMessages,
     /// Tokens of the callers that have received `shown`.
     recipients: BTreeSet<Fingerprint>,
 }
@@ -68,6 +75,7 @@ impl CachedPage {
 #[derive(Serialize)]
 struct PageData<'a> {
     nodes: &'a BTreeMap<NodeId, StatusJson>,
+    messages: Vec<&'a MessageSummary>,
     #[serde(flatten)]
     shown: &'a BankSnapshot,
 }
@@ -78,12 +86,10 @@ struct BankSnapshot {
     /// The progress of the nodes when the data was read. Empty if a part is missing, so that it is read again.
     #[serde(skip)]
     of: Vec<NodeProgress>,
-    /// Balance of each node's own account.
+    /// Balance of each node's own account, at all sites.
     balances: BTreeMap<NodeId, BalanceJson>,
     /// The first unsettled entries of each node.
     logs: BTreeMap<NodeId, Vec<EntryJson>>,
-    /// Messages of the last rounds of Paxos, and of nodes that have recently caught up.
-    messages: Vec<Arc<MessageSummary>>,
     blocks: Vec<Arc<ShownBlock>>,
 }
 
@@ -108,88 +114,107 @@ impl Now {
         if let Some(cached) = last.as_mut().filter(|cached| cached.since.elapsed() < CACHE_TIME) {
             return Ok(cached.response_for(caller, can_read_all));
         }
+
         let client = caller.client().await?;
         let report = client.poll_status().await?;
-        let up: Vec<_> = report.nodes.values().flatten().collect();
+        let up: Vec<&Status> = report.nodes.values().flatten().collect();
         let of: Vec<NodeProgress> = up.iter().map(|one| (one.node, one.state, one.height, one.log)).collect();
-        let (before, recipients) =
-            last.as_ref().map(|cached| (cached.shown.clone(), cached.recipients.clone())).unwrap_or_default();
-        let (shown, recipients) = match before.of == of {
-            true => (before, recipients),
-            false => (read(&client, of, before, can_read_all).await, BTreeSet::new()),
+        let (before, known, recipients) = last
+            .as_ref()
+            .map(|cached| (cached.shown.clone(), cached.messages.clone(), cached.recipients.clone()))
+            .unwrap_or_default();
+
+        let has_changed = before.of != of;
+        let snapshot = async {
+            match has_changed {
+                true => (read(&client, of, before, can_read_all).await, BTreeSet::new()),
+                false => (before, recipients),
+            }
         };
+        let ((shown, recipients), messages) = join(snapshot, read_messages(&client, &up, &known, has_changed)).await;
+
         let nodes = report.nodes.keys().map(|node| (*node, StatusJson::new(&report, *node))).collect();
-        let body = serde_json::to_vec(&PageData { nodes: &nodes, shown: &shown }).unwrap_or_default();
-        let body = web::Bytes::from(body);
+        let all_messages = messages.values().flat_map(|of_node| of_node.iter()).collect();
+        let data = PageData { nodes: &nodes, messages: all_messages, shown: &shown };
+        let body = web::Bytes::from(serde_json::to_vec(&data).unwrap_or_default());
         Ok(last
-            .insert(CachedPage { since: Instant::now(), body, shown, recipients })
+            .insert(CachedPage { since: Instant::now(), body, shown, messages, recipients })
             .response_for(caller, can_read_all))
     }
 }
 
+/// Reads the recent messages of the nodes that are `up`. A node that does not reply keeps its `known` ones.
+///
+/// A round without a block changes no status, so voters are always asked. Shops are asked if a status `has_changed`.
+async fn read_messages(client: &Client, up: &[&Status], known: &RecentMessages, has_changed: bool) -> RecentMessages {
+    let reads = up.iter().map(|status| async move {
+        let known = known.get(&status.node).cloned().unwrap_or_default();
+        let is_outdated = has_changed || (!status.is_shop(status.node) && has_sent_more(client, status, &known).await);
+        let read = if is_outdated { read_recent(client, status).await } else { None };
+        (status.node, read.map_or(known, Arc::new))
+    });
+    join_all(reads).await.into_iter().collect()
+}
+
+async fn has_sent_more(client: &Client, status: &Status, known: &[MessageSummary]) -> bool {
+    let after = known.last().map_or(0, |last| last.number);
+    client.sent_by(status.node, after, WITHIN).await.is_ok_and(|later| !later.is_empty())
+}
+
+async fn read_recent(client: &Client, status: &Status) -> Option<Vec<MessageSummary>> {
+    let mut sent = client.sent_by(status.node, 0, WITHIN).await.ok()?;
+    if status.is_shop(status.node) {
+        sent.drain(..sent.len().saturating_sub(SHOP_MESSAGES_MAX));
+    }
+
+    let last_ms = sent.last()?.at_ms;
+    let recent = sent.into_iter().skip_while(|message| last_ms.saturating_sub(message.at_ms) > RECENT_MS);
+    Some(recent.map(|message| MessageSummary::new(status.node, message)).collect())
+}
+
 /// Reads the data of [`BankSnapshot`]. If a part does not arrive in time, the next call reads all of it again.
 async fn read(client: &Client, of: Vec<NodeProgress>, before: BankSnapshot, can_read_all: bool) -> BankSnapshot {
-    let tip = of.iter().map(|(_, _, height, _)| *height).max().unwrap_or_default();
-    let replies = join_all(of.iter().map(|(node, state, ..)| query_node(client, *node, *state, can_read_all))).await;
+    if !can_read_all {
+        return BankSnapshot { of, ..BankSnapshot::default() };
+    }
+
+    let replies = join_all(of.iter().map(|&(node, state, ..)| async move {
+        join(read_log(client, node), read_balance(client, node, state)).await
+    }))
+    .await;
+
     let mut complete = true;
     let mut shown = BankSnapshot { blocks: before.blocks, ..BankSnapshot::default() };
-    for ((node, ..), NodeReplies { messages, log, balance }) in of.iter().zip(replies) {
-        complete &= messages.is_some() && log.is_some() && balance.is_ok();
+    for ((node, ..), (log, balance)) in of.iter().zip(replies) {
+        complete &= log.is_some() && balance.is_ok();
         let log = log.or_else(|| before.logs.get(node).cloned());
         shown.logs.insert(*node, log.unwrap_or_default());
         shown.balances.extend(balance.ok().flatten().map(|balance| (*node, balance)));
-        let now_ms = messages.iter().flatten().map(|sent| sent.at_ms).max().unwrap_or(0);
-        // Messages of Paxos count if they are about the last two blocks or a later one, and others if they are recent.
-        let is_new = |sent: &SentMessage| match sent.ballot.is_some() || sent.name == "COMMIT" {
-            true => sent.height >= Some(Height(tip.0.saturating_sub(1))),
-            false => sent.at_ms + RECENT_MS > now_ms,
-        };
-        let news = messages.into_iter().flatten().filter(is_new);
-        shown.messages.extend(news.map(|sent| Arc::new(MessageSummary::new(*node, sent))));
     }
-    if can_read_all {
-        complete &= read_blocks(client, tip, &mut shown.blocks).await.is_some();
-    }
+
+    let tip = of.iter().map(|(_, _, height, _)| *height).max().unwrap_or_default();
+    complete &= read_blocks(client, tip, &mut shown.blocks).await.is_some();
     shown.of = if complete { of } else { Vec::new() };
     shown
 }
 
-/// The replies of one node for the page.
-struct NodeReplies {
-    /// `None` if the reply has not arrived in time.
-    messages: Option<Vec<SentMessage>>,
-    /// `None` if the reply has not arrived in time.
-    log: Option<Vec<EntryJson>>,
-    /// The balance of the node's own account, if it has one that the caller may read.
-    balance: Result<Option<BalanceJson>, ClientError>,
+/// Returns the first entries of a node's log, or `None` if they do not arrive in time.
+async fn read_log(client: &Client, node: NodeId) -> Option<Vec<EntryJson>> {
+    let (entries, extras) = client.log(node, WITHIN).next_with_extras().await.ok()?.unwrap_or_default();
+    let form = |entry: &ledger::Entry| EntryJson::new(entry, None, extras.details(entry.seq));
+    Some(entries.iter().take(LOG_ENTRIES_MAX).map(form).collect())
 }
 
-/// Asks a node for the messages that it sent, its log, and the balance of its own account.
-async fn query_node(client: &Client, node: NodeId, state: State, can_read_all: bool) -> NodeReplies {
-    let sent = client.sent_by(node, 0, WITHIN);
-    if !can_read_all {
-        return NodeReplies { messages: sent.await.ok(), log: Some(Vec::new()), balance: Ok(None) };
+/// Returns the balance of a node's own account at all sites, if the node has such an account.
+async fn read_balance(client: &Client, node: NodeId, state: State) -> Result<Option<BalanceJson>, ClientError> {
+    let read = if state == State::Ready { ReadLevel::Local } else { ReadLevel::Settled };
+    // This client has seen no height yet, so that a home that is cut off and lacks blocks answers too.
+    let asker = client.clone().sharing_seen_height(Arc::default());
+    match asker.whole_balance(AccountId::of_node(node), read, WITHIN).await {
+        Ok(balance) => Ok(Some(BalanceJson::whole(&balance, read))),
+        Err(ClientError::Failed(_)) => Ok(None),
+        Err(error) => Err(error),
     }
-    let log = async {
-        let (entries, extras) = client.log(node, WITHIN).next_with_extras().await.ok()?.unwrap_or_default();
-        let form = |entry: &ledger::Entry| EntryJson::new(entry, None, extras.details(entry.seq));
-        Some(entries.iter().take(LOG_ENTRIES_MAX).map(form).collect())
-    };
-    let balance = async {
-        let read = if state == State::Ready { ReadLevel::Local } else { ReadLevel::Settled };
-        // This client has seen no height yet, so that a home that is cut off and lacks blocks answers too.
-        let asker = client.clone().sharing_seen_height(Arc::default());
-        match asker.balance(AccountId::of_node(node), read, WITHIN).await {
-            Ok(FromNode { node, told }) => {
-                let balance = BalanceJson::new(told.account, told.spendable, told.settled, told.height, node);
-                Ok(Some(BalanceJson { state: Some(told.state).filter(|state| !state.is_open()), ..balance }))
-            }
-            Err(ClientError::Failed(_)) => Ok(None),
-            Err(error) => Err(error),
-        }
-    };
-    let (messages, log, balance) = futures_util::future::join3(async { sent.await.ok() }, log, balance).await;
-    NodeReplies { messages, log, balance }
 }
 
 /// Adds new blocks, and removes the oldest ones above the limit.

@@ -87,7 +87,23 @@ impl MessageSummary {
         let ballot = ballot.map(|ballot| ballot.to_string());
         let promised = sent.promised.map(|ballot| ballot.to_string());
         let collection = sent.collection.map(|collection| collection.0);
-        Self { number, at_ms, from, to, name, ballot, height, last, hash, seq, entries, why, collection, promised, cause }
+        Self {
+            number,
+            at_ms,
+            from,
+            to,
+            name,
+            ballot,
+            height,
+            last,
+            hash,
+            seq,
+            entries,
+            why,
+            collection,
+            promised,
+            cause,
+        }
     }
 }
 
