@@ -10,7 +10,7 @@ use crate::client::{Concern, StatusReport};
 use crate::http::callers::clients::HttpCaller;
 use crate::http::requests::answer::Problem;
 use crate::ledger::SiteAllowance;
-use crate::output::json::{SiteOffJson, StatusJson};
+use crate::output::json::{OverdueJson, SiteOffJson, StatusJson};
 use crate::types::{Hash, NodeId};
 
 /// A node's status. Every other site is either in its `peers_up`, which includes the shops that it reaches through a
@@ -35,13 +35,15 @@ struct ShopSummary {
     state: &'static str,
     /// The use of the daily limit that is closest to being reached, or 0 without limits.
     used_percent: u8,
+    /// The refills and sweeps that the shop cannot make, by its last report.
+    overdue: Vec<OverdueJson>,
 }
 
 impl ShopSummary {
     fn new(report: &StatusReport, site: NodeId) -> Option<Self> {
         let state = report.report_of(site)?.state.name();
         let used_percent = report.allowance_of(site).map_or(0, SiteAllowance::percent);
-        Some(Self { state, used_percent })
+        Some(Self { state, used_percent, overdue: OverdueJson::of_site(report, site) })
     }
 }
 

@@ -60,6 +60,8 @@ pub(crate) use metadata::NewMetadata;
 pub(crate) use next_step::{Code, NextStep};
 #[cfg(feature = "http")]
 pub(crate) use next_step::{Purpose, Vantage};
+#[cfg(feature = "http")]
+pub(crate) use node::OverdueJson;
 pub(crate) use node::{MemberJson, SettledJson, SiteOffJson, StatusJson};
 pub(crate) use payment::{HeldMoney, OutcomeCode, OutcomeJson};
 pub(crate) use reach::ReachJson;

@@ -6,6 +6,7 @@ use serde::Serialize;
 
 use super::{FurtherUnitJson, UnitJson};
 use crate::client::{LastHeard, MemberStatus, SiteReport, StatusReport};
+use crate::ledger::Overdue;
 use crate::types::{AccountId, Hash, Height, NodeId};
 use crate::wire::client::AccessStatus;
 
@@ -68,6 +69,10 @@ pub(crate) struct StatusJson {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[cfg_attr(feature = "http", schema(required = false))]
     sweeps_wait_for: Vec<NodeId>,
+    /// The refills and sweeps that the site cannot make. For a shop that was not asked, they are from its last report.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[cfg_attr(feature = "http", schema(required = false))]
+    overdue: Vec<OverdueJson>,
     /// The reason why the node cannot do everything that its state promises.
     #[serde(skip_serializing_if = "Option::is_none")]
     reason: Option<String>,
@@ -85,6 +90,41 @@ pub(crate) struct StatusJson {
     #[serde(skip_serializing_if = "Option::is_none")]
     #[cfg_attr(feature = "http", schema(value_type = Option<Object>))]
     report: Option<SiteReport>,
+}
+
+/// Accounts whose refill or sweep is blocked.
+#[derive(Clone, Debug, Serialize)]
+#[cfg_attr(feature = "http", derive(utoipa::ToSchema), schema(as = Overdue))]
+pub(crate) struct OverdueJson {
+    /// `refill` or `sweep`.
+    work: &'static str,
+    /// Number of accounts.
+    count: u64,
+    /// One of these accounts, if it is known and the caller may read it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    account: Option<AccountId>,
+    /// The reason for that account, such as `source_empty`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    reason: Option<&'static str>,
+}
+
+impl OverdueJson {
+    /// Returns the blocked work of a site, from its status, or else from its last report to the voters.
+    pub(crate) fn of_site(report: &StatusReport, site: NodeId) -> Vec<Self> {
+        let status = report.nodes.get(&site).and_then(Option::as_ref);
+        let own =
+            status.and_then(|status| status.levels.as_ref()).map(|levels| [levels.due.refills, levels.due.sweeps]);
+        let reported = report.report_of(site).map(|report| [report.due.refills, report.due.sweeps]);
+        let overdue = own.or(reported.map(|counts| counts.map(|count| Overdue { count, example: None })));
+
+        let json = |(work, Overdue { count, example })| Self {
+            work,
+            count,
+            account: example.map(|(account, _)| account),
+            reason: example.map(|(_, reason)| reason.code()),
+        };
+        ["refill", "sweep"].into_iter().zip(overdue.unwrap_or_default()).map(json).filter(|one| one.count > 0).collect()
+    }
 }
 
 /// The use of the daily limits of a site.
@@ -148,6 +188,7 @@ impl StatusJson {
             report: report.report_of(node).cloned(),
             floats: floats.map(|float| NodeFloatJson { float: *float }).collect(),
             sweeps_wait_for: awaited.copied().collect(),
+            overdue: OverdueJson::of_site(report, node),
             state: status.map_or("unreachable", |status| status.state.name()),
             height: status.map(|status| status.height),
             tip: status.map(|status| status.tip),

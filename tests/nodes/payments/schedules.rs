@@ -144,6 +144,8 @@ async fn a_refill_out_of_an_empty_account_is_reported_and_paid_when_money_comes(
     let refill = "refill plan-1@A --to 100 --from plans@A --every year --zone Asia/Tokyo --start 2020-02-29";
     run_all(&bank, &["open plans@A", "open plan-1@A", refill]).await;
     until(&bank, "doctor", |doctor| doctor.to_string().contains("refills not paid: 1, such as plan-1@A")).await;
+    let overdue = json!([{ "work": "refill", "count": 1, "account": "plan-1@A", "reason": "source_empty" }]);
+    until(&bank, "status", |status| status["nodes"]["A"]["overdue"] == overdue).await;
     run_all(&bank, &["transfer A plans@A 500"]).await;
     let first = until(&bank, "balance plan-1@A", |balance| balance["total"] == 100).await;
 
