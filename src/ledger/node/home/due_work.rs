@@ -131,7 +131,7 @@ impl Home {
         // Without a clearance, no money may move, and requested money cannot have arrived. The chore stays first on the
         // agenda until a collection ends (F4).
         let needs_collection = match next {
-            NextStep::Sweep(_) | NextStep::Refill(_) => clearance.is_none(),
+            NextStep::Sweep { .. } | NextStep::Refill(_) => clearance.is_none(),
             NextStep::HearSites { since, .. } => self.can_hear_more_sites(since, due_ms),
             _ => clearance.is_none() && has_fetched,
         };
@@ -167,7 +167,7 @@ impl Home {
                 );
                 self.agenda.await_funds(chore, voters_ms);
             }
-            NextStep::Sweep(entry) => self.sweep_account(step, at, entry, voters_ms),
+            NextStep::Sweep { entry, valid } => self.sweep_account(step, at, entry, valid, voters_ms),
             // The block of this entry puts the next refill on the agenda.
             NextStep::Refill(entry) => _ = self.append_own(step, entry),
             NextStep::MoveRefill(entries) => {
@@ -193,8 +193,9 @@ impl Home {
         !has_tried && missing.any(|site| !self.links.unheard().contains(&site))
     }
 
-    /// Appends the sweep of an expired account, and pays the account's debts with the money that the sweep has left.
-    fn sweep_account(&mut self, step: &mut Step, at: Place, sweep: Option<OwnEntry>, voters_ms: u64) {
+    /// Appends the sweep of an expired account, and pays the account's debts with the money that the sweep has left,
+    /// apart from the `valid` credits.
+    fn sweep_account(&mut self, step: &mut Step, at: Place, sweep: Option<OwnEntry>, valid: Amount, voters_ms: u64) {
         if let Some(sweep) = sweep {
             self.append_own(step, sweep);
         }
@@ -203,7 +204,7 @@ impl Home {
         if self.local.has_packs(account) {
             // Lenders collect their debts only from open accounts (A6).
             if !self.local.state_of(account).is_open() {
-                self.cover_debts(step, DebtCover::new(&self.local, account, account, Amount::ZERO));
+                self.cover_debts(step, DebtCover::new(&self.local, account, account, Amount::ZERO).keeping(valid));
             }
             // The account may have later dates.
             self.agenda.note_money(&self.local, account);

@@ -15,7 +15,7 @@ use crate::ledger::node::home::limited::LimitedSites;
 use crate::ledger::node::home::own_entry::OwnEntry;
 use crate::ledger::node::home::{LACKS_MAX, LocalBank};
 use crate::ledger::{Deadline, DebtMark, Details};
-use crate::types::{AccountId, Amount, sum};
+use crate::types::{AccountId, Amount};
 
 /// Pause between two requests for the money that a part owes, in milliseconds.
 const ASK_EVERY_MS: u64 = 2_000;
@@ -114,6 +114,8 @@ pub(in crate::ledger::node::home) struct DebtCover {
     owing: std::vec::IntoIter<(AccountId, Place)>,
     /// The portion of the debts that other sites are expected to pay.
     by_others: Amount,
+    /// The money that stays in `from`.
+    kept: Amount,
     is_paid_by_successor: bool,
 }
 
@@ -130,8 +132,14 @@ impl DebtCover {
             from,
             owing: owing.collect::<Vec<_>>().into_iter(),
             by_others,
+            kept: Amount::ZERO,
             is_paid_by_successor: local.bank.whole_of(from) != local.bank.whole_of(debtor),
         }
+    }
+
+    /// Leaves this much money in the paying part.
+    pub(in crate::ledger::node::home) fn keeping(self, kept: Amount) -> Self {
+        Self { kept, ..self }
     }
 
     /// Returns the next payment. The caller must have appended the previous one, because the amount depends on it.
@@ -143,9 +151,9 @@ impl DebtCover {
         while local.has_room()
             && let Some(&(part, at)) = self.owing.as_slice().first()
         {
-            let covered = sum([local.part_spendable(part, at), local.in_transit_to(part)]);
-            let open = local.owed_by(part).saturating_sub(covered);
-            let due = open.saturating_sub(self.by_others).min(local.spendable(self.from).unwrap_or_default());
+            let open = local.unfunded_debt(part, at);
+            let free = local.spendable(self.from).unwrap_or_default().saturating_sub(self.kept);
+            let due = open.saturating_sub(self.by_others).min(free);
 
             // Only a payment from another account counts towards a site's limit, and may need several entries (T3).
             let amount = if self.is_paid_by_successor { limited.portion_of(local, self.from, due) } else { due };

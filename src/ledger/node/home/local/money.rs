@@ -207,6 +207,14 @@ impl LocalBank {
         self.whole_spendable(account, not_heard).checked_sub(owed).unwrap_or_default()
     }
 
+    /// Returns the portion of a part's debts for which it neither has money, nor gets any from this home's log.
+    pub(in crate::ledger::node::home) fn unfunded_debt(&self, part: AccountId, at: Place) -> Amount {
+        match self.owed_by(part) {
+            Amount::ZERO => Amount::ZERO,
+            owed => owed.saturating_sub(sum([self.part_spendable(part, at), self.in_transit_to(part)])),
+        }
+    }
+
     /// Returns the sum that the unsettled log pays into a part at another site.
     pub(in crate::ledger::node::home) fn in_transit_to(&self, part: AccountId) -> Amount {
         sum(self.entries_with(&LogKey::Account(part.whole())).filter_map(|(operation, _)| match operation.action {

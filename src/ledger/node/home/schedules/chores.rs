@@ -41,7 +41,11 @@ pub(in crate::ledger::node::home) enum NextStep {
     /// The other sites of a pack account must send this amount first, and keep the rest, which is valid (P6).
     FetchExpired(Amount),
     /// The home makes the entry, if there is one, and then covers the debts of the account.
-    Sweep(Option<OwnEntry>),
+    Sweep {
+        entry: Option<OwnEntry>,
+        /// The credits at this home that have not expired, and so cover no debt.
+        valid: Amount,
+    },
     Refill(OwnEntry),
     /// The entries that give the refill of a replaced account to its successor.
     MoveRefill(Box<[OwnEntry; 2]>),
@@ -92,7 +96,7 @@ impl ChoreJudge<'_> {
         }
 
         let here = local.book.spendable(at);
-        let left = |not_heard| packs::free_money(local, account, at, not_heard);
+        let left = |not_heard| packs::money_to_clear(local, account, at, not_heard);
         let nobody = BTreeSet::new();
         let within_reach = left(self.not_heard);
         let is_empty = here == Amount::ZERO && left(&nobody) == Amount::ZERO;
@@ -127,8 +131,8 @@ impl ChoreJudge<'_> {
             return NextStep::Hindered(OverdueReason::MoneyElsewhere);
         }
 
-        let amount = here.min(within_reach);
-        NextStep::Sweep((amount > Amount::ZERO).then(|| sweep_entry(account, rule, amount)))
+        let amount = here.min(packs::free_money(local, account, at, self.not_heard));
+        NextStep::Sweep { entry: sweep_entry(account, rule, amount), valid: Amount::ZERO }
     }
 
     /// Returns the next step in sweeping the expired credits of a pack account (P6, P7).
@@ -149,14 +153,13 @@ impl ChoreJudge<'_> {
             return NextStep::Nothing;
         }
 
-        if packs::debt_report_ms(local, account).is_some_and(|report_ms| report_ms <= self.voters_ms) {
-            return NextStep::Hindered(OverdueReason::OwesAdvance);
-        }
-
         let valid = loads.not_due(rule.grace_ms, collected_ms);
-        let expired = |not_heard| packs::free_money(local, account, at, not_heard).saturating_sub(valid);
+        let expired = |not_heard| packs::money_to_clear(local, account, at, not_heard).saturating_sub(valid);
         let nobody = BTreeSet::new();
         if expired(&nobody) == Amount::ZERO {
+            if packs::debt_report_ms(local, account).is_some_and(|report_ms| report_ms <= self.voters_ms) {
+                return NextStep::Hindered(OverdueReason::OwesAdvance);
+            }
             return packs::next_sweep_ms(local, account, at).map_or(NextStep::Nothing, NextStep::Later);
         }
 
@@ -174,10 +177,12 @@ impl ChoreJudge<'_> {
         if within_reach > here && !self.has_fetched {
             return NextStep::FetchExpired(within_reach.saturating_sub(here));
         }
-        match here.min(within_reach) {
-            Amount::ZERO => NextStep::Hindered(OverdueReason::MoneyElsewhere),
-            amount => NextStep::Sweep(Some(sweep_entry(account, rule, amount))),
+        if here.min(within_reach) == Amount::ZERO {
+            return NextStep::Hindered(OverdueReason::MoneyElsewhere);
         }
+
+        let amount = here.min(packs::free_money(local, account, at, self.not_heard).saturating_sub(valid));
+        NextStep::Sweep { entry: sweep_entry(account, rule, amount), valid: here.saturating_sub(within_reach) }
     }
 
     /// Returns the next step for a successor that lacks the date of the card that a limited site has replaced, until
@@ -359,7 +364,7 @@ impl ChoreJudge<'_> {
     }
 }
 
-fn sweep_entry(account: AccountId, rule: &ExpiryRule, amount: Amount) -> OwnEntry {
+fn sweep_entry(account: AccountId, rule: &ExpiryRule, amount: Amount) -> Option<OwnEntry> {
     let details = Details { due: Some(DueMark::Expired), ..Details::default() };
-    OwnEntry::transfer(account, rule.rest_to, amount).with_details(details)
+    (amount > Amount::ZERO).then(|| OwnEntry::transfer(account, rule.rest_to, amount).with_details(details))
 }

@@ -11,7 +11,7 @@ use crate::ledger::chain::bank::packs::{Loads, moves_between_accounts, payee_nee
 use crate::ledger::kind::TransferKind;
 use crate::ledger::node::home::LocalBank;
 use crate::ledger::{Action, Details, End, PackMark, Schedule};
-use crate::types::{AccountId, Amount, NodeId};
+use crate::types::{AccountId, Amount, NodeId, sum};
 
 /// Returns the details with the date of a new pack, if an entry at `now_ms` loads a pack account (P2).
 ///
@@ -81,13 +81,32 @@ pub(super) fn free_money(local: &LocalBank, account: AccountId, at: Place, not_h
     if local.book.is_shared(at) { local.left_after_debts(account, not_heard) } else { local.book.spendable(at) }
 }
 
+/// Returns the money that leaves an account when it expires: its free money, and what its debts need unless their
+/// lenders collect that themselves. Lenders collect only from open accounts (A6).
+pub(super) fn money_to_clear(
+    local: &LocalBank,
+    account: AccountId,
+    at: Place,
+    not_heard: &BTreeSet<NodeId>,
+) -> Amount {
+    let has_uncollected_debt = !local.bank.marks().debts().is_empty()
+        && !local.state_of(account).is_open()
+        && local.usable_parts(account).any(|(part, at)| local.unfunded_debt(part, at) > Amount::ZERO);
+    if !has_uncollected_debt {
+        return free_money(local, account, at, not_heard);
+    }
+
+    let heard = local.usable_parts(account).filter(|(part, _)| !not_heard.contains(&local.bank.home_of(*part)));
+    sum(heard.map(|(part, at)| local.part_spendable(part, at).saturating_sub(local.owed_by(part))))
+}
+
 /// Returns when the earliest free credits of this home's pack account are due for their sweep, or else when its debt
 /// is to be reported.
 ///
 /// Payments only make that time later. So the agenda needs it again only after a credit, or the end of a hold.
 pub(super) fn next_sweep_ms(local: &LocalBank, account: AccountId, at: Place) -> Option<u64> {
     let loads = local.loads_of(account)?;
-    let Some(expires_ms) = loads.first_expiry_ms(free_money(local, account, at, &BTreeSet::new())) else {
+    let Some(expires_ms) = loads.first_expiry_ms(money_to_clear(local, account, at, &BTreeSet::new())) else {
         return debt_report_ms(local, account);
     };
     Some(expires_ms.saturating_add(local.bank.expiry_rule_for(account)?.grace_ms))

@@ -72,6 +72,52 @@ fn p8_only_valid_credits_back_a_loan_and_only_once() {
     });
 }
 
+fn freeze(sites: &mut Sites, name: &str) {
+    assert_eq!(send(at(sites, "A", LATER), order(90, name, Some(AccountState::Frozen))), "approved");
+    settle(sites, &NODES);
+}
+
+/// Returns the total of an account and its debts, as its home knows them.
+fn has_and_owes(sites: &mut Sites, name: &str) -> (u64, u64) {
+    let balance = sites.running("A").whole_balance(account(name));
+    (balance.total.units(), balance.owed.units())
+}
+
+#[test]
+fn p6_a_frozen_account_repays_its_debt_with_each_pack_that_expires_and_with_no_valid_one() {
+    // Ann has 50 until the first date, and 30 until the second one.
+    for (loan, after_first, swept_in_all) in [(50, (30, 0), 30), (60, (30, 10), 20), (80, (30, 30), 0)] {
+        run_with_packs(|sites| {
+            transfer(sites, LATER, 4, ["pool@A", ANN], 30);
+            settle(sites, &NODES);
+            borrow(sites, LATER, 5, ANN_AT_B, loan, Details::default());
+            freeze(sites, ANN);
+
+            work(sites, FIRST + GRACE);
+            assert_eq!((has_and_owes(sites, ANN), swept(sites)), (after_first, 0), "{loan}");
+            work(sites, SECOND + GRACE);
+            assert_eq!((has_and_owes(sites, ANN), swept(sites)), ((0, 0), swept_in_all), "{loan}");
+        });
+    }
+}
+
+#[test]
+fn e4_an_expired_frozen_card_repays_its_debt_with_its_money_at_a_third_site() {
+    run(|sites| {
+        let at_c = "gift-2..A@C";
+        assert_eq!(send(at(sites, "C", NOON), order(1, at_c, None)), "approved");
+        assert_eq!(set(at(sites, "A", NOON), 2, "gift-2@A", Schedule::End(End::At(FIRST))), "approved");
+        settle(sites, &NODES);
+        transfer(sites, NOON, 3, ["gift-2@A", at_c], 5);
+        settle(sites, &NODES);
+        borrow(sites, LATER, 4, "gift-2..A@B", 5, Details::default());
+        freeze(sites, "gift-2@A");
+
+        work(sites, FIRST + GRACE);
+        assert_eq!((has_and_owes(sites, "gift-2@A"), total(sites, "pool@B")), ((0, 0), 200));
+    });
+}
+
 #[test]
 fn a11_funds_at_a_connected_site_back_no_advance_without_a_collection() {
     run(|sites| {
