@@ -209,6 +209,44 @@ async fn e8_the_debt_of_a_swept_pack_account_is_paid_only_out_of_the_sweeps_duri
 }
 
 #[tokio::test]
+async fn e8_a_second_repair_pays_a_charged_hold_out_of_the_same_sweep() {
+    let mut demo = DatedDemo::start_with(&["--advance-also", "holds,packs"]).await;
+    demo.text("paxbank open rest@A; paxbank expiry --for 'packs-*' --rest-to rest@A --after 10d --packs").await;
+    demo.prompt("transfer A packs-ann@A 30 --open; advance 0s; partition B").await;
+
+    demo.text("paxbank transfer packs-ann@A B 10 --till B").await;
+    let hold = demo.json("hold packs-ann@A B 10 --till B --until 2101-06-01").await["id"].take();
+    demo.prompt("advance 20d; heal; advance 0s; advance 0s").await;
+    assert_eq!(demo.json("expiry --repair --yes").await["repaired"], 1);
+
+    demo.text(&format!("paxbank charge {hold} 10 --till B --wait settled")).await;
+    demo.prompt("advance 0s; advance 0s").await;
+    assert_eq!(demo.json("expiry --repair --yes").await["repaired"], 1);
+
+    demo.prompt("advance 0s").await;
+    assert_eq!(demo.json("balance packs-ann@A").await["owed"], 0);
+    assert_eq!(demo.json("balance rest@A").await["total"], 10);
+}
+
+#[tokio::test]
+async fn e8_a_released_hold_hides_no_sweep_from_the_repair() {
+    let mut demo = DatedDemo::start_with(&["--advance-also", "holds,packs"]).await;
+    demo.text("paxbank open rest@A; paxbank expiry --for 'packs-*' --rest-to rest@A --after 10d --packs").await;
+    demo.prompt("transfer A packs-ann@A 10 --open; advance 0s; advance 8d").await;
+    demo.prompt("transfer A packs-ann@A 30; advance 0s; partition B").await;
+
+    // The loan comes before the sweep of the first pack, and the hold after it.
+    demo.text("paxbank transfer packs-ann@A B 10 --till B").await;
+    demo.prompt("advance 5d").await;
+    let hold = demo.json("hold packs-ann@A B 10 --till B").await["id"].take();
+    demo.text(&format!("paxbank release {hold} --till B; paxbank transfer packs-ann@A A 30 --till A")).await;
+    demo.prompt("heal; advance 0s; advance 0s").await;
+
+    let repairs = demo.json("expiry --repair --yes").await;
+    assert_eq!([&repairs["repaired"], &repairs["left"]], [1, 0], "{repairs}");
+}
+
+#[tokio::test]
 async fn p6_the_sweep_of_a_frozen_pack_account_repays_its_debt() {
     let mut demo = DatedDemo::start_with(&["--advance-also", "packs"]).await;
     demo.text("paxbank open rest@A; paxbank expiry --for 'packs-*' --rest-to rest@A --after 10d --packs").await;

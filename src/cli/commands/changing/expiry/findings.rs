@@ -13,8 +13,9 @@ use std::time::Duration;
 use futures_util::stream::iter;
 use futures_util::{StreamExt as _, TryStreamExt as _};
 
+pub(super) use self::packs::reload_reference;
 use super::super::schedule::rule_of;
-use crate::client::{Client, ClientError, PaymentsQuery, ReadLevel, StatusReport, Sweep};
+use crate::client::{Client, ClientError, ListedPayment, PaymentsQuery, ReadLevel, StatusReport, Sweep};
 use crate::ledger::{AccountState, ExpiryRule, OverdueReason, Refill, WholeBalance, ZoneName};
 use crate::types::{AccountId, Amount};
 
@@ -42,10 +43,13 @@ pub(in crate::cli::commands) enum Harm {
     WrongTerm { end_ms: Option<u64>, zone: ZoneName },
     /// A sweep has taken credits whose pack had a wrong date. `amount` is the amount to load again.
     SweptPack(Sweep),
+    /// Like `SweptPack`, but the account that got the sweep has since paid `reloaded`, which may have made up for it.
+    DoubtfulPack { sweep: Sweep, reloaded: Amount },
     /// Credits whose pack has a wrong date are not swept yet, for example because they are held.
     WrongPack { amount: Amount },
-    /// A sweep has taken money that this part needs for its debt. `sweep.amount` is the amount to refund.
-    SweptDebt { part: AccountId, sweep: Sweep },
+    /// A sweep has taken money that this part needs for its debt. `sweep.amount` is the amount to refund, and
+    /// `refunded` is the sum of the sweep's earlier refunds.
+    SweptDebt { part: AccountId, sweep: Sweep, refunded: Amount },
     /// This part owes more than was swept.
     BadDebt { part: AccountId, amount: Amount },
 }
@@ -114,7 +118,7 @@ impl<'a> Search<'a> {
         let in_future = PaymentsQuery { payee: Some(payee), from_ms, ..PaymentsQuery::default() };
         let sweeps = self.unrefunded_sweeps(in_future, limit).await?;
 
-        let checked = iter(sweeps).map(|(account, sweep)| self.check_sweep(account, sweep));
+        let checked = iter(sweeps).map(|(payment, sweep)| self.check_sweep(payment.from, sweep));
         let findings: Vec<_> = checked.buffered(READS_IN_FLIGHT).try_collect().await?;
         Ok(findings.into_iter().flatten().collect())
     }
@@ -136,7 +140,8 @@ impl<'a> Search<'a> {
             OverdueReason::OwesAdvance => {
                 // A pack account is swept many times, and only a sweep during the loan has taken the lender's money.
                 let from_ms = if balance.packs.is_some() { self.indebted_since_ms(&balance).await? } else { 0 };
-                debts(&balance, self.sweeps_of(account, from_ms).await?)
+                let sweeps = self.sweeps_of(account, from_ms).await?.into_iter();
+                debts(&balance, sweeps.map(|(payment, sweep)| (sweep, payment.refunded.unwrap_or_default())).collect())
             }
             _ => Vec::new(),
         };
@@ -159,9 +164,9 @@ impl<'a> Search<'a> {
         let end_ms = end_from_today.and_then(|end| end.ms().max(expires_ms));
         let mut harms = vec![Harm::WrongTerm { end_ms, zone }];
 
-        // A home of release 0.7.0 sweeps such an account without waiting for the repair.
+        // The history may have such a sweep by release 0.7.0, which did not wait for the repair.
         if end_ms.is_some() {
-            harms.extend(self.sweeps_of(account, 0).await?.into_iter().map(Harm::EarlySweep));
+            harms.extend(self.sweeps_of(account, 0).await?.into_iter().map(|(_, sweep)| Harm::EarlySweep(sweep)));
         }
         Ok(harms)
     }
@@ -170,22 +175,21 @@ impl<'a> Search<'a> {
         Ok(self.client.whole_balance(account, ReadLevel::Local, self.within).await?.told)
     }
 
-    async fn sweeps_of(&self, account: AccountId, from_ms: u64) -> Result<Vec<Sweep>, ClientError> {
+    async fn sweeps_of(&self, account: AccountId, from_ms: u64) -> Result<Vec<(ListedPayment, Sweep)>, ClientError> {
         let from_account = PaymentsQuery { payer: Some(account), from_ms, ..PaymentsQuery::default() };
-        let sweeps = self.unrefunded_sweeps(from_account, SweepLimit::All).await?;
-        Ok(sweeps.into_iter().map(|(_, sweep)| sweep).collect())
+        self.unrefunded_sweeps(from_account, SweepLimit::All).await
     }
 
-    /// Returns the unrefunded amounts of the sweeps that match a query, each with the swept account.
+    /// Returns the sweeps that match a query, each with what is left of it after its refunds.
     async fn unrefunded_sweeps(
         &self,
         mut query: PaymentsQuery,
         limit: SweepLimit,
-    ) -> Result<Vec<(AccountId, Sweep)>, ClientError> {
+    ) -> Result<Vec<(ListedPayment, Sweep)>, ClientError> {
         let mut sweeps = Vec::new();
         loop {
             let page = self.client.list_payments(&query, self.within).await?.told;
-            sweeps.extend(page.payments.iter().filter_map(|payment| Some((payment.from, Sweep::left_of(payment)?))));
+            sweeps.extend(page.payments.into_iter().filter_map(|payment| Sweep::left_of(&payment).map(|left| (payment, left))));
 
             if limit.is_reached_by(sweeps.len()) || page.next.is_none() {
                 return Ok(sweeps);
@@ -206,8 +210,9 @@ fn median_voter_lead_ms(report: &StatusReport) -> i64 {
     leads_ms.get(lower_median).copied().unwrap_or_default()
 }
 
-/// Divides the debts that an account cannot pay among its sweeps. Any debt beyond the sweeps is a bad debt.
-fn debts(balance: &WholeBalance, mut sweeps: Vec<Sweep>) -> Vec<Harm> {
+/// Divides the debts that an account cannot pay among its sweeps, each of which comes with the sum of its refunds.
+/// Any debt beyond the sweeps is a bad debt.
+fn debts(balance: &WholeBalance, mut sweeps: Vec<(Sweep, Amount)>) -> Vec<Harm> {
     let mut account_shortfall = balance.owed.saturating_sub(balance.total);
     let mut harms = Vec::new();
     for part in &balance.parts {
@@ -215,10 +220,10 @@ fn debts(balance: &WholeBalance, mut sweeps: Vec<Sweep>) -> Vec<Harm> {
         let mut part_shortfall = part.owed.saturating_sub(part.amount).min(account_shortfall);
         account_shortfall = account_shortfall.saturating_sub(part_shortfall);
 
-        for sweep in &mut sweeps {
+        for (sweep, refunded) in &mut sweeps {
             let amount = part_shortfall.min(sweep.amount);
             if amount > Amount::ZERO {
-                harms.push(Harm::SweptDebt { part: part.account, sweep: Sweep { amount, ..*sweep } });
+                harms.push(Harm::SweptDebt { part: part.account, sweep: Sweep { amount, ..*sweep }, refunded: *refunded });
                 sweep.amount = sweep.amount.saturating_sub(amount);
                 part_shortfall = part_shortfall.saturating_sub(amount);
             }
@@ -246,12 +251,13 @@ mod tests {
         };
         let balance = WholeBalance::new(card, Height(1), AccountState::Open, vec![owing(at_b, 15), owing(at_c, 20)]);
         let sweep = |id: u128, amount| Sweep { id: id.into(), to: rest, amount: Amount::new(amount) };
+        let refunded = Amount::ZERO;
         let expected = [
-            Harm::SweptDebt { part: at_b, sweep: sweep(1, 10) },
-            Harm::SweptDebt { part: at_b, sweep: sweep(2, 5) },
-            Harm::SweptDebt { part: at_c, sweep: sweep(2, 7) },
+            Harm::SweptDebt { part: at_b, sweep: sweep(1, 10), refunded },
+            Harm::SweptDebt { part: at_b, sweep: sweep(2, 5), refunded },
+            Harm::SweptDebt { part: at_c, sweep: sweep(2, 7), refunded },
             Harm::BadDebt { part: at_c, amount: Amount::new(13) },
         ];
-        assert_eq!(debts(&balance, vec![sweep(1, 10), sweep(2, 12)]), expected);
+        assert_eq!(debts(&balance, vec![(sweep(1, 10), refunded), (sweep(2, 12), refunded)]), expected);
     }
 }

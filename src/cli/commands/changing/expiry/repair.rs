@@ -7,7 +7,7 @@ use futures_util::StreamExt as _;
 use futures_util::stream::iter;
 use serde_json::{Value, json};
 
-use super::findings::{Finding, Harm, Search, SweepLimit};
+use super::findings::{Finding, Harm, Search, SweepLimit, reload_reference};
 use crate::cli::consent::Consent;
 use crate::cli::moment::{OtherZone, Zone};
 use crate::cli::signals::unless_interrupted;
@@ -18,7 +18,7 @@ use crate::ledger::calendar::DAY_MS;
 use crate::output::json::OutcomeJson;
 use crate::output::render::outcome_text;
 use crate::types::shell::paxbank;
-use crate::types::{AccountId, Unit, nodes_text};
+use crate::types::{AccountId, Amount, Unit, nodes_text};
 use crate::wire::wall_clock_ms;
 
 /// Number of findings in the output for people. JSON has all of them.
@@ -144,6 +144,7 @@ impl Finding {
             Harm::LateRefill(_) => "late_refill",
             Harm::WrongTerm { .. } => "wrong_term",
             Harm::SweptPack(_) => "swept_pack",
+            Harm::DoubtfulPack { .. } => "doubtful_pack",
             Harm::WrongPack { .. } => "wrong_pack",
             Harm::SweptDebt { .. } => "swept_debt",
             Harm::BadDebt { .. } => "bad_debt",
@@ -155,7 +156,7 @@ impl Finding {
     }
 
     fn can_be_repaired(&self) -> bool {
-        !matches!(self.harm, Harm::WrongTerm { end_ms: None, .. } | Harm::WrongPack { .. } | Harm::BadDebt { .. })
+        !matches!(self.harm, Harm::WrongTerm { end_ms: None, .. } | Harm::DoubtfulPack { .. } | Harm::WrongPack { .. } | Harm::BadDebt { .. })
     }
 
     /// Describes the repair, or the command with which the operator makes it.
@@ -183,10 +184,20 @@ impl Finding {
             Harm::SweptPack(Sweep { to, amount, .. }) => {
                 format!("{account} gets {} back from {to}, as a new pack", unit.show(*amount))
             }
+            Harm::DoubtfulPack { sweep: Sweep { id, to, amount }, reloaded } => {
+                let load = paxbank("transfer").arg(to).arg(account).arg(unit.typed(*amount));
+                format!(
+                    "{account} has lost {}, and has since got {} from {to}. Pay what is still missing, or else the \
+                     smallest amount, which ends this finding: {load} --reference {}",
+                    unit.show(*amount),
+                    unit.show(*reloaded),
+                    reload_reference(*id)
+                )
+            }
             Harm::WrongPack { amount } => {
                 format!("{account} has {} in a pack with a wrong date. Repeat this after its sweep", unit.show(*amount))
             }
-            Harm::SweptDebt { part, sweep: Sweep { to, amount, .. } } => {
+            Harm::SweptDebt { part, sweep: Sweep { to, amount, .. }, .. } => {
                 format!("{account} gets {} back from {to}, for its debt at {}", unit.show(*amount), part.home())
             }
             Harm::BadDebt { part, amount } => {
@@ -204,12 +215,20 @@ impl Finding {
             Harm::EarlySweep(sweep) => client.send(&refund(sweep).reference(&format!("back-{}", sweep.id))).await,
             // A refund would restore the wrong date, and be swept again (P3).
             Harm::SweptPack(Sweep { id, to, amount }) => {
-                let load = Order::pay(*to, account, *amount).reference(&format!("reload-{id}"));
+                let load = Order::pay(*to, account, *amount).reference(&reload_reference(*id));
                 client.send(&load.settled().within(within)).await
             }
-            Harm::SweptDebt { part, sweep } => {
+            Harm::DoubtfulPack { .. } => {
+                return Repair::Failed("a purchase cannot be told from a compensation".to_owned());
+            }
+            Harm::SweptDebt { part, sweep, refunded } => {
+                // A debt can need the same sweep again, for example once a borrowed hold has been charged.
                 let site = part.home();
-                client.send(&refund(sweep).to_at(site).reference(&format!("debt-{}-{site}", sweep.id))).await
+                let reference = match *refunded {
+                    Amount::ZERO => format!("debt-{}-{site}", sweep.id),
+                    earlier => format!("debt-{}-{site}-{}", sweep.id, earlier.units()),
+                };
+                client.send(&refund(sweep).to_at(site).reference(&reference)).await
             }
             Harm::LateRefill(refill) => {
                 client.send(&Order::refill(account, refill.clone()).settled().within(within)).await

@@ -120,7 +120,7 @@ fn report_harm(found: &[Finding], findings: &mut CheckResults) {
             Harm::EarlySweep(_) => "valid accounts that a wrong clock has swept",
             Harm::LateRefill(_) => "refills that are scheduled more than two periods ahead",
             Harm::WrongTerm { .. } => "accounts whose term was counted from a wrong date",
-            Harm::SweptPack(_) | Harm::WrongPack { .. } => "accounts with a pack that a wrong clock has dated",
+            Harm::SweptPack(_) | Harm::DoubtfulPack { .. } | Harm::WrongPack { .. } => "accounts with a pack that a wrong clock has dated",
             Harm::SweptDebt { .. } | Harm::BadDebt { .. } => "accounts with expired funds that owe an advance",
         };
         by_kind.entry(kind).or_default().insert(account);

@@ -89,7 +89,7 @@ impl Search<'_> {
 
         let of_account = PaymentsQuery { account: Some(account), ..PaymentsQuery::default() };
         let payments = self.payments_since(first_height, of_account, |_| true).await?;
-        let swept = lost_credits(account, &loads, &payments).into_iter().map(Harm::SweptPack);
+        let swept = lost_credits(account, &loads, &payments).into_iter();
 
         let has_wrong_date = |pack: &&Pack| pack.expires_ms.is_some_and(|ms| is_wrong_date(ms, first_ms));
         let amount = Pack::total(balance.packs.iter().flatten().filter(has_wrong_date));
@@ -118,23 +118,33 @@ impl Search<'_> {
         }
     }
 
-    /// Returns the time of the earliest advance that an account still owes. Earlier sweeps have not caused its debts.
+    /// Returns the time since which an account has been in debt without a break. Earlier sweeps have not caused its
+    /// debts.
     pub(super) async fn indebted_since_ms(&self, balance: &WholeBalance) -> Result<u64, ClientError> {
+        let mut statement = self.client.whole_statement(balance.account, 0..u64::MAX, self.within).await?;
         let mut since_ms = self.bank_ms;
-        for part in balance.parts.iter().filter(|part| part.owed > Amount::ZERO) {
-            let mut statement = self.client.whole_statement(part.account, 0..u64::MAX, self.within).await?;
-            let mut unexplained = part.owed;
-            while unexplained > Amount::ZERO
-                && let Some(entry) = statement.next().await?
-            {
-                if entry.details.is_some_and(|details| details.debt == Some(DebtMark::Advance)) {
-                    unexplained = unexplained.saturating_sub(entry.credit);
+
+        // The statement begins with the newest entry, so each step returns to the debt before an entry.
+        let mut owed = balance.owed;
+        while owed > Amount::ZERO
+            && let Some(entry) = statement.next().await?
+        {
+            match entry.details.and_then(|details| details.debt) {
+                Some(DebtMark::Advance) => {
+                    owed = owed.saturating_sub(entry.credit);
                     since_ms = since_ms.min(entry.time_ms.unwrap_or_default());
                 }
+                Some(DebtMark::Repayment) => owed = sum([owed, entry.debit]),
+                None => {}
             }
         }
         Ok(since_ms)
     }
+}
+
+/// Returns the reference of the load that makes up for a sweep.
+pub(in crate::cli::commands::changing::expiry) fn reload_reference(sweep: TransferId) -> String {
+    format!("reload-{sweep}")
 }
 
 /// Returns true if a pack expires before the bank's first entry. The date 0 is that of an advance (P8).
@@ -142,36 +152,64 @@ fn is_wrong_date(expires_ms: u64, first_ms: u64) -> bool {
     End::At(expires_ms) != End::OF_ADVANCES && expires_ms < first_ms
 }
 
-/// Returns the sweeps of an account's wrong loads, each with the amount that the customer has not got back yet.
+/// Returns the sweeps of an account's wrong loads that nobody has made up for. `payments` are those of the account, the
+/// oldest first.
 ///
-/// `payments` are those of the account, the oldest first. The wrong loads have the earliest dates, so payments and
-/// sweeps use them up first. A later load from the account that got a sweep makes up for that sweep.
-fn lost_credits(account: AccountId, loads: &WrongLoads, payments: &[ListedPayment]) -> Vec<Sweep> {
+/// A load with the [`reload_reference`] certainly makes up for its sweep. Any other later load from the account that
+/// got the sweep may be a purchase, or a compensation by hand, so only the clear cases are decided here.
+fn lost_credits(account: AccountId, loads: &WrongLoads, payments: &[ListedPayment]) -> Vec<Harm> {
+    let mut lost = sweeps_of_wrong_loads(account, loads, payments);
+    let Some(first) = payments.iter().position(|payment| lost.iter().any(|sweep| sweep.id == payment.id)) else {
+        return Vec::new();
+    };
+    let (before, after) = payments.split_at(first);
+
+    let got_sweeps: BTreeSet<_> = lost.iter().map(|sweep| sweep.to).collect();
+    let is_load = |payment: &&ListedPayment| got_sweeps.contains(&payment.from) && !payment.details.is_refund();
+    let sells_packs = before.iter().any(|payment| is_load(&payment));
+
+    let is_reload = |load: &ListedPayment, sweep: &Sweep| {
+        load.details.reference.as_deref() == Some(reload_reference(sweep.id).as_str())
+    };
+    let (reloads, others): (Vec<_>, Vec<_>) =
+        after.iter().filter(is_load).partition(|load| lost.iter().any(|sweep| is_reload(load, sweep)));
+    lost.retain(|sweep| !reloads.iter().any(|load| is_reload(load, sweep)));
+
+    // A purchase has an order number. One of exactly the lost amount looks like a compensation too.
+    let total = sum(lost.iter().map(|sweep| sweep.amount));
+    let is_purchase = |load: &ListedPayment| sells_packs && load.details.reference.is_some() && load.amount != total;
+    let reloaded = sum(others.into_iter().filter(|load| !is_purchase(load)).map(net_amount));
+
+    match reloaded {
+        Amount::ZERO => lost.into_iter().map(Harm::SweptPack).collect(),
+        _ if reloaded == total && !sells_packs => Vec::new(),
+        _ => lost.into_iter().map(|sweep| Harm::DoubtfulPack { sweep, reloaded }).collect(),
+    }
+}
+
+/// Returns what each sweep has taken of the wrong loads. Those have the earliest dates, so payments and sweeps use them
+/// up first.
+fn sweeps_of_wrong_loads(account: AccountId, loads: &WrongLoads, payments: &[ListedPayment]) -> Vec<Sweep> {
     let mut left = Amount::ZERO;
-    let mut lost: Vec<Sweep> = Vec::new();
+    let mut sweeps = Vec::new();
 
     // A refund counts with the payment that it reduces.
     for payment in payments.iter().filter(|payment| !payment.details.is_refund()) {
-        let mut amount = payment.amount.saturating_sub(payment.refunded.unwrap_or_default());
         if payment.from == account {
-            let used = amount.min(left);
+            let used = net_amount(payment).min(left);
             left = left.saturating_sub(used);
-            lost.extend(Sweep::left_of(payment).map(|sweep| Sweep { amount: used, ..sweep }));
-            continue;
-        }
-
-        if loads.contains(&(payment.height, payment.id)) {
-            left = sum([left, amount]);
-        }
-        for sweep in lost.iter_mut().filter(|sweep| sweep.to == payment.from) {
-            let returned = amount.min(sweep.amount);
-            sweep.amount = sweep.amount.saturating_sub(returned);
-            amount = amount.saturating_sub(returned);
+            sweeps.extend(Sweep::left_of(payment).map(|sweep| Sweep { amount: used, ..sweep }));
+        } else if loads.contains(&(payment.height, payment.id)) {
+            left = sum([left, net_amount(payment)]);
         }
     }
 
-    lost.retain(|sweep| sweep.amount > Amount::ZERO);
-    lost
+    sweeps.retain(|sweep| sweep.amount > Amount::ZERO);
+    sweeps
+}
+
+fn net_amount(payment: &ListedPayment) -> Amount {
+    payment.amount.saturating_sub(payment.refunded.unwrap_or_default())
 }
 
 #[cfg(test)]
@@ -184,9 +222,8 @@ mod tests {
     const SWEPT: [&str; 2] = ["ann@A", "rest@A"];
     const RELOADED: [&str; 2] = ["rest@A", "ann@A"];
 
-    /// Returns the lost credits by the positions of their sweeps. Each row has an amount and its refunds, and only the
-    /// first row is a load with a wrong date.
-    fn lost(rows: &[([&str; 2], u64, u64)]) -> Vec<(u128, u64)> {
+    /// Returns an account's payments, whose ids are their positions. Each row has an amount and its refunds.
+    fn payments_of(rows: &[([&str; 2], u64, u64)]) -> Vec<ListedPayment> {
         let payment = |(&(accounts, amount, refunded), id): (&([&str; 2], u64, u64), u128)| {
             let [from, to] = accounts.map(|name| name.parse().unwrap());
             let mut payment = ListedPayment::new(id.into(), from, to, Amount::new(amount));
@@ -194,11 +231,21 @@ mod tests {
             payment.details.due = (accounts == SWEPT).then_some(DueMark::Expired);
             payment
         };
-        let payments: Vec<_> = rows.iter().zip(0..).map(payment).collect();
+        rows.iter().zip(0..).map(payment).collect()
+    }
 
-        let loads = WrongLoads::from([(payments[0].height, payments[0].id)]);
-        let sweeps = lost_credits(payments[0].to, &loads, &payments);
-        sweeps.iter().map(|sweep| (sweep.id.into(), sweep.amount.units())).collect()
+    /// Returns the harms, if only the first payment is a load with a wrong date.
+    fn harms(payments: &[ListedPayment]) -> Vec<Harm> {
+        lost_credits(payments[0].to, &WrongLoads::from([(payments[0].height, payments[0].id)]), payments)
+    }
+
+    /// Returns the lost credits by the positions of their sweeps.
+    fn lost(rows: &[([&str; 2], u64, u64)]) -> Vec<(u128, u64)> {
+        let amount_of = |harm| match harm {
+            Harm::SweptPack(sweep) => (sweep.id.into(), sweep.amount.units()),
+            other => panic!("{other:?}"),
+        };
+        harms(&payments_of(rows)).into_iter().map(amount_of).collect()
     }
 
     #[test]
@@ -214,9 +261,33 @@ mod tests {
     }
 
     #[test]
-    fn p13_a_load_from_the_rest_account_makes_up_for_its_amount_for_good() {
-        assert_eq!(lost(&[(SOLD, 500, 0), (SWEPT, 500, 0), (SOLD, 500, 0), (RELOADED, 5, 0)]), [(1, 495)]);
+    fn p13_a_load_of_the_lost_amount_from_the_rest_account_makes_up_for_the_sweep_for_good() {
+        assert_eq!(lost(&[(SOLD, 500, 0), (SWEPT, 500, 0), (SOLD, 500, 0)]), [(1, 500)]);
         assert_eq!(lost(&[(SOLD, 500, 0), (SPENT, 200, 0), (SWEPT, 300, 0), (RELOADED, 300, 0), (SWEPT, 300, 0)]), []);
+    }
+
+    #[test]
+    fn p13_a_purchase_makes_up_for_no_sweep_and_a_load_that_may_be_either_stops_the_repair() {
+        let reload = reload_reference(1.into());
+        for (first, amount, reference, expected) in [
+            (RELOADED, 200, Some("order-2"), "lost"),
+            (RELOADED, 700, Some("order-2"), "lost"),
+            (RELOADED, 500, Some("order-2"), "doubtful"),
+            (RELOADED, 200, None, "doubtful"),
+            (RELOADED, 200, Some(reload.as_str()), "made up"),
+            (SOLD, 200, Some("order-2"), "doubtful"),
+        ] {
+            let mut payments = payments_of(&[(first, 500, 0), (SWEPT, 500, 0), (RELOADED, amount, 0)]);
+            payments[2].details.reference = reference.map(Into::into);
+
+            let found = match harms(&payments)[..] {
+                [] => "made up",
+                [Harm::SweptPack(sweep)] if sweep.amount.units() == 500 => "lost",
+                [Harm::DoubtfulPack { reloaded, .. }] if reloaded.units() == amount => "doubtful",
+                ref other => panic!("{other:?}"),
+            };
+            assert_eq!(found, expected, "{first:?}, and then {amount} with {reference:?}");
+        }
     }
 
     #[test]
