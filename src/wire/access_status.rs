@@ -60,6 +60,9 @@ pub struct AccessStatus {
     /// The sites without `parts` whose tills may take a customer's card for a shop's account (C6). Version 10.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub lack_parts: BTreeSet<NodeId>,
+    /// No client would get an advance from this node (A5).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) lacks_borrowers: bool,
     /// The patterns of the accounts that can pay at tills, for clients that may read all accounts.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) cards: BTreeSet<String>,

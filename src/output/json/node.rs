@@ -208,6 +208,7 @@ impl StatusJson {
                 allowances: BTreeMap::new(),
                 site_news: BTreeMap::new(),
                 cards: BTreeSet::new(),
+                lacks_borrowers: false,
                 ..access
             }),
             store: known.map(|status| status.store),

@@ -63,6 +63,17 @@ impl Restrictions {
         self.tills.iter().filter_map(site_if_at_risk).collect()
     }
 
+    /// Returns true if a client may get advances at a site. If the site has tills, they make its sales, so an
+    /// administrator's permission does not count.
+    pub(crate) fn has_borrower(&self, rights: &Rights, site: NodeId) -> bool {
+        let has_tills = self.tills.iter().any(|till| self.site_of_till(*till) == Some(site));
+        rights
+            .clients
+            .iter()
+            .filter(|(_, grants)| grants.may_advance())
+            .any(|(name, grants)| self.bound_to.get(name).map_or(!(has_tills && grants.members), |own| *own == site))
+    }
+
     /// Checks a call of a client at the node `here`.
     pub(crate) fn check(
         &self,

@@ -176,6 +176,7 @@ impl Credentials {
             status.plain_nodes = rights.plain_nodes;
             status.plain_clients = rights.clients.keys().any(|name| name.as_str() == PLAIN);
             status.lack_parts = self.restrictions().sites_that_lack_parts(rights);
+            status.lacks_borrowers = !self.restrictions().has_borrower(rights, self.node);
             status.cards = self.restrictions().card_patterns(rights);
             status.file = rights.file.map(|file| file.to_string());
             let differing = self.access_text.as_ref().filter(|text| text.for_older != text.whole);

@@ -178,6 +178,43 @@ async fn a5_a_node_warns_of_a_float_that_cannot_advance_and_only_clients_with_th
 }
 
 #[tokio::test]
+async fn doctor_names_the_floats_that_would_not_lend() {
+    let mut secured = SecuredBank::prepared().await;
+    let admin = "debit = ['*@*']\nread = ['*@*']\nopen = ['*@*']\nmay = ['advance', 'members']";
+    let till = "at = 'C'\ntill = true\ndebit = ['gift-*@*']";
+    secured.write_access(&format!("[client.admin]\n{admin}\n[client.shop]\n{till}\n"));
+    for name in NAMES {
+        secured.run_with(name, &[format!("--advance=pool-1@{name}=20")]).await;
+    }
+    secured.until(&secured.client("admin"), all_ready).await;
+
+    let paxbank = async |command: &str| secured.paxbank("admin", &command.split(' ').collect::<Vec<_>>()).await;
+    for command in [
+        "transfer A pool-1@A 19 --open --wait settled",
+        "transfer C pool-1@C 20 --open --wait settled",
+        "expiry --for pool-* --after 1y --packs --rest-to A",
+        "transfer B pool-1@B 20 --open --wait settled",
+    ] {
+        let output = paxbank(command).await;
+        assert!(output.status.success(), "{command}: {output:?}");
+    }
+    let findings = async || {
+        let doctor: Value = serde_json::from_slice(&paxbank("doctor --output json").await.stdout).unwrap();
+        let checks = doctor["checks"].as_array().unwrap().iter();
+        let of_floats = checks.filter_map(|check| {
+            let float = check["message"].as_str()?.split([' ', ',']).find(|word| word.starts_with("pool-1@"))?;
+            Some(format!("{} {float}", check["code"].as_str().filter(|code| code.starts_with("float_"))?))
+        });
+        of_floats.collect::<Vec<_>>()
+    };
+    assert_eq!(findings().await, ["float_low pool-1@A", "float_expires pool-1@B", "float_unused pool-1@C"]);
+
+    secured.write_access(&format!("[client.admin]\n{admin}\n[client.shop]\n{till}\nmay = ['advance']\n"));
+    secured.wait_for_reloads(1).await;
+    assert_eq!(findings().await, ["float_low pool-1@A", "float_expires pool-1@B"]);
+}
+
+#[tokio::test]
 async fn a_node_does_not_start_with_a_float_that_cannot_work() {
     let bank = Bank::prepared(Stores::Redb, 100).await;
     for (floats, advice) in [

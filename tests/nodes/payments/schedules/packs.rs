@@ -195,7 +195,7 @@ async fn e8_the_debt_of_a_swept_pack_account_is_paid_only_out_of_the_sweeps_duri
 
     let doctor = demo.text("paxbank doctor || true").await;
     assert!(doctor.contains("owe an advance: 1, such as packs-ann@A"), "{doctor}");
-    assert_eq!(doctor.matches("expiry --repair").count(), 1, "an advance is no wrongly dated pack: {doctor}");
+    assert_eq!(doctor.matches("wrong clock").count(), 1, "an advance is no wrongly dated pack: {doctor}");
     let repairs = demo.json("expiry --repair --yes").await["repairs"].take();
     assert_eq!([&repairs[0]["finding"], &repairs[1]["finding"]], ["swept_debt", "bad_debt"], "{repairs}");
 
@@ -203,6 +203,8 @@ async fn e8_the_debt_of_a_swept_pack_account_is_paid_only_out_of_the_sweeps_duri
     assert_eq!(demo.json("expiry --repair --yes").await["repaired"], 0);
     assert_eq!(demo.json("balance packs-ann@A").await["owed"], 7);
     assert_eq!(demo.json("balance rest@A").await["total"], 50);
+    let doctor = demo.text("paxbank doctor || true").await;
+    assert!(doctor.contains("more than was swept: 1") && !doctor.contains("wrong clock"), "{doctor}");
 
     demo.prompt("transfer A packs-ann@A 10; advance 0s; advance 0s").await;
     assert!(!demo.text("paxbank doctor || true").await.contains("--repair"));

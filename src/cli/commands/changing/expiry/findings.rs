@@ -189,7 +189,9 @@ impl<'a> Search<'a> {
         let mut sweeps = Vec::new();
         loop {
             let page = self.client.list_payments(&query, self.within).await?.told;
-            sweeps.extend(page.payments.into_iter().filter_map(|payment| Sweep::left_of(&payment).map(|left| (payment, left))));
+            sweeps.extend(
+                page.payments.into_iter().filter_map(|payment| Sweep::left_of(&payment).map(|left| (payment, left))),
+            );
 
             if limit.is_reached_by(sweeps.len()) || page.next.is_none() {
                 return Ok(sweeps);
@@ -223,7 +225,11 @@ fn debts(balance: &WholeBalance, mut sweeps: Vec<(Sweep, Amount)>) -> Vec<Harm> 
         for (sweep, refunded) in &mut sweeps {
             let amount = part_shortfall.min(sweep.amount);
             if amount > Amount::ZERO {
-                harms.push(Harm::SweptDebt { part: part.account, sweep: Sweep { amount, ..*sweep }, refunded: *refunded });
+                harms.push(Harm::SweptDebt {
+                    part: part.account,
+                    sweep: Sweep { amount, ..*sweep },
+                    refunded: *refunded,
+                });
                 sweep.amount = sweep.amount.saturating_sub(amount);
                 part_shortfall = part_shortfall.saturating_sub(amount);
             }

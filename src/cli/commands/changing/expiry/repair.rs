@@ -156,7 +156,13 @@ impl Finding {
     }
 
     fn can_be_repaired(&self) -> bool {
-        !matches!(self.harm, Harm::WrongTerm { end_ms: None, .. } | Harm::DoubtfulPack { .. } | Harm::WrongPack { .. } | Harm::BadDebt { .. })
+        !matches!(
+            self.harm,
+            Harm::WrongTerm { end_ms: None, .. }
+                | Harm::DoubtfulPack { .. }
+                | Harm::WrongPack { .. }
+                | Harm::BadDebt { .. }
+        )
     }
 
     /// Describes the repair, or the command with which the operator makes it.

@@ -4,9 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::CheckResults;
 use crate::cli::commands::changing::expiry::findings::{Finding, Harm, Search, SweepLimit};
-use crate::cli::commands::changing::schedule::rule_of;
-use crate::cli::moment::Zone;
-use crate::client::{Client, Fault, ReadLevel, STATUS_WITHIN, Status, StatusReport};
+use crate::client::{Client, Fault, STATUS_WITHIN, Status, StatusReport};
 use crate::ledger::OverdueReason;
 use crate::types::nodes_text;
 use crate::types::shell::paxbank;
@@ -15,6 +13,9 @@ use crate::types::shell::paxbank;
 const SWEEPS_MAX: usize = 100;
 
 const REPAIR_ADVICE: &str = "Correct any wrong clock, and then run paxbank expiry --repair.";
+
+const BAD_DEBTS: &str = "accounts that owe more than they have, and more than was swept";
+const DEBT_ADVICE: &str = "Their next funds repay that. To write it off instead, see paxbank expiry --repair.";
 
 /// Time after which work that is due has waited too long. Many accounts at one midnight take some minutes.
 const LATE_MS_MAX: u64 = 10 * 60_000;
@@ -88,27 +89,20 @@ pub(super) fn check(status: &Status, findings: &mut CheckResults) {
     }
 }
 
-/// Names the accounts that a wrong clock or a long outage has harmed (E8), and the floats that will expire.
+/// Names the accounts that a wrong clock or a long outage has harmed (E8).
 pub(super) async fn check_bank(client: &Client, report: &StatusReport, findings: &mut CheckResults) {
     let search = Search::new(client, report, STATUS_WITHIN);
     match (search.find(SweepLimit::About(SWEEPS_MAX)).await, search.reported_accounts().next()) {
         (Ok(found), _) => report_harm(&found, findings),
+        // Without the history, nothing shows that the account was swept.
+        (Err(_), Some((account, why @ OverdueReason::OwesAdvance))) => {
+            findings.warning(Fault::BadDebts, "bank", format!("{account}: {why}"), "Run paxbank expiry --repair.")
+        }
         (Err(_), Some((account, why))) => {
             findings.warning(Fault::MistimedAccounts, "bank", format!("{account}: {why}"), REPAIR_ADVICE)
         }
         // The other checks say why the bank cannot be read.
         (Err(_), None) => {}
-    }
-    for levels in report.nodes.values().flatten().filter_map(|status| status.levels.as_ref()) {
-        for &float in levels.floats.iter().filter(|float| rule_of(&levels.expiry_rules, **float).is_some()) {
-            let balance = client.whole_balance(float, ReadLevel::Local, STATUS_WITHIN).await;
-            if let Some(end_ms) = balance.ok().and_then(|balance| balance.told.expires_ms) {
-                let end = Zone::UTC.end_text(end_ms);
-                let never = paxbank("expire").arg(float);
-                let message = format!("the float {float} has an expiry date, {end}. To remove it: {never} --never");
-                findings.warning(Fault::FloatExpires, "bank", message, None);
-            }
-        }
     }
 }
 
@@ -120,19 +114,22 @@ fn report_harm(found: &[Finding], findings: &mut CheckResults) {
             Harm::EarlySweep(_) => "valid accounts that a wrong clock has swept",
             Harm::LateRefill(_) => "refills that are scheduled more than two periods ahead",
             Harm::WrongTerm { .. } => "accounts whose term was counted from a wrong date",
-            Harm::SweptPack(_) | Harm::DoubtfulPack { .. } | Harm::WrongPack { .. } => "accounts with a pack that a wrong clock has dated",
-            Harm::SweptDebt { .. } | Harm::BadDebt { .. } => "accounts with expired funds that owe an advance",
+            Harm::SweptPack(_) | Harm::DoubtfulPack { .. } | Harm::WrongPack { .. } => {
+                "accounts with a pack that a wrong clock has dated"
+            }
+            Harm::SweptDebt { .. } => "accounts with expired funds that owe an advance",
+            Harm::BadDebt { .. } => BAD_DEBTS,
         };
         by_kind.entry(kind).or_default().insert(account);
     }
+
     for (kind, accounts) in by_kind {
         let at_least = if found.len() >= SWEEPS_MAX { "at least " } else { "" };
         let example = accounts.first().map(|account| format!(", such as {account}")).unwrap_or_default();
-        findings.warning(
-            Fault::MistimedAccounts,
-            "bank",
-            format!("{kind}: {at_least}{}{example}", accounts.len()),
-            REPAIR_ADVICE,
-        );
+        let message = format!("{kind}: {at_least}{}{example}", accounts.len());
+        match kind {
+            BAD_DEBTS => findings.warning(Fault::BadDebts, "bank", message, DEBT_ADVICE),
+            _ => findings.warning(Fault::MistimedAccounts, "bank", message, REPAIR_ADVICE),
+        }
     }
 }

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{CheckResults, Subject, access, due, lost_blocks, shop_versions};
+use super::{CheckResults, Subject, access, due, lending, lost_blocks, shop_versions};
 use crate::cli::commands::shared::clocks::{SKEW_MAX_MS, local_clock_error, seconds};
 use crate::client::{Client, Concern, Fault, LastHeard, NodeError, STATUS_WITHIN, State, Status, StatusReport};
 use crate::ledger::members::ENDED_STORE;
@@ -35,6 +35,7 @@ pub(super) async fn check_all(client: &Client, findings: &mut CheckResults) {
             let newer = if of_lost_bank.is_empty() { None } else { client.status().await.ok() };
             lost_blocks::check_all(client, newer.as_ref().unwrap_or(&report), findings).await;
             due::check_bank(client, &report, findings).await;
+            lending::check_all(client, &report, findings).await;
         }
         Err(error) => match error.node_error().as_deref() {
             Some(NodeError::Nobody { failed }) => {

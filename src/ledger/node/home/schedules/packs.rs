@@ -83,12 +83,7 @@ pub(super) fn free_money(local: &LocalBank, account: AccountId, at: Place, not_h
 
 /// Returns the money that leaves an account when it expires: its free money, and what its debts need unless their
 /// lenders collect that themselves. Lenders collect only from open accounts (A6).
-pub(super) fn money_to_clear(
-    local: &LocalBank,
-    account: AccountId,
-    at: Place,
-    not_heard: &BTreeSet<NodeId>,
-) -> Amount {
+pub(super) fn money_to_clear(local: &LocalBank, account: AccountId, at: Place, not_heard: &BTreeSet<NodeId>) -> Amount {
     let has_uncollected_debt = !local.bank.marks().debts().is_empty()
         && !local.state_of(account).is_open()
         && local.usable_parts(account).any(|(part, at)| local.unfunded_debt(part, at) > Amount::ZERO);

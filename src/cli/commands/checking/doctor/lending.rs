@@ -1,0 +1,63 @@
+//! Checks, before an outage, that each float would lend.
+//!
+//! A *float* is an account out of which a site advances money that a customer has at unreachable sites (A5). A node
+//! itself reports a float that is missing or frozen.
+
+use super::CheckResults;
+use crate::cli::moment::Zone;
+use crate::client::{Client, Fault, ReadLevel, STATUS_WITHIN, StatusReport};
+use crate::types::AccountId;
+use crate::types::shell::paxbank;
+
+pub(super) async fn check_all(client: &Client, report: &StatusReport, findings: &mut CheckResults) {
+    for status in report.nodes.values().flatten() {
+        let lacks_borrowers = status.access.as_ref().is_some_and(|access| access.lacks_borrowers);
+        for &float in status.levels.iter().flat_map(|levels| &levels.floats) {
+            if lacks_borrowers {
+                let message = format!("no client may borrow from {float}, so it lends nothing in an outage");
+                let advice = "Add may = [\"advance\"] to the sections of this site's clients in the access file.";
+                findings.warning(Fault::FloatUnused, status.node, message, advice);
+            }
+
+            // The voters report the floats of a shop, also while it is offline.
+            if !report.is_shop(status.node) {
+                check_funds(client, float, findings).await;
+            }
+            check_expiry(client, float, findings).await;
+        }
+    }
+}
+
+async fn check_funds(client: &Client, float: AccountId, findings: &mut CheckResults) {
+    // The other checks say why the bank cannot be read.
+    let Ok(page) = client.debts(float, None, 1, STATUS_WITHIN).await else { return };
+
+    if page.told.limit > Some(page.told.balance) {
+        findings.warning(
+            Fault::FloatLow,
+            "bank",
+            format!("{float} has less than one customer may borrow"),
+            "Top it up.",
+        );
+    }
+}
+
+async fn check_expiry(client: &Client, float: AccountId, findings: &mut CheckResults) {
+    let Ok(balance) = client.whole_balance(float, ReadLevel::Local, STATUS_WITHIN).await else { return };
+
+    if let Some(end_ms) = balance.told.expires_ms {
+        let end = Zone::UTC.end_text(end_ms);
+        let never = paxbank("expire").arg(float);
+        let message = format!("the float {float} has an expiry date, {end}. To remove it: {never} --never");
+        findings.warning(Fault::FloatExpires, "bank", message, None);
+    }
+    if balance.told.packs.iter().flatten().any(|pack| pack.expires_ms.is_some()) {
+        let message = format!("the float {float} is a pack account, so its funds expire");
+        findings.warning(
+            Fault::FloatExpires,
+            "bank",
+            message,
+            "Lend from an account that no rule with --packs covers.",
+        );
+    }
+}
