@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use criterion::{BatchSize, Criterion, Throughput, criterion_group, criterion_main};
-use paxos_banking::codec;
+use paxos_banking::types::codec;
 use paxos_banking::entropy::Entropy;
 use paxos_banking::ledger::{
     Action, Bank, Block, Candidate, Genesis, Home, HomeLimits, HomeStart, Logs, Memory, Operation, Progress, Request,

@@ -10,7 +10,7 @@ use clap::Parser as _;
 use paxos_banking::cli::{LogWriter, check_stores_are_free, without_secrets};
 use paxos_banking::ledger::Genesis;
 use paxos_banking::store::StoreAddress;
-use paxos_banking::triplets::{Reader, Triplet};
+use paxos_banking::input::triplets::{Reader, Triplet};
 use paxos_banking::types::AccountId;
 use tracing::Level;
 use tracing_subscriber::filter::Targets;

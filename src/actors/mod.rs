@@ -34,7 +34,6 @@ pub mod peer_link;
 pub mod persistence;
 pub mod proposer;
 pub mod reconcile;
-mod released;
 pub(crate) mod shared;
 
 pub use acceptor::AcceptorActor;
@@ -46,8 +45,5 @@ pub use peer_link::PeerLinkActor;
 pub use persistence::PersistenceActor;
 pub use proposer::ProposerActor;
 pub use reconcile::ReconcileActor;
-pub use released::ListenerActor;
-#[doc(hidden)]
-pub use released::{client_connection, listener};
 #[doc(hidden)]
 pub use shared::{distance, links, outbox, steady};

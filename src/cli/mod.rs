@@ -36,9 +36,6 @@ pub use crate::platform::process::with_large_stack;
 // For the simulation.
 pub use commands::simulated_run;
 
-// The path of earlier releases.
-pub use crate::input as files;
-
 use std::fmt::Display;
 use std::io::{ErrorKind, IsTerminal as _};
 use std::num::{IntErrorKind, ParseIntError};
@@ -136,10 +133,6 @@ pub struct CommandFailure {
     /// The error message, with advice.
     pub message: String,
 }
-
-#[doc(hidden)]
-#[deprecated(since = "0.9.0", note = "renamed to `CommandFailure`")]
-pub type Failure = CommandFailure;
 
 impl CommandFailure {
     /// Returns the field `error` of the JSON output.

@@ -37,8 +37,8 @@
 //! [reference](Order::reference) to find out, which also works after your program has restarted. If you no
 //! longer want the order, [give it up](Order::give_up) instead.
 //!
-//! An `Err` from [`Client::send`] means that this call has executed nothing. [`render`] formats results as text or
-//! JSON.
+//! An `Err` from [`Client::send`] means that this call has executed nothing. [`render`](crate::render) formats
+//! results as text or JSON.
 //!
 //! # Hold money, and charge it later
 //!
@@ -115,7 +115,6 @@ mod attempt;
 mod connections;
 mod error;
 mod options;
-mod released;
 mod sites;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -172,10 +171,6 @@ pub use reading::reads::FromNode;
 pub use reading::report::{PeriodReport, ReportLine, ReportQuery};
 pub use reading::statements::{PastBalance, StatementPages, WholeStatement};
 pub use reading::totals::{PaymentTotals, TotalsError, TotalsLine};
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use released::{BalancingPayment, Draft, DraftError, Heard, Payment, Traced, history};
-pub use released::{balance_line, outcome_line, receipt_line, render};
 pub(crate) use short::Lookup;
 pub(crate) use sites::payer::Payer;
 #[doc(hidden)]
@@ -236,7 +231,7 @@ pub struct Client {
     attempt: Attempt,
 }
 
-// Earlier releases promised these. Only the function in `own_node` lacks them, and it has no state of its own.
+// Only the function in `own_node` lacks these traits, and it has no state of its own.
 impl UnwindSafe for Client {}
 impl RefUnwindSafe for Client {}
 

@@ -15,7 +15,6 @@ mod evidence;
 mod line;
 mod moments;
 pub(crate) mod recorded;
-mod released;
 mod violation;
 mod witness;
 
@@ -27,9 +26,7 @@ use std::collections::BTreeMap;
 pub use chain::{Chain, ChainState};
 pub use evidence::{Evidence, Executed, Exempt, Judged};
 pub use line::{HistoryLine, LineError, Op, Told, read};
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use released::{Identity, Line, Outcome, Settled};
+pub use recorded::{balance_line, outcome_line, receipt_line};
 pub use violation::{Rule, Violation};
 pub use witness::Witness;
 

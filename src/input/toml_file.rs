@@ -21,10 +21,6 @@ pub struct FilePosition {
     pub line: usize,
 }
 
-#[doc(hidden)]
-#[deprecated(since = "0.9.0", note = "renamed to `FilePosition`")]
-pub type Place = FilePosition;
-
 impl fmt::Display for FilePosition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}, line {}", self.file.display(), self.line)

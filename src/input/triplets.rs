@@ -125,10 +125,6 @@ pub struct TripletLine {
     pub(crate) former: Vec<(Triplet, Details)>,
 }
 
-#[doc(hidden)]
-#[deprecated(since = "0.9.0", note = "renamed to `TripletLine`")]
-pub type Line = TripletLine;
-
 /// Reads the transfers of a file one after the other, with bounded memory for files of any length.
 ///
 /// The first invalid line ends the iteration with an error. Some references look changed by a spreadsheet, and some

@@ -24,7 +24,7 @@ use crate::actors::Board;
 use crate::actors::message::{Happened, NodeEvent, Outgoing};
 use crate::client::Client;
 use crate::ledger::effect::HaltReason;
-use crate::ledger::{Answer, Genesis, HomeLimits, Opening, Request};
+use crate::ledger::{Genesis, HomeLimits};
 use crate::node::{Node, NodeConfig, NotRunning, Seams, Timing};
 use crate::store::host::InlineStore;
 use crate::store::{Disk, STORE_WAIT, StoreAddress, StoreError, StoreHost, StoreThread, patiently};
@@ -232,15 +232,6 @@ impl Cluster {
         Ok(())
     }
 
-    /// The former name of [`Cluster::wait_until_connected`].
-    ///
-    /// # Errors
-    /// [`ClusterError::Halted`] or [`ClusterError::NotRunning`] if a node has stopped.
-    #[deprecated(since = "0.10.0", note = "renamed to `wait_until_connected`")]
-    pub async fn complete(&self) -> Result<(), ClusterError> {
-        self.wait_until_connected().await
-    }
-
     /// Waits until a node has applied the block at `height`.
     ///
     /// # Errors
@@ -261,28 +252,6 @@ impl Cluster {
             Ok(Err(reason)) => Err(ClusterError::Halted { node, reason }),
             Err(_) => Err(NotRunning(node).into()),
         }
-    }
-
-    /// Sends a transfer to the home of its debit account, and waits for the answer.
-    ///
-    /// # Errors
-    /// [`NotRunning`] if the home is not running, or is killed before it answers. The outcome is unknown then.
-    #[deprecated(since = "0.9.0", note = "use `Cluster::client`, and `Client::send` with `Order::pay`")]
-    #[doc(hidden)]
-    pub fn transfer(&self, request: Request) -> impl Future<Output = Result<Answer, NotRunning>> + use<> {
-        let answer = self.node(request.from.home()).map(|home| home.transfer(request));
-        async move { answer?.await }
-    }
-
-    /// Sends the opening of an account to its home, and waits for the answer.
-    ///
-    /// # Errors
-    /// [`NotRunning`] if the home is not running, or is killed before it answers.
-    #[deprecated(since = "0.9.0", note = "use `Cluster::client`, and `Client::send` with `Order::open`")]
-    #[doc(hidden)]
-    pub fn open(&self, opening: Opening) -> impl Future<Output = Result<Answer, NotRunning>> + use<> {
-        let answer = self.node(opening.account.home()).map(|home| home.open(opening));
-        async move { answer?.await }
     }
 }
 

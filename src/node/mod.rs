@@ -351,7 +351,7 @@ impl Node {
     /// # Errors
     /// Like [`Node::transfer`].
     pub fn pay(&self, described: Described) -> impl Future<Output = Result<Answer, NotRunning>> + use<> {
-        self.ask(Order::of_payments(vec![described]))
+        self.ask(Order::Legs { legs: vec![described.into()], together: false })
     }
 
     /// Cancels an id, unless it is approved, and waits for the answer.

@@ -46,10 +46,6 @@ pub struct BlockVerdict {
     pub fault: Option<BlockFault>,
 }
 
-#[doc(hidden)]
-#[deprecated(since = "0.9.0", note = "renamed to `BlockVerdict`")]
-pub type Verdict = BlockVerdict;
-
 impl BlockVerdict {
     /// Returns the writes that must be durable first. A vote only depends on chosen blocks (R3).
     pub fn waits_for(&self) -> WaitsFor {

@@ -86,10 +86,6 @@ pub struct NodeIdentity {
     pub client_address: Option<String>,
 }
 
-#[doc(hidden)]
-#[deprecated(since = "0.9.0", note = "renamed to `NodeIdentity`")]
-pub type Identity = NodeIdentity;
-
 /// The state of one link.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Link {

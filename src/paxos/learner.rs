@@ -85,14 +85,6 @@ impl Learner {
         }
     }
 
-    /// Sets the node that has no vote. The [`Voters`] given to [`Learner::new`] can already name it.
-    #[deprecated(since = "0.9.0", note = "pass `Voters` that name the node to `new`")]
-    #[doc(hidden)]
-    #[must_use]
-    pub fn with_voteless(self, voteless: Option<NodeId>) -> Self {
-        Self { voters: Voters::new(self.voters.majority(), voteless), ..self }
-    }
-
     /// Sets another [`HomeLimits::unapplied_max`].
     #[must_use]
     pub fn with_unapplied_max(self, unapplied_max: usize) -> Self {

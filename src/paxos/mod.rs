@@ -24,13 +24,9 @@ pub mod message;
 pub mod proposer;
 #[doc(hidden)]
 pub mod reconcile;
-mod released;
 #[doc(hidden)]
 pub mod roles;
 
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use acceptor::Verdict;
 #[doc(hidden)]
 pub use acceptor::{Acceptor, AcceptorAction, BlockVerdict, PrepareView};
 #[doc(hidden)]

@@ -95,10 +95,6 @@ pub struct StoredVote {
     pub hash: Hash,
 }
 
-#[doc(hidden)]
-#[deprecated(since = "0.9.0", note = "renamed to `StoredVote`")]
-pub type Accepted = StoredVote;
-
 impl StoredVote {
     /// Returns the summary of a vote.
     pub fn of(slot: &Slot) -> Self {

@@ -66,9 +66,6 @@ pub use audit::{Audit, audit};
 pub use damage::DamagedBlocks;
 pub use host::{StoreFuture, StoreHost, StoreThread};
 #[doc(hidden)]
-#[allow(deprecated)]
-pub use journal::Accepted;
-#[doc(hidden)]
 pub use journal::{Head, Journal, Saved, StoredVote};
 pub use memory::{Disk, Fault, MemoryStore};
 #[doc(hidden)]

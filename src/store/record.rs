@@ -124,10 +124,6 @@ pub struct StoreIdentity {
     pub made_for: u8,
 }
 
-#[doc(hidden)]
-#[deprecated(since = "0.9.0", note = "renamed to `StoreIdentity`")]
-pub type Identity = StoreIdentity;
-
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks with a reference")]
 fn is_zero(level: &u8) -> bool {
     *level == 0

@@ -24,7 +24,6 @@ pub(crate) mod mask;
 pub(crate) mod names;
 pub(crate) mod number;
 mod pattern;
-mod released;
 mod remote_parts;
 pub(crate) mod shell;
 mod short_names;
@@ -51,9 +50,6 @@ pub use names::{
 pub(crate) use names::{unreachable_text, unresponsive_text};
 #[doc(hidden)]
 pub use pattern::AccountPattern;
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use released::{NoShare, SHARE_NAME_BYTES_MAX};
 pub use remote_parts::NoPart;
 pub(crate) use short_names::{ShortList, ShortName};
 pub use transfer_id::{TransferId, TransferIdError};

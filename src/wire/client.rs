@@ -30,9 +30,6 @@ pub use super::lists::{
 pub use super::members::{MemberStatus, PeerStatus, PeerStatuses};
 pub use super::outcome::TransferOutcome;
 pub use super::recall::{Condition, Known, RECALLED_MAX};
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use super::released::{Ask, Outcome, Told};
 pub use super::report::{PeriodSums, ReportCall, ReportCursor, ReportPage};
 pub use super::sent::{SENT_MAX, SentMessage};
 pub use super::site_report::{FloatReport, SiteNews, SiteReport};

@@ -34,7 +34,6 @@ pub(crate) mod members;
 mod outcome;
 pub(crate) mod reach;
 mod recall;
-mod released;
 pub(crate) mod remarks;
 pub(crate) mod report;
 mod sent;

@@ -111,13 +111,8 @@ impl Status {
         self.levels.as_ref().map(|levels| &levels.voters).filter(|voters| !voters.is_empty())
     }
 
-    /// Returns true if the voters are named, and this node is none of them. Such a site may be off for any time.
-    pub fn is_site(&self, node: NodeId) -> bool {
-        self.is_shop(node)
-    }
-
-    /// Returns true if a node is a shop, that is, a site without a vote. [`Self::is_site`] is the released name.
-    pub(crate) fn is_shop(&self, node: NodeId) -> bool {
+    /// Returns true if a node is a shop, that is, a site without a vote.
+    pub fn is_shop(&self, node: NodeId) -> bool {
         self.named_voters().is_some_and(|voters| !voters.contains(&node))
     }
 

@@ -2,7 +2,7 @@
 //!
 //! The pages are read when the tests run, so a change of the manual needs no build.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 

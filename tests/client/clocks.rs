@@ -10,6 +10,7 @@ use paxos_banking::wire::client::{Call, CallBody, ReplyBody, State, Status};
 use paxos_banking::wire::wall_clock_ms;
 use serde_json::{Value, json};
 
+use crate::common::orders::WithoutDeadline as _;
 use crate::commands::{json_of, paxbank};
 use crate::node::{Act, Bank, Node, all, approved, client, node, request, status};
 
@@ -111,7 +112,6 @@ async fn r10_an_id_that_may_have_been_used_before_is_never_replaced() {
 }
 
 #[tokio::test]
-#[expect(deprecated, reason = "tests the released call, whose requests can still be decided after the deadline")]
 async fn r10_the_library_reports_an_id_out_of_range_and_then_uses_the_clock_of_the_home() {
     for ahead in [300, -300] {
         let mut bank = Bank::new().await;

@@ -1,17 +1,17 @@
 //! Tests of nodes with a wrong identity or impossible responses.
-#![allow(deprecated, reason = "tests the released call, whose requests can still be decided after the deadline")]
 
 use std::time::Duration;
 
 use paxos_banking::client::{ClientError, NodeError, Outcome};
 use paxos_banking::ledger::Answer;
-use paxos_banking::text::printable;
+use paxos_banking::types::text::printable;
 use paxos_banking::types::Seq;
 use paxos_banking::wire::client::{
-    Call, CallBody, Failure, FailureCode, Outcome as WireOutcome, REPLY_BYTES_MAX, ReplyBody, Status, Welcome,
+    Call, CallBody, Failure, FailureCode, TransferOutcome, REPLY_BYTES_MAX, ReplyBody, Status, Welcome,
 };
 use tokio::time::Instant;
 
+use crate::common::orders::WithoutDeadline as _;
 use crate::commands::paxbank;
 use crate::node::{Act, Bank, all, approved, client, failed, hasty_client, node, other_cluster, request, status};
 
@@ -119,12 +119,12 @@ async fn is_dropped_and_retried(nonsense: impl Fn(&Call) -> Act + Send + 'static
 
 #[tokio::test]
 async fn an_invalid_response_closes_the_connection_and_the_transfer_is_retried() {
-    let outcome = || WireOutcome::new(0, Answer::Busy);
+    let outcome = || TransferOutcome::new(0, Answer::Busy);
     is_dropped_and_retried(|call| Act::SendTo(call.tag + 1, ReplyBody::Outcomes(Vec::new()))).await;
     is_dropped_and_retried(|_| Act::SendTo(0, ReplyBody::Outcomes(Vec::new()))).await;
     is_dropped_and_retried(|_| Act::Raw(b"\x00\x00\x00\x05hello".to_vec())).await;
     is_dropped_and_retried(|_| Act::Raw(u32::try_from(REPLY_BYTES_MAX + 1).unwrap().to_be_bytes().to_vec())).await;
-    is_dropped_and_retried(|_| Act::Send(ReplyBody::Outcomes(vec![WireOutcome::new(1, Answer::Busy)]))).await;
+    is_dropped_and_retried(|_| Act::Send(ReplyBody::Outcomes(vec![TransferOutcome::new(1, Answer::Busy)]))).await;
     is_dropped_and_retried(move |_| Act::Send(ReplyBody::Outcomes(vec![outcome(), outcome()]))).await;
     is_dropped_and_retried(|_| Act::Send(ReplyBody::Log(Vec::new()))).await;
 }
@@ -134,7 +134,7 @@ async fn an_answer_that_comes_too_late_harms_nobody() {
     let mut bank = Bank::new().await;
     let mut late = None;
     let home = bank.start("A", move |call| {
-        let busy = |tag| Act::SendTo(tag, ReplyBody::Outcomes(vec![WireOutcome::new(0, Answer::Busy)]));
+        let busy = |tag| Act::SendTo(tag, ReplyBody::Outcomes(vec![TransferOutcome::new(0, Answer::Busy)]));
         match late.take() {
             // This response has no outcome of any transfer. It only shows that the connection works, so that the client
             // keeps it.

@@ -1,15 +1,14 @@
 //! Tests of payments with a deadline for their decision, and of cancelled payments.
 //!
 //! A site is a node that can spend a share of another node's account: `A..A@C` is the share of A at site C.
-#![allow(deprecated, reason = "tests the released calls, also beside older clients and nodes")]
 
 use std::time::Duration;
 
-use paxos_banking::client::{Client, ClientError, Order, OrderError, OrderResult, Outcome, Payment};
-use paxos_banking::ledger::{Answer, Approval, Cause, Reason, Trace, Verdict, Wait};
+use paxos_banking::client::{ClientError, Order, OrderError, OrderResult, Outcome};
+use paxos_banking::ledger::{Answer, Approval, Cause, Reason, Trace, Verdict};
 use paxos_banking::types::{AccountId, Amount, Height, Seq};
 use paxos_banking::wire::client::{
-    CLIENT_PROTOCOL_NEWEST, Call, CallBody, Failure, FailureCode, Outcome as WireOutcome, ReplyBody, Transfer, Welcome,
+    CLIENT_PROTOCOL_NEWEST, Call, CallBody, Failure, FailureCode, TransferOutcome, ReplyBody, Welcome,
 };
 use serde_json::json;
 use tokio::time::Instant;
@@ -26,13 +25,9 @@ fn home(bank: &mut Bank, script: impl FnMut(&Call) -> Vec<Act> + Send + 'static)
     bank.start_as("A", welcome, script)
 }
 
-fn payment(client: &Client) -> Payment {
-    Payment::new(client.new_id(), "A".parse().unwrap(), "B".parse().unwrap(), Amount::new(20))
-}
-
 fn refused(cause: Cause) -> Act {
     let reason = Reason::InsufficientFunds { height: Height(1), spendable: Amount::new(5), not_heard: [].into() };
-    Act::Send(ReplyBody::Outcomes(vec![WireOutcome::with_cause(0, Answer::Refused(reason), Some(&cause))]))
+    Act::Send(ReplyBody::Outcomes(vec![TransferOutcome::with_cause(0, Answer::Refused(reason), Some(&cause))]))
 }
 
 #[tokio::test]
@@ -45,13 +40,14 @@ async fn the_client_waits_past_the_deadline_for_the_final_reply_of_the_home() {
     });
     let (client, deadline) = (hasty_client([&home.address]), Duration::from_millis(700));
     let began = Instant::now();
-    let receipt = client.pay(&payment(&client), Wait::Local, deadline).await.unwrap();
+    let payment = Order::pay("A".parse::<AccountId>().unwrap(), "B".parse().unwrap(), Amount::new(20));
+    let receipt = client.send(&payment.within(deadline)).await.unwrap();
     assert!(began.elapsed() > deadline);
     assert_eq!((receipt.code(), receipt.cause.clone()), (Some("too_late"), Some(Cause::TooLate)));
     assert!(matches!(receipt.outcome, Outcome::Refused(Reason::InsufficientFunds { .. })));
     let calls = home.calls.lock().unwrap().clone();
     let until = |ask: &CallBody| match ask {
-        CallBody::Pay { until_ms, .. } => Some(*until_ms),
+        CallBody::Order { until_ms, .. } => Some(*until_ms),
         _ => None,
     };
     let until: Vec<u64> = calls.iter().filter_map(until).collect();
@@ -60,28 +56,12 @@ async fn the_client_waits_past_the_deadline_for_the_final_reply_of_the_home() {
 }
 
 #[tokio::test]
-async fn a_home_of_an_earlier_version_gets_a_plain_transfer_and_no_extra_time() {
-    let mut bank = Bank::new().await;
-    let home = bank.start("A", |call| vec![all(call, &Answer::Pending)]);
-    let client = client([&home.address]);
-    let payment = payment(&client);
-    let receipt = client.pay(&payment, Wait::Local, Duration::from_millis(300)).await.unwrap();
-    assert!(matches!(receipt.outcome, Outcome::Unknown(_)), "{receipt:?}");
-    assert_eq!(receipt.code(), None);
-    assert_eq!(home.transfers()[0], [Transfer(payment.id, payment.from, payment.to, payment.amount)]);
-    bank.close("B");
-    bank.close("C");
-    let error = client.cancel(payment.id, payment.from, LONG).await.unwrap_err();
-    assert!(matches!(error, ClientError::WrongPlace(_)) && error.to_string().contains("Upgrade paxbank"), "{error}");
-}
-
-#[tokio::test]
 async fn a_forgotten_payment_of_a_part_is_unknown_until_a_search_finds_it() {
     let mut bank = Bank::new().await;
     let mut searches = 0;
     let home = home(&mut bank, move |call| {
         let CallBody::Trace { id } = call.ask else {
-            return vec![Act::Send(ReplyBody::Outcomes(vec![WireOutcome::new(0, Answer::Expired)]))];
+            return vec![Act::Send(ReplyBody::Outcomes(vec![TransferOutcome::new(0, Answer::Expired)]))];
         };
         searches += 1;
         let (from, to, amount) = ("A".parse().unwrap(), "B".parse().unwrap(), Amount::new(35));
@@ -109,7 +89,7 @@ async fn a_forgotten_id_is_approved_if_a_block_contains_it_and_expired_otherwise
         let mut bank = Bank::new().await;
         let home = home(&mut bank, move |call| match &call.ask {
             CallBody::Cancel { .. } => {
-                vec![Act::Send(ReplyBody::Outcomes(vec![WireOutcome::new(0, Answer::Expired)]))]
+                vec![Act::Send(ReplyBody::Outcomes(vec![TransferOutcome::new(0, Answer::Expired)]))]
             }
             CallBody::Trace { id } => {
                 let (from, to, amount) = ("A".parse().unwrap(), "B".parse().unwrap(), Amount::new(5));
@@ -139,7 +119,7 @@ async fn cancel_says_whether_a_transfer_never_will_be_executed_or_was() {
         let home = home(&mut bank, move |call| match (&call.ask, is_approved) {
             (CallBody::Cancel { id, .. }, false) if id.to_string() == ID => vec![refused(Cause::Cancelled)],
             (CallBody::Cancel { .. }, true) => {
-                vec![Act::Send(ReplyBody::Outcomes(vec![WireOutcome::new(0, approved("A", 3, None))]))]
+                vec![Act::Send(ReplyBody::Outcomes(vec![TransferOutcome::new(0, approved("A", 3, None))]))]
             }
             // The client also asks what the id was used for.
             (CallBody::Trace { .. }, _) => vec![Act::Send(ReplyBody::Traces { height: Height(0), traces: vec![] })],
@@ -159,7 +139,7 @@ async fn cancel_says_whether_a_transfer_never_will_be_executed_or_was() {
 }
 
 /// Returns a script that answers cancellations with this outcome, and finds no payments.
-fn cancelling(answer: impl Fn() -> WireOutcome + Send + 'static) -> impl FnMut(&Call) -> Vec<Act> + Send + 'static {
+fn cancelling(answer: impl Fn() -> TransferOutcome + Send + 'static) -> impl FnMut(&Call) -> Vec<Act> + Send + 'static {
     move |call| {
         vec![Act::Send(match call.ask {
             CallBody::Cancel { .. } => ReplyBody::Outcomes(vec![answer()]),
@@ -169,9 +149,9 @@ fn cancelling(answer: impl Fn() -> WireOutcome + Send + 'static) -> impl FnMut(&
     }
 }
 
-fn cancelled() -> WireOutcome {
+fn cancelled() -> TransferOutcome {
     let reason = Reason::InsufficientFunds { height: Height(1), spendable: Amount::ZERO, not_heard: [].into() };
-    WireOutcome::with_cause(0, Answer::Refused(reason), Some(&Cause::Cancelled))
+    TransferOutcome::with_cause(0, Answer::Refused(reason), Some(&Cause::Cancelled))
 }
 
 #[tokio::test]
@@ -180,7 +160,7 @@ async fn a_payment_is_cancelled_at_every_site_and_one_approval_is_the_answer() {
         let mut bank = Bank::new().await;
         let newest = |name: &str, bank: &Bank| Welcome { newest: CLIENT_PROTOCOL_NEWEST, ..bank.welcome(name) };
         let [a, b, c] = ["A", "B", "C"].map(|name| newest(name, &bank));
-        let paid = move || if is_paid_by_c { WireOutcome::new(0, approved("C", 4, None)) } else { cancelled() };
+        let paid = move || if is_paid_by_c { TransferOutcome::new(0, approved("C", 4, None)) } else { cancelled() };
         let home = bank.start_as("A", a, cancelling(cancelled));
         let others = [bank.start_as("B", b, cancelling(cancelled)), bank.start_as("C", c, cancelling(paid))];
         let ask = ["cancel", ID, "A", "--nodes", &home.address];
@@ -218,7 +198,7 @@ async fn a_site_that_does_not_respond_is_named_and_nothing_is_said_to_be_cancell
 #[tokio::test]
 async fn an_approval_whose_amount_a_cancellation_does_not_find_has_an_unknown_result() {
     let mut bank = Bank::new().await;
-    let home = home(&mut bank, cancelling(|| WireOutcome::new(0, approved("A", 3, None))));
+    let home = home(&mut bank, cancelling(|| TransferOutcome::new(0, approved("A", 3, None))));
     for name in ["B", "C"] {
         bank.close(name);
     }

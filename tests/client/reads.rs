@@ -202,7 +202,6 @@ async fn a_log_comes_page_by_page_and_may_lose_what_is_settled_meanwhile() {
 }
 
 #[tokio::test]
-#[expect(deprecated, reason = "tests the released call")]
 async fn a_settled_trace_beats_an_unsettled_one_and_who_was_not_heard_is_named() {
     let mut bank = Bank::new().await;
     let respond = |height: Option<u64>| {
@@ -217,15 +216,14 @@ async fn a_settled_trace_beats_an_unsettled_one_and_who_was_not_heard_is_named()
     let (a, _b) = (bank.start("A", respond(None)), bank.start("B", respond(Some(4))));
     bank.close("C");
     let client = client([&a.address]);
-    let traced = client.trace(client.new_id(), SHORT).await.unwrap();
-    let [trace] = &traced.traces[..] else { panic!("{traced:?}") };
+    let traced = client.find(client.new_id(), SHORT).await.unwrap();
+    let [trace] = &traced.found[..] else { panic!("{traced:?}") };
     assert!(matches!(trace.verdict, Verdict::Approved(approval) if approval.height == Some(Height(4))));
     assert_eq!(traced.heard, [node("A"), node("B")].into());
     assert_eq!(traced.not_heard.keys().collect::<Vec<_>>(), [&node("C")]);
 }
 
 #[tokio::test]
-#[expect(deprecated, reason = "tests the released call")]
 async fn a_trace_waits_for_no_node_that_cannot_change_it() {
     let respond = |verdict: Option<Verdict>| {
         move |call: &Call| {
@@ -242,8 +240,8 @@ async fn a_trace_waits_for_no_node_that_cannot_change_it() {
     let b = bank.start("B", respond(Some(approval(Some(Height(4))))));
     let (_a, _c) = (bank.start("A", |_| vec![]), bank.start("C", |_| vec![]));
     let client_b = client([&b.address]);
-    let traced = client_b.trace(client_b.new_id(), LONG).await.unwrap();
-    assert!(traced.traces.len() == 1 && traced.heard == [node("B")].into(), "{traced:?}");
+    let traced = client_b.find(client_b.new_id(), LONG).await.unwrap();
+    assert!(traced.found.len() == 1 && traced.heard == [node("B")].into(), "{traced:?}");
     assert_eq!(traced.not_heard.keys().copied().collect::<Vec<_>>(), ["A", "C"].map(node));
     // The home has refused a payment that only it could make. The others do not respond.
     let mut bank = Bank::new().await;
@@ -257,8 +255,8 @@ async fn a_trace_waits_for_no_node_that_cannot_change_it() {
     bank.close("A");
     let (b, _c) = (bank.start("B", respond(None)), bank.start("C", respond(None)));
     let client_b = client([&b.address]);
-    let traced = client_b.trace(client_b.new_id(), LONG).await.unwrap();
-    assert!(traced.traces.is_empty() && traced.heard == ["B", "C"].map(node).into(), "{traced:?}");
+    let traced = client_b.find(client_b.new_id(), LONG).await.unwrap();
+    assert!(traced.found.is_empty() && traced.heard == ["B", "C"].map(node).into(), "{traced:?}");
     assert_eq!(traced.not_heard.keys().collect::<Vec<_>>(), [&node("A")]);
     assert!(began.elapsed() < LONG / 2);
 }

@@ -1,5 +1,4 @@
 //! Tests of transfers: retries with the same id, deadlines, the answers of a home, and batches.
-#![allow(deprecated, reason = "tests the released call, whose requests can still be decided after the deadline")]
 
 use std::time::Duration;
 
@@ -9,6 +8,7 @@ use paxos_banking::types::{Amount, Height, Seq};
 use paxos_banking::wire::client::{CallBody, FailureCode, ReplyBody, Transfer, Welcome};
 use tokio::time::Instant;
 
+use crate::common::orders::WithoutDeadline as _;
 use crate::common::ports::free_address;
 use crate::node::{Act, Bank, all, approved, client, failed, hasty_client, node, request};
 
@@ -220,7 +220,7 @@ async fn a_batch_goes_to_each_home_and_only_what_is_undecided_goes_again() {
         Transfer(client.new_id(), from.parse().unwrap(), to.parse().unwrap(), Amount::new(n))
     };
     let batch: Vec<_> = (1..=24).map(transfer).collect();
-    let results = client.transfers(&batch, Wait::Local, LONG).await;
+    let results = client.submit_transfers(&batch, Wait::Local, LONG).await;
     for (Transfer(_, from, _, amount), result) in batch.iter().zip(results) {
         match result.unwrap() {
             Outcome::Approved(approval) => {
@@ -250,7 +250,7 @@ async fn ten_thousand_transfers_go_in_few_calls_and_each_gets_its_own_outcome() 
     let client = client([&home.address]);
     let (from, to) = ("A".parse().unwrap(), "B".parse().unwrap());
     let batch: Vec<_> = (1..=10_000).map(|n| Transfer(client.new_id(), from, to, Amount::new(n))).collect();
-    let results = client.transfers(&batch, Wait::Local, LONG).await;
+    let results = client.submit_transfers(&batch, Wait::Local, LONG).await;
     let seqs = results.into_iter().map(|result| match result.unwrap() {
         Outcome::Approved(approval) => approval.seq.0,
         outcome => panic!("{outcome:?}"),

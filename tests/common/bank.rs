@@ -7,7 +7,8 @@ use std::process::Output;
 use std::time::Duration;
 
 use paxos_banking::client::{Client, ClientOptions, Outcome, State, Status, StatusReport};
-use paxos_banking::ledger::{Approval, Block, Request, Wait};
+use paxos_banking::wire::client::{CallBody, Transfer};
+use paxos_banking::ledger::{Answer, Details, Approval, Block, Request, Wait};
 use paxos_banking::types::{AccountId, Amount, Height, NodeId};
 use serde_json::Value;
 use tempfile::TempDir;
@@ -261,6 +262,19 @@ impl Bank {
         let amount = Amount::new(amount);
         let request = Request { id: client.new_id(), from: account(from), to: account(to), amount, wait };
         send_request(client, request, PATIENCE).await.unwrap()
+    }
+
+    /// Has the home of the payer's part approve a request, although a client might choose another site for it.
+    pub async fn approved_at_site(&self, transfer: Transfer, details: Details, wait: Wait) -> Approval {
+        let Transfer(_, part, ..) = transfer;
+        let mut site = super::raw_client::Client::greeted(self.client_address(&part.home().to_string())).await;
+
+        let (transfers, details) = (vec![transfer], vec![(0, details)]);
+        let tag = site.send(CallBody::Pay { wait, within_ms: 30_000, until_ms: u64::MAX, transfers, details }).await;
+        match site.outcomes(tag, 1).await[&0] {
+            Answer::Approved(approval) => approval,
+            ref other => panic!("{transfer:?}: {other:?}"),
+        }
     }
 
     /// Settles everything. Waits until all nodes have the same tip and empty logs, and returns the height.

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use paxos_banking::codec;
+use paxos_banking::types::codec;
 use paxos_banking::ledger::{Answer, Wait};
 use paxos_banking::types::{Amount, NodeId, TransferId};
 use paxos_banking::wire::FrameError;

@@ -3,7 +3,7 @@
 use std::io::Write as _;
 use std::net::TcpStream;
 
-use paxos_banking::text::printable;
+use paxos_banking::types::text::printable;
 use paxos_banking::wire::client::{CALL_LIMITS, CLIENT_PROTOCOL_VERSION, Call, CallBody, ReplyBody};
 use paxos_banking::wire::frame::{FrameLimits, frame_of, read_frame};
 use serde_json::json;

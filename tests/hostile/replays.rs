@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use paxos_banking::codec;
+use paxos_banking::types::codec;
 use paxos_banking::ledger::{Answer, Approval, Wait};
 use paxos_banking::paxos::Message;
 use paxos_banking::types::{AccountId, Amount, Height};

@@ -7,13 +7,14 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use paxos_banking::client::{Client, ClientError, Outcome, ReadLevel, balance_line, outcome_line};
+use paxos_banking::client::{Client, ClientError, Order, OrderError, Outcome, ReadLevel, Receipt};
 use paxos_banking::entropy::Entropy;
-use paxos_banking::history::HistoryLine;
+use paxos_banking::history::{HistoryLine, balance_line, receipt_line};
 use paxos_banking::ledger::{Opening, Request, Wait};
 use paxos_banking::types::{AccountId, Amount, TransferId};
 use tokio::time::Instant;
 
+use crate::common::orders::WithoutDeadline as _;
 use crate::common::bank::{NAMES, account};
 use crate::common::process::PATIENCE;
 
@@ -148,21 +149,27 @@ impl RandomClient {
     ///
     /// A request is finished if it is decided, or if its home turns it away without knowing it. Homes do that with ids
     /// that were created while their clock was years ahead.
-    #[expect(deprecated, reason = "tests the released call, whose requests can still be decided after the deadline")]
     async fn ask(&mut self, operation: Operation, deadline: Duration) -> bool {
         let call = self.context.now();
         let (line, result) = match operation {
             Operation::Transfer(request) => {
                 let Request { id, from, to, amount, .. } = request;
                 let line = HistoryLine::transfer(&self.name, call, id, from, (to, amount));
-                (line, self.client.transfer(request, deadline).await)
+                (line, self.client.transfer(request, deadline).await.map(Receipt::from))
             }
             Operation::Open(opening) => {
                 let line = HistoryLine::open(&self.name, call, opening.id, opening.account);
-                (line, self.client.open(opening, deadline).await)
+                let order = Order::open(opening.account).id(opening.id).within(deadline);
+                let order = if opening.wait == Wait::Settled { order.settled() } else { order };
+                let result = self.client.send(&order).await.map_err(|error| match error {
+                    OrderError::Client(error) => error,
+                    error => panic!("{opening:?} is invalid: {error}"),
+                });
+                (line, result)
             }
         };
-        self.context.write(&outcome_line(line, self.context.now(), &result));
+        self.context.write(&receipt_line(line, self.context.now(), &result));
+        let result = result.map(|receipt| receipt.outcome);
         let decided = self.count_result(&result);
         if decided { &mut self.decided } else { &mut self.unknown }.push(operation);
         decided || matches!(result, Err(ClientError::NotReady(_)))

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use paxos_banking::history::{History, Outcome, RequestIdentity, content, identity};
+use paxos_banking::history::{History, FinalDecision, RequestIdentity, content, identity};
 use paxos_banking::ledger::{Answer, Approval, Reason, Request};
 use paxos_banking::types::{AccountId, Amount, Height, NodeId, Seq, TransferId};
 
@@ -81,7 +81,7 @@ impl Answers {
     /// Returns the entry of a request if a client received its approval before `called`.
     pub fn entry_approved_before(&self, request: &Request, called: u64) -> Option<(NodeId, Seq)> {
         match &self.history.stories.get(&identity(request))?.outcome {
-            Some((Outcome::Approved(origin, seq), _, heard)) if *heard < called => Some((*origin, *seq)),
+            Some((FinalDecision::Approved(origin, seq), _, heard)) if *heard < called => Some((*origin, *seq)),
             _ => None,
         }
     }
@@ -94,19 +94,19 @@ impl Answers {
     }
 
     /// Records an outcome. Fails if it breaks R10: an identity has one outcome and one content.
-    pub fn decided(&mut self, request: &Request, outcome: Outcome) -> Result<bool, String> {
+    pub fn decided(&mut self, request: &Request, outcome: FinalDecision) -> Result<bool, String> {
         let now = self.tick();
         let decided = self.history.decided(identity(request), content(request), outcome, now);
         decided.map_err(|violation| violation.to_string())
     }
 
     /// Returns the outcome that an answer reports, or `None` if it reports none.
-    pub fn outcome(answer: &Answer) -> Option<Outcome> {
+    pub fn outcome(answer: &Answer) -> Option<FinalDecision> {
         match answer {
             // The height is unknown until the entry is settled, so only the entry is compared.
-            Answer::Approved(Approval { origin, seq, .. }) => Some(Outcome::Approved(*origin, *seq)),
+            Answer::Approved(Approval { origin, seq, .. }) => Some(FinalDecision::Approved(*origin, *seq)),
             Answer::Refused(Reason::AmountZero | Reason::SameAccount | Reason::NotHome { .. }) => None,
-            Answer::Refused(reason) => Some(Outcome::Refused(reason.clone())),
+            Answer::Refused(reason) => Some(FinalDecision::Refused(reason.clone())),
             Answer::Conflict | Answer::Expired | Answer::Busy | Answer::NotReady | Answer::Pending => None,
         }
     }

@@ -2,7 +2,6 @@
 //! their indexes are behind, and they restart at any moment.
 //!
 //! A site may pay only what it can justify by its own chain and its own log (L9, S10). Site C has no share at first.
-#![allow(deprecated, reason = "sends the released forms of an order")]
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -73,7 +72,7 @@ impl CardWorld {
         let reached = Height(self.homes[&me].bank().height().0.saturating_sub(self.entropy.below(3)));
         let (to, amount, past) = (account("shop@B"), Amount::new(1), self.past(&details, reached));
         let request = Request { id: step.into(), from: card(me), to, amount, wait: Wait::Local };
-        drop(self.home(me).submit_described([(TICKET, &Described { request, until: Deadline::NEVER, details, past })]));
+        drop(self.home(me).submit_legs([TICKET], &[Described { request, until: Deadline::NEVER, details, past }.into()], false));
     }
 
     /// Sends money to the share at another site, as the answer to its request would.

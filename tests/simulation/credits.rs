@@ -3,7 +3,6 @@
 //!
 //! Each order is repeated at any time, under its id or under its reference. All its answers must agree, and the chain
 //! must have exactly the entries that they name.
-#![allow(deprecated, reason = "sends the released forms of an order")]
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -13,7 +12,7 @@ use paxos_banking::actors::ledger::SubmitChecked;
 use paxos_banking::actors::message::SubmitOrder;
 use paxos_banking::entropy::Entropy;
 use paxos_banking::ledger::{
-    AccountState, Action, Answer, Answers, Described, Details, HomeLimits, LEVEL_NEWEST, Manner, Order, Price, UpTo,
+    AccountState, Action, Answer, Answers, Described, Details, HomeLimits, LEVEL_NEWEST, Manner, Order, Price, Leg,
 };
 use paxos_banking::node::Timing;
 use paxos_banking::types::{AccountId, Amount, NodeId, TransferId};
@@ -38,7 +37,7 @@ type Counts = BTreeMap<&'static str, usize>;
 
 struct Sent {
     kind: &'static str,
-    order: UpTo,
+    order: Leg,
     entries: Entries,
 }
 
@@ -60,10 +59,10 @@ impl Handler<Answers> for Reply {
 }
 
 /// Submits an order, and waits for its answer.
-async fn submit(access: &Access, order: UpTo) -> Option<Entries> {
+async fn submit(access: &Access, order: Leg) -> Option<Entries> {
     let (sender, answers) = oneshot::channel();
     let reply_to = Reply(Some(sender)).start().recipient();
-    let submit = SubmitOrder { tag: 0, order: Order::UpTo(order.clone().into()), reply_to };
+    let submit = SubmitOrder { tag: 0, order: Order::Legs { legs: vec![order.clone()], together: false }, reply_to };
     access.service.ports.orders.send(SubmitChecked { submit, units_known: 0 }).await.ok()?;
     let answers = timeout(4 * TIMEOUT, answers).await.ok()?.ok()?;
     let (request, (_, answer)) = (order.payment.request, answers.iter().next()?);
@@ -120,7 +119,7 @@ impl Company {
     }
 
     /// Repeats an order at its site until that decides it. The site may crash meanwhile, and its index is behind.
-    async fn send(&mut self, order: &UpTo) -> Entries {
+    async fn send(&mut self, order: &Leg) -> Entries {
         let site = order.payment.request.from.home();
         for tries in 0..200 {
             if tries == 3 {
@@ -146,7 +145,7 @@ impl Company {
     }
 
     /// Returns a new order of a random use.
-    async fn next_order(&mut self, step: u128) -> (&'static str, UpTo) {
+    async fn next_order(&mut self, step: u128) -> (&'static str, Leg) {
         let (home, site) = (self.any_site(), self.any_site());
         let wallet: Vec<_> = WALLET.iter().map(|name| AccountId::new(name, home).unwrap()).collect();
         let (one, company) = (wallet[self.any(3)], AccountId::of_node(site));
@@ -155,17 +154,17 @@ impl Company {
         let pay = |from, to, amount| order(step.into(), from, to, amount, Details::new(&reference, "", None).unwrap());
         let of_list = |mut payments: Vec<Described>, manner| {
             let first = payments.remove(0);
-            UpTo { others: payments, ..UpTo::new(first, manner) }
+            Leg { others: payments, manner, ..first.into() }
         };
         let is_sale = |sent: &&Sent| sent.kind == "list" && sent.entries.is_some();
         let sale = self.sent.iter().rfind(is_sale).map(|sent| sent.order.clone());
         match (self.any(8), sale) {
             (0 | 1, _) => {
-                ("fill", UpTo { price: Price::FillTo, ..UpTo::new(pay(company, one, amount), Manner::default()) })
+                ("fill", Leg { price: Price::FillTo, ..pay(company, one, amount).into() })
             }
             (2, _) => {
                 let payer = one.at(site).unwrap();
-                let mut order = UpTo::new(pay(payer, company, Amount::new(u64::MAX)), Manner::default());
+                let mut order = Leg::from(pay(payer, company, Amount::new(u64::MAX)));
                 order.price = Price::All;
                 if self.any(3) > 0 {
                     return ("all", order);

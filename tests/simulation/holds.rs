@@ -1,6 +1,5 @@
 //! Holds, groups of payments, and frozen accounts at three homes. Their blocks arrive late and in pieces, their clocks
 //! jump, and they restart at any moment.
-#![allow(deprecated, reason = "sends the released forms of an order")]
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -156,12 +155,10 @@ impl World {
     fn submit(&mut self, me: NodeId) {
         let count = self.any(&[1, 1, 1, 2, 3]);
         let mut some: Vec<_> = (0..count).map(|_| self.request(me)).collect();
-        if count > 1 {
-            some[0].details.together = u32::try_from(count).unwrap();
-        }
+        let legs: Vec<_> = some.iter().cloned().map(Into::into).collect();
         let home = self.homes.get_mut(&me).unwrap();
         let before = home.log().len();
-        let effects = home.submit_described((0..).map(ticket).zip(&some));
+        let effects = home.submit_legs((0..).map(ticket), &legs, count > 1);
         let entered: Vec<_> = home.log().skip(before).filter(|operation| operation.id != 0.into()).collect();
         assert!([0, some.len()].contains(&entered.len()), "all or none");
         self.counts.expired += home.log().len() - before - entered.len();
@@ -192,7 +189,7 @@ impl World {
         let index = usize::try_from(self.below(self.approved.len() as u64)).unwrap();
         let (described, seq) = self.approved[index].clone();
         let home = self.homes.get_mut(&described.request.from.home()).unwrap();
-        let Some(Answer::Approved(approval)) = answer(&home.submit_described([(ticket(0), &described)])) else {
+        let Some(Answer::Approved(approval)) = answer(&home.submit_legs([ticket(0)], &[described.clone().into()], false)) else {
             panic!("{described:?} was approved")
         };
         assert_eq!(approval.seq, seq);

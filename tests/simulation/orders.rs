@@ -1,5 +1,4 @@
 //! Payments, holds and groups of them, in the form in which a client's connection passes them to a node.
-#![allow(deprecated, reason = "sends the released forms of an order")]
 
 use std::time::Duration;
 
@@ -62,7 +61,9 @@ pub async fn submit(access: &Access, orders: Vec<Described>) -> Option<Vec<Answe
         return Some(vec![answer.ok()?.ok()?]);
     }
     let (reply_to, answers) = collect_answers(orders.len());
-    let call = SubmitOrder { tag: 0, order: Order::Payments(orders), reply_to };
+    let together = orders[0].details.together > 1;
+    let order = Order::Legs { legs: orders.into_iter().map(Into::into).collect(), together };
+    let call = SubmitOrder { tag: 0, order, reply_to };
     access.service.ports.orders.send(SubmitChecked { submit: call, units_known: 0 }).await.ok()?;
     timeout(TIMEOUT, answers).await.ok()?.ok()
 }

@@ -1,12 +1,11 @@
 //! The load of the simulation of [advances](crate::advances): tills that sell at any site, and repeat their orders.
-#![allow(deprecated, reason = "sends the released forms of an order")]
 
 use std::rc::Rc;
 use std::time::Duration;
 
 use paxos_banking::actors::message::AdminCommand;
 use paxos_banking::entropy::Entropy;
-use paxos_banking::ledger::{AccountState, Answer, Deadline, DebtMark, Described, Details, Manner, Order, UpTo, Wait};
+use paxos_banking::ledger::{AccountState, Answer, Deadline, DebtMark, Described, Details, Leg, Manner, Order, Wait};
 use paxos_banking::types::{AccountId, Amount, Height, NodeId, TransferId};
 use tokio::time::{sleep, timeout};
 
@@ -127,7 +126,7 @@ impl Till {
     }
 
     async fn pay(&mut self, payment: Described) -> Option<Answer> {
-        self.submit(payment.request.from, Order::Payments(vec![payment])).await
+        self.submit(payment.request.from, Order::Legs { legs: vec![payment.into()], together: false }).await
     }
 
     /// Sends a sale that its site decides alone. `is_hurried` gives it a deadline so near that a slow settlement looks like
@@ -137,7 +136,7 @@ impl Till {
         let access = self.home_of(from)?;
         let within_ms = if is_hurried { 4 } else { 4 + self.random.below(800) };
         payment.until = Deadline(access.service.ports.steady.now().0 + within_ms);
-        let (node, mut sale) = (access.node, UpTo::new(payment, manner));
+        let (node, mut sale) = (access.node, Leg { manner, ..payment.into() });
         sale.allowance.may_borrow = true;
         if sale.payment.details.reference.is_some() {
             let record = self.context.record.borrow();
@@ -146,7 +145,7 @@ impl Till {
                 (1..=indexed).map_while(|height| record.chain.block(Height(height)).cloned()).collect();
             sale.payment.past = past(&blocks, &sale.payment.request, &sale.payment.details);
         }
-        timeout(PATIENCE, node.ask(Order::UpTo(Box::new(sale)))).await.ok()?.ok()
+        timeout(PATIENCE, node.ask(Order::Legs { legs: vec![sale], together: false })).await.ok()?.ok()
     }
 
     /// Sends a sale again. One with an order number may get a new id.

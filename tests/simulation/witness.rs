@@ -6,7 +6,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use paxos_banking::history::{Evidence, Outcome, Witness};
+use paxos_banking::history::{Evidence, FinalDecision, Witness};
 use paxos_banking::ledger::Entry;
 use paxos_banking::store::record::{self, Kind, RefusedBatch};
 use paxos_banking::store::{Store, Stream};
@@ -63,7 +63,7 @@ fn r10_refusals_are_remembered(record: &Record) -> CheckResult {
     for (identity, story) in &record.answers.history.stories {
         let (account, id) = *identity;
         let home = account.home();
-        let refused = matches!(story.outcome, Some((Outcome::Refused(_), ..)));
+        let refused = matches!(story.outcome, Some((FinalDecision::Refused(_), ..)));
         let exempt = record.exempt.destroyed.contains(&home) || record.damaged.contains(&home);
         if !refused || exempt || stored.contains(identity) {
             continue;

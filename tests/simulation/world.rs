@@ -575,7 +575,7 @@ impl World {
                 self.assert_no_violation();
                 let is_connected_to_all = |id: &NodeId| {
                     let voters = self.record.borrow().chain.tip().voters();
-                    let is_apart = |node: &NodeId| voters.is_site(*node) && self.dialling_out.contains(node);
+                    let is_apart = |node: &NodeId| voters.is_shop(*node) && self.dialling_out.contains(node);
                     let others = alive.iter().filter(|other| *other != id && !(is_apart(id) && is_apart(other)));
                     self.with_observed(*id, |seen| {
                         seen.ready && others.copied().collect::<BTreeSet<_>>().is_subset(&seen.voters)

@@ -1,13 +1,12 @@
 //! Tests of extended names with the clients of earlier releases, and in the largest call.
-#![allow(deprecated, reason = "tests the released calls, also beside older clients and nodes")]
 
 use std::collections::BTreeMap;
 use std::path::Path;
 
-use paxos_banking::client::{Client, ClientOptions, Outcome, Payment};
+use paxos_banking::client::{Client, ClientOptions, Order, Outcome};
 use paxos_banking::ledger::{Answer, Details, Verdict, Wait};
 use paxos_banking::node::server::Server;
-use paxos_banking::types::{AccountId, Amount, Height, Seq};
+use paxos_banking::types::{AccountId, Amount, Height, Seq, TransferId};
 use paxos_banking::wire::client::{
     AccountsQuery, CALL_LIMITS, Call, CallBody, FailureCode, PaymentsQuery, ReadLevel, ReplyBody, StatementQuery,
     TRANSFERS_MAX, Transfer,
@@ -22,11 +21,10 @@ use crate::units::{client_of_version, open};
 const CARD: &str = "a-card-with-a-name-of-32-letters@A";
 const CUSTOMER: &str = "c:1@A";
 
-async fn pay(client: &Client, from: AccountId, to: &str, amount: u64, details: Details) -> Payment {
-    let mut payment = Payment::new(client.new_id(), from, account(to), Amount::new(amount));
-    payment.details = details;
-    assert!(matches!(client.pay(&payment, Wait::Settled, PATIENCE).await.unwrap().outcome, Outcome::Approved(_)));
-    payment
+async fn pay(client: &Client, order: Order) -> TransferId {
+    let receipt = client.send(&order.settled().within(PATIENCE)).await.unwrap();
+    assert!(matches!(receipt.outcome, Outcome::Approved(_)), "{receipt:?}");
+    receipt.id.unwrap()
 }
 
 pub async fn assert_too_old(old: &mut raw_client::Client, ask: CallBody) {
@@ -61,13 +59,13 @@ async fn n3_an_earlier_client_gets_no_extended_name_and_no_wrong_sum() {
     let address = servers["A"].client_address();
     let new = Client::new([address.to_string()], ClientOptions::default()).unwrap();
     open(&new, CARD).await;
-    pay(&new, account("A"), CARD, 50, Details::default()).await;
+    pay(&new, Order::pay(account("A"), account(CARD), Amount::new(50))).await;
     // The share is the first extended name of this bank.
-    pay(&new, account(CARD).at(node("B")).unwrap(), "C", 10, Details::default()).await;
+    pay(&new, Order::pay(account(CARD).at(node("B")).unwrap(), account("C"), Amount::new(10))).await;
     open(&new, CUSTOMER).await;
-    let loaded = pay(&new, account("A"), CUSTOMER, 20, Details::new("R-1", "", None).unwrap()).await;
+    let loaded = pay(&new, Order::pay(account("A"), account(CUSTOMER), Amount::new(20)).reference("R-1")).await;
     let until_ms = new.new_id().unix_ms() + 600_000;
-    pay(&new, account(CUSTOMER), "B", 5, Details::default().held_until(until_ms)).await;
+    pay(&new, Order::pay(account(CUSTOMER), account("B"), Amount::new(5)).until(until_ms)).await;
 
     let (read, seen, within_ms) = (ReadLevel::Local, Height(0), 5_000);
     let mut old = client_of_version(address, 6).await;
@@ -79,7 +77,7 @@ async fn n3_an_earlier_client_gets_no_extended_name_and_no_wrong_sum() {
         CallBody::Balance { account: account(CUSTOMER), read, seen, within_ms },
         raw_client::transfers(Wait::Local, within_ms, &[(1, "A", CUSTOMER, 1)]),
         CallBody::Statement(StatementQuery::new(account("A"))),
-        CallBody::Trace { id: loaded.id },
+        CallBody::Trace { id: loaded },
         CallBody::Refer { reference: "R-1".into() },
         CallBody::Chain { from: Height(1), to: Height(99) },
         CallBody::Log { from: Seq(1) },
@@ -98,28 +96,28 @@ async fn n3_an_earlier_client_gets_no_extended_name_and_no_wrong_sum() {
 }
 
 /// Starts a bank with indexes, in which the card has paid the order `R-1` at B.
-async fn bank_with_a_sale_at_b(directory: &Path) -> (BTreeMap<&'static str, Server>, Client, Payment) {
+async fn bank_with_a_sale_at_b(directory: &Path) -> (BTreeMap<&'static str, Server>, Client, TransferId) {
     let store = || format!("redb:{}", directory.display()).parse().unwrap();
     let servers = three_of(|plan| Plan { store: store(), ..plan }, None).await;
     let new = Client::new([servers["A"].client_address().to_string()], ClientOptions::default()).unwrap();
     open(&new, CARD).await;
-    pay(&new, account("A"), CARD, 50, Details::default()).await;
+    pay(&new, Order::pay(account("A"), account(CARD), Amount::new(50))).await;
     // A client would send an order with a reference to the home.
     let (id, share, amount) = (new.new_id(), account(CARD).at(node("B")).unwrap(), Amount::new(10));
-    let sale = Payment::new(id, share, account("C"), amount).with(Details::new("R-1", "", None).unwrap());
-    let (transfers, details) = (vec![Transfer(id, share, sale.to, amount)], vec![(0, sale.details.clone())]);
+    let transfers = vec![Transfer(id, share, account("C"), amount)];
+    let details = vec![(0, Details::new("R-1", "", None).unwrap())];
     let mut till = client_of_version(servers["B"].client_address(), 7).await;
     let pay = CallBody::Pay { wait: Wait::Settled, within_ms: 30_000, until_ms: u64::MAX, transfers, details };
     let tag = till.send(pay).await;
     assert!(matches!(till.outcomes(tag, 1).await[&0], Answer::Approved(_)));
-    (servers, new, sale)
+    (servers, new, id)
 }
 
 #[actix_rt::test]
 async fn n3_an_earlier_client_is_never_told_that_a_payment_at_another_site_is_cancelled() {
     let directory = tempfile::tempdir().unwrap();
     let (mut servers, new, sale) = bank_with_a_sale_at_b(directory.path()).await;
-    let at_home = pay(&new, account(CARD), "C", 1, Details::default()).await;
+    let at_home = pay(&new, Order::pay(account(CARD), account("C"), Amount::new(1))).await;
     let unused = account("another-card-that-stays-at-home@A");
     open(&new, &unused.to_string()).await;
     let cancel = async |old: &mut raw_client::Client, id, account| {
@@ -128,15 +126,15 @@ async fn n3_an_earlier_client_is_never_told_that_a_payment_at_another_site_is_ca
     };
     for version in [3, 6] {
         let mut old = client_of_version(servers["A"].client_address(), version).await;
-        assert_too_old(&mut old, CallBody::Cancel { id: sale.id, account: account(CARD) }).await;
-        assert!(matches!(cancel(&mut old, at_home.id, account(CARD)).await, Answer::Approved(_)));
+        assert_too_old(&mut old, CallBody::Cancel { id: sale, account: account(CARD) }).await;
+        assert!(matches!(cancel(&mut old, at_home, account(CARD)).await, Answer::Approved(_)));
         assert!(matches!(cancel(&mut old, new.new_id(), unused).await, Answer::Refused(_)));
     }
 
     // The home remembers this as a refusal.
     let mut old = client_of_version(servers["A"].client_address(), 6).await;
-    new.cancel_at(sale.id, account(CARD), PATIENCE).await.unwrap();
-    let ReplyBody::Traces { traces, .. } = old.ask(CallBody::Trace { id: sale.id }).await else { panic!() };
+    new.cancel_at(sale, account(CARD), PATIENCE).await.unwrap();
+    let ReplyBody::Traces { traces, .. } = old.ask(CallBody::Trace { id: sale }).await else { panic!() };
     let [found] = &traces[..] else { panic!("{traces:?}") };
     assert!(found.from == account(CARD) && matches!(found.verdict, Verdict::Approved(_)), "{found:?}");
 
@@ -149,13 +147,12 @@ async fn n3_an_earlier_client_is_never_told_that_a_payment_at_another_site_is_ca
 async fn n3_an_earlier_client_finds_the_refunds_of_a_payment_at_another_site() {
     let directory = tempfile::tempdir().unwrap();
     let (servers, new, sale) = bank_with_a_sale_at_b(directory.path()).await;
-    let refund = new.pay(&sale.refund(new.new_id(), Amount::new(4)), Wait::Settled, PATIENCE).await.unwrap();
-    assert!(matches!(refund.outcome, Outcome::Approved(_)), "{refund:?}");
+    pay(&new, Order::refund(sale, account("C"), account(CARD).at(node("B")).unwrap(), Amount::new(4))).await;
     let mut old = client_of_version(servers["C"].client_address(), 6).await;
     let expected = (account(CARD), Some(Amount::new(4)));
     let ReplyBody::Referred(found) = old.ask(CallBody::Refer { reference: "R-1".into() }).await else { panic!() };
     assert_eq!(found.iter().map(|paid| (paid.from, paid.refunded)).collect::<Vec<_>>(), [expected]);
-    let ReplyBody::Traces { traces, .. } = old.ask(CallBody::Trace { id: sale.id }).await else { panic!() };
+    let ReplyBody::Traces { traces, .. } = old.ask(CallBody::Trace { id: sale }).await else { panic!() };
     assert_eq!(traces.iter().map(|paid| (paid.from, paid.refunded)).collect::<Vec<_>>(), [expected]);
 }
 

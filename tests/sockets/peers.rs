@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use paxos_banking::codec;
+use paxos_banking::types::codec;
 use paxos_banking::ledger::{Genesis, Wait};
 use paxos_banking::paxos::liaison::ShopMessage;
 use paxos_banking::paxos::message::{PROTOCOL_NEWEST, PROTOCOL_VERSION};

@@ -13,6 +13,7 @@ use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Command;
 
+use crate::common::orders::WithoutDeadline as _;
 use crate::bank::{Plan, Sockets, account, node};
 use crate::common::raw_client::{Client as RawClient, PATIENCE};
 
@@ -182,7 +183,6 @@ async fn r10_a_refused_group_that_pays_what_is_there_stays_refused_while_its_ids
 }
 
 #[actix_rt::test]
-#[expect(deprecated, reason = "tests the released call, whose requests can still be decided after the deadline")]
 async fn r10_a_killed_run_is_resumed_by_its_id_while_others_pay_from_the_same_accounts() {
     let bank = Bank::with_ids_remembered(200).await;
     let file = bank.file(1_200);

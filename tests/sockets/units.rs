@@ -1,17 +1,17 @@
 //! Tests of further units with clients that do not know them: earlier releases, and those that connected before.
-#![allow(deprecated, reason = "tests the released calls, also beside older clients and nodes")]
 
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use paxos_banking::client::{Client, ClientOptions, Outcome, Payment};
-use paxos_banking::ledger::{AccountState, Answer, Details, LEVEL_WITH_EXTENDED_UNITS, Opening, Wait};
+use paxos_banking::client::{Client, ClientOptions, Order, Outcome};
+use paxos_banking::ledger::{AccountState, Answer, Details, LEVEL_WITH_EXTENDED_UNITS, Request, Wait};
 use paxos_banking::types::{Amount, FurtherUnit, Height, Seq, Unit};
 use paxos_banking::wire::client::{
     CALL_LIMITS, CallBody, CallFrame, FailureCode, ReadLevel, ReplyBody, ReplyFrame, StatementQuery, Transfer,
 };
 use paxos_banking::wire::frame::{frame_of, read_value};
 
+use crate::common::orders::send_request;
 use crate::bank::{self, Plan, Sockets, account, three};
 use crate::common::raw_client::{self, transfers};
 use crate::names::assert_too_old;
@@ -23,12 +23,12 @@ fn further(word: &str, unit: &str) -> FurtherUnit {
 }
 
 pub async fn open(client: &Client, name: &str) {
-    let opening = Opening { id: client.new_id(), account: account(name), wait: Wait::Settled };
-    assert!(matches!(client.open(opening, WITHIN).await, Ok(Outcome::Approved(_))));
+    let receipt = client.send(&Order::open(account(name)).settled().within(WITHIN)).await.unwrap();
+    assert!(matches!(receipt.outcome, Outcome::Approved(_)), "{receipt:?}");
 }
 
-fn payment(client: &Client, from: &str, to: &str) -> Payment {
-    Payment::new(client.new_id(), account(from), account(to), Amount::new(20))
+fn payment(client: &Client, from: &str, to: &str) -> Request {
+    Request { id: client.new_id(), from: account(from), to: account(to), amount: Amount::new(20), wait: Wait::Settled }
 }
 
 pub async fn client_of_version(address: SocketAddr, newest: u32) -> raw_client::Client {
@@ -38,7 +38,7 @@ pub async fn client_of_version(address: SocketAddr, newest: u32) -> raw_client::
 }
 
 /// Returns a call of each kind that names the payer of a payment, and the calls that follow chain and log.
-fn calls_about(payment: &Payment) -> Vec<CallBody> {
+fn calls_about(payment: &Request) -> Vec<CallBody> {
     let (account, read, seen, within_ms) = (payment.from, ReadLevel::Local, Height(0), 5_000);
     let (id, wait, until_ms) = (raw_client::id(1), Wait::Local, u64::MAX);
     let transfer = Transfer(id, account, payment.to, Amount::new(5));
@@ -61,7 +61,7 @@ fn calls_about(payment: &Payment) -> Vec<CallBody> {
 }
 
 /// Checks that a client of release 0.3.0 works with money, and neither moves nor sees points.
-async fn assert_old_client_keeps_to_money(address: SocketAddr, [points, mixed, money]: [&Payment; 3]) {
+async fn assert_old_client_keeps_to_money(address: SocketAddr, [points, mixed, money]: [&Request; 3]) {
     let mut old = client_of_version(address, 5).await;
     for ask in calls_about(points) {
         let ReplyBody::Failed(failure) = old.ask(ask.clone()).await else { panic!("an old client has used {ask:?}") };
@@ -99,15 +99,15 @@ async fn u5_u7_no_client_moves_or_sees_amounts_in_a_unit_that_it_does_not_know()
     one.supply(account("pts-shop@A"), Amount::new(1_000), WITHIN).await.unwrap();
 
     let points = payment(&early, "pts-shop@A", "pts-alice@A");
-    let rejected = early.pay(&points, Wait::Local, WITHIN).await.unwrap_err().to_string();
+    let rejected = send_request(&early, points, WITHIN).await.unwrap_err().to_string();
     assert!(rejected.contains("the amount was read in another unit"), "{rejected}");
     assert_eq!(early.units_for_parsing(WITHIN).await.unwrap().of(points.from), named.unit);
     let money = payment(&early, "A", "B");
     for payment in [&points, &money] {
-        assert!(matches!(early.pay(payment, Wait::Settled, WITHIN).await.unwrap().outcome, Outcome::Approved(_)));
+        assert!(matches!(send_request(&early, *payment, WITHIN).await.unwrap(), Outcome::Approved(_)));
     }
     let mixed = payment(&early, "pts-shop@A", "B");
-    assert!(!matches!(early.pay(&mixed, Wait::Local, WITHIN).await.unwrap().outcome, Outcome::Approved(_)));
+    assert!(!matches!(send_request(&early, mixed, WITHIN).await.unwrap(), Outcome::Approved(_)));
     assert_old_client_keeps_to_money(servers["A"].client_address(), [&points, &mixed, &money]).await;
 }
 

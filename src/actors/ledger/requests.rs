@@ -202,7 +202,6 @@ impl Handler<SubmitOrder> for LedgerActor {
         // Sales that were gathered arrived earlier, so they are decided first.
         self.decide_gathered(ctx);
 
-        let order = order.into_current();
         let ids = log_requests(&order);
         let batch = self.batches.open(UnansweredBatch { tag, ids, open: order.len(), reply_to: reply_to.clone() });
 

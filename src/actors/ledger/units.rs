@@ -69,7 +69,6 @@ impl Handler<SubmitChecked> for LedgerActor {
     type Result = ();
 
     fn handle(&mut self, SubmitChecked { submit, units_known }: SubmitChecked, ctx: &mut Context<Self>) {
-        let submit = SubmitOrder { order: submit.order.into_current(), ..submit };
         let units = self.core.bank().units();
         let is_outdated = units.further().len() > units_known
             && submit.order.transfers().any(|(request, _)| units.position_of(request.from) > units_known);

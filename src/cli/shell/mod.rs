@@ -5,12 +5,12 @@
 //! - [`help`] describes each [`Word`].
 //!
 //! ```
-//! use paxos_banking::shell::{Command, Grammar, parse};
+//! use paxos_banking::cli::shell::{Command, Grammar, parse};
 //!
 //! let commands = parse("(A, B, 30)  # a bare triplet is a transfer\n", Grammar::Bank)?;
 //! assert!(matches!(commands[..], [Command::Transfer { settled: false, .. }]));
 //! assert!(parse("transfre A B 30", Grammar::Bank).unwrap_err().to_string().contains("Did you mean transfer?"));
-//! # Ok::<(), paxos_banking::shell::ParseError>(())
+//! # Ok::<(), paxos_banking::cli::shell::ParseError>(())
 //! ```
 
 mod complete;

@@ -41,11 +41,9 @@ const SEARCH_MIN: Duration = Duration::from_secs(60);
 pub(in crate::client) enum IdResolver {
     Client,
     /// The caller gets `expired`, as `paxbank run` does, which searches for all its ids at once.
-    #[cfg_attr(not(feature = "cli"), allow(dead_code))]
-    Caller,
-    /// The caller of a deprecated function compares only actions, so the client looks up the legs that need more.
+    /// This is the default, because a search may outlast any deadline, so only an order asks for one.
     #[default]
-    CallerByAction,
+    Caller,
 }
 
 /// The result of searching the chain for a request.
@@ -85,15 +83,9 @@ impl Client {
             let mut absences = Vec::new();
             for (leg, result) in legs.iter().zip(&mut *results) {
                 let Ok(receipt) = result else { continue };
-                let is_wanted = match self.attempt.resolver {
-                    IdResolver::Client => true,
-                    IdResolver::Caller => false,
-                    IdResolver::CallerByAction => !leg.is_told_by_action(),
-                };
-
                 if receipt.lacks_parts_of(leg) {
                     *result = self.complete_parts(leg, receipt.clone(), delivery.left()).await;
-                } else if has_expired(receipt) && is_wanted {
+                } else if has_expired(receipt) && self.attempt.resolver == IdResolver::Client {
                     let ids_from_ms = self.ids_from_ms(leg.payment.from.home()).await;
                     // Each search may read the whole chain, so a batch begins none after its time is over.
                     let fate = match legs.len() > 1 && !delivery.together && self.attempt.is_out_of_time() {

@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use futures_util::future::BoxFuture;
 
-use crate::client::reading::asking::is_too_old;
 use crate::client::{CheckedLeg, Client, ClientError, Findings, HoldState, Payer, Receipt};
 use crate::ledger::{Action, Found};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId, sum};
@@ -33,8 +32,7 @@ impl Client {
         state.filter(|state| *state != HoldState::Ended || !hold.has_hidden_payers)
     }
 
-    /// Asks the site of a hold for its state. If that site runs release 0.7.0 or an earlier one, the client reads its
-    /// log and chain instead. If that fails too, for example for lack of permission, it asks the voters.
+    /// Asks the site of a hold for its state. If that fails, for example for lack of permission, it asks the voters.
     fn state_of_entries<'a>(&'a self, entries: Vec<&'a Found>, within: Duration) -> BoxFuture<'a, Option<HoldState>> {
         Box::pin(async move {
             let is_hold =
@@ -43,18 +41,8 @@ impl Client {
             let id = entries[0].id;
             let holders: Vec<_> = entries.iter().map(|entry| entry.from).collect();
 
-            match self.ask_for_state(site, id, &holders, within).await {
-                Ok(state) => return state,
-                Err(error) if is_too_old(&error) => {
-                    let mut states = Vec::new();
-                    for entry in &entries {
-                        states.push(self.scan_for_state(entry, within).await);
-                    }
-                    if let Some(state) = joint_state(states) {
-                        return Some(state);
-                    }
-                }
-                Err(_) => {}
+            if let Ok(state) = self.ask_for_state(site, id, &holders, within).await {
+                return state;
             }
 
             // Any other node knows an end that is settled.

@@ -8,10 +8,10 @@ use std::time::Duration;
 use super::transfers::AccountRequest;
 use crate::client::error::{ClientError, Outcome, Unknown, Why};
 use crate::client::{Client, Receipt};
-use crate::ledger::{Details, Opening, Wait};
+use crate::ledger::{Details, Wait};
 use crate::types::{AccountId, Amount, TransferId};
 
-/// A payment out of one part of an account. It is the core of each leg, and the deprecated calls take it.
+/// A payment out of one part of an account. It is the core of each leg.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Payment {
@@ -42,21 +42,6 @@ impl Payment {
         Self { details, ..self }
     }
 
-    /// Returns a refund of `amount`, from the payee of this payment to its payer. All refunds together cannot exceed
-    /// the payment.
-    #[must_use]
-    pub fn refund(&self, id: TransferId, amount: Amount) -> Self {
-        let details = Details { refund_of: Some(self.id), ..Details::default() };
-        Self { id, from: self.to, to: self.from, amount, details }
-    }
-
-    /// Turns the payment into a hold until `until_ms`, in milliseconds since 1970. The money is reserved for the payee,
-    /// and not paid yet.
-    #[must_use]
-    pub fn held_until(self, until_ms: u64) -> Self {
-        Self { details: self.details.held_until(until_ms), ..self }
-    }
-
     /// Takes the money of the payment from a hold, which ends then.
     ///
     /// The payer must be the account that [`Client::holds`] reports, and the payee that of the hold. The amount is at
@@ -68,14 +53,6 @@ impl Payment {
 }
 
 impl Client {
-    /// Opens an empty account at the home site in its name.
-    #[deprecated(since = "0.9.0", note = "use `Client::send` with `Order::open`")]
-    #[doc(hidden)]
-    pub async fn open(&self, opening: Opening, deadline: Duration) -> Result<Outcome, ClientError> {
-        let Opening { id, account, wait } = opening;
-        Ok(self.send_account_request(AccountRequest::opening(id, account, None), wait, deadline).await?.outcome)
-    }
-
     /// Sends an opening or a change of state to the site of its account.
     ///
     /// The home can use a new account at once, unless its name begins with a word and a hyphen that are new to the

@@ -51,34 +51,6 @@ impl StateChange<'_> {
 }
 
 impl Client {
-    /// Freezes, closes or reopens an account. [`Order::set_state`](crate::client::Order::set_state) has the rules.
-    #[deprecated(since = "0.9.0", note = "use `Client::send` with `Order::set_state`")]
-    #[doc(hidden)]
-    pub async fn set_state(
-        &self,
-        id: TransferId,
-        account: AccountId,
-        state: AccountState,
-        wait: Wait,
-        deadline: Duration,
-    ) -> Result<Receipt, ClientError> {
-        self.change_state(account, None, StateChange::new(id, state, wait, deadline)).await
-    }
-
-    /// Changes the state of an account at the site of `part`.
-    #[deprecated(since = "0.9.0", note = "use `Client::send` with `Order::set_state(..).at(site)`")]
-    #[doc(hidden)]
-    pub async fn set_state_at(
-        &self,
-        id: TransferId,
-        part: AccountId,
-        state: AccountState,
-        wait: Wait,
-        deadline: Duration,
-    ) -> Result<Receipt, ClientError> {
-        self.set_part(part, StateChange::new(id, state, wait, deadline)).await
-    }
-
     /// Changes the state of an account, at the site of `part` if the user has named one.
     pub(super) fn change_state<'a>(
         &'a self,

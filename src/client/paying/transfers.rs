@@ -128,8 +128,9 @@ impl Client {
         results
     }
 
-    /// Sends plain transfers, which their homes may still decide after the deadline.
-    pub(crate) async fn submit_transfers(
+    /// Sends plain transfers, which their homes may still decide after the deadline, like the lines of a file.
+    #[doc(hidden)]
+    pub async fn submit_transfers(
         &self,
         transfers: &[Transfer],
         wait: Wait,

@@ -176,9 +176,6 @@ pub fn compose_offered(
     build(bank, offers, Some(own), block_bytes_max)
 }
 
-/// The earlier name of [`compose_offered`].
-pub use self::compose_offered as compose_unasked;
-
 /// Returns the unsettled part of each log. Also returns the nodes with entries that this block cannot take: their log
 /// was truncated, or begins after a gap.
 fn offers<'a>(bank: &Bank, logs: impl Iterator<Item = (NodeId, &'a LogOffer)>) -> (Vec<Offer<'a>>, BTreeSet<NodeId>) {

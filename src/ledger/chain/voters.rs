@@ -1,7 +1,6 @@
 //! The nodes that vote on blocks, and the size of a majority.
 //!
-//! A block can *name* the voters. A *shop* is a site without a vote, which the released [`Voters::is_site`] calls a
-//! site.
+//! A block can *name* the voters. A *shop* is a site without a vote.
 
 use std::collections::BTreeSet;
 
@@ -54,14 +53,8 @@ impl Voters {
         self.named.is_some()
     }
 
-    /// Returns true if a block has named the voters, and this node is none of them. Such a shop may be off for any
-    /// time.
-    pub fn is_site(self, node: NodeId) -> bool {
-        self.is_shop(node)
-    }
-
-    /// Returns true if a node is a shop, that is, a site without a vote. [`Self::is_site`] is the released name.
-    pub(crate) fn is_shop(self, node: NodeId) -> bool {
+    /// Returns true if a block has named the voters, and this node is none of them. A shop may be off for any time.
+    pub fn is_shop(self, node: NodeId) -> bool {
         self.named.is_some_and(|voters| !voters.contains(&Some(node)))
     }
 

@@ -4,9 +4,6 @@
 //! first use of a feature that needs a higher level raises it. In a bank that began with an older program, an operator
 //! raises it. Code names a level by the feature that it needs, so several names have the same number.
 
-#[doc(hidden)]
-pub use crate::ledger::released::level::*;
-
 /// The lowest level, which release 0.1.0 reads.
 pub const LEVEL_FIRST: u8 = 1;
 

@@ -70,7 +70,6 @@ mod parts;
 mod paying;
 mod queries;
 mod references;
-mod released;
 mod repeating;
 mod schedules;
 mod settling;
@@ -134,9 +133,6 @@ pub(crate) use test_clock::{BlockedChore, DueProgress};
 #[doc(hidden)]
 pub use crate::ledger::requests::leg::{Allowance, Manner};
 pub use crate::ledger::requests::past::{Described, Paid, Past, Source, Used};
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use {crate::ledger::requests::order::released::UpTo, released::Mark};
 
 /// Position of a pending request in the order of arrival.
 ///
@@ -286,8 +282,6 @@ impl Home {
                 self.submit_until((0..).zip(requests).map(|(index, request)| (ticket(index), request, until)))
             }
             Order::Legs { ref legs, together } => self.submit_legs((0..).map(ticket), legs, together),
-            #[allow(deprecated)]
-            Order::Payments(_) | Order::UpTo(_) => self.execute(batch, &order.clone().into_current()),
             Order::Open(opening) => self.open(ticket(0), opening),
             Order::Set { id, account, state, wait } => self.set(ticket(0), (id, account, state), wait),
             Order::Account(ref order) => self.submit_account_order(ticket(0), order),

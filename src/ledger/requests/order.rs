@@ -2,8 +2,6 @@
 //!
 //! A *leg* is one payment, hold, charge, release or refund.
 
-pub(in crate::ledger) mod released;
-
 use super::cause::Deadline;
 use super::exclusions::{Exclusion, LegOptions};
 use super::leg::Leg;
@@ -22,19 +20,10 @@ const HELD_MAX_MS: u64 = 400 * 24 * 3_600 * 1_000;
 /// The requests of one call. Each of them gets one answer.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-#[allow(deprecated, reason = "a deprecated variant contains a deprecated type")]
 pub enum Order {
     /// Makes transfers without details: the compact form of legs without any option. Those that are not decided by the
     /// deadline are refused for good.
     Transfers(Vec<Request>, Deadline),
-    /// The earlier form of [`Order::Legs`] with one payer each.
-    #[deprecated(since = "0.9.0", note = "use `Order::Legs`")]
-    #[doc(hidden)]
-    Payments(Vec<Described>),
-    /// The earlier form of [`Order::Legs`] with one leg.
-    #[deprecated(since = "0.9.0", note = "use `Order::Legs`")]
-    #[doc(hidden)]
-    UpTo(Box<released::UpTo>),
     /// Opens an account.
     Open(Opening),
     /// Freezes, closes or reopens an account.
@@ -226,11 +215,8 @@ impl Order {
         match self {
             Self::Transfers(requests, _) => requests.len(),
             Self::Legs { legs, .. } => legs.len(),
-            #[allow(deprecated)]
-            Self::Payments(payments) => payments.len(),
             Self::Repeated { order, .. } => order.len(),
-            #[allow(deprecated)]
-            Self::UpTo(_) | Self::Open(_) | Self::Set { .. } | Self::Account(_) | Self::Cancel { .. } => 1,
+            Self::Open(_) | Self::Set { .. } | Self::Account(_) | Self::Cancel { .. } => 1,
         }
     }
 

@@ -64,14 +64,6 @@ impl Reason {
     }
 
     /// Returns the name of the variant in snake case.
-    #[deprecated(
-        since = "0.9.0",
-        note = "this is `insufficient_funds` for most refusals; use `Receipt::result`, `Receipt::code` or `Found::refusal`"
-    )]
-    pub fn code(&self) -> &'static str {
-        self.name()
-    }
-
     pub(crate) fn name(&self) -> &'static str {
         match self {
             Self::InsufficientFunds { .. } => "insufficient_funds",

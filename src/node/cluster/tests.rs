@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use super::*;
 use crate::client::{Order, OrderResult, PaymentsQuery, ReadLevel, Refusal};
-use crate::ledger::{Approval, Reason, Wait};
+use crate::ledger::{Answer, Approval, Opening, Reason, Request, Wait};
 use crate::types::{AccountId, Amount, Seq};
 
 fn account(text: &str) -> AccountId {
@@ -10,7 +10,6 @@ fn account(text: &str) -> AccountId {
 }
 
 #[actix_rt::test]
-#[expect(deprecated, reason = "tests the released calls of a cluster")]
 async fn all_nodes_know_and_use_a_new_account() {
     let nodes = ["A", "B", "C"].map(|name| name.parse().unwrap());
     let genesis = Genesis::with_equal_openings(nodes, Amount::new(100)).unwrap();
@@ -18,7 +17,7 @@ async fn all_nodes_know_and_use_a_new_account() {
     let mut cluster = Cluster::start(config, Entropy::from_seed(1), Box::new(|_| true)).await.unwrap();
     cluster.wait_until_connected().await.unwrap();
     let opening = |id: u128, wait| Opening { id: id.into(), account: account("new@B"), wait };
-    let approved = cluster.open(opening(1, Wait::Settled)).await.unwrap();
+    let approved = cluster.node(nodes[1]).unwrap().open(opening(1, Wait::Settled)).await.unwrap();
     let Answer::Approved(Approval { height: Some(height), seq: Seq(1), .. }) = approved else { panic!("{approved:?}") };
     for node in nodes {
         cluster.applied(node, height).await.unwrap();
@@ -28,16 +27,16 @@ async fn all_nodes_know_and_use_a_new_account() {
     }
     let transfer = |id: u128, from: &str, to: &str| {
         let (from, to, amount) = (account(from), account(to), Amount::new(40));
-        cluster.transfer(Request { id: id.into(), from, to, amount, wait: Wait::Settled })
+        cluster.node(from.home()).unwrap().transfer(Request { id: id.into(), from, to, amount, wait: Wait::Settled })
     };
     assert!(matches!(transfer(2, "A", "new@B").await, Ok(Answer::Approved(_))));
     assert!(matches!(transfer(3, "new@B", "C").await, Ok(Answer::Approved(_))), "it asks what it has got by now");
     cluster.kill(nodes[1]).await;
-    assert_eq!(cluster.open(opening(1, Wait::Local)).await, Err(NotRunning(nodes[1])));
+    assert_eq!(cluster.node(nodes[1]).err(), Some(NotRunning(nodes[1])));
     cluster.revive(nodes[1]).await.unwrap();
     cluster.ready(nodes[1]).await.unwrap();
-    assert_eq!(cluster.open(opening(1, Wait::Local)).await, Ok(approved), "R10");
-    let again = cluster.open(opening(4, Wait::Local)).await.unwrap();
+    assert_eq!(cluster.node(nodes[1]).unwrap().open(opening(1, Wait::Local)).await, Ok(approved), "R10");
+    let again = cluster.node(nodes[1]).unwrap().open(opening(4, Wait::Local)).await.unwrap();
     assert!(matches!(again, Answer::Refused(Reason::AccountExists { .. })), "{again:?}");
 }
 

@@ -32,9 +32,6 @@ pub use crate::ledger::{
     answers::Answers,
     compose::{Candidate, Composition, Logs, Value},
 };
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use crate::paxos::Verdict;
 #[doc(inline)]
 pub use crate::paxos::{
     acceptor::{BlockVerdict, PrepareView},

@@ -15,8 +15,6 @@ mod mail;
 mod message;
 mod route;
 
-#[doc(hidden)]
-pub use cores::RoleStep as Step;
 pub use cores::{ReconcileTask, RoleStep};
 pub use mail::{Mail, ToAcceptor, ToLearner, ToLedger, ToLiaison, ToLink, ToProposer, ToReconcile, ToRoot};
 pub use message::{Distance, Examine, Examined, HelloHeard, LinkChanged, RoleMessage};

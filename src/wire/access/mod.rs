@@ -36,8 +36,3 @@ pub use party::Party;
 pub use rights::Rights;
 #[cfg(feature = "node")]
 pub use served::{Access, Credentials};
-
-#[cfg(feature = "node")]
-#[doc(hidden)]
-#[allow(deprecated)]
-pub use super::released::OrdinaryAccounts;

@@ -16,10 +16,6 @@ use crate::wire::access::identity::Fingerprint;
 use crate::wire::calls::Right;
 use crate::wire::client::{CallBody, CallLeg, Transfer};
 
-#[doc(hidden)]
-#[deprecated(since = "0.9.0", note = "renamed to `GrantedAccounts`")]
-pub type Accounts = GrantedAccounts;
-
 /// The content of an access file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rights {
@@ -164,13 +160,6 @@ impl Grants {
     /// The missing right.
     pub fn check(&self, ask: &CallBody) -> Result<(), Denial> {
         self.allow_in(&BankFacts::default(), ask)
-    }
-
-    /// Like [`Grants::check`], with the error as text.
-    #[deprecated(since = "0.9.0", note = "use `Grants::check`, which has a typed error")]
-    #[doc(hidden)]
-    pub fn allow(&self, ask: &CallBody) -> Result<(), String> {
-        self.check(ask).map_err(|denial| denial.to_string())
     }
 
     /// Checks that the client may make this call, in a bank with these ordinary accounts. The result does not reveal

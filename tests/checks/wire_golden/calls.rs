@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use paxos_banking::codec;
+use paxos_banking::types::codec;
 use paxos_banking::ledger::{
     AccountState, Answer, Approval, Cause, Debt, DebtsPage, Details, End, ExpiryRule, LEVEL_FIRST, Operation, OrderKey,
     PartBalance, PaymentPart, Price, Reason, ReferenceKind, Schedule, Split, Trace, Verdict, Wait, WholeBalance,

@@ -2,7 +2,7 @@
 
 use std::fmt::Debug;
 
-use paxos_banking::codec;
+use paxos_banking::types::codec;
 use paxos_banking::store::record::{self, Kind};
 use paxos_banking::wire::frame::frame_of;
 use serde::Serialize;

@@ -326,7 +326,7 @@ fn renewals_and_the_marks_of_packs_are_encoded_and_hashed_as_the_document_says()
         let mut details = Details::default();
         details.schedule = Some(schedule.into());
         let mut bytes = Vec::new();
-        paxos_banking::codec::encode_into(&mut bytes, &details);
+        paxos_banking::types::codec::encode_into(&mut bytes, &details);
         assert_eq!(bytes, [b"\x95\xa0\xa0\x90\x93\x00\xc0\x00\x95\xa7payment\xc0\xc0\xc0", encoded].concat());
 
         let plain = described();
@@ -355,7 +355,7 @@ fn metadata_is_encoded_and_hashed_as_the_document_says() {
     let mut details = Details::default();
     details.metadata = Metadata::new([("team", "7"), ("model", "large")]).unwrap();
     let mut bytes = Vec::new();
-    paxos_banking::codec::encode_into(&mut bytes, &details);
+    paxos_banking::types::codec::encode_into(&mut bytes, &details);
     assert_eq!(bytes, b"\x95\xa0\xa0\x90\x93\x00\xc0\x00\x96\xa7payment\xc0\xc0\xc0\xc0\xb2model=large\nteam=7");
 
     let plain = described();

@@ -6,7 +6,7 @@ use std::path::Path;
 use std::time::Duration;
 
 use paxos_banking::actors::network::{NetworkTiming, PEER_FRAME_BYTES_MAX};
-use paxos_banking::handshake::ROUND_MAX;
+use paxos_banking::paxos::handshake::ROUND_MAX;
 use paxos_banking::ledger::HomeLimits;
 use paxos_banking::ledger::block::{NODES_EVER_MAX, NODES_MAX, SITES_MAX};
 use paxos_banking::ledger::entry::OPERATION_BYTES_MAX;

@@ -6,12 +6,12 @@ use paxos_banking::client::{Outcome, ReadLevel};
 use paxos_banking::ledger::{Request, Wait};
 use paxos_banking::types::{Amount, Height};
 
+use crate::common::orders::WithoutDeadline as _;
 use crate::common::bank::{Bank, Stores, account, node};
 use crate::common::process::PATIENCE;
 use crate::common::proxy::Way;
 
 #[tokio::test]
-#[expect(deprecated, reason = "tests the released call, whose requests can still be decided after the deadline")]
 async fn a_minority_that_is_cut_off_approves_alone_settles_nothing_and_catches_up() {
     for way in [Way::Cut, Way::Frozen] {
         let bank = Bank::start(Stores::Redb, 100).await;

@@ -54,7 +54,6 @@ async fn assert_balances(client: &Client, balances: [(&str, u64); 3]) {
 
 /// Checks that everything that clients were told is still true. Starts the node twice, because the first start may
 /// migrate the store.
-#[expect(deprecated, reason = "repeats the calls of an earlier release")]
 async fn assert_intact(store: &[&str]) {
     let (node, client) = start(store).await;
     assert_balances(&client, [("A", 880), ("bob@A", 344), ("dora@A", 26)]).await;
@@ -69,12 +68,12 @@ async fn assert_intact(store: &[&str]) {
     for (end, from, to, amount, was_approved) in requests {
         let id = format!("01ARZ3NDEKTSV4RRFFQ69G5FA{end}").parse().unwrap();
         let again = Transfer(id, account(from), account(to), Amount::new(amount));
-        let outcome = client.transfers(&[again], Wait::Settled, PATIENCE).await.remove(0).unwrap();
+        let outcome = client.submit_transfers(&[again], Wait::Settled, PATIENCE).await.remove(0).unwrap();
         assert_eq!(matches!(outcome, Outcome::Approved(_)), was_approved, "{end}: {outcome:?}");
     }
     assert_balances(&client, [("A", 880), ("bob@A", 344), ("dora@A", 26)]).await;
     let new = Transfer(client.new_id(), account("dora@A"), account("bob@A"), Amount::new(26));
-    let outcome = client.transfers(&[new], Wait::Settled, PATIENCE).await.remove(0).unwrap();
+    let outcome = client.submit_transfers(&[new], Wait::Settled, PATIENCE).await.remove(0).unwrap();
     assert!(matches!(outcome, Outcome::Approved(_)), "{outcome:?}");
     node.kill().await;
     let (node, client) = start(store).await;
@@ -101,7 +100,6 @@ async fn restore(directory: &Path, source: &[&str]) {
 }
 
 /// Checks that `paxbank restore --continue` keeps the settled and unsettled payments of a store, and their ids.
-#[expect(deprecated, reason = "repeats the calls of an earlier release")]
 async fn assert_continued(directory: &Path, source: &[&str]) {
     restore(directory, source).await;
     let file = directory.join("restored.jsonl").display().to_string();
@@ -109,7 +107,7 @@ async fn assert_continued(directory: &Path, source: &[&str]) {
     let (_node, client) = start(&["--restored", &file, "--store", &store]).await;
     let again =
         Transfer("01ARZ3NDEKTSV4RRFFQ69G5FA9".parse().unwrap(), account("A"), account("dora@A"), Amount::new(20));
-    let outcome = client.transfers(&[again], Wait::Settled, PATIENCE).await.remove(0).unwrap();
+    let outcome = client.submit_transfers(&[again], Wait::Settled, PATIENCE).await.remove(0).unwrap();
     assert!(matches!(outcome, Outcome::Approved(_)), "{outcome:?}");
     assert_balances(&client, [("A", 880), ("bob@A", 344), ("dora@A", 26)]).await;
 }

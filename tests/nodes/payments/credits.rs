@@ -5,7 +5,6 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use paxos_banking::access::identity::Fingerprint;
 use paxos_banking::client::Order;
-use paxos_banking::ledger::Wait;
 use paxos_banking::types::{AccountList, Amount};
 use serde_json::{Value, json};
 
@@ -52,7 +51,6 @@ async fn restart(bank: &mut Bank, name: &'static str) {
 }
 
 #[tokio::test]
-#[expect(deprecated, reason = "tests the released call")]
 async fn l15_l16_several_payers_pay_in_order_once_and_are_refunded_from_the_last() {
     let mut bank = with_accounts(&[("promo@A", 30), ("ann@A", 100), ("line@A", 5), ("bob@B", 9), ("shop@B", 0)]).await;
     let http = Http::of(&bank, "A").await;
@@ -97,10 +95,8 @@ async fn l15_l16_several_payers_pay_in_order_once_and_are_refunded_from_the_last
     // At one site, payers may have several homes. The first pays all that it has anywhere.
     let client = bank.client();
     let payers: AccountList = "bob@B,line@A,ann@A".parse().unwrap();
-    let at_site =
-        paxos_banking::client::BalancingPayment::new(client.new_id(), payers, account("shop@B"), Amount::new(12));
-    let receipt =
-        client.pay_balancing(&at_site.at("C".parse().unwrap()).unwrap(), Wait::Settled, PATIENCE).await.unwrap();
+    let at_site = Order::pay(payers, account("shop@B"), Amount::new(12)).at("C".parse().unwrap());
+    let receipt = client.send(&at_site.settled().within(PATIENCE)).await.unwrap();
     let amounts: Vec<_> = receipt.parts.iter().map(|part| (part.from.whole(), part.amount.units())).collect();
     assert_eq!(amounts, [(account("bob@B"), 9), (account("ann@A"), 3)], "{receipt:?}");
     ends(&bank, 0, "freeze promo@A").await;

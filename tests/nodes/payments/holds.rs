@@ -3,9 +3,7 @@
 //! A hold reserves money for a later payment. A site is a node that can spend a share of another node's account.
 
 use futures_util::future::join;
-#[expect(deprecated, reason = "the released calls take it")]
-use paxos_banking::client::Payment;
-use paxos_banking::client::{Order, Outcome};
+use paxos_banking::client::{Details, Order, Outcome, Transfer};
 use paxos_banking::ledger::Wait;
 use paxos_banking::types::Amount;
 use serde_json::{Value, json};
@@ -234,17 +232,15 @@ async fn the_first_hold_and_the_first_note_of_a_bank_may_come_together() {
 }
 
 #[tokio::test]
-#[expect(deprecated, reason = "only the released call can pin a request to one site")]
 async fn a_charge_and_a_release_that_are_repeated_find_the_site_that_knows_them() {
     let bank = Bank::start(Stores::Redb, 100).await;
     let client = bank.client();
     let [hold, charge, release] = [(); 3].map(|()| client.new_id());
-    // The Rust library sends each hold to a single site, so several holds can have the same id.
+    // A client of the binary protocol can give the holds of several sites the same id.
     let end_ms = hold.unix_ms() + 600_000;
     for part in ["A", "A..A@B", "A..A@C"] {
-        let held = Payment::new(hold, account(part), account("B"), Amount::new(20)).held_until(end_ms);
-        let receipt = client.pay(&held, Wait::Settled, PATIENCE).await.unwrap();
-        assert!(matches!(receipt.outcome, Outcome::Approved(_)), "{receipt:?}");
+        let held = Transfer(hold, account(part), account("B"), Amount::new(20));
+        bank.approved_at_site(held, Details::default().held_until(end_ms), Wait::Settled).await;
     }
     let mut charged = Vec::new();
     for _ in 0..3 {

@@ -204,10 +204,7 @@ async fn r21_a_request_that_cannot_keep_its_metadata_pays_nothing_and_raises_no_
 }
 
 #[tokio::test]
-#[expect(deprecated, reason = "released programs call `Client::charge`")]
 async fn r21_a_charge_of_0_releases_its_hold_at_every_entrance_and_stores_no_metadata() {
-    use paxos_banking::client::Payment;
-
     let bank = bank(1_000, &["A"]).await;
     let http = Http::of(&bank, "A").await;
     let client = bank.client();
@@ -236,10 +233,8 @@ async fn r21_a_charge_of_0_releases_its_hold_at_every_entrance_and_stores_no_met
     let order = Order::charge_hold(new_hold().await.parse().unwrap(), Amount::ZERO).metadata("a", "1");
     client.send(&order).await.unwrap();
 
-    let mut payment = Payment::new(client.new_id(), account("A"), account("B"), Amount::ZERO);
-    payment.details.metadata = Metadata::new([("a", "1")]).unwrap();
-    let payment = payment.out_of(new_hold().await.parse().unwrap());
-    client.charge(&payment, Wait::Local, PATIENCE).await.unwrap();
+    let order = Order::charge(new_hold().await.parse().unwrap(), account("A"), account("B"), Amount::ZERO);
+    client.send(&order.metadata("a", "1")).await.unwrap();
 
     bank.settled().await;
     let (_, balance) = http.get("/v1/accounts/A").await;

@@ -2,10 +2,8 @@
 
 use std::time::Duration;
 
-#[expect(deprecated, reason = "the released calls take it")]
-use paxos_banking::client::Payment;
-use paxos_banking::client::{ClientError, Details, DetailsError, Order, OrderError, Outcome};
-use paxos_banking::ledger::{Cause, Wait};
+use paxos_banking::client::{ClientError, DetailsError, Order, OrderError, Outcome};
+use paxos_banking::ledger::Cause;
 use paxos_banking::types::{Amount, Height};
 use serde_json::json;
 
@@ -17,16 +15,15 @@ use crate::http::requests::{self as http, Http, transfer};
 use crate::shops::tills::{assert_has, payment};
 
 #[tokio::test]
-#[expect(deprecated, reason = "tests the released calls")]
 async fn a_reference_is_paid_once_also_after_all_nodes_were_killed() {
     let mut bank = Bank::start(Stores::Redb, 1_000).await;
     let client = bank.client();
-    let invoice = |number: u64| Details::new(&format!("R-{number}"), "", None).unwrap();
-    let payment = |number: u64, amount| {
-        Payment::new(client.new_id(), account("A"), account("B"), Amount::new(amount)).with(invoice(number))
+    let payment = |number: usize, amount| {
+        Order::pay(account("A"), account("B"), Amount::new(amount)).reference(&format!("R-{number}"))
     };
-    let payments: Vec<_> = (0..50).map(|number| payment(number, 1)).collect();
-    let reply = client.pay_all(&payments, Wait::Local, PATIENCE).await;
+    let ids: Vec<_> = (0..50).map(|_| client.new_id()).collect();
+    let payments = Order::batch(ids.iter().enumerate().map(|(number, id)| payment(number, 1).id(*id)));
+    let reply = client.send(&payments.within(PATIENCE)).await.unwrap();
     assert!(reply.iter().all(|reply| reply.as_ref().is_ok_and(|receipt| receipt.cause.is_none())), "{reply:?}");
     for round in 0..2 {
         // In the first round most payments are unsettled. In the second one, only the index has them.
@@ -37,21 +34,21 @@ async fn a_reference_is_paid_once_also_after_all_nodes_were_killed() {
             bank.run(name).await;
         }
         bank.all_ready().await;
-        let again: Vec<_> = (0..50).map(|number| payment(number, 1)).collect();
-        for (receipt, first) in client.pay_all(&again, Wait::Settled, PATIENCE).await.into_iter().zip(&payments) {
+        let again = Order::batch((0..50).map(|number| payment(number, 1))).settled().within(PATIENCE);
+        for (receipt, first) in client.send(&again).await.unwrap().into_iter().zip(&ids) {
             let receipt = receipt.unwrap();
             assert!(matches!(receipt.outcome, Outcome::Approved(_)), "{round}: {receipt:?}");
-            assert_eq!(receipt.cause, Some(Cause::PaidBefore(first.id)));
+            assert_eq!(receipt.cause, Some(Cause::PaidBefore(*first)));
         }
-        let other = client.pay(&payment(7, 2), Wait::Local, PATIENCE).await;
-        assert!(matches!(other, Err(ClientError::Conflict(_))), "{other:?}");
+        let other = client.send(&payment(7, 2).within(PATIENCE)).await;
+        assert!(matches!(other, Err(OrderError::Client(ClientError::Conflict(_)))), "{other:?}");
         bank.settled().await;
     }
     let (_, reply) = bank.json(&["balance", "B", "--read", "settled"]).await;
     assert_eq!(reply["settled"], json!(1_050), "{reply}");
     let found = client.referred("R-7", PATIENCE).await.unwrap().told;
-    assert!(found.len() == 1 && found[0].id == payments[7].id, "{found:?}");
-    let (_, reply) = bank.json(&["outcome", &payments[7].id.to_string()]).await;
+    assert!(found.len() == 1 && found[0].id == ids[7], "{found:?}");
+    let (_, reply) = bank.json(&["outcome", &ids[7].to_string()]).await;
     assert!(reply["reference"] == json!("R-7") && reply["time_ms"].as_u64() > Some(1_700_000_000_000), "{reply}");
 }
 
@@ -88,16 +85,14 @@ async fn a_node_without_an_index_accepts_no_references_and_searches_do_not_need_
 }
 
 #[tokio::test]
-#[expect(deprecated, reason = "tests the released calls")]
 async fn refunds_go_back_to_the_payer_and_are_never_more_than_the_payment() {
     let bank = Bank::start(Stores::Redb, 1_000).await;
     let client = bank.client();
-    let payment = Payment::new(client.new_id(), account("A"), account("B"), Amount::new(20));
-    client.pay(&payment, Wait::Local, PATIENCE).await.unwrap();
+    let paid = client.new_id();
+    client.send(&Order::pay(account("A"), account("B"), Amount::new(20)).id(paid).within(PATIENCE)).await.unwrap();
     let refund = async |amount: u64, to: &str| {
-        let mut refund = payment.refund(client.new_id(), Amount::new(amount));
-        refund.to = account(to);
-        let receipt = client.pay(&refund, Wait::Local, PATIENCE).await.unwrap();
+        let refund = Order::refund(paid, account("B"), account(to), Amount::new(amount));
+        let receipt = client.send(&refund.within(PATIENCE)).await.unwrap();
         receipt.code().map(str::to_owned)
     };
     // The payment is not settled yet. The refund causes its settlement.
@@ -108,7 +103,7 @@ async fn refunds_go_back_to_the_payer_and_are_never_more_than_the_payment() {
     assert_eq!(refund(1, "A").await.as_deref(), Some("refund_too_large"));
     bank.settled().await;
     let (status, reply) = bank.json(&["statement", "B"]).await;
-    let (refunds, id) = (reply["entries"].as_array().unwrap(), json!(payment.id));
+    let (refunds, id) = (reply["entries"].as_array().unwrap(), json!(paid));
     assert_eq!((status, refunds.iter().filter(|entry| entry["refund_of"] == id).count()), (0, 2), "{reply}");
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("chain.jsonl");

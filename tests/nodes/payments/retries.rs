@@ -4,9 +4,7 @@
 
 use std::time::Duration;
 
-#[expect(deprecated, reason = "the released calls take it")]
-use paxos_banking::client::Payment;
-use paxos_banking::client::{Order, Outcome};
+use paxos_banking::client::{Details, Order, Outcome, Transfer};
 use paxos_banking::ledger::{AccountState, Wait};
 use paxos_banking::types::{Amount, TransferId};
 use serde_json::{Value, json};
@@ -160,7 +158,6 @@ async fn s10_a_home_that_lacks_the_block_with_a_new_share_does_not_pay_its_order
 }
 
 #[tokio::test]
-#[expect(deprecated, reason = "only the released call can pin a request to one site")]
 async fn s10_a_hold_and_its_end_stay_with_the_site_that_made_them() {
     let bank = bank().await;
     let (http, client) = (Http::of(&bank, "B").await, bank.client());
@@ -173,11 +170,11 @@ async fn s10_a_hold_and_its_end_stay_with_the_site_that_made_them() {
     let holds = [(); 2].map(|()| client.new_id());
     for hold in holds {
         for part in ["card@A", "card..A@C"] {
-            let held = Payment::new(hold, account(part), account("B"), Amount::new(5));
-            client.pay(&held.held_until(hold.unix_ms() + 600_000), Wait::Local, PATIENCE).await.unwrap();
+            let held = Transfer(hold, account(part), account("B"), Amount::new(5));
+            bank.approved_at_site(held, Details::default().held_until(hold.unix_ms() + 600_000), Wait::Local).await;
         }
-        let release = Payment::new(client.new_id(), account("card@A"), account("B"), Amount::ZERO).out_of(hold);
-        client.pay(&release, Wait::Local, PATIENCE).await.unwrap();
+        let release = Transfer(client.new_id(), account("card@A"), account("B"), Amount::ZERO);
+        bank.approved_at_site(release, Details::default().out_of(hold), Wait::Local).await;
     }
     let charged = ends(&bank, 0, &format!("transfer card..A@C B 4 --from-hold {}", holds[0])).await;
     let released = ends(&bank, 0, &format!("release {} card..A@C", holds[1])).await;
@@ -185,8 +182,8 @@ async fn s10_a_hold_and_its_end_stay_with_the_site_that_made_them() {
     let (path, key) = (format!("/v1/holds/{}/release", holds[1]), format!("Idempotency-Key: {}", id(&released)));
     let release = async || http.post_with(&path, &json!({ "from": "card@A", "to": "B" }), &[&key]).await;
     // A retry that comes too late is not refused by the home.
-    let late = Payment::new(id(&charged).parse().unwrap(), account("card@A"), account("B"), Amount::new(4));
-    let late = client.charge(&late.out_of(holds[0]), Wait::Local, Duration::ZERO).await.unwrap();
+    let late = Order::charge(holds[0], account("card@A"), account("B"), Amount::new(4));
+    let late = client.send(&late.id(id(&charged).parse().unwrap()).within(Duration::ZERO)).await.unwrap();
     assert!(matches!(late.outcome, Outcome::Approved(approval) if approval.origin == node("C")), "{late:?}");
 
     bank.client_way("C").set(Way::Cut);
@@ -287,15 +284,11 @@ async fn the_outcome_of_a_refusal_at_any_site_is_final_if_all_sites_respond() {
 
 /// Programs spawn these calls on runtimes with several threads.
 #[test]
-#[expect(deprecated, reason = "tests the released calls")]
 fn requests_that_choose_a_site_can_move_between_threads() {
     fn assert_send(_: impl Send) {}
     let client = paxos_banking::client::Client::new(["127.0.0.1:1"], Default::default()).unwrap();
-    let (payment, wait) = (Payment::new(client.new_id(), account("A"), account("B"), Amount::new(1)), Wait::Local);
-    assert_send(client.pay(&payment, wait, PATIENCE));
-    assert_send(client.pay_up_to(&payment, wait, PATIENCE));
-    assert_send(client.hold(&payment, wait, PATIENCE));
-    assert_send(client.charge(&payment, wait, PATIENCE));
-    assert_send(client.hold_instead(payment.id, &payment, wait, PATIENCE));
-    assert_send(client.set_state(payment.id, payment.from, AccountState::Frozen, wait, PATIENCE));
+    let payment = Order::pay(account("A"), account("B"), Amount::new(1));
+    assert_send(client.send(&payment));
+    assert_send(client.send(&Order::group([payment.clone()])));
+    assert_send(client.send(&Order::set_state(account("A"), AccountState::Frozen)));
 }

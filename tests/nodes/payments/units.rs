@@ -242,7 +242,7 @@ async fn u3_points_stay_points_in_commands_files_http_and_a_restored_bank() {
     text(&bank, &format!("export {}", export.display())).await;
     let restore = format!("restore {} --out {} --yes", export.display(), genesis.display());
     assert_prints(&bank, &restore, &["300.00 EUR, 1000 PTS in all"]).await;
-    let restored = paxos_banking::genesis_file::read(&genesis).unwrap();
+    let restored = paxos_banking::input::genesis_file::read(&genesis).unwrap();
     assert_eq!(restored.totals().to_string(), "300.00 EUR, 1000 PTS");
 }
 

@@ -6,6 +6,7 @@ use paxos_banking::client::{Outcome, Status};
 use paxos_banking::ledger::{Request, Wait};
 use paxos_banking::types::Amount;
 
+use crate::common::orders::WithoutDeadline as _;
 use crate::common::bank::{Bank, NAMES, Stores, account};
 use crate::common::process::{NodeProcess, PATIENCE, fails_to_start};
 use crate::common::redis::RedisServer;
@@ -27,7 +28,6 @@ async fn a_redis_is_killed_and_restarted_under_its_node_and_no_approval_is_lost(
 }
 
 #[tokio::test]
-#[expect(deprecated, reason = "tests the released call, whose requests can still be decided after the deadline")]
 async fn a_node_approves_nothing_while_its_redis_is_down() {
     let bank = Bank::start(Stores::Redis, 100).await;
     let client = bank.client();
@@ -77,7 +77,6 @@ async fn an_idle_node_reports_that_its_redis_is_down() {
 }
 
 #[tokio::test]
-#[expect(deprecated, reason = "tests the released call, whose requests can still be decided after the deadline")]
 async fn a_second_signal_ends_a_node_at_once_whatever_its_redis_does() {
     let mut bank = Bank::start(Stores::Redis, 100).await;
     bank.redis["A"].stop();

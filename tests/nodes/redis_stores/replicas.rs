@@ -10,6 +10,7 @@ use paxos_banking::types::Amount;
 use tokio::process::Command;
 use tokio::time::Instant;
 
+use crate::common::orders::WithoutDeadline as _;
 use crate::common::bank::{Bank, account, node};
 use crate::common::process::{PATIENCE, fails_to_start};
 use crate::common::proxy::{Proxy, Way};
@@ -118,7 +119,6 @@ async fn no_approval_is_lost_with_the_main_machine_of_a_site_that_is_cut_off() {
 }
 
 #[tokio::test]
-#[expect(deprecated, reason = "tests the released call, whose requests can still be decided after the deadline")]
 async fn the_old_machine_approves_nothing_after_a_takeover_while_both_run() {
     let Some((main, spare)) = machine().zip(machine()) else { return };
     follow("Connect the spare", &spare, &host_and_port(&main));

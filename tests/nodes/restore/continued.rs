@@ -18,6 +18,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
 
 use self::shop::{Shop, assert_names_fork, follower};
+use crate::common::orders::WithoutDeadline as _;
 use crate::common::bank::{Bank, NAMES, account};
 use crate::common::commands::succeeds;
 use crate::common::process::{NodeProcess, PATIENCE, fails_to_start};
@@ -72,7 +73,6 @@ struct Load {
 
 impl Load {
     /// Pays out of the accounts of A and C until the future is dropped.
-    #[expect(deprecated, reason = "tests the released call, whose requests can still be decided after the deadline")]
     async fn pay(&self, client: &Client) {
         let customer = async |from: &str| {
             loop {
@@ -107,7 +107,6 @@ impl Load {
 
     /// Repeats all requests. Checks that those which were settled up to `kept` are in their blocks, and that the
     /// repetitions pay nothing.
-    #[expect(deprecated, reason = "tests the released call, whose requests can still be decided after the deadline")]
     async fn assert_paid_once(&self, bank: &Bank, kept: Height) {
         let (client, requests, before) = (bank.client(), self.requests.take(), settled_ids(bank).await);
         let outcomes = join_all(requests.iter().map(|(request, _)| client.transfer(*request, Duration::from_secs(20))));

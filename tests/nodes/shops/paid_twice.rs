@@ -1,28 +1,24 @@
 //! Tests of orders that two sites have paid (S11), and of the refunds of their duplicates.
 
-#[expect(deprecated, reason = "the released calls take it")]
-use paxos_banking::client::Payment;
-use paxos_banking::client::{Details, Outcome};
+use paxos_banking::client::{Details, Transfer};
 use paxos_banking::ledger::Wait;
 use paxos_banking::types::{Amount, TransferId};
 use serde_json::json;
 
 use crate::common::bank::{Bank, NAMES, Stores, account};
 use crate::common::commands::{ends, run_json};
-use crate::common::process::PATIENCE;
 use crate::common::proxy::Way;
 
 async fn text(bank: &Bank, command: &str) -> String {
     String::from_utf8(bank.paxbank(&command.split(' ').collect::<Vec<_>>()).await.stdout).unwrap()
 }
 
-/// Pays an order out of this part of the card. A group stays with the site that it names.
-#[expect(deprecated, reason = "only the released call can pin a request to one site")]
+/// Pays an order out of this part of the card.
 async fn pay(bank: &Bank, id: TransferId, (part, amount): (&str, u64), reference: &str) {
     let details = Details::new(reference, "", None).unwrap();
-    let payment = Payment::new(id, account(part), account("shop@C"), Amount::new(amount)).with(details);
-    let receipt = bank.client().pay_together(&[payment], Wait::Local, PATIENCE).await.unwrap().remove(0).unwrap();
-    assert!(matches!(receipt.outcome, Outcome::Approved(_)) && receipt.cause.is_none(), "{receipt:?}");
+    let transfer = Transfer(id, account(part), account("shop@C"), Amount::new(amount));
+    let approval = bank.approved_at_site(transfer, details, Wait::Local).await;
+    assert_eq!(approval.origin, account(part).home(), "it does not repeat the payment of another site");
 }
 
 /// Checks the refunds that `find` and `payments` show for the payments of an order, by their sites B and A.

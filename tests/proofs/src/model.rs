@@ -296,7 +296,7 @@ impl Model {
 /// Returns true if the scope limits the number of these timeouts. The others can happen only once.
 fn is_limited(timer: Timer) -> bool {
     use paxos_banking::paxos::ProposerTimer::Wait;
-    use paxos_banking::reconcile::ReconcileTimer::Retry;
+    use paxos_banking::paxos::reconcile::ReconcileTimer::Retry;
     matches!(timer, Timer::Proposer(Wait { .. }) | Timer::Reconcile(Retry) | Timer::Watch(..) | Timer::Liaison)
 }
 

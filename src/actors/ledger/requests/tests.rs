@@ -243,7 +243,7 @@ async fn a_payment_with_details_and_a_deadline_is_rejected_while_the_store_stall
     let described = |id: u128, until| {
         let request = submit(&recorder, &[(id, "B", 1)]).requests[0];
         let (details, past) = (Details::new("", "rent", None).unwrap(), Past::default());
-        let order = Order::of_payments(vec![Described { request, until, details, past }]);
+        let order = Order::Legs { legs: vec![Described { request, until, details, past }.into()], together: false };
         SubmitOrder { tag: 10 * u64::try_from(id).unwrap(), order, reply_to: recorder.recipient() }
     };
     ledger.do_send(described(1, Deadline(60_000)));
@@ -256,27 +256,25 @@ async fn a_payment_with_details_and_a_deadline_is_rejected_while_the_store_stall
 }
 
 #[actix_rt::test]
-#[expect(deprecated, reason = "tests the released messages")]
-async fn the_messages_of_earlier_releases_are_answered_like_their_orders() {
-    use crate::actors::message::{Cancel, SubmitDescribed, SubmitOpening, SubmitState, SubmitUntil};
-
+async fn each_kind_of_order_is_answered_under_its_tag() {
     let recorder = Recorder::new(tokio::time::pause);
     let ledger = ledger(&recorder);
     let (id, account, wait) = (1.into(), account(), Wait::Local);
-    ledger.do_send(SubmitOpening { tag: 10, opening: Opening { id, account, wait }, reply_to: recorder.recipient() });
+    let send = |tag, order| ledger.do_send(SubmitOrder { tag, order, reply_to: recorder.recipient() });
+    send(10, Order::Open(Opening { id, account, wait }));
     recorder.expect([log(1, vec![operation(1)])]).await;
     recorder.confirm_write();
     recorder.expect([Answers::from([(10, approved(1))]).into()]).await;
-    ledger.do_send(Cancel { tag: 20, id, account, reply_to: recorder.recipient() });
+    send(20, Order::Cancel { id, account });
     recorder.expect([Answers::from([(20, approved(1))]).into()]).await;
     // The format level of this chain has no room for states and details.
     let state = crate::ledger::AccountState::Frozen;
-    ledger.do_send(SubmitState { tag: 30, id: 3.into(), account, state, wait, reply_to: recorder.recipient() });
+    send(30, Order::Set { id: 3.into(), account, state, wait });
     recorder.expect([Answers::from([(30, Answer::NotReady)]).into()]).await;
     let (request, details) = (submit(&recorder, &[(4, "B", 1)]).requests[0], Details::new("", "rent", None).unwrap());
-    let transfers = vec![Described { request, until: Deadline::NEVER, details, past: Past::default() }];
-    ledger.do_send(SubmitDescribed { tag: 40, transfers, reply_to: recorder.recipient() });
+    let legs = vec![Described { request, until: Deadline::NEVER, details, past: Past::default() }.into()];
+    send(40, Order::Legs { legs, together: false });
     recorder.expect([Answers::from([(40, Answer::NotReady)]).into()]).await;
-    ledger.do_send(SubmitUntil(submit(&recorder, &[(5, "B", 1)]), Deadline(0)));
+    send(50, Order::Transfers(submit(&recorder, &[(5, "B", 1)]).requests, Deadline(0)));
     assert_eq!(writes(&recorder.take().await), [1], "refused, because its deadline has passed");
 }

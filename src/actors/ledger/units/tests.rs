@@ -1,12 +1,10 @@
-#![allow(deprecated, reason = "tests the released forms of an order, too")]
-
 use std::sync::Arc;
 
 use super::super::tests::{approved, ledger_of};
 use super::*;
 use crate::ledger::effect::Urgency;
 use crate::ledger::{
-    Bank, Block, Deadline, Described, Details, Genesis, Leg, Opening, Order, Past, Request, UpTo, Wait,
+    Bank, Block, Deadline, Described, Details, Genesis, Leg, Opening, Order, Manner, Past, Request, Wait,
 };
 use crate::node::testing::{Recorder, Sent, node};
 use crate::paxos::roles::RoleMessage::Apply;
@@ -58,11 +56,11 @@ async fn u5_an_order_that_was_checked_before_its_unit_arrived_is_left_undecided(
         Described { request: seats, until: Deadline::NEVER, details: Details::default(), past: Past::default() };
     let both = Order::Transfers(vec![money, seats], Deadline::NEVER);
     ledger.do_send(checked(&recorder, 10, both, 0));
-    ledger.do_send(checked(&recorder, 20, Order::Payments(vec![payment.clone()]), 0));
+    ledger.do_send(checked(&recorder, 20, Order::Legs { legs: vec![payment.clone().into()], together: false }, 0));
     ledger.do_send(checked(
         &recorder,
         30,
-        Order::UpTo(Box::new(UpTo { is_last_try: true, ..UpTo::new(payment, crate::ledger::Manner::UP_TO) })),
+        Order::Legs { legs: vec![Leg { manner: Manner::UP_TO, ..payment.into() }], together: false },
         0,
     ));
     assert_eq!(answers(&recorder).await, [10, 11, 20, 30].map(|tag| (tag, Answer::Busy)));

@@ -10,6 +10,19 @@ use crate::ledger::node::effect::Record;
 use crate::ledger::{Action, Answer, Block, BlockFault, Found, Genesis, LogOffer, Logs, Reason, Run, Value, Wait};
 use crate::types::{Amount, Hash};
 
+impl Home {
+    /// Decides one leg for each request. They are a group if the details of the first one say so.
+    pub(crate) fn submit_described<'a>(
+        &mut self,
+        requests: impl IntoIterator<Item = (Ticket, &'a Described)>,
+    ) -> Vec<Effect<HomeAction>> {
+        let (tickets, payments): (Vec<_>, Vec<&Described>) = requests.into_iter().unzip();
+        let together = payments.first().is_some_and(|first| first.details.together > 1);
+        let legs: Vec<_> = payments.into_iter().cloned().map(crate::ledger::Leg::from).collect();
+        self.submit_legs(tickets, &legs, together)
+    }
+}
+
 pub(super) fn node(name: &str) -> NodeId {
     name.parse().unwrap()
 }

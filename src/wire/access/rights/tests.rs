@@ -122,13 +122,12 @@ fn a_token_shared_by_two_clients_is_valid_for_neither() {
 }
 
 #[test]
-#[expect(deprecated, reason = "tests the released call, whose error is a text")]
 fn a_call_is_allowed_as_a_whole_or_not_at_all() {
     let shop = Grants { debit: accounts(&["sales@*"]), most: Some(Amount::new(100)), ..Grants::default() };
-    assert_eq!(shop.allow(&pay("sales@A", 100)), Ok(()));
-    assert_eq!(shop.allow(&pay("A", 1)).unwrap_err(), "may not debit A. Nothing was executed.");
+    assert_eq!(shop.check(&pay("sales@A", 100)), Ok(()));
+    assert_eq!(shop.check(&pay("A", 1)).unwrap_err().to_string(), "may not debit A. Nothing was executed.");
     assert_eq!(shop.check(&pay("A", 1)), Err(Denial::Debit("A".parse().unwrap())));
-    assert!(shop.allow(&pay("sales@A", 101)).unwrap_err().contains("at most 100"));
+    assert!(shop.check(&pay("sales@A", 101)).unwrap_err().to_string().contains("at most 100"));
     let both = match (pay("sales@A", 1), pay("A", 1)) {
         (CallBody::Transfers { mut transfers, wait, within_ms }, CallBody::Transfers { transfers: other, .. }) => {
             transfers.extend(other);
@@ -136,14 +135,14 @@ fn a_call_is_allowed_as_a_whole_or_not_at_all() {
         }
         _ => unreachable!(),
     };
-    assert!(shop.allow(&both).is_err());
+    assert!(shop.check(&both).is_err());
     assert!(shop.may_read("sales@B".parse().unwrap()) && !shop.may_read_all());
     for denied in [
         CallBody::Settle { within_ms: 1 },
         CallBody::Genesis { after: None },
         CallBody::Log { from: crate::types::Seq(1) },
     ] {
-        assert!(shop.allow(&denied).is_err(), "{denied:?}");
+        assert!(shop.check(&denied).is_err(), "{denied:?}");
     }
     let (node, heir, store, within_ms) = ("A".parse().unwrap(), "B".parse().unwrap(), Incarnation(7), 1);
     for change in [
@@ -158,12 +157,12 @@ fn a_call_is_allowed_as_a_whole_or_not_at_all() {
         },
         CallBody::Drain { within_ms },
     ] {
-        assert!(Grants { members: false, ..Grants::all() }.allow(&change).is_err(), "{change:?}");
-        assert!(Grants { members: true, ..Grants::default() }.allow(&change).is_ok(), "{change:?}");
+        assert!(Grants { members: false, ..Grants::all() }.check(&change).is_err(), "{change:?}");
+        assert!(Grants { members: true, ..Grants::default() }.check(&change).is_ok(), "{change:?}");
     }
     let clerk = Grants { open: accounts(&["*@*"]), ..Grants::default() };
     let cancel = CallBody::Cancel { id: 7u128.into(), account: "A".parse().unwrap() };
-    assert!(clerk.allow(&cancel).is_err(), "its refusal would tell the balance");
+    assert!(clerk.check(&cancel).is_err(), "its refusal would tell the balance");
     let nobody = Grants::default();
-    assert!(nobody.allow(&pay("sales@A", 1)).is_err() && nobody.allow(&CallBody::Status).is_ok());
+    assert!(nobody.check(&pay("sales@A", 1)).is_err() && nobody.check(&CallBody::Status).is_ok());
 }

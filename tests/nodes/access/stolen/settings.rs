@@ -3,7 +3,7 @@
 use paxos_banking::access::Identity;
 use paxos_banking::access::identity::Fingerprint;
 use paxos_banking::client::{Client, ClientOptions};
-use paxos_banking::codec::decode;
+use paxos_banking::types::codec::decode;
 use paxos_banking::entropy::Entropy;
 use paxos_banking::paxos::Message;
 use paxos_banking::types::NodeId;

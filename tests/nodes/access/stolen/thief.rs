@@ -4,7 +4,7 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use paxos_banking::codec::decode;
+use paxos_banking::types::codec::decode;
 use paxos_banking::ledger::Bank;
 use paxos_banking::paxos::Message;
 use paxos_banking::types::{Height, NodeId};

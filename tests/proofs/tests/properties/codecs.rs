@@ -3,7 +3,7 @@
 
 use std::fmt::Debug;
 
-use paxos_banking::codec;
+use paxos_banking::types::codec;
 use paxos_banking::effect::Slot;
 use paxos_banking::ledger::{Block, Genesis};
 use paxos_banking::paxos::Message;

@@ -3,6 +3,7 @@
 use paxos_banking::client::{Outcome, ReadLevel};
 use paxos_banking::ledger::{Request, Wait};
 
+use crate::common::orders::WithoutDeadline as _;
 use super::scene::{Scene, accounts, play, sale};
 use super::*;
 use crate::campaign::scripted;
@@ -166,7 +167,6 @@ async fn resume_a_line_that_waits_under_a_later_id(scene: &mut Scene) {
     // This is the request of a process that has renewed the id just before the outage.
     scene.cut_off(home).await;
     let request = Request { id: second, from: x, to: shop, amount: Amount::new(7), wait: Wait::Local };
-    #[expect(deprecated, reason = "like a line, this call has no deadline at its site")]
     let waiting = scene.bank.transfer(request, Duration::from_secs(1)).await;
     assert!(matches!(waiting, Ok(Outcome::Unknown(_))), "{waiting:?}");
     scene.bank.send(&Order::pay(account("y", other), x, Amount::new(50)).to_at(other)).await.unwrap();

@@ -1,5 +1,4 @@
 //! Tests of extended names and units in a chain that has no room for them (N2, U8).
-#![allow(deprecated, reason = "tests the released forms of an order, too")]
 
 use super::start;
 use crate::ledger::node::effect::Effect;
@@ -64,16 +63,16 @@ fn u8_blocks_and_a_genesis_with_more_than_two_decimals_need_the_fifth_level() {
 fn n2_a_home_records_nothing_about_an_extended_name_below_the_fifth_level() {
     let (id, account, wait) = (1.into(), account("c:1@A"), Wait::Local);
     let request = Request { id, from: "A".parse().unwrap(), to: account, amount: Amount::new(1), wait };
-    let member = |id: u128, together| Described {
+    let member = |id: u128| Described {
         request: Request { id: id.into(), ..request },
         until: Deadline::NEVER,
-        details: Details { together, ..Details::default() },
+        details: Details::default(),
         past: Past::default(),
     };
     for order in [
         Order::Open(Opening { id, account, wait }),
         Order::Transfers(vec![request], Deadline::NEVER),
-        Order::Payments(vec![member(1, 2), member(2, 0)]),
+        Order::Legs { legs: vec![member(1).into(), member(2).into()], together: true },
         Order::Set { id, account, state: AccountState::Frozen, wait },
         Order::Cancel { id, account },
     ] {

@@ -1,11 +1,9 @@
-#![allow(deprecated, reason = "tests the released forms of an order, too")]
-
 use std::sync::Arc;
 
 use super::*;
 use crate::ledger::node::effect::{Effect, Record};
 use crate::ledger::node::home::tests::{answer, node, start, ticket};
-use crate::ledger::node::home::{HomeAction, HomeLimits, HomeStart, UpTo};
+use crate::ledger::node::home::{HomeAction, HomeLimits, HomeStart};
 use crate::ledger::requests::past::{Described, Past};
 use crate::ledger::{
     AccountState, Action, Bank, Block, BlockFault, Cause, Change, Checkpoint, Deadline, Details, EntryFault, Genesis,
@@ -147,7 +145,8 @@ fn u2_a_payment_up_to_a_price_keeps_to_its_unit() {
     }
     let mut pay_up_to = |id, to| {
         let payment = described(request(id, "pts-shop@A", to, 5_000), Details::default());
-        home.pay_up_to(ticket(0), &UpTo::new(payment, crate::ledger::Manner::UP_TO.alone()))
+        let leg = crate::ledger::Leg { manner: crate::ledger::Manner::UP_TO.alone(), ..payment.into() };
+        home.submit_legs([ticket(0)], &[leg], false)
     };
     assert_eq!(causes(&pay_up_to(1, "shop@A")), [Cause::OtherUnit]);
     assert_eq!(causes(&pay_up_to(2, "pts-bob@B")), []);
