@@ -7,12 +7,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use criterion::{BatchSize, Criterion, Throughput, criterion_group, criterion_main};
-use paxos_banking::types::codec;
 use paxos_banking::entropy::Entropy;
 use paxos_banking::ledger::{
     Action, Bank, Block, Candidate, Genesis, Home, HomeLimits, HomeStart, Logs, Memory, Operation, Progress, Request,
     Run, SettledAt, Ticket, Value, Wait,
 };
+use paxos_banking::types::codec;
 use paxos_banking::types::{AccountId, Amount, NodeId, Seq};
 use paxos_banking::wire::client::{Call, CallBody, Transfer};
 

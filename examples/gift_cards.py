@@ -5,8 +5,6 @@ A till calls `sell` and `top_up`, which also work while its site is offline.
 The example keeps no state outside the ledger, so after a crash or `Unknown`, repeat the call with the same arguments.
 """
 
-import sys
-
 from paxbank import Client, PaymentResult, Refused, Request, prepare
 
 CAP = 150_00  # The most that all loads of one card may add up to, in cents.
@@ -43,12 +41,3 @@ def pay_together(till: Client, *rows: Request) -> PaymentResult:
     results = till.batch(rows, together=True)
     causes = (result for result in results if isinstance(result, Refused) and result.code != "together")
     return next(causes, results[-1])
-
-
-if __name__ == "__main__":
-    # A service that still runs this file under `paxbank follow` must not skip its payments unnoticed.
-    sys.exit(
-        "This file no longer extends cards. Run `paxbank upgrade`, and let the ledger renew them with this rule:\n"
-        "    paxbank expiry --for 'gift-*' --after 5y --renew --grace 30d --rest-to breakage@A\n"
-        "Keep the previous version of this file running for as long as docs/internals/older-releases.md says."
-    )

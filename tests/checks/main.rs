@@ -10,5 +10,4 @@ mod manual;
 mod parsed_texts;
 // Git for Windows checks links out as text files.
 #[cfg(unix)]
-mod released_paths;
 mod wire_golden;

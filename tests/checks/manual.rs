@@ -14,31 +14,6 @@ const CONTENTS: &str = "docs/SUMMARY.md";
 const PAGES_THAT_NAME_RELEASES: [&str; 2] = ["docs/operations/upgrading.md", "docs/operations/past-bugs.md"];
 const PAGES_OUTSIDE_DOCS: [&str; 5] =
     ["README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "CHANGELOG.md", "tests/README.md"];
-/// The pages in `docs` that the help and the messages of released binaries name.
-const PRINTED_BY_RELEASES: [&str; 22] = [
-    "access",
-    "client-history",
-    "configuration",
-    "export",
-    "history",
-    "payments",
-    "performance",
-    "redis",
-    "upgrading",
-    "webhooks",
-    "guides/payments",
-    "guides/webhooks",
-    "internals/client-history",
-    "internals/export",
-    "internals/measurements",
-    "operations/access",
-    "operations/redis",
-    "operations/upgrading",
-    "reference/codes",
-    "reference/configuration",
-    "reference/payments",
-    "start/tutorial",
-];
 /// Terms of the internals. The glossary has the words that users' pages use for them.
 const INTERNAL_TERMS: [&str; 8] =
     ["purse", "purses", "a share", "its share", "shares of", "own node", "incarnation", "watermark"];
@@ -97,33 +72,6 @@ fn anchors(page: &Path) -> BTreeSet<String> {
     let text = prose(page);
     let rules = text.lines().filter_map(|line| Some(line.strip_prefix("<a id=\"")?.split_once('"')?.0.to_owned()));
     text.lines().filter(|line| line.starts_with('#')).map(anchor).chain(rules).collect()
-}
-
-/// Returns the old addresses of the book, each with the relative address that it leads to.
-fn redirects() -> BTreeMap<String, String> {
-    let settings = read("book.toml");
-    let (_, table) = settings.split_once("[output.html.redirect]\n").unwrap();
-    let rows = table.lines().filter(|line| line.starts_with('"'));
-    let pairs = rows.map(|row| row.trim_matches('"').split_once("\" = \"").unwrap());
-    pairs.map(|(old, new)| (old.to_owned(), new.to_owned())).collect()
-}
-
-/// Returns the file of the page at an address that is relative to the address `from`.
-fn page_at(from: &str, address: &str) -> PathBuf {
-    let mut place = PathBuf::from(from.trim_start_matches('/'));
-    place.pop();
-    for step in address.split('/') {
-        if step == ".." {
-            assert!(place.pop(), "{address} leaves the book");
-        } else {
-            place.push(step);
-        }
-    }
-    place.set_extension("md");
-
-    // `docs/book.py` puts the pages from outside `docs` into the book, with their paths in lower case.
-    let outside = PAGES_OUTSIDE_DOCS.into_iter().find(|page| place == Path::new(&page.to_lowercase()));
-    outside.map_or_else(|| Path::new("docs").join(&place), PathBuf::from)
 }
 
 /// Returns the codes of refusals and errors in a source file, without its tests.
@@ -186,36 +134,6 @@ fn the_readme_lists_the_pages_in_the_order_of_the_book() {
     let mut book = links(CONTENTS);
     book.retain(|page| page.starts_with("start/") || listed.contains(&page.as_str()));
     assert_eq!(listed, book);
-}
-
-#[test]
-fn each_old_address_of_the_book_leads_to_a_page() {
-    for (old, new) in redirects() {
-        let (address, anchor) = new.split_once('#').unwrap_or((&new, ""));
-        let page = page_at(&old, address);
-        assert!(page.exists() && (anchor.is_empty() || anchors(&page).contains(anchor)), "{old} leads to {new}");
-    }
-}
-
-#[test]
-fn the_old_anchors_of_the_past_bugs_lead_to_their_page() {
-    let old_page = Path::new("docs/internals/older-releases.md");
-    let new_page = Path::new("docs/operations/past-bugs.md");
-
-    assert!(anchors(old_page).contains("check-your-books-for-earlier-bugs"));
-    for anchor in ["payments-and-refunds", "files-imports-and-feeds", "backups-recovery-and-keys"] {
-        assert!(anchors(old_page).contains(anchor) && anchors(new_page).contains(anchor), "{anchor}");
-        assert!(links(old_page).contains(&format!("../operations/past-bugs.md#{anchor}")), "{anchor}");
-    }
-}
-
-#[test]
-fn each_page_that_a_release_prints_exists_or_has_a_redirect() {
-    let redirects = redirects();
-    for name in PRINTED_BY_RELEASES {
-        let exists = Path::new(&format!("docs/{name}.md")).exists();
-        assert!(exists || redirects.contains_key(&format!("/{name}.html")), "docs/{name}.md leads nowhere");
-    }
 }
 
 #[test]

@@ -10,8 +10,8 @@ use paxos_banking::wire::client::{Call, CallBody, ReplyBody, State, Status};
 use paxos_banking::wire::wall_clock_ms;
 use serde_json::{Value, json};
 
-use crate::common::orders::WithoutDeadline as _;
 use crate::commands::{json_of, paxbank};
+use crate::common::orders::WithoutDeadline as _;
 use crate::node::{Act, Bank, Node, all, approved, client, node, request, status};
 
 const HOUR: i64 = 3_600;

@@ -4,15 +4,15 @@ use std::time::Duration;
 
 use paxos_banking::client::{ClientError, NodeError, Outcome};
 use paxos_banking::ledger::Answer;
-use paxos_banking::types::text::printable;
 use paxos_banking::types::Seq;
+use paxos_banking::types::text::printable;
 use paxos_banking::wire::client::{
-    Call, CallBody, Failure, FailureCode, TransferOutcome, REPLY_BYTES_MAX, ReplyBody, Status, Welcome,
+    Call, CallBody, Failure, FailureCode, REPLY_BYTES_MAX, ReplyBody, Status, TransferOutcome, Welcome,
 };
 use tokio::time::Instant;
 
-use crate::common::orders::WithoutDeadline as _;
 use crate::commands::paxbank;
+use crate::common::orders::WithoutDeadline as _;
 use crate::node::{Act, Bank, all, approved, client, failed, hasty_client, node, other_cluster, request, status};
 
 const LONG: Duration = Duration::from_secs(30);

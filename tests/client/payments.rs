@@ -8,7 +8,7 @@ use paxos_banking::client::{ClientError, Order, OrderError, OrderResult, Outcome
 use paxos_banking::ledger::{Answer, Approval, Cause, Reason, Trace, Verdict};
 use paxos_banking::types::{AccountId, Amount, Height, Seq};
 use paxos_banking::wire::client::{
-    CLIENT_PROTOCOL_NEWEST, Call, CallBody, Failure, FailureCode, TransferOutcome, ReplyBody, Welcome,
+    CLIENT_PROTOCOL_NEWEST, Call, CallBody, Failure, FailureCode, ReplyBody, TransferOutcome, Welcome,
 };
 use serde_json::json;
 use tokio::time::Instant;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use paxos_banking::client::{Order, OrderResult};
-use paxos_banking::types::codec;
 use paxos_banking::ledger::{Answer, Approval, Cause, Details, Trace, Verdict};
+use paxos_banking::types::codec;
 use paxos_banking::types::{AccountId, Amount, Height, Seq, TransferId};
 use paxos_banking::wire::client::{
     CLIENT_PROTOCOL_NEWEST, Call, CallBody, Levels, Referred, ReplyBody, TransferOutcome, Welcome,

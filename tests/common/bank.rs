@@ -7,9 +7,9 @@ use std::process::Output;
 use std::time::Duration;
 
 use paxos_banking::client::{Client, ClientOptions, Outcome, State, Status, StatusReport};
-use paxos_banking::wire::client::{CallBody, Transfer};
-use paxos_banking::ledger::{Answer, Details, Approval, Block, Request, Wait};
+use paxos_banking::ledger::{Answer, Approval, Block, Details, Request, Wait};
 use paxos_banking::types::{AccountId, Amount, Height, NodeId};
+use paxos_banking::wire::client::{CallBody, Transfer};
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::time::Instant;

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use paxos_banking::types::codec;
 use paxos_banking::ledger::{Answer, Wait};
+use paxos_banking::types::codec;
 use paxos_banking::types::{Amount, NodeId, TransferId};
 use paxos_banking::wire::FrameError;
 use paxos_banking::wire::client::{CLIENT_PROTOCOL_VERSION, Call, CallBody, Reply, ReplyBody, State, Status, Transfer};

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use paxos_banking::types::codec;
 use paxos_banking::ledger::{Answer, Approval, Wait};
 use paxos_banking::paxos::Message;
+use paxos_banking::types::codec;
 use paxos_banking::types::{AccountId, Amount, Height};
 use paxos_banking::wire::client::{CLIENT_PROTOCOL_VERSION, Call, CallBody, FailureCode, ReadLevel, Reply, ReplyBody};
 use paxos_banking::wire::frame::{FrameLimits, frame_of, read_frame};

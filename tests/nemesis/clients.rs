@@ -14,8 +14,8 @@ use paxos_banking::ledger::{Opening, Request, Wait};
 use paxos_banking::types::{AccountId, Amount, TransferId};
 use tokio::time::Instant;
 
-use crate::common::orders::WithoutDeadline as _;
 use crate::common::bank::{NAMES, account};
+use crate::common::orders::WithoutDeadline as _;
 use crate::common::process::PATIENCE;
 
 /// Timeout of a call.

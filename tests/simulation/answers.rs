@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use paxos_banking::history::{History, FinalDecision, RequestIdentity, content, identity};
+use paxos_banking::history::{FinalDecision, History, RequestIdentity, content, identity};
 use paxos_banking::ledger::{Answer, Approval, Reason, Request};
 use paxos_banking::types::{AccountId, Amount, Height, NodeId, Seq, TransferId};
 

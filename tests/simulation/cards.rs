@@ -72,7 +72,11 @@ impl CardWorld {
         let reached = Height(self.homes[&me].bank().height().0.saturating_sub(self.entropy.below(3)));
         let (to, amount, past) = (account("shop@B"), Amount::new(1), self.past(&details, reached));
         let request = Request { id: step.into(), from: card(me), to, amount, wait: Wait::Local };
-        drop(self.home(me).submit_legs([TICKET], &[Described { request, until: Deadline::NEVER, details, past }.into()], false));
+        drop(self.home(me).submit_legs(
+            [TICKET],
+            &[Described { request, until: Deadline::NEVER, details, past }.into()],
+            false,
+        ));
     }
 
     /// Sends money to the share at another site, as the answer to its request would.

@@ -12,7 +12,7 @@ use paxos_banking::actors::ledger::SubmitChecked;
 use paxos_banking::actors::message::SubmitOrder;
 use paxos_banking::entropy::Entropy;
 use paxos_banking::ledger::{
-    AccountState, Action, Answer, Answers, Described, Details, HomeLimits, LEVEL_NEWEST, Manner, Order, Price, Leg,
+    AccountState, Action, Answer, Answers, Described, Details, HomeLimits, LEVEL_NEWEST, Leg, Manner, Order, Price,
 };
 use paxos_banking::node::Timing;
 use paxos_banking::types::{AccountId, Amount, NodeId, TransferId};
@@ -159,9 +159,7 @@ impl Company {
         let is_sale = |sent: &&Sent| sent.kind == "list" && sent.entries.is_some();
         let sale = self.sent.iter().rfind(is_sale).map(|sent| sent.order.clone());
         match (self.any(8), sale) {
-            (0 | 1, _) => {
-                ("fill", Leg { price: Price::FillTo, ..pay(company, one, amount).into() })
-            }
+            (0 | 1, _) => ("fill", Leg { price: Price::FillTo, ..pay(company, one, amount).into() }),
             (2, _) => {
                 let payer = one.at(site).unwrap();
                 let mut order = Leg::from(pay(payer, company, Amount::new(u64::MAX)));

@@ -189,7 +189,9 @@ impl World {
         let index = usize::try_from(self.below(self.approved.len() as u64)).unwrap();
         let (described, seq) = self.approved[index].clone();
         let home = self.homes.get_mut(&described.request.from.home()).unwrap();
-        let Some(Answer::Approved(approval)) = answer(&home.submit_legs([ticket(0)], &[described.clone().into()], false)) else {
+        let Some(Answer::Approved(approval)) =
+            answer(&home.submit_legs([ticket(0)], &[described.clone().into()], false))
+        else {
             panic!("{described:?} was approved")
         };
         assert_eq!(approval.seq, seq);

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use paxos_banking::types::codec;
 use paxos_banking::ledger::{Answer, Approval, Reason, Verdict, Wait};
+use paxos_banking::types::codec;
 use paxos_banking::types::{Amount, Height, Seq};
 use paxos_banking::wire::client::{Call, CallBody, FailureCode, ReadLevel, Reply, ReplyBody, State, TRANSFERS_MAX};
 use paxos_banking::wire::frame::{FrameLimits, frame_of, read_frame};

@@ -2,11 +2,11 @@
 
 use std::time::Duration;
 
-use paxos_banking::types::codec;
 use paxos_banking::ledger::{Genesis, Wait};
 use paxos_banking::paxos::liaison::ShopMessage;
 use paxos_banking::paxos::message::{PROTOCOL_NEWEST, PROTOCOL_VERSION};
 use paxos_banking::paxos::{Hello, KnownOfYou, Message, ReconcileRequest};
+use paxos_banking::types::codec;
 use paxos_banking::types::{Amount, Epoch, Hash, Height, Incarnation};
 use paxos_banking::wire::FrameError;
 use paxos_banking::wire::client::{CallBody, ReplyBody, State};

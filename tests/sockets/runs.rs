@@ -13,8 +13,8 @@ use tempfile::TempDir;
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Command;
 
-use crate::common::orders::WithoutDeadline as _;
 use crate::bank::{Plan, Sockets, account, node};
+use crate::common::orders::WithoutDeadline as _;
 use crate::common::raw_client::{Client as RawClient, PATIENCE};
 
 const NAMES: [&str; 3] = ["A", "B", "C"];

@@ -11,8 +11,8 @@ use paxos_banking::wire::client::{
 };
 use paxos_banking::wire::frame::{frame_of, read_value};
 
-use crate::common::orders::send_request;
 use crate::bank::{self, Plan, Sockets, account, three};
+use crate::common::orders::send_request;
 use crate::common::raw_client::{self, transfers};
 use crate::names::assert_too_old;
 

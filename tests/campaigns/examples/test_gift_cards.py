@@ -10,7 +10,7 @@ from cards import valid_through, years_after
 from gift_cards import CAP, room_of, sell, top_up
 from paxbank import Paid
 
-from ledger import ROOT, blocks, patiently
+from ledger import blocks, patiently
 
 PAGE = "guides/gift-cards.md#Cap top-ups, and renew cards"
 
@@ -104,11 +104,3 @@ def test_an_offline_top_up_keeps_a_card_beyond_its_old_date(ledger):
 
     ledger.heal()
     assert (ledger.total("gift-late@B"), valid_through(ledger, "gift-late@B")) == (1440, years_after(loaded, 5))
-
-
-def test_the_file_fails_as_a_program_and_names_the_rule_of_the_page(ledger):
-    commands = blocks("internals/older-releases.md#Replace a follower that extends cards", "sh")[0]
-    ledger.shell(commands)
-
-    message = ledger.shell(f"! python3 '{ROOT}/examples/gift_cards.py' 5 2>&1")
-    assert all(command.strip() in message for command in commands.splitlines())

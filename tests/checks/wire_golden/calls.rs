@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use paxos_banking::types::codec;
 use paxos_banking::ledger::{
     AccountState, Answer, Approval, Cause, Debt, DebtsPage, Details, End, ExpiryRule, LEVEL_FIRST, Operation, OrderKey,
     PartBalance, PaymentPart, Price, Reason, ReferenceKind, Schedule, Split, Trace, Verdict, Wait, WholeBalance,
 };
 use paxos_banking::paxos::{Accept, Message};
+use paxos_banking::types::codec;
 use paxos_banking::types::{AccountId, Amount, Height, Incarnation, Seq, TransferId};
 use paxos_banking::wire::client::{
     AccountsPage, AccountsQuery, Balance, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, CallBody, CallFrame,

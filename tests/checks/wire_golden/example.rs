@@ -2,8 +2,8 @@
 
 use std::fmt::Debug;
 
-use paxos_banking::types::codec;
 use paxos_banking::store::record::{self, Kind};
+use paxos_banking::types::codec;
 use paxos_banking::wire::frame::frame_of;
 use serde::Serialize;
 use serde::de::DeserializeOwned;

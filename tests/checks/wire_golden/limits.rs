@@ -6,11 +6,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use paxos_banking::actors::network::{NetworkTiming, PEER_FRAME_BYTES_MAX};
-use paxos_banking::paxos::handshake::ROUND_MAX;
 use paxos_banking::ledger::HomeLimits;
 use paxos_banking::ledger::block::{NODES_EVER_MAX, NODES_MAX, SITES_MAX};
 use paxos_banking::ledger::entry::OPERATION_BYTES_MAX;
 use paxos_banking::node::Timing;
+use paxos_banking::paxos::handshake::ROUND_MAX;
 use paxos_banking::service::listener::CLIENTS_MAX;
 use paxos_banking::service::{QUESTION, WINDOW};
 use paxos_banking::types::{ACCOUNT_NAME_BYTES_MAX, NODE_NAME_BYTES_MAX};

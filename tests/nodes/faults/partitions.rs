@@ -6,8 +6,8 @@ use paxos_banking::client::{Outcome, ReadLevel};
 use paxos_banking::ledger::{Request, Wait};
 use paxos_banking::types::{Amount, Height};
 
-use crate::common::orders::WithoutDeadline as _;
 use crate::common::bank::{Bank, Stores, account, node};
+use crate::common::orders::WithoutDeadline as _;
 use crate::common::process::PATIENCE;
 use crate::common::proxy::Way;
 

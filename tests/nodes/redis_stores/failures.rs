@@ -6,8 +6,8 @@ use paxos_banking::client::{Outcome, Status};
 use paxos_banking::ledger::{Request, Wait};
 use paxos_banking::types::Amount;
 
-use crate::common::orders::WithoutDeadline as _;
 use crate::common::bank::{Bank, NAMES, Stores, account};
+use crate::common::orders::WithoutDeadline as _;
 use crate::common::process::{NodeProcess, PATIENCE, fails_to_start};
 use crate::common::redis::RedisServer;
 use crate::load::Load;

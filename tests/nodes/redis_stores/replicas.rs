@@ -10,8 +10,8 @@ use paxos_banking::types::Amount;
 use tokio::process::Command;
 use tokio::time::Instant;
 
-use crate::common::orders::WithoutDeadline as _;
 use crate::common::bank::{Bank, account, node};
+use crate::common::orders::WithoutDeadline as _;
 use crate::common::process::{PATIENCE, fails_to_start};
 use crate::common::proxy::{Proxy, Way};
 use crate::common::redis::RedisServer;

@@ -18,9 +18,9 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, timeout};
 
 use self::shop::{Shop, assert_names_fork, follower};
-use crate::common::orders::WithoutDeadline as _;
 use crate::common::bank::{Bank, NAMES, account};
 use crate::common::commands::succeeds;
+use crate::common::orders::WithoutDeadline as _;
 use crate::common::process::{NodeProcess, PATIENCE, fails_to_start};
 use crate::common::proxy::Way;
 use crate::http::requests::{Http, bank};

@@ -14,14 +14,14 @@ use std::time::Duration;
 
 use paxos_banking::actors::message::{Happened, NodeEvent};
 use paxos_banking::actors::narration::{decision_text, settles_text};
+use paxos_banking::cli::shell::{Command, Grammar, parse};
 use paxos_banking::cluster::RunningNode;
 use paxos_banking::entropy::Entropy;
+use paxos_banking::input::triplets::Triplet;
 use paxos_banking::ledger::{Answer, Deadline, Described, Details, Genesis, Leg, Order, Past, Request, Wait};
 use paxos_banking::node::{Node, NodeConfig, NotRunning, Seams, Timing};
 use paxos_banking::render::transfer_text;
-use paxos_banking::cli::shell::{Command, Grammar, parse};
 use paxos_banking::store::Disk;
-use paxos_banking::input::triplets::Triplet;
 use paxos_banking::types::{Hash, Height, NodeId, TransferId};
 use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::{Instant, sleep};

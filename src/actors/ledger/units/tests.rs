@@ -4,7 +4,7 @@ use super::super::tests::{approved, ledger_of};
 use super::*;
 use crate::ledger::effect::Urgency;
 use crate::ledger::{
-    Bank, Block, Deadline, Described, Details, Genesis, Leg, Opening, Order, Manner, Past, Request, Wait,
+    Bank, Block, Deadline, Described, Details, Genesis, Leg, Manner, Opening, Order, Past, Request, Wait,
 };
 use crate::node::testing::{Recorder, Sent, node};
 use crate::paxos::roles::RoleMessage::Apply;

@@ -3,10 +3,10 @@
 use paxos_banking::access::Identity;
 use paxos_banking::access::identity::Fingerprint;
 use paxos_banking::client::{Client, ClientOptions};
-use paxos_banking::types::codec::decode;
 use paxos_banking::entropy::Entropy;
 use paxos_banking::paxos::Message;
 use paxos_banking::types::NodeId;
+use paxos_banking::types::codec::decode;
 use paxos_banking::wire::client::CALL_LIMITS;
 use paxos_banking::wire::{read_frame, write_frame};
 use serde::Deserialize;

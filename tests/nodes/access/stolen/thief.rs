@@ -4,9 +4,9 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use paxos_banking::types::codec::decode;
 use paxos_banking::ledger::Bank;
 use paxos_banking::paxos::Message;
+use paxos_banking::types::codec::decode;
 use paxos_banking::types::{Height, NodeId};
 use paxos_banking::wire::client::{
     CALL_LIMITS, CLIENT_PROTOCOL_NEWEST, Call, CallBody, Reply, ReplyBody, Status, Welcome, token_in,

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use paxos_banking::paxos::{Message, ProposerTimer};
 use paxos_banking::paxos::reconcile::ReconcileTimer;
+use paxos_banking::paxos::{Message, ProposerTimer};
 use paxos_banking::types::{Height, NodeId};
 
 use super::observe::Local;

@@ -3,13 +3,13 @@
 
 use std::fmt::Debug;
 
-use paxos_banking::types::codec;
 use paxos_banking::effect::Slot;
 use paxos_banking::ledger::{Block, Genesis};
 use paxos_banking::paxos::Message;
 use paxos_banking::store::Head;
 use paxos_banking::store::record::{self, Horizon, Kind, LogBatch, Peer, RefusedBatch, StoreIdentity};
 use paxos_banking::types::Epoch;
+use paxos_banking::types::codec;
 use paxos_banking::wire::client::{Call, Reply};
 use paxos_banking::wire::frame::frame_of;
 use paxos_banking_proofs::values;

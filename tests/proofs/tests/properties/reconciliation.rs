@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use paxos_banking::effect::Effect;
 use paxos_banking::ledger::{Action, Bank, Block, Genesis, Operation, Run};
-use paxos_banking::paxos::{BlocksRequest, BlocksResponse, Learner, LearnerAction, Message, ReconcileAck, SentBlock};
 use paxos_banking::paxos::reconcile::{Reconcile, ReconcileAction, ReconcileTimer, Standing};
+use paxos_banking::paxos::{BlocksRequest, BlocksResponse, Learner, LearnerAction, Message, ReconcileAck, SentBlock};
 use paxos_banking::types::{AccountId, Amount, Hash, Height, Incarnation, NodeId};
 use proptest::collection::vec;
 use proptest::prelude::*;

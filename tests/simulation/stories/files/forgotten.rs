@@ -3,10 +3,10 @@
 use paxos_banking::client::{Outcome, ReadLevel};
 use paxos_banking::ledger::{Request, Wait};
 
-use crate::common::orders::WithoutDeadline as _;
 use super::scene::{Scene, accounts, play, sale};
 use super::*;
 use crate::campaign::scripted;
+use crate::common::orders::WithoutDeadline as _;
 
 fn resume_groups_with_lists() {
     let [x, y, shop] = accounts();

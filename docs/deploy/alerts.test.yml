@@ -1,1 +1,0 @@
-../../deploy/alerts.test.yml
