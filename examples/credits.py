@@ -1,16 +1,16 @@
-"""A credits service for an API, to copy into your program. docs/reference/credits.md shows how to set it up.
+"""A credits service for an API, to copy into your program. docs/guides/credits.md shows how to set it up.
 
-`Region` charges the calls that one region serves, even while that region is cut off or any other one is down. It then
-borrows the credits that it cannot reach from its floats. `Billing` runs at head office, and signs customers up, sells
-packs, and writes invoices, which all wait while `HOME` is down. The ledger itself expires the bonus and each pack.
+Each region runs both classes. `Region` charges calls, even while that region is cut off or any other one is down. It
+then borrows the credits that it cannot reach from its floats. `Billing` signs customers up, sells packs out of its
+region's treasury, and writes invoices. The ledger itself refills the plans, and expires the bonus and each pack.
 
-The service keeps no state outside the ledger. After a crash, `TryAgain` or the client's `UnavailableError`, call the
-method again with the same arguments, which finishes the work and pays nothing twice. Alert somebody after
-`NotDelivered` and `NeedsPerson`.
+Outside the ledger, the service stores only the `Homes`. After a crash, `TryAgain` or the client's `UnavailableError`,
+call the method again with the same arguments, which finishes the work and pays nothing twice. Alert somebody after
+`NotDelivered`, `NeedsPerson` and the client's `AccessError`.
 """
 
 import itertools
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, replace
 from datetime import UTC, datetime, timedelta
@@ -35,10 +35,6 @@ TOP_UP = 1000
 LONGEST_CALL = timedelta(hours=1)
 FIRST_OF_A_MONTH = datetime(2000, 1, 1, tzinfo=UTC)
 
-HOME = "A"
-TREASURY = f"treasury@{HOME}"
-LIMIT_POOL = f"limit-pool@{HOME}"
-
 # The ledger's limits.
 NAME_BYTES_MAX = 46
 REFERENCE_BYTES_MAX = 64
@@ -51,21 +47,21 @@ def fit(text: str, prefix: str = "", bytes_max: int = REFERENCE_BYTES_MAX) -> st
     return prefix + sha256(text.encode()).hexdigest()[:32]
 
 
-def account_of(owner: str, prefix: str) -> str:
-    return f"{fit(owner, prefix, NAME_BYTES_MAX)}@{HOME}"
+def account_of(owner: str, prefix: str, home: str) -> str:
+    return f"{fit(owner, prefix, NAME_BYTES_MAX)}@{home}"
 
 
-def accounts_of(customer: str) -> tuple[str, str, str]:
+def accounts_of(customer: str, home: str) -> tuple[str, str, str]:
     """Returns a customer's accounts, in the order in which they pay."""
-    return account_of(customer, "bonus-"), account_of(customer, "plan-"), packs_of(customer)
+    return account_of(customer, "bonus-", home), account_of(customer, "plan-", home), packs_of(customer, home)
 
 
-def packs_of(customer: str) -> str:
-    return account_of(customer, "packs-")
+def packs_of(customer: str, home: str) -> str:
+    return account_of(customer, "packs-", home)
 
 
-def limit_of(team: str) -> str:
-    return account_of(team, "limit-team-")
+def limit_of(team: str, home: str) -> str:
+    return account_of(team, "limit-team-", home)
 
 
 def credits_in(balances: Sequence[Balance]) -> int:
@@ -111,6 +107,25 @@ def all_approved(group: Sequence[Paid | Refunded | Refused | Unknown]) -> None:
         approved(result)
 
 
+class Homes(Protocol):
+    """A table in your database with the home region of each owner, such as ("customer", "c-17") or ("team", "t-7").
+
+    A home never changes, so you can cache it. The table must stay readable and writable while a region is down.
+    """
+
+    def get(self, owner: tuple[str, str], /) -> str | None: ...
+
+    def setdefault(self, owner: tuple[str, str], region: str, /) -> str:
+        """Atomically and durably stores the region unless the owner has a home already, and returns the stored home."""
+
+
+def home_of(homes: Homes, kind: str, owner: str) -> str:
+    home = homes.get((kind, owner))
+    if home is None:
+        raise Declined("unknown_account", f"The {kind} {owner} has not signed up.")
+    return home
+
+
 @dataclass(frozen=True, kw_only=True)
 class Call:
     """One call of your API. Its fields end up in the ledger for ever, so use opaque ids instead of names."""
@@ -140,8 +155,9 @@ class Region:
     Retry a call in the same region. If that region is down, give the call a new id before you send it to another one.
     """
 
-    def __init__(self, bank: Client) -> None:
+    def __init__(self, bank: Client, homes: Homes) -> None:
         self.bank = bank
+        self.homes = homes
 
     def reserve(self, call: Call) -> Reservation:
         """Holds the estimate on the team's limit and on the customer's credits. Serve the call only if this returns.
@@ -150,7 +166,7 @@ class Region:
         free for another attempt, whereas a call that has ended has used it for ever.
         """
         with self._limit(call) as (limit_hold, attempt):
-            credits_hold = self._hold(call, accounts_of(call.customer), "used", call.reference())
+            credits_hold = self._hold(call, self._accounts_of(call.customer), "used", call.reference())
             # The retry of a finished call gets the old hold, which reserves nothing.
             if credits_hold.hold_state not in (None, "open"):
                 raise Declined("not_held", f"Call {call.id} has already ended.")
@@ -175,8 +191,11 @@ class Region:
                 self._charge_both(replace(reservation, limit_hold=limit_hold), amount)
 
     def credits(self, customer: str) -> int:
-        """Returns the customer's credits as far as this region knows them, without waiting for a region that is down."""
-        return credits_in([self.bank.balance(account) for account in accounts_of(customer)])
+        """Returns the customer's credits as far as this region knows them, including those of running calls."""
+        return credits_in([self.bank.balance(account) for account in self._accounts_of(customer)])
+
+    def _accounts_of(self, customer: str) -> tuple[str, str, str]:
+        return accounts_of(customer, home_of(self.homes, "customer", customer))
 
     def _charge_both(self, reservation: Reservation, amount: int) -> None:
         """Charges the limit and the credits in one atomic group."""
@@ -191,10 +210,12 @@ class Region:
     @contextmanager
     def _limit(self, call: Call) -> Iterator[tuple[str, int]]:
         """Yields a hold on the team's limit and the number of its attempt, and releases it if the call is declined."""
+        limit = limit_of(call.team, home_of(self.homes, "team", call.team))
+
         # A released hold has used up its reference, so each attempt after a declined one needs another.
         for attempt in itertools.count(1):
             try:
-                hold = self._hold(call, [limit_of(call.team)], "limit-used", call.reference(attempt))
+                hold = self._hold(call, [limit], "limit-used", call.reference(attempt))
                 if hold.hold_state != "ended":
                     break
             except Declined as refusal:
@@ -227,50 +248,70 @@ class CardProcessor(Protocol):
 
 
 class Billing:
-    """Manages customers and their packs. `bank` is a client of the node `HOME`."""
+    """Manages customers and their packs in one `region`.
 
-    def __init__(self, bank: Client, cards: CardProcessor) -> None:
-        self.bank = bank
+    `tills` has a till of each region's site, because work that began in another region must be finished there.
+    """
+
+    def __init__(self, region: str, tills: Mapping[str, Client], homes: Homes, cards: CardProcessor) -> None:
+        self.region = region
+        self.tills = tills
+        self.homes = homes
         self.cards = cards
 
     def sign_up(self, customer: str, monthly_credits: int) -> None:
         """Opens a customer's accounts, pays the bonus, and starts the monthly plan."""
-        bonus, plan, packs = accounts_of(customer)
-        for account in bonus, plan, packs:
-            approved(self.bank.open_account(account, reference="sign-up"))
+        # The home is stored first. Otherwise a repeat in another region would open more accounts, with a second bonus.
+        home = self.homes.setdefault(("customer", customer), self.region)
+        bank = self.tills[home]
 
-        approved(self.bank.pay(TREASURY, bonus, BONUS, reference=fit(customer, "bonus ")))
-        self._refill_monthly(plan, monthly_credits, TREASURY)
+        bonus, plan, packs = accounts_of(customer, home)
+        for account in bonus, plan, packs:
+            approved(bank.open_account(account, reference="sign-up"))
+
+        approved(bank.pay(f"treasury@{home}", bonus, BONUS, reference=fit(customer, "bonus ")))
+        self._refill_monthly(home, plan, monthly_credits, "treasury")
 
     def add_team(self, team: str, monthly_limit: int) -> None:
         """Lets a team use at most `monthly_limit` credits in each calendar month."""
-        approved(self.bank.open_account(limit_of(team), reference="sign-up"))
-        self._refill_monthly(limit_of(team), monthly_limit, LIMIT_POOL)
+        home = self.homes.setdefault(("team", team), self.region)
+        approved(self.tills[home].open_account(limit_of(team, home), reference="sign-up"))
+        self._refill_monthly(home, limit_of(team, home), monthly_limit, "limit-pool")
 
-    def add_pack(self, customer: str, credits: int, order: str) -> None:
-        """Delivers a pack that the customer has paid for. Call this from your payment provider's webhook."""
-        self._deliver(customer, credits, fit(order, "order "))
+    def add_pack(self, customer: str, credits: int, order: str, *, sold_by: str) -> None:
+        """Delivers a pack that the customer has paid for. Acknowledge your provider's webhook only if this returns.
+
+        `sold_by` is the `region` that created the checkout. Put it into the checkout's metadata, and read it from the
+        webhook. Never pass the region that receives the webhook: references are unique only for each payer, so two
+        treasuries would both pay the order.
+        """
+        home = self.homes.get(("customer", customer))
+        if home is None:
+            raise TryAgain(f"The customer {customer} has not signed up yet.")
+        self._deliver(sold_by, packs_of(customer, home), credits, fit(order, "order "))
 
     def top_up_if_low(self, customer: str) -> bool:
-        """Buys one pack if the balance is low, and returns true if it did. Call this after a customer's calls."""
+        """Buys one pack if the balance is low, and returns true if it did. Call this after a customer's calls.
+
+        There is no checkout that could remember a region, so the customer's home always sells the pack.
+        """
+        home = home_of(self.homes, "customer", customer)
+        packs = packs_of(customer, home)
+
         # The key changes only when its pack is delivered, so concurrent and repeated attempts have the same key. The
         # balance is read after this list, and therefore includes every pack that has changed the key.
-        delivered = {pack.reference for pack in self.bank.payments(payer=TREASURY, payee=packs_of(customer))}
+        delivered = {pack.reference for pack in self.tills[home].payments(payer=f"treasury@{home}", payee=packs)}
         keys = (fit(f"{customer} {number}", "top-up ") for number in itertools.count(1))
         key = next(key for key in keys if key not in delivered)
 
         # After a crash, the card may have been charged although the balance is no longer low.
         is_paid = self.cards.has_charged(key)
-        if not is_paid and self._needs_top_up(customer):
+        if not is_paid and self._needs_top_up(customer, home):
             is_paid = self.cards.charge(key, customer, TOP_UP)
 
         if is_paid:
-            self._deliver(customer, TOP_UP, key)
+            self._deliver(home, packs, TOP_UP, key)
         return is_paid
-
-    def credits(self, customer: str) -> int:
-        """Returns the customer's credits, including those that running calls have reserved."""
-        return credits_in([self.bank.balance(account) for account in accounts_of(customer)])
 
     def invoice(self, customer: str, year: int, month: int) -> Sequence[TotalsLine]:
         """Returns the customer's usage in a month that has ended, with one line for each model."""
@@ -288,30 +329,35 @@ class Billing:
         start = datetime(year, month, 1, tzinfo=UTC)
         end = (start + timedelta(days=31)).replace(day=1)
 
-        totals = self.bank.totals(group_by, metadata=metadata, since=start, before=end)
+        totals = self.tills[self.region].totals(group_by, metadata=metadata, since=start, before=end)
         if totals.incomplete:
             raise TryAgain("A region is unreachable, so its calls may be missing.")
         return totals.lines
 
-    def _needs_top_up(self, customer: str) -> bool:
-        bonus, plan, packs = (self.bank.balance(account) for account in accounts_of(customer))
+    def _needs_top_up(self, customer: str, home: str) -> bool:
+        bonus, plan, packs = (self.tills[home].balance(account) for account in accounts_of(customer, home))
         if packs.state != "open" or "frozen" in (bonus.state, plan.state):
             return False
         return credits_in([bonus, plan, packs]) < LOW_BALANCE
 
-    def _refill_monthly(self, account: str, total: int, source: str) -> None:
+    def _refill_monthly(self, home: str, account: str, total: int, source: str) -> None:
         if total == 0:
             return
         refill = prepare.set_refill(
-            account, total, source=source, every="month", start=FIRST_OF_A_MONTH, reference="sign-up"
+            account, total, source=f"{source}@{home}", every="month", start=FIRST_OF_A_MONTH, reference="sign-up"
         )
-        approved(self.bank.send(refill))
+        approved(self.tills[home].send(refill))
 
-    def _deliver(self, customer: str, credits: int, reference: str) -> None:
+    def _deliver(self, seller: str, packs: str, credits: int, reference: str) -> None:
+        payment = self.tills[seller].pay(f"treasury@{seller}", packs, credits, reference=reference, wait="settled")
         try:
-            pack = approved(self.bank.pay(TREASURY, packs_of(customer), credits, reference=reference, wait="settled"))
+            pack = approved(payment)
         except Declined as refusal:
-            message = f"{customer} has paid for {credits} credits ({reference}), which cannot be delivered. {refusal}"
+            if refusal.code == "unknown_account":
+                raise TryAgain(f"{seller} has not heard of the sign-up yet. {refusal}") from refusal
+            message = f"{credits} credits for {packs} ({reference}) are paid, but cannot be delivered. {refusal}"
             raise NotDelivered(refusal.code, message) from refusal
-        if not pack.settled:
+
+        # A pack that was refunded since is done with. Any other must survive the loss of a disk.
+        if isinstance(pack, Paid) and not pack.settled:
             raise TryAgain("The pack is delivered, but is not replicated yet.")

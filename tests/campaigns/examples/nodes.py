@@ -22,7 +22,7 @@ may = ["settle", "members", "supply"]
 
 
 class Nodes(contextlib.ExitStack):
-    def __init__(self, folder):
+    def __init__(self, folder, access=ADMIN):
         super().__init__()
         self.folder = folder
         self.ca = str(folder / "keys/bank.pem")
@@ -32,7 +32,7 @@ class Nodes(contextlib.ExitStack):
 
         (folder / "paxbank").symlink_to(os.environ["PAXBANK_BINARY"])
         self.shell("paxbank certs new keys {A,B,C}=127.0.0.1 --client admin")
-        (folder / "keys/access.toml").write_text(ADMIN)
+        (folder / "keys/access.toml").write_text(access)
 
     def reserve_address(self):
         """Returns an address on which a node can listen, and which the kernel gives to nobody else."""
@@ -48,8 +48,8 @@ class Nodes(contextlib.ExitStack):
             print(f"[client.{name}]", permissions, re.search(r"tokens = \[.*\]", printed)[0], sep="\n", file=access)
         return re.search(r"pxb_\S+", printed)[0]
 
-    def client(self, site, token):
-        return self.enter_context(Client(f"https://{self.http[site]}", token=token, ca=self.ca))
+    def client(self, node, token, **options):
+        return self.enter_context(Client(f"https://{self.http[node]}", token=token, ca=self.ca, **options))
 
     def start_all(self):
         for site in SITES:

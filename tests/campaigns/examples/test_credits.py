@@ -6,23 +6,13 @@ from dataclasses import replace
 from datetime import timedelta
 
 import pytest
-from credits import (
-    TOP_UP,
-    Declined,
-    NotDelivered,
-    Region,
-    TryAgain,
-    accounts_of,
-    fit,
-    limit_of,
-    packs_of,
-)
+from credits import TOP_UP, Billing, Declined, NotDelivered, TryAgain, fit
 from paxbank import Paid
 
-from ledger import Crash, Ledger, blocks, patiently, unique
-from service import Service
+from ledger import Crash, blocks, patiently, unique
+from service import GUIDE, Service, accounts_of, limit_of, packs_of
 
-PAGE = "reference/credits.md#The example service"
+PAGE = GUIDE
 
 
 @pytest.fixture
@@ -44,22 +34,17 @@ def refusal_of(region, call):
 def with_two_packs(service, site="A"):
     """Returns a customer who has only a pack of 1,000 that is swept within 10 days, and a new one of 500."""
     customer = service.new_customer(plan=0)
-    service.billing.add_pack(customer, 1001, f"old {customer}")
+    service.add_pack(customer, 1001, f"old {customer}")
 
     service.ledger.advance("360d")
-    service.billing.add_pack(customer, 500, f"new {customer}")
+    service.add_pack(customer, 500, f"new {customer}")
     assert patiently(lambda: service.use(customer, 1, site)) == "served"
     return customer
 
 
-def test_the_page_prints_what_it_shows(tmp_path):
-    with Ledger(PAGE, tmp_path) as ledger:
-        assert ledger.shell("python3 -", stdin=blocks(PAGE, "python")[0]) == blocks(PAGE, "text")[0]
-
-
 def test_a_call_uses_the_bonus_then_the_plan_then_packs_within_the_limit(ledger, service):
     ann = service.new_customer(limit=1000)
-    service.billing.add_pack(ann, 500, unique("order"))
+    service.add_pack(ann, 500, unique("order"))
     assert service.use(ann, 150) == "served"
     assert funds(ledger, ann) == [0, 250, 500, 850]
 
@@ -67,14 +52,14 @@ def test_a_call_uses_the_bonus_then_the_plan_then_packs_within_the_limit(ledger,
     assert service.use(ann, 750) == "served"
     assert funds(ledger, ann) == [0, 0, 0, 100]
 
-    service.billing.add_pack(ann, 500, unique("order"))
+    service.add_pack(ann, 500, unique("order"))
     assert service.use(ann, 101) == "insufficient_funds"
     assert funds(ledger, ann) == [0, 0, 500, 100]
 
 
 def test_an_abandoned_call_frees_its_holds_and_cannot_be_charged(ledger, service):
     ann = service.new_customer(limit=1000)
-    region = Region(ledger.connect("A"))
+    region = service.region(ledger.connect("A"))
     reservation = region.reserve(service.new_call(ann, 50))
 
     ledger.advance("2h")
@@ -91,7 +76,7 @@ def test_a_call_is_charged_once_after_a_crash_at_any_step(ledger, service, estim
 
         def serve(bank, call=call):
             with contextlib.suppress(Declined):
-                Region(bank).charge(Region(bank).reserve(call), used)
+                service.region(bank).charge(service.region(bank).reserve(call), used)
 
         has_crashed = ledger.crashes_at(step, serve, "A")
         serve(ledger.connect("A"))
@@ -107,14 +92,14 @@ def test_a_call_is_charged_once_after_a_crash_at_any_step(ledger, service, estim
 @pytest.mark.parametrize("declines", [0, 3])
 def test_a_call_is_served_after_a_top_up_but_never_after_its_end(ledger, service, declines, used):
     ann = service.new_customer(limit=1000)
-    region = Region(ledger.connect("A"))
+    region = service.region(ledger.connect("A"))
     call = service.new_call(ann, 500)
     for _ in range(declines):
         assert refusal_of(region, call) == "insufficient_funds"
 
     # After another charge, the client can no longer tell that the released holds were not charged.
     assert service.use(ann, 10) == "served"
-    service.billing.add_pack(ann, 1000, unique("order"))
+    service.add_pack(ann, 1000, unique("order"))
     reservation = region.reserve(call)
     assert region.reserve(call) == reservation
     region.charge(reservation, used)
@@ -125,7 +110,7 @@ def test_a_call_is_served_after_a_top_up_but_never_after_its_end(ledger, service
 
 def test_a_call_is_served_after_its_teams_limit_was_raised(ledger, service):
     ann = service.new_customer(limit=0)
-    region = Region(ledger.connect("A"))
+    region = service.region(ledger.connect("A"))
     call = service.new_call(ann, 50)
     assert refusal_of(region, call) == "insufficient_funds"
 
@@ -136,16 +121,16 @@ def test_a_call_is_served_after_its_teams_limit_was_raised(ledger, service):
 
 def test_a_call_is_charged_although_its_declined_duplicate_releases_the_limit(ledger, service):
     ann = service.new_customer(limit=1000)
-    region = Region(ledger.connect("A"))
+    region = service.region(ledger.connect("A"))
     call = service.new_call(ann, 500)
     reservations = []
 
     def overtake(method):
         if method == "release_hold" and not reservations:
-            service.billing.add_pack(ann, 100, unique("order"))
+            service.add_pack(ann, 100, unique("order"))
             reservations.append(region.reserve(call))
 
-    assert refusal_of(Region(ledger.connect("A", overtake)), call) == "insufficient_funds"
+    assert refusal_of(service.region(ledger.connect("A", overtake)), call) == "insufficient_funds"
     for _ in range(2):
         region.charge(reservations[0], 450)
     assert funds(ledger, ann) == [0, 0, 50, 550]
@@ -153,7 +138,7 @@ def test_a_call_is_charged_although_its_declined_duplicate_releases_the_limit(le
 
 def test_an_old_call_is_declined_for_good(ledger, service):
     ann = service.new_customer(limit=1000)
-    region = Region(ledger.connect("A"))
+    region = service.region(ledger.connect("A"))
     queued, abandoned, declined = (service.new_call(ann, estimate) for estimate in (10, 10, 500))
     region.reserve(abandoned)
     assert refusal_of(region, declined) == "insufficient_funds"
@@ -169,9 +154,9 @@ def test_long_ids_work_with_a_plan_of_0(ledger, service, name):
     billing.sign_up(name, 0)
     billing.add_team(name, 5000)
     for number in 1, 1, 2:
-        billing.add_pack(name, 20, f"cs_test_{name:0>57}{number}")
+        service.add_pack(name, 20, f"cs_test_{name:0>57}{number}")
 
-    region = Region(ledger.connect("A"))
+    region = service.region(ledger.connect("A"))
     for number in range(2):
         call = replace(service.new_call(name, TOP_UP), id=f"{name}/{name}/{number}")
         assert refusal_of(region, call) == "insufficient_funds"
@@ -198,25 +183,64 @@ def test_a_sign_up_and_a_purchase_pay_once_after_a_crash_at_any_step(ledger, ser
             billing = service.billing_with(bank)
             billing.sign_up(name, 300)
             billing.add_team(name, 700)
-            billing.add_pack(name, 500, name)
+            billing.add_pack(name, 500, name, sold_by="A")
 
-        has_crashed = ledger.crashes_at(step, join)
-        join(ledger.connect())
+        has_crashed = ledger.crashes_at(step, join, "A")
+        join(ledger.connect("A"))
         assert funds(ledger, f"new-{step}") == [100, 300, 500, 700]
         if not has_crashed:
             break
     assert step >= 16
 
 
+def test_a_sign_up_that_is_repeated_in_another_region_keeps_its_home(ledger, service):
+    for step in itertools.count():
+        name = unique("c")
+
+        def sign_up(bank, name=name):
+            service.billing_with(bank).sign_up(name, 300)
+
+        has_crashed = ledger.crashes_at(step, sign_up, "A")
+        Billing("B", ledger.clients, service.homes, service.cards).sign_up(name, 300)
+        assert [ledger.total(account) for account in accounts_of(name)] == [100, 300, 0]
+        assert f"bonus-{name}@B" not in ledger.shell(f"paxbank accounts --contains {name}")
+        if not has_crashed:
+            break
+    assert step >= 10
+
+
+def test_a_webhook_is_repeated_until_its_sign_up_has_finished(ledger, service):
+    ann = unique("c")
+    with pytest.raises(TryAgain):
+        service.add_pack(ann, 500, ann)
+
+    assert ledger.crashes_at(1, lambda bank: service.billing_with(bank).sign_up(ann, 300), "A")
+    with pytest.raises(TryAgain):
+        service.add_pack(ann, 500, ann)
+
+    service.billing.sign_up(ann, 300)
+    service.add_pack(ann, 500, ann)
+    assert ledger.total(packs_of(ann)) == 500
+
+
+def test_the_webhook_of_a_refunded_order_is_acknowledged_and_delivers_nothing(ledger, service):
+    ann = service.new_customer()
+    service.add_pack(ann, 500, ann)
+    ledger.shell(f"paxbank refund 'order {ann}' --from treasury@A --reference 'refund of {ann}'")
+
+    service.add_pack(ann, 500, ann)
+    assert ledger.total(packs_of(ann)) == 0
+
+
 def test_a_top_up_is_bought_once_after_a_crash_at_any_step(ledger, service):
     ann = service.new_customer()
     assert not service.billing.top_up_if_low(ann)
     for step in itertools.count():
-        assert service.use(ann, service.billing.credits(ann) - 199) == "served"
-        has_crashed = ledger.crashes_at(step, lambda bank: service.billing_with(bank).top_up_if_low(ann))
+        assert service.use(ann, service.credits(ann) - 199) == "served"
+        has_crashed = ledger.crashes_at(step, lambda bank: service.billing_with(bank).top_up_if_low(ann), "A")
         service.billing.top_up_if_low(ann)
 
-        assert (len(service.cards.charges), service.billing.credits(ann)) == (step + 1, 199 + TOP_UP)
+        assert (len(service.cards.charges), service.credits(ann)) == (step + 1, 199 + TOP_UP)
         if not has_crashed:
             break
     assert step >= 10
@@ -225,15 +249,15 @@ def test_a_top_up_is_bought_once_after_a_crash_at_any_step(ledger, service):
 def test_a_top_up_is_bought_once_if_another_worker_overtakes_it_at_any_step(ledger, service):
     ann = service.new_customer()
     for step in itertools.count():
-        assert service.use(ann, service.billing.credits(ann) - 199) == "served"
+        assert service.use(ann, service.credits(ann) - 199) == "served"
         steps = itertools.count()
 
         def overtake(method, step=step, steps=steps):
             if next(steps) == step:
                 service.billing.top_up_if_low(ann)
 
-        service.billing_with(ledger.connect(on_step=overtake)).top_up_if_low(ann)
-        assert (len(service.cards.charges), service.billing.credits(ann)) == (step + 1, 199 + TOP_UP)
+        service.billing_with(ledger.connect("A", overtake)).top_up_if_low(ann)
+        assert (len(service.cards.charges), service.credits(ann)) == (step + 1, 199 + TOP_UP)
         if next(steps) <= step:
             break
     assert step >= 10
@@ -250,8 +274,8 @@ def test_a_paid_top_up_is_delivered_even_if_the_balance_has_recovered(ledger, se
             raise Crash
 
     with pytest.raises(Crash):
-        service.billing_with(ledger.connect(on_step=crash_after_the_card)).top_up_if_low(ann)
-    service.billing.add_pack(ann, 500, unique("order"))
+        service.billing_with(ledger.connect("A", crash_after_the_card)).top_up_if_low(ann)
+    service.add_pack(ann, 500, unique("order"))
 
     assert service.billing.top_up_if_low(ann)
     assert (len(service.cards.charges), ledger.total(packs_of(ann))) == (1, 500 + TOP_UP)
@@ -272,11 +296,11 @@ def test_a_paid_pack_is_reported_until_it_can_be_delivered(ledger, service):
         if service.cards.charges:
             ledger.shell(f"paxbank close {packs_of(ann)} --reference leaving")
 
-    for billing in service.billing_with(ledger.connect(on_step=close_after_the_card)), service.billing:
-        with pytest.raises(NotDelivered, match=f"1000 credits .top-up {ann} 1"):
+    for billing in service.billing_with(ledger.connect("A", close_after_the_card)), service.billing:
+        with pytest.raises(NotDelivered, match=f"1000 credits for {packs_of(ann)} .top-up {ann} 1"):
             billing.top_up_if_low(ann)
     with pytest.raises(NotDelivered, match="order 77"):
-        service.billing.add_pack(ann, 500, "77")
+        service.add_pack(ann, 500, "77")
 
     # Payments that only look like top-ups must not make the service skip the one that is paid.
     ledger.shell(f"""
@@ -323,11 +347,11 @@ def test_a_grant_is_a_pack_from_its_own_date_but_refunds_and_moves_are_not(ledge
 
 def test_a_call_that_outlasts_a_sweep_is_charged_from_the_expired_pack(ledger, service):
     ann = with_two_packs(service)
-    region = Region(ledger.connect("A"))
+    region = service.region(ledger.connect("A"))
     reservation = region.reserve(service.new_call(ann, 600, started=ledger.now() + timedelta(days=10)))
 
     ledger.advance("10d")
-    assert service.billing.credits(ann) == 600 + 500
+    assert service.credits(ann) == 600 + 500
     region.charge(reservation, 100)
     ledger.finish_sweeps()
     assert ledger.total(packs_of(ann)) == 500
@@ -341,7 +365,7 @@ def test_an_offline_region_uses_only_its_own_credits_and_delays_no_expiry(ledger
         paxbank transfer treasury@A {packs_of(ann)} 50 --at B --to-at B --wait settled
         paxbank transfer limit-pool@A {limit_of(ann)} 1000 --at B --to-at B --wait settled
     """)
-    ledger.shell(blocks(PAGE, "sh")[1].replace("c-17", ann))
+    ledger.shell(blocks("reference/credits.md#Move credits to a region", "sh")[0].replace("c-17", ann))
     ledger.settle()
 
     ledger.partition("B")
@@ -350,7 +374,7 @@ def test_an_offline_region_uses_only_its_own_credits_and_delays_no_expiry(ledger
 
     # A counts all 450 at B as spent, and sweeps the 100 that were left there when B returns.
     ledger.advance("10d")
-    assert service.billing.credits(ann) == 550 + 450
+    assert service.credits(ann) == 550 + 450
     ledger.heal()
     ledger.finish_sweeps()
     assert ledger.total(packs_of(ann)) == 550

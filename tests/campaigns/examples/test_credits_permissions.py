@@ -1,58 +1,45 @@
-"""Runs examples/credits.py with exactly the permissions that its page lists, and then without each of them."""
-
-import json
-import tomllib
+"""Runs examples/credits.py with exactly the permissions that its guide lists, and then without each of them."""
 
 import pytest
-from credits import Billing, Call, Declined, NeedsPerson, Region
-from nodes import Nodes
+from cluster import SECTIONS, Cluster
+from credits import Call, Declined, NeedsPerson
 from paxbank import AccessError, Done, Paid
 
-from ledger import blocks, patiently, unique
-from service import Cards
+from ledger import patiently, unique
 
-PAGE = "reference/credits.md#The example service"
-SECTIONS = tomllib.loads(blocks(PAGE, "toml")[0])["client"]
-REFUNDS = tomllib.loads(blocks(PAGE, "toml")[1])["client"]["refunds"]
 PERMISSIONS = [
     (client, key, pattern)
-    for client, section in SECTIONS.items()
-    for key, patterns in section.items()
+    for client in ("calls", "billing")
+    for key, patterns in SECTIONS[client].items()
     # Only an outage needs `may`, so test_credits_failover.py covers it.
-    if isinstance(patterns, list) and key != "may"
+    if key != "may"
     for pattern in patterns
 ]
 
 
 @pytest.fixture(scope="module")
 def nodes(tmp_path_factory):
-    with Nodes(tmp_path_factory.mktemp("nodes")) as nodes:
+    with Cluster(tmp_path_factory.mktemp("nodes")) as nodes:
         yield nodes
 
 
 @pytest.fixture(scope="module")
 def tokens(nodes):
     """Starts the nodes. Returns a token for each section, and for each permission a token that lacks only that one."""
-
-    def grant(section):
-        return nodes.grant(unique("client"), "\n".join(f"{key} = {json.dumps(section[key])}" for key in section))
-
-    tokens = {client: grant(section) for client, section in SECTIONS.items()}
-    tokens["refunds"] = grant(REFUNDS)
+    tokens = dict(nodes.tokens)
     for client, key, pattern in PERMISSIONS:
         others = [other for other in SECTIONS[client][key] if other != pattern]
-        tokens[client, key, pattern] = grant(SECTIONS[client] | {key: others})
+        tokens[client, key, pattern] = nodes.token_for(SECTIONS[client] | {key: others})
 
-    nodes.start_all()
-    nodes.shell(blocks(PAGE, "sh")[0])
+    nodes.set_up()
     return tokens
 
 
 def serve_a_customer(nodes, tokens):
-    billing = Billing(nodes.client("A", tokens["billing"]), Cards())
-    region = Region(nodes.client("B", tokens["region-b"]))
+    billing = nodes.billing("A", tokens["billing"])
+    region = nodes.region("B", tokens["calls"])
     ann = unique("c")
-    now = billing.bank.now()
+    now = region.bank.now()
 
     def serve(number, estimate, used):
         call = Call(id=f"{ann}-{number}", customer=ann, team=ann, model="large", estimate=estimate, started=now)
@@ -64,7 +51,7 @@ def serve_a_customer(nodes, tokens):
 
     billing.sign_up(ann, 30)
     billing.add_team(ann, 5000)
-    billing.add_pack(ann, 20, ann)
+    billing.add_pack(ann, 20, ann, sold_by="C")
     nodes.shell("paxbank settle")
     assert patiently(lambda: serve(1, 200, 200)) == "insufficient_funds"
     assert billing.top_up_if_low(ann)
@@ -72,7 +59,7 @@ def serve_a_customer(nodes, tokens):
     assert serve(1, 200, 200) == serve(2, 10, 0) == "not_held"
 
     nodes.shell("paxbank settle")
-    assert billing.credits(ann) == 950
+    assert region.credits(ann) == 950
     assert [line.net for line in billing.invoice(ann, now.year, now.month)] == [200]
     assert [line.net for line in billing.invoices(now.year, now.month)[ann]] == [200]
 
@@ -81,16 +68,16 @@ def test_the_listed_permissions_are_enough(nodes, tokens):
     serve_a_customer(nodes, tokens)
 
 
-def test_only_the_token_for_refunds_takes_a_pack_back_and_it_can_spend_packs_too(nodes: Nodes, tokens: dict) -> None:
-    billing = Billing(nodes.client("A", tokens["billing"]), Cards())
+def test_only_the_token_for_refunds_takes_a_pack_back_and_it_can_spend_packs_too(nodes, tokens):
+    billing = nodes.billing("A")
     support = nodes.client("A", tokens["refunds"])
     ann = unique("c")
     packs, order = f"packs-{ann}@A", f"order {ann}"
     billing.sign_up(ann, 30)
-    billing.add_pack(ann, 500, ann)
+    billing.add_pack(ann, 500, ann, sold_by="A")
 
     with pytest.raises(AccessError):
-        billing.bank.refund(order, 200, payer="treasury@A", reference=f"refund of {order}")
+        billing.tills["A"].refund(order, 200, payer="treasury@A", reference=f"refund of {order}")
     assert isinstance(support.refund(order, 200, payer="treasury@A", reference=f"refund of {order}"), Paid)
 
     assert isinstance(support.pay(packs, "B", 10, reference="elsewhere"), Paid)

@@ -8,21 +8,12 @@ from datetime import date, timedelta
 from functools import partial
 
 import pytest
-from credits import (
-    BONUS,
-    LOW_BALANCE,
-    TOP_UP,
-    Declined,
-    Region,
-    TryAgain,
-    accounts_of,
-    limit_of,
-)
+from credits import BONUS, LOW_BALANCE, TOP_UP, Declined, TryAgain
 
 from ledger import SEED, in_parallel
-from service import Service
+from service import GUIDE, Service, accounts_of, limit_of
 
-PAGE = "reference/credits.md#The example service"
+PAGE = GUIDE
 PLAN = 300
 LIMITS = {"small": 400, "large": 100_000}
 
@@ -96,7 +87,7 @@ class Years:
             self.service.billing.add_team(team, limit)
         ledger.settle()
 
-    def task(self, program, site=None):
+    def task(self, program, site):
         """Returns a function that runs a program, which may crash, and then repeats it until it finishes."""
         step = self.random.randrange(16)
 
@@ -110,8 +101,8 @@ class Years:
 
         return run
 
-    def billing_task(self, method, *arguments):
-        return self.task(lambda bank: getattr(self.service.billing_with(bank), method)(*arguments))
+    def billing_task(self, method, *arguments, **options):
+        return self.task(lambda bank: getattr(self.service.billing_with(bank), method)(*arguments, **options), "A")
 
     def skip(self, days):
         month = self.now.month
@@ -126,7 +117,7 @@ class Years:
     def buy(self, name):
         credits = self.random.randrange(100, 400)
         self.customers[name].add_pack(credits, self.now)
-        return self.billing_task("add_pack", name, credits, f"{name} {self.now.date()}")
+        return self.billing_task("add_pack", name, credits, f"{name} {self.now.date()}", sold_by="A")
 
     def expire(self):
         self.ledger.finish_sweeps()
@@ -140,12 +131,12 @@ class Years:
 
         def serve(call, used, bank):
             try:
-                reservation = Region(bank).reserve(call)
+                reservation = self.service.region(bank).reserve(call)
             except Declined as refusal:
                 declined.setdefault(call, refusal.code)
             else:
                 served[call] = used
-                Region(bank).charge(reservation, used)
+                self.service.region(bank).charge(reservation, used)
 
         tasks = []
         for name, count, most in ("rare", 1, 300), ("steady", 2, 400), ("heavy", 4, 500):
@@ -228,7 +219,7 @@ class Years:
             if customer.credits() < LOW_BALANCE:
                 customer.add_pack(TOP_UP, self.now)
                 customer.top_ups += 1
-            assert self.service.billing.credits(name) == customer.credits()
+            assert self.service.credits(name) == customer.credits()
             assert sum(name in key for key in self.service.cards.charges) == customer.top_ups
 
     def compare(self):

@@ -1,6 +1,5 @@
 //! Tests of the recipes in the manual that need more than the markers of `pages.rs`.
 
-mod credits;
 mod long_names;
 
 use std::path::Path;
@@ -36,10 +35,11 @@ pub async fn shell(script: &str, directory: &Path, environment: &[(&str, &str)])
 pub const TILL_OUTPUT: [&str; 2] =
     ["paid 5000\npaid 2000\npaid 500\npaid 1200\npaid 1200\n", "paid 5000\npaid 1500\npaid 500\nvoided\npaid 1200\n"];
 
-/// Returns a `PYTHONPATH` with the Python client. `tests/all.sh` may have put the folder of httpx into that variable.
+/// Returns a `PYTHONPATH` with the Python client and the examples. `tests/all.sh` may have put the folder of httpx
+/// into that variable.
 pub fn python_path() -> String {
     let inherited = std::env::var("PYTHONPATH").unwrap_or_default();
-    format!("{}/clients/python/src:{inherited}", env!("CARGO_MANIFEST_DIR"))
+    format!("{0}/clients/python/src:{0}/examples:{inherited}", env!("CARGO_MANIFEST_DIR"))
 }
 
 #[tokio::test]
