@@ -296,7 +296,10 @@ pub fn access(data: &[u8]) {
         for (name, grants) in part.clients {
             let full = &whole.clients[&name];
             assert!(grants.debit.iter().all(|accounts| full.debit.contains(accounts)), "{text}");
-            assert!(grants.debit.is_empty() || grants.most == full.most, "{text}");
+            assert!(
+                grants.debit.is_empty() || (grants.most, &grants.written_most) == (full.most, &full.written_most),
+                "{text}"
+            );
         }
     }
 }

@@ -10,8 +10,8 @@
 //! ```
 
 mod older;
-mod restrictions;
 mod settings;
+mod sites;
 
 use std::collections::BTreeSet;
 use std::fs::File;
@@ -31,7 +31,6 @@ use crate::types::shell::quoted_path;
 use crate::types::{Amount, AmountError, ClientName, Unit};
 use crate::wire::access::Rights;
 use crate::wire::access::identity::Fingerprint;
-use crate::wire::access::restrictions::Restrictions;
 use crate::wire::access::rights::{GrantedAccounts, Grants};
 use crate::wire::access::served::AccessText;
 
@@ -102,7 +101,6 @@ pub fn read(path: &Path) -> Result<Rights, AccessFileError> {
 /// All content of a valid access file.
 pub(crate) struct AccessFile {
     pub(crate) rights: Rights,
-    pub(crate) restrictions: Restrictions,
     pub(crate) text: AccessText,
 }
 
@@ -192,9 +190,10 @@ pub(crate) fn whole(file: &TomlText<'_>) -> Result<AccessFile, AccessFileError> 
     let table = file.parse()?;
     let mut rights = rights(file, &table)?;
     settings::withdraw_whole_keys(file, &table, &mut rights.withdrawn)?;
-    let restrictions = Restrictions { settings: settings::read(file, &table)?, ..restrictions::read(file, &table)? };
+    rights.settings = settings::read(file, &table)?;
+    rights.sites = sites::read(file, &table)?;
     let text = AccessText { whole: file.text().into(), for_older: older::text(file, &table).into() };
-    Ok(AccessFile { rights, restrictions, text })
+    Ok(AccessFile { rights, text })
 }
 
 fn rights(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Rights, AccessFileError> {
@@ -233,7 +232,7 @@ fn grants(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Grants, AccessFile
     check_key_order(file, table, "most", &["debit"])?;
     check_key_order(file, table, "except", &["read", "debit", "open", "freeze", "schedule"])?;
 
-    let mut grants = Grants::default();
+    let mut grants = sites::restrictions(file, table)?;
     let named = |key: &'static str| match table.get(key) {
         Some(value) => list(file, key, value, ACCOUNTS, GrantedAccounts::from_str),
         None => Ok(Vec::new()),
@@ -247,8 +246,8 @@ fn grants(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Grants, AccessFile
     grants.read = accounts("read")?;
     grants.debit = accounts("debit")?;
     grants.open = accounts("open")?;
-    grants.grant_freezing(accounts("freeze")?);
-    grants.grant_scheduling(accounts("schedule")?);
+    grants.freeze = accounts("freeze")?;
+    grants.schedule = accounts("schedule")?;
 
     if let Some(value) = table.get("tokens") {
         let expected = "a list as paxbank certs token prints it, such as [\"sha256:6b1f...\"]";
@@ -266,12 +265,10 @@ fn grants(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Grants, AccessFile
         grants.settle = has("settle");
         grants.members = has("members");
         grants.supply = has("supply");
-        grants.freeze = has("freeze");
-        if has("advance") {
-            grants.grant_advances();
-        }
+        grants.freeze_all = has("freeze");
+        grants.advance = has("advance") && !grants.debit.is_empty();
         if has("schedule") {
-            grants.grant_scheduling("*@*".parse().map(|all: GrantedAccounts| all.except(except.clone())));
+            grants.schedule.extend("*@*".parse().map(|all: GrantedAccounts| all.except(except.clone())));
         }
 
         if let Some(right) = ["freeze", "schedule"].into_iter().find(|right| has(right) && table.get(*right).is_some())
@@ -290,7 +287,6 @@ fn grants(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Grants, AccessFile
 fn limit(file: &TomlText<'_>, value: &Spanned<DeValue<'_>>, grants: &mut Grants) -> Result<(), AccessFileError> {
     const EXPECTED: &str = "an amount, such as 50.00 or \"50 EUR\", or one for each unit: [50.00, \"500 PTS\"]";
     let list = value.get_ref().as_array().filter(|list| !list.is_empty());
-    let mut in_units = Vec::new();
     for value in list.map_or(std::slice::from_ref(value), |list| &list[..]) {
         let expected = || file.wrong_type("most", value, EXPECTED);
         let written = number(value.get_ref()).ok_or_else(expected)?;
@@ -299,7 +295,9 @@ fn limit(file: &TomlText<'_>, value: &Spanned<DeValue<'_>>, grants: &mut Grants)
         }
         match written.parse::<Amount>() {
             Ok(parts) => grants.most = Some(grants.most.map_or(parts, |other| other.min(parts))),
-            Err(AmountError::NotANumber(_)) if Unit::may_read(&written) => in_units.push(written.as_str().into()),
+            Err(AmountError::NotANumber(_)) if Unit::may_read(&written) => {
+                grants.written_most.push(written.as_str().into())
+            }
             Err(AmountError::NotANumber(_)) => return Err(expected().into()),
             Err(error) => {
                 let place = file.place(value.span().start);
@@ -308,7 +306,6 @@ fn limit(file: &TomlText<'_>, value: &Spanned<DeValue<'_>>, grants: &mut Grants)
             }
         }
     }
-    grants.limit_in_units(&in_units.into());
     Ok(())
 }
 

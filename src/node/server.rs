@@ -111,7 +111,7 @@ impl MoreListeners {
     fn with_limits_of_access(mut self) -> Self {
         self.others.is_limited = self.access.as_ref().is_some_and(|access| access.now().identity().is_limited());
         self.others.dials_out |= self.others.is_limited;
-        self.others.site_limits.extend(self.access.iter().flat_map(|access| access.now().restrictions().sites.clone()));
+        self.others.site_limits.extend(self.access.iter().flat_map(|access| access.now().site_limits()));
         self
     }
 }
@@ -509,10 +509,10 @@ async fn prepare_for_clients(node: &mut Node, facts: &BankFacts, kept_names: BTr
 
 /// Gives a node the limits in its access file, now and after each change.
 fn follow_site_limits(node: Node, mut access: Access) -> Task {
-    node.use_site_limits(access.now().restrictions().sites.clone());
+    node.use_site_limits(access.now().site_limits());
     Task::spawn(async move {
         while let Some(credentials) = access.next().await {
-            node.use_site_limits(credentials.restrictions().sites.clone());
+            node.use_site_limits(credentials.site_limits());
         }
     })
 }

@@ -149,7 +149,7 @@ impl TcpNetwork {
             (Some(_), _) => BTreeSet::new(),
         };
         if let Some(credentials) = self.access.as_ref().map(Access::now) {
-            let set = credentials.restrictions().settings.get(&self.me).into_iter().flat_map(|own| &own.peers);
+            let set = credentials.settings_of(self.me).into_iter().flat_map(|own| &own.peers);
             others.extend(set.filter(|(name, _)| *name == peer).map(|(_, address)| address.clone()));
         }
         others.retain(|address| Some(address) != configured);

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::AUTHORITY;
 use crate::cli::{Report, remark};
-use crate::input::access_file::{self, AccessFile};
+use crate::input::access_file;
 use crate::ledger::SiteLimits;
 use crate::output::render::set_amount;
 use crate::wire::access::Identity;
@@ -59,8 +59,7 @@ fn shown(file: &Path) -> Result<(String, Value), String> {
 
 impl CheckAccess {
     pub(super) fn run(self) -> Result<Report, String> {
-        let AccessFile { rights, restrictions, .. } =
-            access_file::read_whole(&self.file).map_err(|error| error.to_string())?;
+        let rights = access_file::read(&self.file).map_err(|error| error.to_string())?;
 
         let mut lines = Vec::new();
         if rights.plain_nodes {
@@ -68,13 +67,13 @@ impl CheckAccess {
         }
         for (name, grants) in &rights.clients {
             let who = if name.as_str() == PLAIN { "everybody without TLS".to_owned() } else { name.to_string() };
-            let at = restrictions.bound_to.get(name).map(|site| format!("; at other nodes than {site}, only read"));
-            let notes = if restrictions.without_notes.contains(name) { "; write no notes or metadata" } else { "" };
+            let at = grants.bound_to.map(|site| format!("; at other nodes than {site}, only read"));
+            let notes = if grants.without_notes { "; write no notes or metadata" } else { "" };
             lines.push(format!("{who} may {}{notes}{}", sentence(grants), at.unwrap_or_default()));
         }
 
         let mut sites = serde_json::Map::new();
-        for (site, SiteLimits { parts, daily, entries }) in &restrictions.sites {
+        for (site, SiteLimits { parts, daily, entries }) in &rights.sites {
             let parts: Vec<_> = parts.iter().map(ToString::to_string).collect();
             let money = daily.join(", ");
             let accounts = parts.join(", ");
@@ -84,7 +83,7 @@ impl CheckAccess {
             sites.insert(site.to_string(), json!({ "parts": parts, "daily": daily, "entries": entries }));
         }
 
-        for (node, settings) in &restrictions.settings {
+        for (node, settings) in &rights.settings {
             lines.extend(settings.floats.iter().map(|float| format!("{node} advances out of {float}")));
             lines.extend(settings.peers.iter().map(|(peer, at)| format!("{node} also dials {peer} at {at}")));
             lines.extend(settings.certificates.first().map(|_| format!("{node} gets a renewed certificate")));
@@ -109,12 +108,6 @@ impl CheckAccess {
         let json = rights.clients.iter().map(|(name, grants)| (name.to_string(), json_of(grants)));
         let clients: serde_json::Map<_, _> = json.collect();
         let mut json = json!({ "plain_nodes": rights.plain_nodes, "clients": clients, "shared_tokens": shared });
-        for (name, site) in &restrictions.bound_to {
-            json["clients"][name.as_str()]["at"] = json!(site);
-        }
-        for name in &restrictions.without_notes {
-            json["clients"][name.as_str()]["notes"] = json!(false);
-        }
         if !sites.is_empty() {
             json["sites"] = sites.into();
         }
@@ -127,11 +120,7 @@ fn texts(accounts: &[GrantedAccounts]) -> Vec<String> {
 }
 
 fn sentence(grants: &Grants) -> String {
-    let Grants { read, debit, most, settle, members, supply, freeze, .. } = grants;
-    let open = grants.may_open();
-    let freezes = grants.may_freeze();
-    let schedules = grants.may_schedule();
-    let written = grants.written_most();
+    let Grants { read, debit, open, freeze, schedule, most, written_most: written, .. } = grants;
 
     // A limit is a whole number of smallest parts, or amounts that are written with their units.
     let parts = most.filter(|parts| parts.units() > 0 || written.is_empty()).map(|parts| parts.to_string());
@@ -142,9 +131,9 @@ fn sentence(grants: &Grants) -> String {
     let lists = [
         ("read", read, ""),
         ("spend from", debit, most.as_str()),
-        ("open", &open, ""),
-        ("freeze and close", &freezes, ""),
-        ("set expiry dates and refills of", &schedules, ""),
+        ("open", open, ""),
+        ("freeze and close", freeze, ""),
+        ("set expiry dates and refills of", schedule, ""),
     ];
     for (verb, accounts, more) in lists {
         if !accounts.is_empty() {
@@ -153,14 +142,14 @@ fn sentence(grants: &Grants) -> String {
     }
 
     let powers = [
-        (&grants.may_advance(), "get advances for these payments"),
-        (settle, "settle"),
-        (members, "change nodes and format level"),
-        (supply, "make more money"),
-        (freeze, "freeze and close accounts"),
+        (grants.advance, "get advances for these payments"),
+        (grants.settle, "settle"),
+        (grants.members, "change nodes and format level"),
+        (grants.supply, "make more money"),
+        (grants.freeze_all, "freeze and close accounts"),
     ];
     for (is_granted, what) in powers {
-        if *is_granted {
+        if is_granted {
             parts.push(what.to_owned());
         }
     }
@@ -177,18 +166,27 @@ fn sentence(grants: &Grants) -> String {
 }
 
 fn json_of(grants: &Grants) -> Value {
-    let Grants { read, debit, most, settle, members, supply, freeze, tokens, .. } = grants;
+    let Grants { read, debit, open, freeze, schedule, settle, members, supply, freeze_all, advance, tokens, .. } =
+        grants;
     let mut json = json!({
-        "read": texts(read), "debit": texts(debit), "open": texts(&grants.may_open()), "settle": settle,
-        "advance": grants.may_advance(),
-        "freeze_accounts": texts(&grants.may_freeze()), "schedule": texts(&grants.may_schedule()),
-        "members": members, "supply": supply, "freeze": freeze, "tokens": tokens.len(), "except": texts(grants.except()),
+        "read": texts(read), "debit": texts(debit), "open": texts(open), "settle": settle,
+        "advance": advance,
+        "freeze_accounts": texts(freeze), "schedule": texts(schedule),
+        "members": members, "supply": supply, "freeze": freeze_all, "tokens": tokens.len(),
+        "except": texts(grants.except()),
     });
-    set_amount(&mut json, "most", *most);
-    match grants.written_most() {
+    set_amount(&mut json, "most", grants.most_in_parts());
+    match &grants.written_most[..] {
         [] => {}
         [written] => json["most_in_unit"] = json!(written),
         written => json["most_in_units"] = json!(written),
+    }
+
+    if let Some(site) = grants.bound_to {
+        json["at"] = json!(site);
+    }
+    if grants.without_notes {
+        json["notes"] = json!(false);
     }
     json
 }

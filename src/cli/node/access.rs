@@ -21,7 +21,6 @@ use crate::input::access_file::{self, AccessFile, AccessFileError};
 use crate::input::toml_file::TomlText;
 use crate::types::NodeId;
 use crate::wire::access::identity::{Fingerprint, day};
-use crate::wire::access::restrictions::Restrictions;
 use crate::wire::access::served::{AccessText, SecuredPeers};
 use crate::wire::access::{Access, Credentials, Identity, Rights};
 use crate::wire::access_status::NodeWarning;
@@ -40,8 +39,6 @@ const CHECKS_PER_WARNING: u32 = 24 * 3_600;
 const WAITS_FOR_VOTERS: &str =
     "the access file arrives once this node is added, and can reach a majority of voters that have the same file";
 
-type TextAndRestrictions = (AccessText, Restrictions);
-
 /// Paths of the files.
 struct CredentialFiles {
     node: NodeId,
@@ -58,9 +55,7 @@ impl NodeFlags {
 
         // The state is taken before the files are read, so that the watcher notices a change in between.
         let seen = files.read_state();
-        let (rights, rest) = files.rights();
-        let (text, restrictions) = rest.unzip();
-        let restrictions = restrictions.unwrap_or_default();
+        let (rights, text) = files.rights();
         match &rights {
             Err(_) if files.waits_for_voters() => info!("{WAITS_FOR_VOTERS}"),
             Err(why) => warn!("{why}; until that is fixed, this node votes, and serves no clients"),
@@ -68,10 +63,10 @@ impl NodeFlags {
         }
 
         let withdrawn = files.withdrawn(&rights, &BTreeSet::new());
-        let identity = files.identity(&restrictions).map_err(CommandFailure::usage)?;
+        let identity = files.identity(rights.as_ref().ok()).map_err(CommandFailure::usage)?;
         let credentials = Credentials::new(files.node, identity, rights.map_err(|why| files.place_of(&why)));
         let credentials = credentials.map_err(CommandFailure::usage)?.without(withdrawn);
-        let credentials = credentials.with_access_text(text).with_restrictions(restrictions);
+        let credentials = credentials.with_access_text(text);
         let credentials = files.add_warnings(credentials, Vec::new());
 
         if let (Ok(_), Some(trouble)) = (credentials.rights(), credentials.trouble()) {
@@ -98,7 +93,7 @@ impl NodeFlags {
             Err(why) if !files.waits_for_voters() => return Err(CommandFailure::usage(why.to_string())),
             rights => rights.map_err(|why| why.place()),
         };
-        let identity = files.identity(&Restrictions::default()).map_err(CommandFailure::usage)?;
+        let identity = files.identity(None).map_err(CommandFailure::usage)?;
         Credentials::new(files.node, identity, rights).map(drop).map_err(CommandFailure::usage)
     }
 
@@ -129,13 +124,13 @@ impl CredentialFiles {
         self.kept.as_ref().map(KeptSettings::withdrawn).unwrap_or_default()
     }
 
-    /// Returns the rights, and the rest of a valid file.
-    fn rights(&self) -> (Result<Rights, AccessFileError>, Option<TextAndRestrictions>) {
+    /// Returns the rights, and the text of a valid file.
+    fn rights(&self) -> (Result<Rights, AccessFileError>, Option<AccessText>) {
         let read = match self.kept.as_ref().and_then(KeptSettings::whole_access) {
             Some(text) => access_file::whole(&TomlText::new(&self.access, &text)),
             None => access_file::read_whole(&self.access),
         };
-        let AccessFile { rights, restrictions, text } = match read {
+        let AccessFile { rights, text } = match read {
             Ok(read) => read,
             Err(why) => return (Err(why), None),
         };
@@ -143,7 +138,7 @@ impl CredentialFiles {
             let owners: Vec<_> = rights.owners(token).map(|name| name.to_string()).collect();
             warn!("the token {token} is rejected, because several clients have it: {}", owners.join(", "));
         }
-        (Ok(rights), Some((text, restrictions)))
+        (Ok(rights), Some(text))
     }
 
     /// Returns withdrawn certificates that are not in `rights`.
@@ -164,19 +159,19 @@ impl CredentialFiles {
     }
 
     /// Returns the identity of the file, with the certificate in the access file if that renews it (D5).
-    fn identity(&self, restrictions: &Restrictions) -> Result<Identity, String> {
+    fn identity(&self, rights: Option<&Rights>) -> Result<Identity, String> {
         let identity = Identity::read(&self.identity).map_err(|error| error.to_string())?;
-        let mut renewed = self.certificates(restrictions).iter();
+        let mut renewed = self.certificates(rights).iter();
         Ok(renewed.find_map(|certificate| identity.with_certificate(certificate)).unwrap_or(identity))
     }
 
-    fn certificates<'a>(&self, restrictions: &'a Restrictions) -> &'a [CertificateDer<'static>] {
-        restrictions.settings.get(&self.node).map_or(&[], |settings| &settings.certificates)
+    fn certificates<'a>(&self, rights: Option<&'a Rights>) -> &'a [CertificateDer<'static>] {
+        rights.and_then(|rights| rights.settings.get(&self.node)).map_or(&[], |settings| &settings.certificates)
     }
 
     /// Adds the `troubles` of invalid files to the credentials, and the warnings about files that are valid.
     fn add_warnings(&self, credentials: Credentials, mut troubles: Vec<(NodeWarning, String)>) -> Credentials {
-        let newest = self.certificates(credentials.restrictions()).first();
+        let newest = self.certificates(credentials.rights().ok()).first();
         if newest.is_some_and(|newest| credentials.identity().ends_before(newest)) {
             let missed = "its renewed certificate is for a different key. Copy its new file to this machine; for a \
                           shop, paxbank invite writes that file";
@@ -260,9 +255,7 @@ impl CredentialFiles {
     /// accepts any identity with its name, because the bank may have changed its authority while the node was away.
     fn reload(&self, before: &Credentials, is_shut_out: bool) -> CredentialsRead {
         let mut troubles = Vec::new();
-        let (read, rest) = self.rights();
-        let (text, restrictions) = rest.unzip();
-        let restrictions = restrictions.unwrap_or_else(|| before.restrictions().clone());
+        let (read, text) = self.rights();
 
         let withdrawn = self.withdrawn(&read, before.withdrawn());
         let rights = read.or_else(|why| {
@@ -276,7 +269,7 @@ impl CredentialFiles {
 
         let own = |identity: Identity| Credentials::new(self.node, identity, rights.clone());
         let mut is_foreign = false;
-        let credentials = self.identity(&restrictions).and_then(|identity| {
+        let credentials = self.identity(rights.as_ref().ok()).and_then(|identity| {
             is_foreign = !is_shut_out && !identity.follows(before.identity());
             match is_foreign {
                 false if identity.is_limited() != before.identity().is_limited() => {
@@ -300,7 +293,7 @@ impl CredentialFiles {
         let credentials = credentials.unwrap_or_else(|_| before.clone()).without(withdrawn);
         let credentials = credentials.with_access_text(text.or(before.access_text()));
         let is_all_good = troubles.is_empty() && rights.is_ok();
-        let credentials = self.add_warnings(credentials.with_restrictions(restrictions), troubles);
+        let credentials = self.add_warnings(credentials, troubles);
         CredentialsRead { credentials, is_all_good, is_foreign }
     }
 }

@@ -140,7 +140,7 @@ impl HttpCaller {
 
     /// Returns the site at which the caller is a till, by its header or by the access file.
     pub(in crate::http) fn till_site(&self) -> Option<NodeId> {
-        self.till_site.or_else(|| self.clients.access.as_ref()?.now().restrictions().site_of_till(self.name?))
+        self.till_site.or_else(|| self.clients.access.as_ref()?.now().rights().ok()?.site_of_till(self.name?))
     }
 
     /// Starts the budget of this request, if the caller is a till of this site (A10). Every route that a customer waits
@@ -165,7 +165,7 @@ impl HttpCaller {
     pub(in crate::http) fn card_patterns(&self) -> Vec<String> {
         let Some(access) = &self.clients.access else { return Vec::new() };
         let credentials = access.now();
-        credentials.rights().into_iter().flat_map(|rights| credentials.restrictions().card_patterns(rights)).collect()
+        credentials.rights().into_iter().flat_map(|rights| rights.card_patterns()).collect()
     }
 
     /// Passes the caller's present name and rights to `read`. Returns `None` without an access file, and an error if

@@ -195,7 +195,7 @@ pub(in crate::http) async fn get_rights(caller: HttpCaller) -> Result<web::Json<
     let (client, grants) = caller.grants()?.unzip();
     let grants = grants.unwrap_or_else(Grants::all);
     let names = |accounts: &[GrantedAccounts]| accounts.iter().map(ToString::to_string).collect();
-    let Grants { read, debit, settle, members, supply, freeze, .. } = &grants;
+    let Grants { read, debit, open, freeze, schedule, settle, members, supply, freeze_all, advance, .. } = &grants;
 
     // The client caches the units, and the bank may have got another one since.
     let caller = caller.in_time();
@@ -209,17 +209,17 @@ pub(in crate::http) async fn get_rights(caller: HttpCaller) -> Result<web::Json<
         client: client.map(|client| client.to_string()),
         read: names(read),
         debit: names(debit),
-        open: names(&grants.may_open()),
+        open: names(open),
         except: names(grants.except()),
         most,
         most_text: most.map(Digits),
-        advance: grants.may_advance(),
+        advance: *advance,
         settle: *settle,
         members: *members,
         supply: *supply,
-        freeze: *freeze,
-        freeze_accounts: names(&grants.may_freeze()),
-        schedule: names(&grants.may_schedule()),
+        freeze: *freeze_all,
+        freeze_accounts: names(freeze),
+        schedule: names(schedule),
         till: client_of_bank.till(UNIT_WITHIN).await.is_ok_and(|till| till.is_some()),
         cards: if grants.may_read_all() { caller.card_patterns() } else { Vec::new() },
         unit: UnitJson::new(units.own()),

@@ -6,7 +6,7 @@ use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 use toml::de::DeTable;
 
-use super::restrictions::sections;
+use super::sites::sections;
 use super::{AccessFileError, list};
 use crate::input::address::peer;
 use crate::input::toml_file::TomlText;

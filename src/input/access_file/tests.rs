@@ -189,6 +189,8 @@ fn a_file_that_was_cut_off_gives_nobody_a_right() {
             };
             assert!(fewer(&grants.debit, &full.debit) && fewer(&grants.read, &full.read), "{cut}");
             assert!(fewer(&grants.open, &full.open), "{cut}");
+            assert!(fewer(&grants.freeze, &full.freeze) && fewer(&grants.schedule, &full.schedule), "{cut}");
+            assert!(grants.debit.is_empty() || grants.written_most == full.written_most, "{cut}");
             assert!(grants.debit.is_empty() || grants.most.is_some() == full.most.is_some(), "{cut}");
             assert!((!grants.settle || full.settle) && (!grants.members || full.members), "{cut}");
         }
@@ -202,9 +204,9 @@ fn d4_a_shop_of_an_earlier_release_gets_the_same_rights_without_the_later_keys()
     assert_eq!(*read(&old).text.for_older, *old);
     let new = read(&format!("{old}[settings.\"a.b\"]\nadvance = ['float@a.b=5']\n"));
     let older = read(&new.text.for_older);
-    assert!(older.restrictions.settings.is_empty() && !new.restrictions.settings.is_empty());
+    assert!(older.rights.settings.is_empty() && !new.rights.settings.is_empty());
     assert_eq!((older.rights.clients, older.rights.withdrawn), (new.rights.clients, new.rights.withdrawn));
-    assert_eq!(older.restrictions.sites, new.restrictions.sites);
+    assert_eq!(older.rights.sites, new.rights.sites);
 
     let later = "client.till = { at = 'a', later = true, may = ['later', 'advance'] }\n";
     let later = TomlText::new(Path::new("access.toml"), later);

@@ -103,13 +103,14 @@ impl Reads {
     /// Returns the only site that takes the orders of the client.
     pub(in crate::service) fn bound_to(&self) -> Option<NodeId> {
         let Self::Some(credentials, name, _) = self else { return None };
-        credentials.restrictions().bound_to.get(name).copied()
+        credentials.rights().ok()?.clients.get(name)?.bound_to
     }
 
     /// Returns the patterns for the customers of a till, or `None` for any other client.
     pub(in crate::service) fn customers(&self) -> Option<Vec<String>> {
         let Self::Some(credentials, name, _) = self else { return None };
-        Some(credentials.restrictions().customers_of(*name)?.iter().map(ToString::to_string).collect())
+        let rights = credentials.rights().ok()?;
+        Some(rights.customers_at(rights.site_of_till(*name)?).iter().map(ToString::to_string).collect())
     }
 
     pub(in crate::service) fn may_read_hold(&self, hold: &Hold) -> bool {
@@ -277,8 +278,8 @@ impl Caller {
         let (rights, name) = identify(&credentials, authentication)?;
         // `identify` has rejected unknown clients.
         let grants = rights.clients.get(&name).ok_or_else(|| unknown_client(name))?;
-        let allowed = credentials.restrictions().check(name, credentials.node(), access.facts(), ask);
-        allowed
+        grants
+            .allow_at(credentials.node(), access.facts(), ask)
             .and_then(|()| allow(grants, access.facts()))
             .map_err(|what| failure(FailureCode::BadCall, format!("Permission denied: {name} {what}")))
     }

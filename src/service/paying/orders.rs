@@ -179,7 +179,7 @@ impl Reads {
         leg.tells_balance = leg.tells_balance && leg.payers().all(|part| self.may_read(part.request.from.whole()));
         leg.tells_payee_balance =
             leg.tells_payee_balance && leg.parts().all(|part| self.may_read(part.request.to.whole()));
-        leg.allowance.may_borrow = self.is_granted(|grants, _| grants.may_advance());
+        leg.allowance.may_borrow = self.is_granted(|grants, _| grants.advance);
         if leg.price.is_fixed() {
             return;
         }

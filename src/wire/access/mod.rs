@@ -18,8 +18,6 @@ pub mod identity;
 pub mod party;
 pub(crate) mod pem;
 #[cfg(feature = "node")]
-pub(crate) mod restrictions;
-#[cfg(feature = "node")]
 pub mod rights;
 #[cfg(feature = "node")]
 pub mod served;

@@ -3,16 +3,18 @@
 mod accounts;
 mod denial;
 mod limits;
+mod tills;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 pub use self::accounts::GrantedAccounts;
-use self::accounts::{Purpose, any_covers};
+use self::accounts::any_covers;
 pub use self::denial::Denial;
-use crate::ledger::Price;
-use crate::types::{AccountId, Amount, ClientName};
+use crate::ledger::{Price, SiteLimits};
+use crate::types::{AccountId, Amount, ClientName, NodeId};
 use crate::wire::access::bank_facts::BankFacts;
 use crate::wire::access::identity::Fingerprint;
+use crate::wire::access::settings::NodeSettings;
 use crate::wire::calls::Right;
 use crate::wire::client::{CallBody, CallLeg, Transfer};
 
@@ -27,6 +29,10 @@ pub struct Rights {
     pub withdrawn: BTreeSet<Fingerprint>,
     /// The rights of each client. Those of [`PLAIN`] are for all clients without TLS.
     pub clients: BTreeMap<ClientName, Grants>,
+    /// The limits of each limited site (T3).
+    pub sites: BTreeMap<NodeId, SiteLimits>,
+    /// The settings that the file has for each node (D5).
+    pub settings: BTreeMap<NodeId, NodeSettings>,
 }
 
 /// The name of all clients without TLS in an access file. No certificate has it.
@@ -41,13 +47,24 @@ pub struct Grants {
     pub read: Vec<GrantedAccounts>,
     /// The accounts that it may spend from and read.
     pub debit: Vec<GrantedAccounts>,
-    /// The accounts that it may open: see [`may_open`](Self::may_open). The list also carries the patterns of
-    /// [`may_freeze`](Self::may_freeze) and [`may_schedule`](Self::may_schedule), because released programs name all
-    /// fields of this struct.
+    /// The accounts that it may open.
     pub open: Vec<GrantedAccounts>,
-    /// The largest amount of one transfer. Zero if the limit is written in the unit of the bank: see
-    /// [`most_in`](Self::most_in).
+    /// The accounts that it may freeze, close and reopen.
+    pub freeze: Vec<GrantedAccounts>,
+    /// The accounts whose expiry dates and refills it may change.
+    pub schedule: Vec<GrantedAccounts>,
+
+    /// The largest amount of one transfer, in the smallest parts of the bank's own unit.
     pub most: Option<Amount>,
+    /// Further limits of one transfer as people write them, such as `50.00` and `500 PTS`.
+    pub written_most: Vec<Box<str>>,
+    /// The only node at which it may do more than read (T4).
+    pub bound_to: Option<NodeId>,
+    /// True if it is a till of the site that it is bound to (Q1).
+    pub is_till: bool,
+    /// True if it may write neither notes nor metadata.
+    pub without_notes: bool,
+
     /// Allows it to start settlements.
     pub settle: bool,
     /// Allows it to raise the format level, to name the unit, and to add, replace and remove nodes.
@@ -55,73 +72,33 @@ pub struct Grants {
     /// Allows it to create money.
     pub supply: bool,
     /// Allows it to freeze, close and reopen all accounts.
-    pub freeze: bool,
+    pub freeze_all: bool,
+    /// Allows a site to advance money for its payments (A5).
+    pub advance: bool,
 }
 
 impl Grants {
     /// Returns all rights.
     pub fn all() -> Self {
         let all = || vec!["*@*".parse().expect("all accounts")];
-        let mut grants = Self {
-            tokens: BTreeSet::new(),
+        Self {
             read: all(),
             debit: all(),
             open: all(),
-            most: None,
+            schedule: all(),
             settle: true,
             members: true,
             supply: true,
-            freeze: true,
-        };
-        grants.grant_advances();
-        grants.grant_scheduling(all());
-        grants
-    }
-
-    /// Returns true if a site may advance money for the payments of this client.
-    pub fn may_advance(&self) -> bool {
-        self.debit.iter().any(|accounts| accounts.gets_advances)
-    }
-
-    /// Allows advances for payments out of the accounts in [`debit`](Self::debit), which must be set before.
-    pub fn grant_advances(&mut self) {
-        for accounts in &mut self.debit {
-            accounts.gets_advances = true;
+            freeze_all: true,
+            advance: true,
+            ..Self::default()
         }
-    }
-
-    /// Returns the accounts that the client may open.
-    pub fn may_open(&self) -> Vec<GrantedAccounts> {
-        self.granted_for(Purpose::Open)
-    }
-
-    /// Returns the accounts that the client may freeze, close and reopen even without [`freeze`](Self::freeze).
-    pub fn may_freeze(&self) -> Vec<GrantedAccounts> {
-        self.granted_for(Purpose::Freeze)
-    }
-
-    /// Returns the accounts whose ends and refills the client may change.
-    pub fn may_schedule(&self) -> Vec<GrantedAccounts> {
-        self.granted_for(Purpose::Schedule)
-    }
-
-    fn granted_for(&self, purpose: Purpose) -> Vec<GrantedAccounts> {
-        self.open.iter().filter(|accounts| accounts.purpose == purpose).cloned().collect()
-    }
-
-    /// Allows the client to change the ends and refills of these accounts.
-    pub fn grant_scheduling(&mut self, accounts: impl IntoIterator<Item = GrantedAccounts>) {
-        self.open.extend(accounts.into_iter().map(|accounts| accounts.with_purpose(Purpose::Schedule)));
-    }
-
-    /// Allows the client to freeze, close and reopen these accounts.
-    pub fn grant_freezing(&mut self, accounts: impl IntoIterator<Item = GrantedAccounts>) {
-        self.open.extend(accounts.into_iter().map(|accounts| accounts.with_purpose(Purpose::Freeze)));
     }
 
     /// Returns the accounts that are excepted from all grants.
     pub fn except(&self) -> &[GrantedAccounts] {
-        [&self.read, &self.debit, &self.open].into_iter().flatten().next().map_or(&[], GrantedAccounts::excepted)
+        let lists = [&self.read, &self.debit, &self.open, &self.freeze, &self.schedule];
+        lists.into_iter().flatten().next().map_or(&[], GrantedAccounts::excepted)
     }
 
     /// Returns true if the client may read this account. Assumes that the bank has no ordinary accounts, which are
@@ -137,7 +114,7 @@ impl Grants {
 
     /// Returns true if the client may change the state of this account, in a bank with these ordinary accounts.
     pub(crate) fn may_freeze_in(&self, facts: &BankFacts, account: AccountId) -> bool {
-        self.freeze || any_covers(&self.may_freeze(), account, facts)
+        self.freeze_all || any_covers(&self.freeze, account, facts)
     }
 
     /// Returns true if no pattern for reading begins or ends between two accounts. Then the client may read all accounts
@@ -188,7 +165,7 @@ impl Grants {
 
             // The answer reveals what the account can spend.
             Right::Cancel(account) => unless(any_covers(&self.debit, account, facts), Denial::Cancel(account)),
-            Right::Open(account) => unless(any_covers(&self.may_open(), account, facts), Denial::Open(account)),
+            Right::Open(account) => unless(any_covers(&self.open, account, facts), Denial::Open(account)),
             Right::Freeze(account) => unless(self.may_freeze_in(facts, account), Denial::Freeze(account)),
             Right::Replace(old, new) => {
                 unless(self.may_freeze_in(facts, old), Denial::Freeze(old))?;
@@ -196,8 +173,8 @@ impl Grants {
                 may_debit(old).and(may_debit(new))
             }
             Right::Schedule { account, opens, source } => {
-                unless(any_covers(&self.may_schedule(), account, facts), Denial::Schedule(account))?;
-                unless(!opens || any_covers(&self.may_open(), account, facts), Denial::Open(account))?;
+                unless(any_covers(&self.schedule, account, facts), Denial::Schedule(account))?;
+                unless(!opens || any_covers(&self.open, account, facts), Denial::Open(account))?;
                 let Some(source) = source else { return Ok(()) };
                 unless(any_covers(&self.debit, source, facts), Denial::Debit(source))?;
                 // The amounts of the refills reveal the balance.
@@ -216,7 +193,7 @@ impl Grants {
         let CallLeg { transfers, details, price, .. } = leg;
         transfers.iter().try_for_each(|transfer| self.allow_transfer(facts, transfer, details.ends_hold()))?;
         for &Transfer(_, _, card, _) in transfers {
-            if leg.sale.is_some() && !any_covers(&self.may_open(), card.whole(), facts) {
+            if leg.sale.is_some() && !any_covers(&self.open, card.whole(), facts) {
                 return Err(Denial::Open(card.whole()));
             }
         }

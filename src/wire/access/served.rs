@@ -23,9 +23,10 @@ use tokio_rustls::{TlsAcceptor, TlsStream};
 use super::bank_facts::BankFacts;
 use super::identity::{Fingerprint, Identity};
 use super::party::Party;
-use super::restrictions::Restrictions;
 use super::rights::{PLAIN, Rights};
+use super::settings::NodeSettings;
 use super::tls::{self, Shown};
+use crate::ledger::SiteLimits;
 use crate::types::{ClientName, Height, NodeId};
 use crate::wire::access_status::NodeWarning;
 use crate::wire::client::AccessStatus;
@@ -56,7 +57,6 @@ pub struct Credentials {
     withdrawn: BTreeSet<Fingerprint>,
     /// The file that `rights` were read from.
     access_text: Option<AccessText>,
-    restrictions: Restrictions,
     /// Other problems of the files for the operator, such as a new version with a mistake.
     trouble: Option<String>,
     warnings: BTreeSet<NodeWarning>,
@@ -90,7 +90,6 @@ impl Credentials {
             warnings: BTreeSet::new(),
             access_text: None,
             node,
-            restrictions: Restrictions::default(),
         })
     }
 
@@ -110,12 +109,13 @@ impl Credentials {
         self.access_text.clone()
     }
 
-    pub(crate) fn with_restrictions(self, restrictions: Restrictions) -> Self {
-        Self { restrictions, ..self }
+    /// Returns the limits of the limited sites. There are none without valid rights.
+    pub(crate) fn site_limits(&self) -> BTreeMap<NodeId, SiteLimits> {
+        self.rights().map(|rights| rights.sites.clone()).unwrap_or_default()
     }
 
-    pub(crate) fn restrictions(&self) -> &Restrictions {
-        &self.restrictions
+    pub(crate) fn settings_of(&self, node: NodeId) -> Option<&NodeSettings> {
+        self.rights().ok()?.settings.get(&node)
     }
 
     pub(crate) fn node(&self) -> NodeId {
@@ -175,9 +175,9 @@ impl Credentials {
         if let Ok(rights) = &self.rights {
             status.plain_nodes = rights.plain_nodes;
             status.plain_clients = rights.clients.keys().any(|name| name.as_str() == PLAIN);
-            status.lack_parts = self.restrictions().sites_that_lack_parts(rights);
-            status.lacks_borrowers = !self.restrictions().has_borrower(rights, self.node);
-            status.cards = self.restrictions().card_patterns(rights);
+            status.lack_parts = rights.sites_that_lack_parts();
+            status.lacks_borrowers = !rights.has_borrower(self.node);
+            status.cards = rights.card_patterns();
             status.file = rights.file.map(|file| file.to_string());
             let differing = self.access_text.as_ref().filter(|text| text.for_older != text.whole);
             status.file_for_older = differing.map(|text| Fingerprint::of(text.for_older.as_bytes()).to_string());

@@ -7,8 +7,8 @@ use crate::ledger::Float;
 use crate::types::{NodeId, UnitWord};
 
 /// The section `[settings.NAME]`.
-#[derive(Clone, Debug, Default)]
-pub(crate) struct NodeSettings {
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct NodeSettings {
     pub(crate) floats: Vec<Float>,
     /// Further addresses of peers.
     pub(crate) peers: Vec<(NodeId, String)>,
@@ -27,7 +27,7 @@ impl FloatSources {
     /// Returns the floats that the access file sets for a node now.
     pub(crate) fn set_for(&self, node: NodeId) -> Vec<Float> {
         let Some(credentials) = self.access.as_ref().map(Access::now) else { return Vec::new() };
-        credentials.restrictions().settings.get(&node).map(|settings| settings.floats.clone()).unwrap_or_default()
+        credentials.settings_of(node).map(|settings| settings.floats.clone()).unwrap_or_default()
     }
 
     /// Returns the floats that are in force at this node, whose name is `me`.

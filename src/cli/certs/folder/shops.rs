@@ -57,7 +57,7 @@ impl Folder {
 
     /// Returns the shops that have limits or an invitation.
     pub(super) fn shops(&self) -> BTreeSet<NodeId> {
-        let limited = access_file::read_even_if_empty(&self.access()).map(|file| file.restrictions.sites);
+        let limited = access_file::read_even_if_empty(&self.access()).map(|file| file.rights.sites);
         let files = self.path.read_dir().into_iter().flatten().flatten().map(|entry| entry.path());
         let invitations = files.filter(|file| file.extension().is_some_and(|kind| kind == INVITATION));
         let invited = invitations.filter_map(|file| file.file_stem()?.to_str()?.parse().ok());

@@ -14,35 +14,13 @@ pub struct GrantedAccounts {
     pub(in crate::wire::access) pattern: AccountPattern,
     /// Exceptions: accounts that the pattern does not match.
     except: Arc<[Self]>,
-    // Released programs name all fields of `Grants`, so it can get no more. Its patterns carry the next three.
-    /// The largest transfers from these accounts as people write them, such as `50.00` and `500 PTS`. Their values
-    /// depend on the units of the bank, which may be named after the file was read.
-    pub(super) most: Arc<[Box<str>]>,
-    /// The right that the pattern grants, if it is in [`Grants::open`](super::Grants::open).
-    pub(super) purpose: Purpose,
-    /// True if a site may advance what these accounts lack for a payment (A5).
-    pub(super) gets_advances: bool,
-}
-
-/// The rights whose patterns share one list.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Purpose {
-    Open,
-    Freeze,
-    Schedule,
 }
 
 impl FromStr for GrantedAccounts {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        Ok(Self {
-            pattern: text.parse()?,
-            except: Arc::default(),
-            most: Arc::default(),
-            purpose: Purpose::Open,
-            gets_advances: false,
-        })
+        Ok(Self { pattern: text.parse()?, except: Arc::default() })
     }
 }
 
@@ -54,10 +32,6 @@ impl fmt::Display for GrantedAccounts {
 }
 
 impl GrantedAccounts {
-    pub(super) fn with_purpose(self, purpose: Purpose) -> Self {
-        Self { purpose, ..self }
-    }
-
     /// Sets the exceptions of the pattern.
     #[must_use]
     pub fn except(self, except: Arc<[Self]>) -> Self {

@@ -1,10 +1,7 @@
 //! The largest transfer that a client may make in each unit: `most` in the access file (U6).
 //!
 //! A limit is either a number of smallest parts, or *written* with decimals or a unit (`50.00`, `500 PTS`). A written
-//! one is parsed when it is used, because the bank may get its units after the file was read. `Grants::most` is 0 if
-//! there are only written limits.
-
-use std::sync::Arc;
+//! one is parsed when it is used, because the bank may get its units after the file was read.
 
 use super::{Denial, Grants};
 use crate::types::{AccountId, Amount, SumError, Unit, UnitTable};
@@ -12,34 +9,26 @@ use crate::wire::access::bank_facts::BankFacts;
 use crate::wire::client::Transfer;
 
 impl Grants {
-    /// Limits transfers to amounts as people write them, such as `50.00`, `50 EUR` or `500 PTS`.
-    pub(crate) fn limit_in_units(&mut self, written: &Arc<[Box<str>]>) {
-        for accounts in &mut self.debit {
-            accounts.most = written.clone();
-        }
-        self.most.get_or_insert(Amount::ZERO);
-    }
-
-    /// Returns the limits of one transfer that the access file has in units, and not in smallest parts.
-    pub(crate) fn written_most(&self) -> &[Box<str>] {
-        self.debit.first().map_or(&[], |accounts| &accounts.most)
+    /// Returns the limit in smallest parts, which is 0 if the client has only written ones, and `None` if it has none.
+    pub(crate) fn most_in_parts(&self) -> Option<Amount> {
+        if self.written_most.is_empty() { self.most } else { Some(self.most.unwrap_or_default()) }
     }
 
     /// Returns the largest amount of one transfer in the bank's own unit. Zero if no limit is an amount in this unit.
     pub fn most_in(&self, unit: Unit) -> Option<Amount> {
-        let written = self.written_most().iter().filter_map(|written| read_limit(unit, written).ok());
+        let written = self.written_most.iter().filter_map(|written| read_limit(unit, written).ok());
         let in_parts = self.most.filter(|parts| *parts > Amount::ZERO);
-        // Without a valid limit, `most` is `None` for a client without limits, and otherwise 0.
-        written.chain(in_parts).min().or(self.most)
+        written.chain(in_parts).min().or(self.most_in_parts())
     }
 
     /// Returns the largest amount of one transfer in a further unit. Zero if the client has limits, and none names this
     /// unit (U6).
     pub fn most_in_further(&self, unit: Unit) -> Option<Amount> {
-        let naming = self.written_most().iter().filter(|written| {
+        let naming = self.written_most.iter().filter(|written| {
             written.trim_matches(|c: char| !c.is_ascii_alphabetic()).eq_ignore_ascii_case(unit.name())
         });
-        self.most.map(|_| naming.filter_map(|written| read_limit(unit, written).ok()).min().unwrap_or_default())
+        let least = naming.filter_map(|written| read_limit(unit, written).ok()).min();
+        self.most_in_parts().map(|_| least.unwrap_or_default())
     }
 
     /// Returns the largest amount of one transfer out of an account.
@@ -60,8 +49,7 @@ impl Grants {
     /// Explains why the limit `most` in this unit does not allow an amount.
     fn limit_text(&self, units: &UnitTable, unit: Unit, most: Amount, amount: Amount) -> String {
         let is_invalid = |written: &str| units.iter().all(|unit| read_limit(unit, written).is_err());
-        let has_no_limit =
-            || unit != units.own() || self.written_most().iter().any(|one| read_limit(unit, one).is_err());
+        let has_no_limit = || unit != units.own() || self.written_most.iter().any(|one| read_limit(unit, one).is_err());
         if most > Amount::ZERO || !has_no_limit() {
             return format!(
                 "may transfer at most {} at a time, but the request is for {}",
@@ -69,7 +57,7 @@ impl Grants {
                 unit.show(amount)
             );
         }
-        match self.written_most().iter().find(|written| unit == units.own() && is_invalid(written)) {
+        match self.written_most.iter().find(|written| unit == units.own() && is_invalid(written)) {
             Some(written) => format!(
                 "may transfer nothing, because its limit {written:?} in the access file is not an amount in the unit \
                  of this bank (paxbank unit)"

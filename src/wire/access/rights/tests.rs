@@ -73,7 +73,7 @@ fn u6_a_limit_applies_in_its_own_unit_and_allows_no_other() {
     assert_eq!(allow(&till, "pts-shop@A", 1 << 40), Ok(()));
     till.most = Some(Amount::new(5_000));
     assert!(allow(&till, "pts-shop@A", 1).unwrap_err().starts_with("may not transfer PTS"));
-    till.limit_in_units(&["40.00".into(), "500 pts".into()].into());
+    till.written_most = vec!["40.00".into(), "500 pts".into()];
     assert_eq!((allow(&till, "card@A", 4_000), allow(&till, "pts-shop@A", 500)), (Ok(()), Ok(())));
     assert!(allow(&till, "card@A", 4_001).unwrap_err().contains("at most 40.00 EUR"));
     assert!(
@@ -83,9 +83,9 @@ fn u6_a_limit_applies_in_its_own_unit_and_allows_no_other() {
     );
     assert!(allow(&till, "usd-shop@A", 1).unwrap_err().starts_with("may not transfer USD"), "40.00 is in EUR");
     till.most = None;
-    till.limit_in_units(&["500 PTS".into()].into());
+    till.written_most = vec!["500 PTS".into()];
     assert!(allow(&till, "card@A", 1).unwrap_err().starts_with("may not transfer EUR"));
-    till.limit_in_units(&["500 PTS".into(), "40 CHF".into()].into());
+    till.written_most = vec!["500 PTS".into(), "40 CHF".into()];
     assert!(
         allow(&till, "card@A", 1).unwrap_err().contains("its limit \"40 CHF\" in the access file is not an amount")
     );

@@ -66,7 +66,7 @@ impl Planner<'_> {
     /// Returns the shops that `--all` changes: those that have limits, dial out or were invited, unless they are shut out.
     pub(super) fn all_shops(&self) -> Vec<NodeId> {
         let InvitingBank { members, voters, left, dialling_out, .. } = self.bank;
-        let sites = &self.access.restrictions.sites;
+        let sites = &self.access.rights.sites;
         let is_invited = |node: NodeId| {
             dialling_out.contains(&node) || Invitation::read(&self.flags.folder, node).is_ok_and(|file| file.exists())
         };
@@ -88,7 +88,7 @@ impl Planner<'_> {
     pub(super) fn plan(&self, shop: NodeId, hosts: &[String]) -> Result<ShopPlan, String> {
         let Self { flags, bank, .. } = self;
         let invitation = Invitation::read(&flags.folder, shop)?;
-        let settings = self.access.restrictions.settings.get(&shop).cloned().unwrap_or_default();
+        let settings = self.access.rights.settings.get(&shop).cloned().unwrap_or_default();
         let earlier = |key| invitation.value(key);
         let client_listen = flags.client_listen.as_ref().or(earlier("client-listen")).map_or(CLIENT_LISTEN, |at| at);
         let http_listen = flags.http_listen.as_ref().or(earlier("http-listen"));
@@ -146,7 +146,7 @@ impl Planner<'_> {
     }
 
     fn similar_site(&self, shop: NodeId) -> Option<NodeId> {
-        let sites = || self.access.restrictions.sites.keys().chain(&self.bank.members).copied();
+        let sites = || self.access.rights.sites.keys().chain(&self.bank.members).copied();
         let is_known = sites().any(|site| site == shop);
         sites().find(|site| !is_known && is_near(site.as_str(), shop.as_str()))
     }
@@ -155,7 +155,7 @@ impl Planner<'_> {
     fn is_limited(&self, shop: NodeId, exists: bool) -> bool {
         let Invite { limits, all, .. } = self.flags;
         let was_unlimited = exists && self.identity_of(shop).is_some_and(|own| !own.is_limited());
-        let has_limits = limits.names_a_limit() || self.access.restrictions.sites.contains_key(&shop);
+        let has_limits = limits.names_a_limit() || self.access.rights.sites.contains_key(&shop);
         // Only a command that names the shop takes a full node's key away. `--all` never does.
         let loses_full_key = has_limits && !all;
         let keeps_full_key = was_unlimited && !loses_full_key;
@@ -205,7 +205,7 @@ impl Planner<'_> {
     /// Adds the limits of the shop to a plan, and the rights of its till.
     fn add_limits(&self, shop: NodeId, plan: &mut ShopPlan) -> Result<(), String> {
         let Invite { limits, all, .. } = self.flags;
-        let before = self.access.restrictions.sites.get(&shop);
+        let before = self.access.rights.sites.get(&shop);
         if *all && before.is_none() {
             return Ok(());
         }
@@ -250,15 +250,15 @@ impl Planner<'_> {
     /// Returns the name of the till that an earlier invitation has made. If the operator has renamed it, that is the
     /// client with its token. If the token is not here any more, all tills of the shop count.
     fn tills_of(&self, shop: NodeId) -> Vec<String> {
-        let AccessFile { rights, restrictions, .. } = self.access;
+        let rights = &self.access.rights;
         let usual = usual_till_name(shop);
         if rights.clients.keys().any(|client| client.as_str() == usual) {
             return vec![usual];
         }
         let mut tills: Vec<_> = rights.owners(saved_token(shop)).map(|client| client.to_string()).collect();
-        if tills.is_empty() && restrictions.sites.contains_key(&shop) {
-            let at_shop = restrictions.tills.iter().filter(|till| restrictions.bound_to.get(till) == Some(&shop));
-            tills.extend(at_shop.map(ToString::to_string));
+        if tills.is_empty() && rights.sites.contains_key(&shop) {
+            let at_shop = rights.clients.iter().filter(|(_, grants)| grants.till_site() == Some(shop));
+            tills.extend(at_shop.map(|(till, _)| till.to_string()));
         }
         tills
     }

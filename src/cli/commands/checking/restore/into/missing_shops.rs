@@ -34,7 +34,7 @@ impl<'a> MissingShops<'a> {
             None => return missing,
         };
 
-        let without_limits = ending.shops.iter().copied().filter(|shop| !access.restrictions.sites.contains_key(shop));
+        let without_limits = ending.shops.iter().copied().filter(|shop| !access.rights.sites.contains_key(shop));
         missing.shops = without_limits.filter(|shop| needs_limits(*shop, &settings.folder, &access, ending)).collect();
         missing
     }

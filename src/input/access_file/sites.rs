@@ -1,5 +1,6 @@
 //! Reads the sections of limited sites, and the keys `at`, `till` and `notes` of clients.
 
+use std::collections::BTreeMap;
 use std::fmt::Display;
 use std::str::FromStr;
 
@@ -9,35 +10,37 @@ use toml::de::{DeTable, DeValue};
 use super::{ACCOUNTS, AccessFileError, check_key_order, list};
 use crate::input::toml_file::{TomlText, number};
 use crate::ledger::SiteLimits;
-use crate::types::{AccountPattern, Unit};
-use crate::wire::access::restrictions::Restrictions;
+use crate::types::{AccountPattern, NodeId, Unit};
+use crate::wire::access::rights::Grants;
 
 const LIMITS: &[&str] = &["parts", "daily", "entries"];
 
-pub(super) fn read(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Restrictions, AccessFileError> {
-    let mut restrictions = Restrictions::default();
-    for (site, section) in sections(file, table, "site")? {
-        restrictions.sites.insert(site, site_limits(file, section)?);
+/// Returns the limits of each limited site.
+pub(super) fn read(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<BTreeMap<NodeId, SiteLimits>, AccessFileError> {
+    let sites = sections(file, table, "site")?.into_iter();
+    sites.map(|(site, section)| Ok((site, site_limits(file, section)?))).collect()
+}
+
+/// Returns grants that allow nothing yet, with the restrictions in the section of a client.
+pub(super) fn restrictions(file: &TomlText<'_>, section: &DeTable<'_>) -> Result<Grants, AccessFileError> {
+    check_key_order(file, section, "at", &["debit", "open", "freeze", "schedule", "may"])?;
+    check_key_order(file, section, "notes", &["debit"])?;
+
+    let mut grants = Grants::default();
+    if let Some(value) = section.get("at") {
+        let site = value.get_ref().as_str().and_then(|site| site.parse().ok());
+        grants.bound_to = Some(site.ok_or_else(|| file.wrong_type("at", value, "the name of a site, in quotes"))?);
     }
-    for (client, section) in sections(file, table, "client")? {
-        check_key_order(file, section, "at", &["debit", "open", "freeze", "schedule", "may"])?;
-        check_key_order(file, section, "notes", &["debit"])?;
-        if let Some(value) = section.get("at") {
-            let site = value.get_ref().as_str().and_then(|site| site.parse().ok());
-            let site = site.ok_or_else(|| file.wrong_type("at", value, "the name of a site, in quotes"))?;
-            restrictions.bound_to.insert(client, site);
-        }
-        if let Some(value) = section.get("till") {
-            let is_till = value.get_ref().as_bool().filter(|is_till| !is_till || section.contains_key("at"));
-            let expected = || file.wrong_type("till", value, "true or false, and the site of a till in the key `at`");
-            restrictions.tills.extend(is_till.ok_or_else(expected)?.then_some(client));
-        }
-        if let Some(value) = section.get("notes") {
-            let expected = || file.wrong_type("notes", value, "true or false, without quotes");
-            restrictions.without_notes.extend((!value.get_ref().as_bool().ok_or_else(expected)?).then_some(client));
-        }
+    if let Some(value) = section.get("till") {
+        let is_till = value.get_ref().as_bool().filter(|is_till| !is_till || section.contains_key("at"));
+        let expected = || file.wrong_type("till", value, "true or false, and the site of a till in the key `at`");
+        grants.is_till = is_till.ok_or_else(expected)?;
     }
-    Ok(restrictions)
+    if let Some(value) = section.get("notes") {
+        let expected = || file.wrong_type("notes", value, "true or false, without quotes");
+        grants.without_notes = !value.get_ref().as_bool().ok_or_else(expected)?;
+    }
+    Ok(grants)
 }
 
 /// Returns all sections `[kind.NAME]` with their names.
