@@ -180,6 +180,7 @@ impl Cluster {
         let seams = Seams {
             store,
             network: self.network.clone().recipient(),
+            shop_network: None,
             entropy: self.entropy.split(),
             events: self.event_board.clone().recipient(),
         };
@@ -187,7 +188,7 @@ impl Cluster {
         self.event_board.do_send(ForwardTo(id, board.clone()));
         let queues = self.client_queues.clone();
         let serve = move |node: &Node| queues.serve(node.clone(), genesis, board);
-        let (running, ()) = RunningNode::start_with(Node::start(config, seams), serve).await.map_err(failed)?;
+        let (running, ()) = RunningNode::start(config, seams, serve).await.map_err(failed)?;
         let node = running.node();
         if self.has_clock.load(Ordering::Relaxed) {
             node.use_clock(machine_clock_ms);

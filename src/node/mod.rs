@@ -85,11 +85,28 @@ pub struct NodeConfig {
     /// Times of the node.
     pub timing: Timing,
     /// For the first start of a bank: true to admit this node without the answers of a few silent nodes (R11). These
-    /// are so few that they cannot have settled anything together with this node. [`Others::never_came`] can name more
-    /// nodes.
+    /// are so few that they cannot have settled anything together with this node. `never_came` can name more nodes.
     pub force_admission: bool,
     /// The address at which the node serves clients, for its HELLOs.
     pub client_address: Option<String>,
+
+    /// Nodes that may have been added to the bank. A new store asks them too, because they may know an earlier store
+    /// of this node.
+    pub other_nodes: BTreeSet<NodeId>,
+    /// Nodes that have connected, and know this node with another store.
+    pub met: BTreeSet<NodeId>,
+    /// Time that a bank of one node with a new store waits for nodes that know an earlier store.
+    pub listen_first: Duration,
+    /// Nodes that have never taken part in the bank. A new store can be admitted without their answers (R11).
+    pub never_came: BTreeSet<NodeId>,
+    /// True if the bank exists already, so that this node must not found it. Only a block admits a new store then (V7).
+    pub no_new_bank: bool,
+    /// True for a site without a vote that accepts no peers. It has links only to the voters and to `other_nodes` (D2).
+    pub dials_out: bool,
+    /// True for a limited site, which also dials out. A [`server::Server`] takes this from its certificate (T1).
+    pub is_limited: bool,
+    /// The limits in the access file. The ledger needs them before it forwards any money (T6).
+    pub site_limits: BTreeMap<NodeId, SiteLimits>,
 }
 
 impl NodeConfig {
@@ -102,12 +119,31 @@ impl NodeConfig {
             timing: Timing::default(),
             force_admission: false,
             client_address: None,
+            other_nodes: BTreeSet::new(),
+            met: BTreeSet::new(),
+            listen_first: Duration::ZERO,
+            never_came: BTreeSet::new(),
+            no_new_bank: false,
+            dials_out: false,
+            is_limited: false,
+            site_limits: BTreeMap::new(),
         }
     }
 
     /// Returns the other nodes of the genesis.
     pub fn peers(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.genesis.nodes().iter().copied().filter(|node| *node != self.id)
+    }
+
+    /// Returns nodes outside the chain to which this node must have links: those in `met`, and those in `other_nodes` until
+    /// this node's store is admitted. A node that dials out keeps them, because no new voter can connect to it.
+    fn linked(&self, admitted: bool) -> BTreeSet<NodeId> {
+        let mut linked = self.met.clone();
+        if !admitted || self.dials_out {
+            linked.extend(&self.other_nodes);
+        }
+        linked.remove(&self.id);
+        linked
     }
 }
 
@@ -151,54 +187,14 @@ impl Default for Timing {
     }
 }
 
-/// The facts that a node needs at its start, and finds neither in the genesis nor in its chain. Most are about *other*
-/// nodes.
-#[derive(Clone, Debug, Default)]
-#[non_exhaustive]
-pub struct Others {
-    /// Nodes that may have been added to the bank. A new store asks them too, because they may know an earlier store
-    /// of this node.
-    pub names: BTreeSet<NodeId>,
-    /// Nodes that have connected, and know this node with another store.
-    pub met: BTreeSet<NodeId>,
-    /// Time that a bank of one node with a new store waits for nodes that know an earlier store.
-    pub listen_first: Duration,
-    /// Nodes that have never taken part in the bank. A new store can be admitted without their answers (R11).
-    pub never_came: BTreeSet<NodeId>,
-    /// True if the bank exists already, so that this node must not found it. Only a block admits a new store then (V7).
-    pub no_new_bank: bool,
-    /// True for a site without a vote that accepts no peers. It has links only to the voters and to `names` (D2).
-    pub dials_out: bool,
-    /// True for a limited site, which also dials out. A [`server::Server`] takes this from its certificate (T1).
-    pub is_limited: bool,
-    /// The limits in the access file. The ledger needs them before it forwards any money (T6).
-    pub site_limits: BTreeMap<NodeId, SiteLimits>,
-}
-
-impl Others {
-    /// Creates a value with these fields. All further fields are empty or false.
-    pub fn new(names: BTreeSet<NodeId>, met: BTreeSet<NodeId>, listen_first: Duration) -> Self {
-        Self { names, met, listen_first, ..Self::default() }
-    }
-
-    /// Returns nodes outside the chain to which this node must have links: those in `met`, and those in `names` until
-    /// this node's store is admitted. A node that dials out keeps them, because no new voter can connect to it.
-    fn linked(&self, me: NodeId, admitted: bool) -> BTreeSet<NodeId> {
-        let mut linked = self.met.clone();
-        if !admitted || self.dials_out {
-            linked.extend(&self.names);
-        }
-        linked.remove(&me);
-        linked
-    }
-}
-
 /// The connections of a node to the world. It has no others, so that a simulation can replace them.
 pub struct Seams {
     /// The store.
     pub store: Box<dyn StoreHost>,
     /// The receiver of messages to peers.
     pub network: Recipient<Outgoing>,
+    /// The receiver of messages between shops and voters, if the network supports shops.
+    pub shop_network: Option<Recipient<ToShopNetwork>>,
     /// The source of random numbers.
     pub entropy: Entropy,
     /// The receiver of events.
@@ -261,36 +257,16 @@ impl Node {
     ///
     /// # Errors
     /// Errors of the store, for example if it is damaged, in use, or belongs to another bank.
-    pub async fn start(config: NodeConfig, seams: Seams) -> Result<Self, StoreError> {
-        Self::start_among(config, seams, Others::default()).await
-    }
-
-    /// Like [`Node::start`], with more facts about the bank.
-    ///
-    /// # Errors
-    /// Like [`Node::start`].
-    pub async fn start_among(config: NodeConfig, seams: Seams, others: Others) -> Result<Self, StoreError> {
-        Self::start_with_shops(config, seams, others, None).await
-    }
-
-    /// Like [`Node::start_among`], on a network that may support shops.
-    #[doc(hidden)]
-    pub async fn start_with_shops(
-        config: NodeConfig,
-        seams: Seams,
-        others: Others,
-        shop_network: Option<Recipient<ToShopNetwork>>,
-    ) -> Result<Self, StoreError> {
-        let Seams { mut store, network, mut entropy, events } = seams;
+    pub async fn start(config: NodeConfig, mut seams: Seams) -> Result<Self, StoreError> {
         let options = RecoverOptions {
             me: config.id,
             genesis: config.genesis.clone(),
             // The token becomes part of this process's epoch. The incarnation is used only if the store is new.
-            token: entropy.number(),
-            incarnation: Incarnation(entropy.number()),
+            token: seams.entropy.number(),
+            incarnation: Incarnation(seams.entropy.number()),
             ids_remembered_max: config.limits.ids_remembered_max,
         };
-        let recovered = store.recover(options).await?;
+        let recovered = seams.store.recover(options).await?;
         let Recovered { fresh, admitted, ref home, .. } = recovered;
         let height = home.bank.height();
         let log = home.log.len();
@@ -301,8 +277,8 @@ impl Node {
         }
         narrate(|| format!("  {}", start_text(config.id, admitted)));
         let what = Happened::Started { admitted, height, tip: home.bank.tip() };
-        events.do_send(NodeEvent { node: config.id, what });
-        wiring::wire(config, others, recovered, store, (network, shop_network), entropy, events)
+        seams.events.do_send(NodeEvent { node: config.id, what });
+        wiring::wire(config, recovered, seams)
     }
 
     /// Returns the node's name.

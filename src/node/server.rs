@@ -15,7 +15,7 @@ use super::floats::follow_floats;
 use super::index_place::IndexPlace;
 use super::monitor::Monitor;
 use super::reporter::Reporter;
-use super::{Node, NodeConfig, NotRunning, Others, Seams};
+use super::{Node, NodeConfig, NotRunning, Seams};
 use crate::actors::board::{
     Absences, BankSummary, HadLink, LossWarning, ReadStatus, Remark, Room, Serve, TimeKeeper, WhenGrown, WhenHalted,
     WhenReplaysKnown,
@@ -36,7 +36,6 @@ use crate::ledger::{AdvanceAlso, Float, Genesis};
 use crate::service::listener::{Drain, ListenerActor};
 use crate::service::{ChainSearches, OwnClient, Service};
 use crate::store::redb::beside;
-use crate::store::room::DiskUse;
 use crate::store::{Store, StoreError, StoreThread};
 use crate::types::entropy::Entropy;
 use crate::types::mask::mask_cards;
@@ -63,34 +62,22 @@ pub struct ServerConfig {
     pub node: NodeConfig,
     /// The open store.
     pub store: Box<dyn Store>,
-    /// The socket for peers. With [`Others::dials_out`], it is closed at once.
+    /// The socket for peers. With [`NodeConfig::dials_out`], it is closed at once.
     pub peer_listener: TcpListener,
     /// The socket for clients.
     pub client_listener: TcpListener,
+    /// Further sockets for peers, if the node's name has several addresses.
+    pub more_peer_listeners: Vec<TcpListener>,
+    /// Further sockets for clients.
+    pub more_client_listeners: Vec<TcpListener>,
     /// The address of each peer.
     pub peers: BTreeMap<NodeId, String>,
     /// Times of the network.
     pub network: NetworkTiming,
-}
-
-/// Additional settings of a node, and sockets for names with several addresses.
-#[derive(Debug, Default)]
-#[non_exhaustive]
-pub struct MoreListeners {
-    /// More sockets for peers.
-    pub peers: Vec<TcpListener>,
-    /// More sockets for clients.
-    pub clients: Vec<TcpListener>,
-    /// Facts about the bank that are not in the genesis.
-    pub others: Others,
     /// Identities and rights of peers and clients. Without it, everyone who can connect is trusted.
     pub access: Option<Access>,
-    /// The current number of free bytes on the disk of the store.
-    pub room: Option<watch::Receiver<Option<u64>>>,
-    /// The number of free bytes below which the status warns.
-    pub(crate) little_room: Option<watch::Receiver<u64>>,
-    /// The data on that disk.
-    pub(crate) disk_use: DiskUse,
+    /// The free space on the disk of the store.
+    pub(crate) room: Room,
     /// The floats out of which the node advances money while it is cut off, one for each unit (A5).
     pub floats: Vec<Float>,
     /// The orders that get advances besides the sales of ordinary accounts.
@@ -107,12 +94,42 @@ pub struct MoreListeners {
     pub(crate) sets_process_time: bool,
 }
 
-impl MoreListeners {
-    fn with_limits_of_access(mut self) -> Self {
-        self.others.is_limited = self.access.as_ref().is_some_and(|access| access.now().identity().is_limited());
-        self.others.dials_out |= self.others.is_limited;
-        self.others.site_limits.extend(self.access.iter().flat_map(|access| access.now().site_limits()));
-        self
+impl ServerConfig {
+    /// Creates the configuration of a node that knows no peer's address, and trusts everyone who can connect.
+    pub fn new(
+        node: NodeConfig,
+        store: Box<dyn Store>,
+        peer_listener: TcpListener,
+        client_listener: TcpListener,
+    ) -> Self {
+        Self {
+            node,
+            store,
+            peer_listener,
+            client_listener,
+            more_peer_listeners: Vec::new(),
+            more_client_listeners: Vec::new(),
+            peers: BTreeMap::new(),
+            network: NetworkTiming::default(),
+            access: None,
+            room: Room::default(),
+            floats: Vec::new(),
+            advance_also: AdvanceAlso::default(),
+            kept_names: BTreeSet::new(),
+            voter_addresses: VoterAddresses::default(),
+            voter_aliases: VoterAddresses::default(),
+            keeper: None,
+            own_client: None,
+            sets_process_time: false,
+        }
+    }
+
+    /// Takes the node's limits from its certificate and its access file.
+    fn apply_limits_of_access(&mut self) {
+        let Some(credentials) = self.access.as_ref().map(Access::now) else { return };
+        self.node.is_limited = credentials.identity().is_limited();
+        self.node.dials_out |= self.node.is_limited;
+        self.node.site_limits.extend(credentials.site_limits());
     }
 }
 
@@ -140,19 +157,12 @@ impl Server {
     ///
     /// # Errors
     /// Errors of the store, and [`StoreError::Open`] if a socket has no address.
-    pub async fn start(config: ServerConfig, entropy: Entropy) -> Result<Self, StoreError> {
-        Self::start_at(config, MoreListeners::default(), entropy).await
-    }
-
-    /// Like [`Server::start`], with more settings.
-    ///
-    /// # Errors
-    /// Like [`Server::start`].
-    pub async fn start_at(config: ServerConfig, more: MoreListeners, mut entropy: Entropy) -> Result<Self, StoreError> {
-        let more = more.with_limits_of_access();
-        let ServerConfig { mut node, store, peer_listener, client_listener, peers, network } = config;
-        let addresses = LocalAddresses::of(&peer_listener, &client_listener, &more)?;
-        let peers_at = addresses.advertise(&mut node);
+    pub async fn start(mut config: ServerConfig, mut entropy: Entropy) -> Result<Self, StoreError> {
+        config.apply_limits_of_access();
+        let addresses = LocalAddresses::of(&config)?;
+        let peers_at = addresses.advertise(&mut config.node);
+        let board = new_board(&config, &addresses);
+        let ServerConfig { node, store, peer_listener, client_listener, peers, network, .. } = config;
         let id = node.id;
         let genesis = Arc::new(node.genesis.clone());
         info!(node = %id, store = store.describe(), "using this store");
@@ -161,14 +171,14 @@ impl Server {
         let index_health = index.as_ref().ok().map(IndexActor::health);
         let filter = index.as_ref().map(IndexActor::filter).unwrap_or_default();
         let index = index.map(IndexActor::start);
-        let board = new_board(&node, &*store, &addresses, &more)
-            .with_settings(Some(peers_at.clone()), peers.is_empty() && !more.others.no_new_bank)
+        let board = board
+            .with_settings(Some(peers_at.clone()), peers.is_empty() && !node.no_new_bank)
             .with_missing_index(index_place.warning.clone());
         let absences =
             store.index_place().map(|index| Absences::in_file(index.with_extension("sites"), genesis.cluster()));
         let backlogs = absences.as_ref().map(Absences::backlogs).unwrap_or_default();
         let time_file = store.index_place().ok().map(|index| index.with_extension("time"));
-        let time_keeper = TimeKeeper::new(time_file, more.sets_process_time);
+        let time_keeper = TimeKeeper::new(time_file, config.sets_process_time);
         let saved_time = time_keeper.saved.clone();
         let ids_file = index_place.path.as_ref().ok().map(|index| beside(index, ".ids"));
         let searches = Arc::<ChainSearches>::default();
@@ -177,28 +187,29 @@ impl Server {
         let board =
             board.indexed_by(index.as_ref().ok().map(|index| index.clone().recipient()), index_health.clone()).start();
         let network = TcpNetwork::new(id, peer_listener, peers, network, entropy.split(), board.clone().recipient());
-        let network = network.and_at(more.peers).showing(board.clone().recipient());
+        let network = network.and_at(config.more_peer_listeners).showing(board.clone().recipient());
         let network = network.dialling_out(addresses.dials_out);
-        let network = network.keeping(more.voter_addresses, more.voter_aliases, more.keeper);
-        let floats = FloatSources { configured: more.floats, access: more.access.clone() };
-        if !more.advance_also.is_empty() && floats.in_force(id).is_empty() {
+        let network = network.keeping(config.voter_addresses, config.voter_aliases, config.keeper);
+        let floats = FloatSources { configured: config.floats, access: config.access.clone() };
+        if !config.advance_also.is_empty() && floats.in_force(id).is_empty() {
             warn!("--advance-also lends nothing until this node has a float. Set one with --advance.");
         }
         let network = network.with_floats(&floats.in_force(id), board.clone().recipient());
-        let network = network.with_farewells(board.clone().recipient()).with_access(more.access.clone()).start();
+        let network = network.with_farewells(board.clone().recipient()).with_access(config.access.clone()).start();
         let seams = Seams {
             store: Box::new(StoreThread::spawn(store)?),
             network: network.clone().recipient(),
+            shop_network: Some(network.clone().recipient()),
             entropy,
             events: board.clone().recipient(),
         };
-        let mut node = Node::start_with_shops(node, seams, more.others, Some(network.clone().recipient())).await?;
-        node.advance_also(more.advance_also);
-        let facts = more.access.as_ref().map(Access::facts).cloned().unwrap_or_default();
-        prepare_for_clients(&mut node, &facts, more.kept_names).await;
+        let mut node = Node::start(node, seams).await?;
+        node.advance_also(config.advance_also);
+        let facts = config.access.as_ref().map(Access::facts).cloned().unwrap_or_default();
+        prepare_for_clients(&mut node, &facts, config.kept_names).await;
         node.ledger.do_send(ReportSettling(network.clone().recipient()));
         node.ledger.do_send(ShareTime { saved: saved_time, board: board.clone().recipient() });
-        let following_limits = more.access.clone().map(|access| follow_site_limits(node.clone(), access));
+        let following_limits = config.access.clone().map(|access| follow_site_limits(node.clone(), access));
         board.do_send(node.summary().clone());
         node.share_backlogs(&board, backlogs);
         network.do_send(attachment(&node, genesis.clone(), peers_at, &board));
@@ -208,7 +219,7 @@ impl Server {
             ports.newcomers = Some(network.clone().recipient());
             ports.network = Some(network.clone().recipient());
             ports.ordinary = facts;
-            ports.own_client = more.own_client;
+            ports.own_client = config.own_client;
             ports.calls = Some(network.clone().recipient());
             ports.site_news = Some(board.clone().recipient());
             ports.settled_logs = Some(board.clone().recipient());
@@ -220,10 +231,11 @@ impl Server {
             index.do_send(Feed { blocks: ports.blocks.clone(), head: ports.head.clone(), added });
         }
         let service = Service { node: id, genesis, ports, searches };
-        let listener =
-            ListenerActor::new(client_listener, service.clone()).and_at(more.clients).with_clock(node.clock());
+        let listener = ListenerActor::new(client_listener, service.clone())
+            .and_at(config.more_client_listeners)
+            .with_clock(node.clock());
         let statements = index.clone().map(|actor| IndexPort { questions: actor.recipient(), filter });
-        let listener = listener.with_statements(statements).with_access(more.access).start();
+        let listener = listener.with_statements(statements).with_access(config.access).start();
         let following_floats = follow_floats(node.clone(), service.clone(), network.clone().recipient());
         board.do_send(Serve(listener.clone().recipient()));
         board.do_send(WhenGrown(listener.clone().recipient()));
@@ -248,7 +260,7 @@ impl Server {
             reporting: None,
             _index_place: index_place,
         };
-        server.start_reporting(more.room);
+        server.start_reporting(config.room.free);
         Ok(server)
     }
 
@@ -314,7 +326,7 @@ impl Server {
     }
 
     /// Waits until the node has to be started again; see [`Node::let_in`]. Returns nodes that know this node with
-    /// another store, for [`Others::met`].
+    /// another store, for [`NodeConfig::met`].
     pub async fn let_in(&self) -> BTreeSet<NodeId> {
         match self.node.let_in().await {
             Ok(met) => met,
@@ -440,15 +452,15 @@ struct LocalAddresses {
 }
 
 impl LocalAddresses {
-    fn of(peer: &TcpListener, client: &TcpListener, more: &MoreListeners) -> Result<Self, StoreError> {
+    fn of(config: &ServerConfig) -> Result<Self, StoreError> {
         let no_address =
             |error: std::io::Error| StoreError::Open { path: "a listening socket".to_owned(), what: error.to_string() };
         Ok(Self {
-            peer: peer.local_addr().map_err(no_address)?,
-            client: client.local_addr().map_err(no_address)?,
-            dials_out: more.others.dials_out,
-            more_peers: more.peers.iter().flat_map(TcpListener::local_addr).collect(),
-            more_clients: more.clients.iter().flat_map(TcpListener::local_addr).collect(),
+            peer: config.peer_listener.local_addr().map_err(no_address)?,
+            client: config.client_listener.local_addr().map_err(no_address)?,
+            dials_out: config.node.dials_out,
+            more_peers: config.more_peer_listeners.iter().flat_map(TcpListener::local_addr).collect(),
+            more_clients: config.more_client_listeners.iter().flat_map(TcpListener::local_addr).collect(),
         })
     }
 
@@ -482,16 +494,12 @@ impl LocalAddresses {
 }
 
 /// Returns the Board of a node, with the settings that its status shows.
-fn new_board(node: &NodeConfig, store: &dyn Store, addresses: &LocalAddresses, more: &MoreListeners) -> Board {
+fn new_board(config: &ServerConfig, addresses: &LocalAddresses) -> Board {
+    let ServerConfig { node, store, .. } = config;
     Board::new(node.id, node.genesis.nodes(), store.describe(), node.client_address.clone())
-        .with_access(more.access.clone(), addresses.is_reachable())
-        .with_room(Room {
-            disk_use: more.disk_use,
-            free: more.room.clone(),
-            little: more.little_room.clone(),
-            memory: store.memory_warning(),
-        })
-        .with_no_new_bank(more.others.no_new_bank)
+        .with_access(config.access.clone(), addresses.is_reachable())
+        .with_room(Room { memory: store.memory_warning(), ..config.room.clone() })
+        .with_no_new_bank(node.no_new_bank)
 }
 
 /// Gives the Ledger its clocks, and the facts with which calls are checked. It must have them before any client

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use actix::{Addr, AsyncContext, Context, Recipient};
 
+use super::NodeConfig;
 use super::links::LinkStarter;
-use super::{NodeConfig, Others};
 use crate::actors::board::BankSummary;
 use crate::actors::liaison::{LiaisonActor, ToShopNetwork};
 use crate::actors::message::{Halt, Outgoing, StoreMissing};
@@ -37,8 +37,7 @@ use crate::wire::reach::ReachSignal;
 /// State of a node at its start, from which its roles are created.
 pub(crate) struct Start {
     pub(super) me: NodeId,
-    config: NodeConfig,
-    pub(super) others: Others,
+    pub(super) config: NodeConfig,
     pub(super) epoch: Epoch,
     pub(super) incarnation: Incarnation,
     /// `None` at a limited site, which raises no format level (T2).
@@ -65,11 +64,7 @@ pub(crate) type NewHome = (Home, Vec<Effect<HomeAction>>);
 
 impl Start {
     /// Prepares the start of a node from the content of its store.
-    pub(crate) fn new(
-        config: NodeConfig,
-        others: Others,
-        recovered: Recovered,
-    ) -> Result<(Self, NewHome, Journal), StoreError> {
+    pub(crate) fn new(config: NodeConfig, recovered: Recovered) -> Result<(Self, NewHome, Journal), StoreError> {
         let Recovered { epoch, incarnation, made_for, promise, peers: known_peers, journal, .. } = recovered;
         let mut home = recovered.home;
         let mut extras = recovered.extras;
@@ -86,7 +81,7 @@ impl Start {
         // Nodes that have left the bank are no strangers: the node has links to them anyway. The bank has a watermark
         // (the last settled entry) for every node that ever belonged to it, so these keys list present and former
         // nodes.
-        let mut strangers = others.linked(me, recovered.admitted);
+        let mut strangers = config.linked(recovered.admitted);
         strangers.retain(|node| !bank.watermarks().contains_key(node));
 
         let stored_limit = StoredLimit {
@@ -96,7 +91,7 @@ impl Start {
             first_stores: bank.nodes().filter(|node| !bank.members().has_later_store(*node)).collect(),
             met: known_peers.keys().copied().filter(|peer| config.genesis.nodes().contains(peer)).collect(),
         };
-        let level_limit = (!others.is_limited).then(|| LevelLimit::new(me, stored_limit));
+        let level_limit = (!config.is_limited).then(|| LevelLimit::new(me, stored_limit));
         let rises_to = level_limit.as_ref().and_then(LevelLimit::limit).unwrap_or_default();
 
         let damaged = |seq| StoreError::Corrupt {
@@ -107,16 +102,15 @@ impl Start {
         let home = home.with_extras(extras).of_store(incarnation, admitted);
         let home = home.having_voted_for(slot.as_ref().map(|slot| &*slot.block));
         let mut home = home.with_levels(rises_to, level_read_by_all(me, &bank, &known_peers));
-        if others.is_limited {
+        if config.is_limited {
             home.limit_site(me);
         }
-        home.set_site_limits(&others.site_limits);
+        home.set_site_limits(&config.site_limits);
 
         let summary = summarize(me, &bank, &known_peers);
         let mut start = Self {
             me,
             config,
-            others,
             epoch,
             incarnation,
             level_limit,
@@ -131,7 +125,7 @@ impl Start {
             store_health: StoreHealth::default(),
             reach: Arc::default(),
         };
-        if start.others.dials_out {
+        if start.config.dials_out {
             // A node that has lost its vote is only a way to learn of the present voters.
             let may_vote =
                 |node: &NodeId| !admitted || !start.bank.voters().is_shop(*node) || start.strangers.contains(node);
@@ -171,8 +165,8 @@ impl Start {
     }
 
     fn links_to(&self, node: NodeId) -> bool {
-        let is_needless = self.others.dials_out && self.is_shop(self.me) && self.is_shop(node);
-        node != self.me && (!is_needless || self.others.names.contains(&node))
+        let is_needless = self.config.dials_out && self.is_shop(self.me) && self.is_shop(node);
+        node != self.me && (!is_needless || self.config.other_nodes.contains(&node))
     }
 
     fn is_shop(&self, node: NodeId) -> bool {
@@ -188,7 +182,7 @@ impl Start {
 
     /// Returns what starts the links to sites that are added later, if this process needs them.
     pub(super) fn link_growth(&self, network: Recipient<Outgoing>) -> Option<(LinkStarter, Link)> {
-        let needs_links = self.grows() && !(self.others.dials_out && self.is_shop(self.me));
+        let needs_links = self.grows() && !(self.config.dials_out && self.is_shop(self.me));
         needs_links.then(|| (self.link_starter(network), self.link_to(self.me)))
     }
 
@@ -229,7 +223,7 @@ impl Start {
         neighbours: Arc<dyn Neighbours>,
     ) -> Addr<AcceptorActor> {
         let core = Acceptor::new(self.me, self.admitted, self.bank.height(), self.promise, self.slot.clone());
-        let core = core.limited(self.others.is_limited);
+        let core = core.limited(self.config.is_limited);
         let own = context.address().recipient();
         context.run(AcceptorActor::new(core, neighbours, own, self.config.timing.watch).among(self.bank.voters()))
     }
@@ -270,14 +264,14 @@ impl Start {
         let end = (self.bank.height(), self.bank.tip());
         let force = self.config.force_admission;
         let core = Reconcile::new(self.incarnation, asked, self.bank.voters(), self.admitted, force, end);
-        let core = core.of_bank(self.me, &self.bank).with_absent_peers(self.others.never_came.clone());
-        let core = core.only_by_block(self.others.no_new_bank);
+        let core = core.of_bank(self.me, &self.bank).with_absent_peers(self.config.never_came.clone());
+        let core = core.only_by_block(self.config.no_new_bank);
         let core = core.after_restore(self.me, &self.bank, self.lacks_restore());
         let own = context.address().recipient();
         let actor = ReconcileActor::new(core, neighbours, own, self.config.timing.reconcile);
         let founders = self.bank.members().founders_after_restore().unwrap_or(&self.summary.nodes);
         let is_new_and_alone = founders.len() == 1 && !self.admitted;
-        let listen_first = if is_new_and_alone { self.others.listen_first } else { Duration::ZERO };
+        let listen_first = if is_new_and_alone { self.config.listen_first } else { Duration::ZERO };
         context.run(actor.mending(damaged).with_start_delay(listen_first))
     }
 

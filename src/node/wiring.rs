@@ -10,19 +10,18 @@ use super::level_limit::LimitKeeper;
 use super::links::{Links, port_of};
 use super::root::Root;
 use super::start::Start;
-use super::{Node, NodeConfig, Others};
+use super::{Node, NodeConfig, Seams};
 use crate::actors::ledger::UseSteadyClock;
-use crate::actors::liaison::{LiaisonActor, ToShopNetwork};
-use crate::actors::message::{NodeEvent, Outgoing, Persist, ReadBlocks, Stop};
+use crate::actors::liaison::LiaisonActor;
+use crate::actors::message::{Persist, ReadBlocks, Stop};
 use crate::actors::shared::neighbours::Neighbours;
 use crate::actors::shared::steady::SteadyClock;
 use crate::actors::{
     AcceptorActor, LearnerActor, LedgerActor, PeerLinkActor, PersistenceActor, ProposerActor, ReconcileActor,
 };
 use crate::paxos::roles::{Mail, RoleMessage, ToLink, route};
-use crate::store::{Recovered, StoreError, StoreHost};
+use crate::store::{Recovered, StoreError};
 use crate::types::NodeId;
-use crate::types::entropy::Entropy;
 
 /// Contexts of all roles of a node. With them, each role has an address before any of them runs.
 struct Contexts {
@@ -56,16 +55,9 @@ struct Addresses {
 }
 
 /// Creates the roles of a node, connects them, and starts them.
-pub(super) fn wire(
-    config: NodeConfig,
-    others: Others,
-    recovered: Recovered,
-    store: Box<dyn StoreHost>,
-    (network, shop_network): (Recipient<Outgoing>, Option<Recipient<ToShopNetwork>>),
-    mut entropy: Entropy,
-    events: Recipient<NodeEvent>,
-) -> Result<Node, StoreError> {
-    let (mut start, home, journal) = Start::new(config, others, recovered)?;
+pub(super) fn wire(config: NodeConfig, recovered: Recovered, seams: Seams) -> Result<Node, StoreError> {
+    let Seams { store, network, shop_network, mut entropy, events } = seams;
+    let (mut start, home, journal) = Start::new(config, recovered)?;
     start.shop_network = shop_network;
 
     // The roles send messages to each other, so all of them get an address before any of them runs.
@@ -107,7 +99,7 @@ pub(super) fn wire(
         incarnation: start.incarnation,
         peer_stores: start.peer_stores(),
         level_limit,
-        is_limited: start.others.is_limited,
+        is_limited: start.config.is_limited,
         epoch: start.epoch,
         earlier: start.earlier().map(Arc::from),
         links: addresses.links.map(port_of),

@@ -17,7 +17,7 @@ use paxos_banking::cluster::RunningNode;
 use paxos_banking::entropy::Entropy;
 use paxos_banking::ledger::{AdvanceAlso, Float, Genesis, HomeLimits, SiteLimits};
 use paxos_banking::node::simulated::{ShopNews, SimulatedListener};
-use paxos_banking::node::{Node, NodeConfig, Others, Seams, Timing};
+use paxos_banking::node::{Node, NodeConfig, Seams, Timing};
 use paxos_banking::service::Service;
 #[cfg(feature = "http")]
 use paxos_banking::simulated_http::SimulatedHttp;
@@ -355,25 +355,23 @@ impl World {
         if process % 3 == 2 {
             limits.ids_remembered_max /= 2;
         }
-        let config = NodeConfig { limits, timing, ..NodeConfig::new(id, self.genesis.clone()) };
+        let mut config = NodeConfig { limits, timing, ..NodeConfig::new(id, self.genesis.clone()) };
         let board = Board::new(id, self.genesis.nodes(), "simulated".to_owned(), None).start();
         let watcher = Watcher { process, record: self.record.clone(), board: board.clone().recipient() }.start();
         self.record.borrow_mut().started(id, process);
         let seams = Seams {
             store: self.disks[&id].host(process, self.entropy.split()),
             network: self.network.clone().recipient(),
+            shop_network: Some(self.shop_network(id, &board)),
             entropy: self.entropy.split(),
             events: watcher.recipient(),
         };
-        let mut others = Others::default();
         if self.dialling_out.contains(&id) {
-            (others.dials_out, others.names) = (true, self.genesis.nodes() - &self.dialling_out);
+            (config.dials_out, config.other_nodes) = (true, self.genesis.nodes() - &self.dialling_out);
         }
         let site_limits = self.record.borrow().limited.clone();
-        others.is_limited = site_limits.contains_key(&id);
-        others.site_limits = site_limits;
-        let shop_network = Some(self.shop_network(id, &board));
-        let start = Node::start_with_shops(config, seams, others, shop_network);
+        config.is_limited = site_limits.contains_key(&id);
+        config.site_limits = site_limits;
         let served = self.has_listeners.then(|| (Arc::new(self.genesis.clone()), board.clone()));
         let listen =
             |node: &Node| served.map(|(bank, board)| SimulatedListener::start_for(node, bank, &board).unwrap());
@@ -385,7 +383,7 @@ impl World {
             serve_http(node, listener.clone());
             Some(listener)
         };
-        let (node, listener) = RunningNode::start_with(start, start_servers).await?;
+        let (node, listener) = RunningNode::start(config, seams, start_servers).await?;
         node.node().share_backlogs(&board, [].into());
         if let Some(clock) = self.clocks.get(&id) {
             node.node().use_clock(*clock);

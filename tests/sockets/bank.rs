@@ -4,11 +4,10 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use paxos_banking::access::Access;
-use paxos_banking::actors::network::NetworkTiming;
 use paxos_banking::entropy::Entropy;
 use paxos_banking::ledger::{Genesis, HomeLimits};
 use paxos_banking::node::NodeConfig;
-use paxos_banking::node::server::{MoreListeners, Server, ServerConfig};
+use paxos_banking::node::server::{Server, ServerConfig};
 use paxos_banking::store::{Disk, Store, StoreAddress};
 use paxos_banking::types::{AccountId, Amount, NodeId};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWrite, AsyncWriteExt};
@@ -77,17 +76,10 @@ impl Plan {
         let id = node(self.name);
         let mut settings = NodeConfig { limits: self.limits, ..NodeConfig::new(id, genesis) };
         settings.timing.settle_age.take_if(|_| !self.settles_by_age);
-        let config = ServerConfig {
-            node: settings,
-            store,
-            peer_listener: sockets.peer,
-            client_listener: sockets.client,
-            peers: peers.iter().map(|(name, at)| (node(name), at.clone())).collect(),
-            network: NetworkTiming::default(),
-        };
-        let mut more = MoreListeners::default();
-        more.access = self.access;
-        Server::start_at(config, more, Entropy::from_os()).await.unwrap()
+        let mut config = ServerConfig::new(settings, store, sockets.peer, sockets.client);
+        config.peers = peers.iter().map(|(name, at)| (node(name), at.clone())).collect();
+        config.access = self.access;
+        Server::start(config, Entropy::from_os()).await.unwrap()
     }
 }
 

@@ -7,7 +7,7 @@ use tokio::sync::watch;
 use crate::store::room::{DiskUse, HARDLY_ANY_ROOM, LITTLE_ROOM};
 
 /// The measures of the room for a store. Each is `None` if nothing measures it.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(crate) struct Room {
     pub(crate) disk_use: DiskUse,
     /// The number of free bytes on its disk.

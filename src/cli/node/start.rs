@@ -1,6 +1,5 @@
 //! Starts a node from its flags: first its ports, then its store, then its actors and its HTTP server.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::net::TcpListener;
@@ -16,11 +15,11 @@ use super::room::watch_free_space;
 use super::sockets::{listen, local_address};
 use super::store_advice::{add_configured_bank, cannot_start, warn_of_another_store};
 use super::{PreviousRun, origin};
-use crate::actors::network::NetworkTiming;
+use crate::actors::board::Room;
 use crate::cli::CommandFailure;
 use crate::ledger::Genesis;
-use crate::node::server::{MoreListeners, Server, ServerConfig};
-use crate::node::{NodeConfig, Others, Timing};
+use crate::node::server::{Server, ServerConfig};
+use crate::node::{NodeConfig, Timing};
 use crate::store::index_folder::IndexFolder;
 use crate::store::room::DiskUse;
 use crate::store::{Disk, STORE_WAIT, Store, StoreAddress, StoreError, patiently};
@@ -88,24 +87,15 @@ pub(super) async fn start(
     let without_address = genesis.nodes().iter().filter(has_no_address).copied().collect();
     let kept = flags.kept_settings()?;
     let voter_addresses = kept.as_ref().map(KeptSettings::addresses).unwrap_or_default();
-    let others = flags.others(&genesis, peers.keys().chain(voter_addresses.keys()), previous.met);
-    let config = ServerConfig {
-        node: flags.node_config(genesis, client_address),
-        store,
-        peer_listener,
-        client_listener,
-        peers,
-        network: NetworkTiming::default(),
-    };
+    let named = peers.keys().chain(voter_addresses.keys());
+    let node = NodeConfig { client_address, met: previous.met, ..flags.node_config(genesis, named) };
     let disk = watch_free_space(directory.clone(), disk_use);
-    let more = MoreListeners {
-        peers: peer_listeners,
-        clients: client_listeners,
-        others,
+    let config = ServerConfig {
+        more_peer_listeners: peer_listeners,
+        more_client_listeners: client_listeners,
+        peers,
         access: access.clone(),
-        little_room: Some(disk.little),
-        room: Some(disk.free),
-        disk_use,
+        room: Room { disk_use, free: Some(disk.free), little: Some(disk.little), ..Room::default() },
         floats: flags.floats,
         advance_also: super::flags::union_of(&flags.advance_also),
         kept_names: flags.kept_names.into_iter().collect(),
@@ -114,9 +104,10 @@ pub(super) async fn start(
         sets_process_time: true,
         own_client: repeater.as_ref().map(Repeater::own_client),
         keeper: kept.map(|kept| kept.start_keeper(address.clone())).transpose()?,
+        ..ServerConfig::new(node, store, peer_listener, client_listener)
     };
 
-    let server = Server::start_at(config, more, Entropy::from_os()).await.map_err(|error| store_failure(&error))?;
+    let server = Server::start(config, Entropy::from_os()).await.map_err(|error| store_failure(&error))?;
     warn_of_missing_peers(&server, without_address);
     if let Some(repeater) = repeater {
         repeater.start(&server, access.as_ref())?;
@@ -170,22 +161,23 @@ fn warn_of_missing_peers(server: &Server, mut without_address: Vec<NodeId>) {
 }
 
 impl NodeFlags {
-    fn node_config(&self, genesis: Genesis, client_address: Option<String>) -> NodeConfig {
+    /// Returns the configuration of the node. `named` are the peers with an address.
+    fn node_config<'a>(&self, genesis: Genesis, named: impl Iterator<Item = &'a NodeId>) -> NodeConfig {
         let mut timing = Timing::default();
         if self.wait_for_peers {
             timing.reconcile.give_up = NEVER;
         }
-        let force_admission = self.force_admission == Excused::Few;
-        NodeConfig { force_admission, timing, client_address, ..NodeConfig::new(self.id, genesis) }
-    }
 
-    /// Returns the facts about the bank that these settings add to the genesis. `named` are the peers with an address.
-    fn others<'a>(&self, genesis: &Genesis, named: impl Iterator<Item = &'a NodeId>, met: BTreeSet<NodeId>) -> Others {
-        let names = named.copied().filter(|peer| self.dial_out || !genesis.nodes().contains(peer)).collect();
-        let never_came = self.never_came();
-        let no_new_bank = self.no_new_bank;
-        let dials_out = self.dial_out;
-        Others { never_came, no_new_bank, dials_out, ..Others::new(names, met, LISTEN_FIRST) }
+        NodeConfig {
+            timing,
+            force_admission: self.force_admission == Excused::Few,
+            other_nodes: named.copied().filter(|peer| self.dial_out || !genesis.nodes().contains(peer)).collect(),
+            listen_first: LISTEN_FIRST,
+            never_came: self.never_came(),
+            no_new_bank: self.no_new_bank,
+            dials_out: self.dial_out,
+            ..NodeConfig::new(self.id, genesis)
+        }
     }
 
     /// Returns the address that the node announces to clients.

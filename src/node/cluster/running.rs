@@ -58,22 +58,16 @@ pub struct RunningNode {
 }
 
 impl RunningNode {
-    /// Starts a node.
+    /// Starts a node. The actors that `more` starts crash and pause with the node.
     ///
     /// # Errors
     /// Errors of the store.
-    pub async fn start(config: NodeConfig, seams: Seams) -> Result<Self, StoreError> {
-        Ok(Self::start_with(Node::start(config, seams), |_| ()).await?.0)
-    }
-
-    /// Like [`RunningNode::start`], with any future that starts a node. The actors that `more` starts crash and
-    /// pause with the node.
-    #[doc(hidden)]
-    pub async fn start_with<T: 'static>(
-        start: impl Future<Output = Result<Node, StoreError>> + 'static,
+    pub async fn start<T: 'static>(
+        config: NodeConfig,
+        seams: Seams,
         more: impl FnOnce(&Node) -> T + 'static,
     ) -> Result<(Self, T), StoreError> {
-        let start = async move { start.await.map(|node| (more(&node), node)) };
+        let start = async move { Node::start(config, seams).await.map(|node| (more(&node), node)) };
         let ((more, node), tasks) = Apart::start(start).await?;
         Ok((Self { node, tasks }, more))
     }

@@ -28,13 +28,12 @@ use tracing::error;
 pub(crate) use self::clock::{Advanced, Jump, kept_offset_ms};
 use self::stable::is_stable;
 pub(crate) use self::wire::TcpProxy;
-use crate::actors::network::NetworkTiming;
 use crate::ledger::{AdvanceAlso, Float, Genesis};
 use crate::node::NodeConfig;
 use crate::node::cluster::Apart;
 use crate::node::monitor::Monitor;
 use crate::node::port::{Port, listen_at};
-use crate::node::server::{MoreListeners, Server, ServerConfig};
+use crate::node::server::{Server, ServerConfig};
 use crate::store::{Disk, STORE_WAIT, StoreAddress, StoreError, patiently};
 use crate::types::NodeId;
 use crate::types::entropy::Entropy;
@@ -382,17 +381,14 @@ impl Demo {
 
     async fn run(&mut self, node: NodeId, [peer_listener, client_listener]: [TcpListener; 2]) -> Result<(), DemoError> {
         let wires = self.wires.iter().filter(|((from, _), _)| *from == node);
+        let store = self.store.open_patiently(node, &Disk::new(), STORE_WAIT).await?;
         let config = ServerConfig {
-            node: NodeConfig::new(node, self.genesis.clone()),
-            store: self.store.open_patiently(node, &Disk::new(), STORE_WAIT).await?,
-            peer_listener,
-            client_listener,
             peers: wires.map(|((_, to), wire)| (*to, wire.address().to_string())).collect(),
-            network: NetworkTiming::default(),
+            floats: self.floats.iter().filter(|float| float.account().home() == node).cloned().collect(),
+            advance_also: self.advance_also,
+            ..ServerConfig::new(NodeConfig::new(node, self.genesis.clone()), store, peer_listener, client_listener)
         };
-        let floats = self.floats.iter().filter(|float| float.account().home() == node).cloned().collect();
-        let more = MoreListeners { floats, advance_also: self.advance_also, ..MoreListeners::default() };
-        let (server, runtime) = Apart::start(Server::start_at(config, more, Entropy::from_os())).await?;
+        let (server, runtime) = Apart::start(Server::start(config, Entropy::from_os())).await?;
         let monitor = server.monitor();
         *self.monitors.entry(node).or_default().lock().unwrap_or_else(PoisonError::into_inner) = Some(monitor.clone());
         self.running.insert(node, Running { monitor, server, runtime });

@@ -11,8 +11,8 @@ use crate::actors::{
 };
 use crate::ledger::Genesis;
 use crate::ledger::effect::Record;
+use crate::node::NodeConfig;
 use crate::node::start::{NewHome, Start};
-use crate::node::{NodeConfig, Others};
 use crate::paxos::Message;
 use crate::paxos::roles::{Mail, RoleMessage, route};
 use crate::store::host::InlineStore;
@@ -149,7 +149,7 @@ impl TestNode {
 
     fn start(&self) -> (Start, NewHome, Journal) {
         let recovered = Recovered { epoch: self.epoch, ..self.recover() };
-        Start::new(self.config.clone(), Others::default(), recovered).expect("an intact store")
+        Start::new(self.config.clone(), recovered).expect("an intact store")
     }
 
     /// Returns a role that gets the mail that `select` accepts.

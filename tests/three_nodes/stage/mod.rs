@@ -180,10 +180,11 @@ impl Stage {
         let seams = Seams {
             store: Box::new(InstantStore(self.disks[&id].open())),
             network: self.network.recipient(),
+            shop_network: None,
             entropy: self.entropy.split(),
             events: self.events.recipient(),
         };
-        let running = RunningNode::start(config, seams).await.unwrap();
+        let (running, ()) = RunningNode::start(config, seams, |_| ()).await.unwrap();
         self.network.attach(running.node().clone());
         self.running.insert(id, running);
     }
