@@ -1,10 +1,11 @@
 // @ts-check
 // The page of an account: its balance and state, the actions on it, and its statement.
 
+import { debtText, uncollectedDebt } from './advances.js';
 import { isApproximate } from './answers.js';
 import { ask, Failed, failure, newId } from './ask.js';
 import { CounterView } from './counter/view.js';
-import { dayOf, nowMs } from './days.js';
+import { dayOf, LOCAL_ZONE, nowMs } from './days.js';
 import { accountLink, count, el, lineUp, list, put, released, sleep, sum, unbroken } from './dom.js';
 import { expiryDate, packDate } from './expiry.js';
 import { taskForm } from './forms.js';
@@ -12,11 +13,10 @@ import { holdsOf } from './holds.js';
 import { badge, downloadButton, table } from './list.js';
 import { readBalance, unfreezeWarning } from './lookup.js';
 import { menu } from './menu.js';
-import { paymentsCsv } from './payments.js';
 import { resultArea } from './result.js';
 import { isCashier, mayDebit, mayFreeze, maySchedule, nameAndHome, worksAtCounter } from './rights.js';
 import { cardNumber } from './rows.js';
-import { endForm, refillForm, refillText } from './schedule.js';
+import { endForm, refillForm, refillObstacle, refillText } from './schedule.js';
 import { isOwnDebt, statementTable } from './statement.js';
 import { till } from './till.js';
 import { uuidIn } from './uuid.js';
@@ -108,7 +108,8 @@ function statementOf(name, visit) {
     const settled = statement.appendChild(el('tbody'));
     const older = el('button', { hidden: true }, 'Older entries');
     const problem = el('span', { role: 'alert' });
-    const history = downloadButton({ ...paymentsCsv(async () => ({ account: name, unsettled: 'true' })), name }, () => ({}), 'Download history');
+    const csv = { list: `accounts/${encodeURIComponent(name)}/statement`, name, parameters: async () => ({ unsettled: 'true', zone: LOCAL_ZONE }) };
+    const history = downloadButton(csv, () => ({}), 'Download history');
     const element = el('section', { hidden: true }, el('h2', {}, 'Statement ', el('small', {}, 'last recorded first')),
         statement, el('p', { class: 'pager' }, older, problem, history));
 
@@ -208,10 +209,11 @@ export function account(root, visit) {
     const look = async () => {
         const told = await readBalance(name, visit);
         const { state = 'open' } = told;
+        const obstacle = await refillObstacle(told, visit);
 
         // The balance and the warning are above the forms, so a change in their height moves each button.
         await released();
-        put(balance, summary(told));
+        put(balance, summary(told, Boolean(obstacle)));
         put(packs, packList(told));
         if (told.packs) actions.removeSchedules();
         if (state !== shownState && mayFreeze(rights, name)) put(freeze, stateForm(name, state, visit, said, look));
@@ -221,7 +223,7 @@ export function account(root, visit) {
         const held = await holds.look().catch((error) => `The holds may be outdated. ${error.message}`);
         const answers = await statement.look(told);
         await released();
-        warn(warning, told, ...answers, held);
+        warn(warning, told, uncollectedDebt(told), obstacle, ...answers, held);
     };
 
     (async () => {
@@ -249,17 +251,18 @@ function stateBadges({ state = 'open', expired, replaced_by: successor }) {
 /**
  * Returns the available funds, the state and the expiry date of an account, followed by whatever is unusual about it.
  * @param {Balance} balance
+ * @param {boolean} isRefillBlocked
  */
-function summary(balance) {
-    const { account: name, total_text: total, held_text: held, owed_text: owed = '0', available_text: available, sites, replaced_by: successor } = balance;
+function summary(balance, isRefillBlocked) {
+    const { account: name, total_text: total, held_text: held, available_text: available, sites, replaced_by: successor } = balance;
     const isPartial = sites.some((one) => 'as_of' in one);
     const remarks = [
         successor && ['Its replacement is ', accountLink(successor), '. '],
         total !== available && `It has ${sum(total, name)} in total. `,
         held !== '0' && `${sum(held, name)} of it is held. `,
-        owed !== '0' && `It owes ${sum(owed, name)} for an advance, which is collected automatically. `,
+        debtText(balance),
         (sites.length > 1 || isPartial) && `It has ${list(sites.map((one) => `${sum(one.amount_text, name)} at ${one.site}`))}. `,
-        refillText(name, balance),
+        refillText(balance, isRefillBlocked),
     ].filter(Boolean).flat();
 
     /** @type {(title: string, value: unknown) => HTMLElement} */

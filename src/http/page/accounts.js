@@ -7,7 +7,7 @@ import { el, sum } from './dom.js';
 import { endText, packDate } from './expiry.js';
 import { choice, field, valuesOf } from './forms.js';
 import { badge, pagedList, readPage, table } from './list.js';
-import { findAccounts } from './lookup.js';
+import { searchAccounts } from './lookup.js';
 import { worksAtCounter } from './rights.js';
 import { listedLink } from './rows.js';
 import { rulesPanel } from './schedule.js';
@@ -80,7 +80,7 @@ export function accounts(root, visit) {
     // A scanner types a card's number and Enter.
     form.addEventListener('submit', async () => {
         const { search } = valuesOf(form);
-        const found = search && await findAccounts(search, site, till.prefixes()).catch(() => null);
+        const found = search && await searchAccounts(search, site, till.prefixes()).catch(() => null);
         if (found && found.accounts.length > 0 && form.isConnected) location.hash = searchFor(search);
     });
 
@@ -90,4 +90,5 @@ export function accounts(root, visit) {
         'Expiry rules': () => rulesPanel(visit),
     });
     root.append(el('h1', {}, 'Accounts'), counter.element, element);
+    if (query.has('rules')) counter.open('Expiry rules');
 }

@@ -5,6 +5,7 @@ import { ask, keepTrying } from './ask.js';
 import { count, el, put, sum } from './dom.js';
 import { choice } from './forms.js';
 import { pagedList, readPage, ROWS, table, tile } from './list.js';
+import { listedAccount } from './lookup.js';
 import { nameAndHome } from './rights.js';
 import { listedLink } from './rows.js';
 import { warningsOf } from './warnings.js';
@@ -32,7 +33,7 @@ const FLOATS_AT_ONCE = 3;
 
 /** The open advances on Today. Another site is asked again only after its float or its connection has changed. */
 export class OpenAdvances {
-    /** @type {Map<string, { version: string, debts: Debts }>} */
+    /** @type {Map<string, { version: string, lastEntry?: number, debts: Debts }>} */
     #byFloat = new Map();
     #site;
 
@@ -66,15 +67,81 @@ export class OpenAdvances {
 
     /** @type {(float: string, settled: string | undefined, isConnected: boolean) => Promise<Debts>} */
     async #debtsTo(float, settled, isConnected) {
-        const version = [settled, isConnected].join();
-        const known = this.#byFloat.get(float);
-        if (known?.version === version && homeOf(float) !== this.#site) return known.debts;
+        if (homeOf(float) === this.#site) return debtsTo(float, {});
 
-        const debts = await debtsTo(float, { count: '1' });
+        // An advance and a repayment in one block leave the float's balance as it was, but not its statement.
+        const known = this.#byFloat.get(float);
+        const version = [settled, isConnected].join();
+        const hasMoved = async () => Boolean(known?.debts.debtors) && known?.lastEntry !== await lastEntryOf(float);
+        if (known?.version === version && !await hasMoved()) return known.debts;
+
+        const lastEntry = await lastEntryOf(float);
+        const debts = await debtsTo(float, {});
         // With `as_of`, another node has answered for the float's site, which may respond next time.
-        if (debts.as_of == null || !isConnected) this.#byFloat.set(float, { version, debts });
+        if (debts.as_of == null || !isConnected) this.#byFloat.set(float, { version, lastEntry, debts });
         return debts;
     }
+}
+
+/**
+ * Returns the number of a float's last settled entry. With `unsettled`, the console's own node answers.
+ * @type {(float: string) => Promise<number | undefined>}
+ */
+const lastEntryOf = async (float) => (await ask(`/v1/accounts/${encodeURIComponent(float)}/statement?count=1&unsettled=true`)).entries[0]?.number;
+
+/** Number of debtors whose state is read at a time. */
+const DEBTORS_AT_ONCE = 10;
+
+/** Finds the debtors from whom no site collects. Each call reads those few whose state is the most out of date. */
+export class BlockedDebtors {
+    /** @type {Map<string, { height: number, listed?: ListedAccount }>} */
+    #byAccount = new Map();
+
+    /** @type {(floats: Debts[], height: number) => Promise<ListedAccount[]>} */
+    async read(floats, height) {
+        const debtors = floats.flatMap(({ debts }) => debts.map(({ account }) => account));
+        this.#byAccount = new Map(debtors.map((account) => [account, this.#byAccount.get(account) ?? { height: -1 }]));
+
+        const outdated = [...this.#byAccount].filter(([, known]) => known.height !== height).sort(([, one], [, other]) => one.height - other.height);
+        for (const [account] of outdated.slice(0, DEBTORS_AT_ONCE)) {
+            this.#byAccount.set(account, { height, listed: await listedAccount(account) });
+        }
+        return [...this.#byAccount.values()].flatMap(({ listed }) => (listed && isUncollected(listed) ? listed : []));
+    }
+}
+
+/**
+ * Returns true if no site collects from an account. Expired funds repay the debt when they are swept.
+ * @param {Pick<Balance, 'state' | 'expired' | 'total_text'>} account
+ */
+const isUncollected = ({ state = 'open', expired, total_text: total }) => state !== 'open' && !(expired && total !== '0');
+
+export const DEBT_ADVICE = 'Unfreeze or replace the card, or ask your operator to write the debt off.';
+
+/**
+ * Returns the warning for a debt that nobody collects, or ''.
+ * @param {Balance} balance
+ */
+export function uncollectedDebt(balance) {
+    const { state, owed_text: owed = '0', replaced_by: successor } = balance;
+    if (owed === '0' || successor || !isUncollected(balance)) return '';
+    return `Its debt is not collected while it is ${state}. ${state === 'frozen' ? DEBT_ADVICE : 'Reopen it to settle the debt.'}`;
+}
+
+/**
+ * Returns a sentence about the debt of an account and its repayment, or ''.
+ * @param {Balance} balance
+ */
+export function debtText(balance) {
+    const { account, state = 'open', owed_text: owed = '0', total_text: total, held_text: held, replaced_by: successor } = balance;
+    if (owed === '0') return '';
+
+    const debt = `It owes ${sum(owed, account)} for an advance`;
+    if (successor) return `${debt}, which its replacement repays out of its funds. `;
+    if (isUncollected(balance)) return `${debt}. `;
+    if (state !== 'open') return `${debt}, which is repaid out of its expired funds when they are swept. `;
+    if (BigInt(total) - BigInt(held) < BigInt(owed)) return `${debt}, and needs a top-up to repay all of it. `;
+    return `${debt}, which is collected automatically when the sites are connected. `;
 }
 
 /** @param {string} float */
@@ -89,7 +156,7 @@ const COLUMNS = [
 /** @type {(floats: string[], query: URLSearchParams) => HTMLElement} */
 function debtList(floats, query) {
     const totals = el('div', { class: 'tiles' });
-    const { form, element } = pagedList({
+    const { age, element } = pagedList({
         query,
         filters: [choice('Float', 'float', Object.fromEntries(floats.map((float) => [float, float])))],
         read: async ({ float }, position) => {
@@ -102,7 +169,7 @@ function debtList(floats, query) {
         show: (rows) => table(COLUMNS, rows),
         empty: ({ float }) => `Nobody owes ${float} anything.`,
     });
-    form.after(totals);
+    age.after(totals);
     return element;
 }
 
@@ -113,7 +180,7 @@ function debtList(floats, query) {
 export function advances(root, { query, site }) {
     const content = el('div');
     root.append(el('h1', {}, 'Advances'), el('p', { class: 'hint' },
-        'An offline site can lend a customer what she has at other sites, out of its float. It collects the debt automatically when it reconnects.'), content);
+        'An offline site can lend a customer what she has at other sites, out of its float. It collects the debt automatically when it reconnects, unless her card is frozen or closed.'), content);
     keepTrying(content, async () => {
         const { all: floats } = await findFloats(site, (await ask('/v1/status')).nodes);
         put(content, floats.length ? debtList(floats, query)

@@ -45,10 +45,14 @@ interface NodeStatus {
     allowance?: { used_percent: number; waiting: number; text: string };
     access?: { trouble?: string; waiting?: string[] };
     /** What the console's own node knows of a shop, if it is a voter. */
-    shop?: { state: string; used_percent: number };
+    shop?: { state: string; used_percent: number; overdue?: Overdue[] };
+    overdue?: Overdue[];
     concerns?: Concern[];
     report?: { state: string; program: string; free_bytes: number | null; certificate_end_s: number | null; clock_ms: number; received_ms: number };
 }
+
+/** The refills or sweeps that a site cannot make, with an example. */
+interface Overdue { work: string; count: number; account?: string; reason?: string }
 
 interface OwnSite {
     node: string;
@@ -272,7 +276,7 @@ interface Debts {
 /** One page of a list. `next` has the parameters that lead to the following one. */
 interface Page<Row> { rows: Row[]; next: Record<string, string> | null; warnings?: string[] }
 
-/** A download: the list in the API, the beginning of the file's name if that differs, and the parameters for some filters. */
+/** A download: its path in the API, the beginning of the file's name if that differs, and the parameters for some filters. */
 interface Csv { list: string; name?: string; parameters: (values: Record<string, string>) => Promise<Record<string, string>> }
 
 /** A column of a table. On a phone, `title` and `sum` are the first line of a row, and the others follow below. */

@@ -5,7 +5,7 @@ import { learnTime, nowMs } from './days.js';
 import { el, pause, put, sentence } from './dom.js';
 import { Failed } from './failure.js';
 import { idOf } from './ids.js';
-import { openWords, plainWords, withoutCommands, withoutFields } from './wording.js';
+import { formWords, openWords, plainWords, withoutCommands, withoutFields } from './wording.js';
 
 export { Failed };
 
@@ -84,7 +84,8 @@ async function exchange(path, body, patience_ms, moreHeaders) {
 function failureOf(status, told) {
     if (!isFromNode(told) || !told.error) return new Failed(0, NO_ANSWER);
     const { message, code } = told.error;
-    return new Failed(status, isCashier() && status !== 401 ? plainWords({ message }) : sentence(message), code);
+    if (status === 401) return new Failed(status, sentence(message), code);
+    return new Failed(status, isCashier() ? plainWords({ message }) : formWords(message), code);
 }
 
 /** Reads, or sends a `body` that is no order. The outcome of a payment that was looked up is an answer, whatever it is. */

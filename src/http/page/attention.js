@@ -2,9 +2,11 @@
 // What needs attention on Today, as far as the console's own node knows. A voter has the same warnings about shops as
 // the view Shops, which also asks the other voters.
 
+import { DEBT_ADVICE } from './advances.js';
 import { dayOf, nowMs, startOf, when } from './days.js';
-import { count, el, isolated, list, sum, unitName } from './dom.js';
+import { accountLink, count, el, isolated, list, sum, unitName } from './dom.js';
 import { isCashier, nameAndHome, readsAll } from './rights.js';
+import { listedLink } from './rows.js';
 import { byNumber, isCutOff, STATES, votersOf } from './sites.js';
 
 /** The use of an allowance from which a shop needs a person, in percent. */
@@ -35,7 +37,7 @@ export const isOverdue = (off) => off.last_heard_ms < startOf(dayOf(nowMs()), -1
  * @returns {{ nodes: Record<string, NodeStatus>, concerns: Concern[] }}
  */
 export const forUser = (rights, nodes, concerns) => (!isCashier(rights) ? { nodes, concerns } : {
-    nodes: Object.fromEntries(Object.entries(nodes).map(([name, node]) => [name, { ...node, access: undefined }])),
+    nodes: Object.fromEntries(Object.entries(nodes).map(([name, node]) => [name, { ...node, access: undefined, overdue: undefined }])),
     concerns: concerns.filter((one) => one.is_problem),
 });
 
@@ -44,7 +46,7 @@ function aboutOwnSite(nodes, site) {
     const { state, reason, log = 0, allowance, access } = nodes[site];
     const isOffline = isCutOff(site, nodes);
     return [
-        isOffline && item('bad', 'This site has no connection', `${count(log, 'entry', 'entries')} unsettled`),
+        isOffline && item('bad', 'This site has no connection', `${count(log, 'entry', 'entries')} unsettled. Sales and advances of other sites may be missing.`),
         state !== 'ready' && item(state === 'stopped' ? 'bad' : 'waits', `This site is ${STATES[state] ?? state}`, reason),
         state === 'ready' && !isOffline && Boolean(reason) && item('waits', 'This site reports a problem', reason),
         (allowance?.used_percent ?? 0) >= NEARLY_USED && !allowance?.waiting && item('waits', 'This site is near its daily limit', `${allowance?.used_percent} % used`),
@@ -60,7 +62,7 @@ function aboutOtherSites(nodes) {
 
     const heard = missing.length === 1 && nodes[missing[0]].off?.last_heard_ms;
     return [
-        missing.length > 0 && item('bad', are(missing, 'unreachable'), `${heard ? `Last seen ${when(heard)}. ` : ''}Sales may be missing.`),
+        missing.length > 0 && item('bad', are(missing, 'unreachable'), `${heard ? `Last seen ${when(heard)}. ` : ''}Sales and advances may be missing.`),
         overdue.length > 0 && item('waits', are(overdue, 'still closed'), 'Not seen today or yesterday.'),
     ];
 }
@@ -92,6 +94,40 @@ function aboutConnectedShops(nodes, waiting) {
         return some.length > 0 && item('waits', are(some, STATES[state]));
     });
     return [...starting, nearLimit.length > 0 && item('waits', are(nearLimit, 'near the daily limit'), `At least ${NEARLY_USED} % is used.`)];
+}
+
+/** @type {Record<string, string | undefined>} The cause of a blocked refill or sweep and its remedy, by the node's code. */
+const REMEDIES = {
+    source_empty: 'Its payer has insufficient funds. Top up the payer.',
+    source_not_open: 'Its payer is frozen, closed or expired. Reopen the payer, or choose another one.',
+    replaced: 'The card was replaced. Stop its refill, and set one for the new card.',
+    rest_closed: 'The account that gets expired funds is closed. Reopen it, or change the rule.',
+    money_elsewhere: 'It waits for funds from another site. Check that all sites are online.',
+    site_not_heard: 'It waits for a site that may have renewed the card. Bring all sites online.',
+};
+
+/** @param {string} account */
+const listedName = (account) => listedLink(account).textContent;
+
+/** @param {Overdue} overdue */
+export const overdueTitle = ({ work, count: number }) => `${count(number, `${work} is`, `${work}s are`)} blocked`;
+
+/** @param {Overdue} overdue */
+export function overdueAdvice({ count: number, account, reason = '' }) {
+    const example = account ? `${number > 1 ? 'For example ' : ''}${listedName(account)}: ` : '';
+    return example + (REMEDIES[reason] ?? 'Ask your operator to find the cause with paxbank doctor.');
+}
+
+/** @type {(nodes: Record<string, NodeStatus>) => Item[]} */
+const aboutOverdue = (nodes) => Object.entries(nodes).flatMap(([name, node]) => (node.overdue ?? node.shop?.overdue ?? [])
+    .map((work) => item('waits', `${overdueTitle(work)} at ${name}`, overdueAdvice(work), work.account && accountLink(work.account).hash)));
+
+/** @type {(debtors: ListedAccount[]) => Item | false} */
+function aboutBlockedDebtors(debtors) {
+    if (!debtors.length) return false;
+    const [{ account, state }] = debtors;
+    const example = `${debtors.length > 1 ? 'For example, ' : ''}${listedName(account)} is ${state}. ${DEBT_ADVICE}`;
+    return item('waits', `${count(debtors.length, 'debt is', 'debts are')} not being collected`, example, accountLink(account).hash);
 }
 
 /** @type {(floats: Debts[], concerns: Concern[]) => (Item | false)[]} */
@@ -134,9 +170,10 @@ function allClear(nodes, { site, rights }, debts) {
  * @param {object} known
  * @param {Record<string, NodeStatus>} known.nodes
  * @param {(Debts | string)[]} known.floats A text says why a float could not be read.
+ * @param {ListedAccount[]} known.blockedDebtors
  * @param {string[]} known.limited The sites whose payments are waiting for a daily limit.
  */
-export function attentionList(visit, { nodes: unfiltered, floats, limited }) {
+export function attentionList(visit, { nodes: unfiltered, floats, blockedDebtors, limited }) {
     const { site, rights } = visit;
     const { nodes, concerns } = forUser(rights, unfiltered, unfiltered[site].concerns ?? []);
     const debts = floats.filter((answer) => typeof answer !== 'string');
@@ -149,6 +186,8 @@ export function attentionList(visit, { nodes: unfiltered, floats, limited }) {
         waiting.length > 0 && item('bad', are(waiting, 'at the daily limit'), 'Payments are waiting to be settled.'),
         ...aboutConcerns(concerns),
         ...aboutConnectedShops(nodes, waiting),
+        ...aboutOverdue(nodes),
+        aboutBlockedDebtors(blockedDebtors),
         ...aboutFloats(debts, concerns),
         ...floats.map((answer) => typeof answer === 'string' && answer !== '' && item('waits', answer, undefined, '#/advances')),
     ].filter((one) => one !== false).sort((one, other) => Number(other.kind === 'bad') - Number(one.kind === 'bad'));

@@ -50,8 +50,8 @@ async function setAll(accounts, state, visit, task) {
     return done;
 }
 
-/** @type {(accounts: ListedAccount[], visit: Visit) => unknown[]} */
-function overview(accounts, visit) {
+/** @type {(accounts: ListedAccount[], visit: Visit, refresh: () => void) => unknown[]} */
+function overview(accounts, visit, refresh) {
     const { rights, query } = visit;
     const [rows, said] = [el('div'), resultArea()];
     const tiles = el('div', { class: 'tiles' });
@@ -67,16 +67,17 @@ function overview(accounts, visit) {
     };
     draw();
     const parameters = { accounts: accounts.map(({ account }) => account).join(), unsettled: 'true' };
-    const { element } = pagedList({
+    const { age, element } = pagedList({
         query,
+        refresh,
         filters: [],
         read: (_, position) => readPayments(parameters, position),
         show: (payments) => paymentTable(payments, rights),
         empty: () => 'No payments yet.',
         csv: paymentsCsv(async () => parameters),
     });
-    // The totals lack the same sites as the payments, so the notice of that list goes to the top.
-    return [element.querySelector('.notice'), tiles,
+    // The totals are as old as the payments and lack the same sites, so the remarks of that list go to the top.
+    return [age, element.querySelector('.notice'), tiles,
         accounts.some(({ account }) => mayFreeze(rights, account)) && el('div', { class: 'actions' }, changes.map(({ form }) => form)),
         said, rows, el('h2', {}, 'Payments'), element];
 }
@@ -88,5 +89,8 @@ function overview(accounts, visit) {
 export function customer(root, visit) {
     const found = el('div', { class: 'customer' }, el('p', {}, 'Searching…'));
     root.append(el('h1', {}, 'Customer ', el('small', {}, visit.rest)), found);
-    keepTrying(found, async () => put(found, overview(await accountsOfCustomer(visit.rest), visit)));
+    const load = () => {
+        keepTrying(found, async () => put(found, overview(await accountsOfCustomer(visit.rest), visit, load)));
+    };
+    load();
 }

@@ -3,8 +3,9 @@
 
 import { ask, download, Failed, failure, RETRY_MS } from './ask.js';
 import { dayOf, monthsUpTo, nowMs, periodName } from './days.js';
-import { el, grouped, lineUp, pause, put } from './dom.js';
+import { el, grouped, lineUp, moment, pause, put } from './dom.js';
 import { valuesOf } from './forms.js';
+import { readOwnSite } from './sites.js';
 import { notice, warn, warningsOf } from './warnings.js';
 
 /** Number of rows on a page. */
@@ -109,19 +110,27 @@ function filterForm(fields, query, changed) {
     return form;
 }
 
-/** Returns buttons that fill the fields `first` and `last` of their form with a usual period. */
-export function periodButtons() {
+function usualPeriods() {
     const today = dayOf(nowMs());
-    const periods = { 'Today': [today, today], ...monthsUpTo(today) };
-    return el('p', { class: 'periods' }, Object.entries(periods).map(([name, [first, last]]) => el('button', {
-        type: 'button',
-        click: (/** @type {{ target: { form: HTMLFormElement } }} */ { target: { form } }) => {
-            form.first.value = first;
-            form.last.value = last;
-            form.requestSubmit();
-        },
-    }, name)));
+    return { 'Today': [today, today], ...monthsUpTo(today) };
 }
+
+/** Returns buttons that fill the fields `first` and `last` of their form with a usual period. */
+export const periodButtons = () => el('p', { class: 'periods' }, Object.keys(usualPeriods()).map((name, number) => el('button', {
+    type: 'button',
+    click: async (/** @type {{ target: { form: HTMLFormElement } }} */ { target: { form } }) => {
+        const choose = () => {
+            [form.first.value, form.last.value] = Object.values(usualPeriods())[number];
+            form.requestSubmit();
+        };
+        const today = dayOf(nowMs());
+        choose();
+
+        // This page's clock stands still while its device sleeps, and any answer of the node corrects it.
+        await readOwnSite().catch(() => {});
+        if (dayOf(nowMs()) !== today && form.isConnected) choose();
+    },
+}, name)));
 
 /** Returns the form of CSV that a spreadsheet in the user's language opens. */
 export const csvDialect = () => ((1.5).toLocaleString().includes(',') ? 'excel-semicolon' : 'excel');
@@ -150,26 +159,27 @@ export function downloadButton({ list, name = list, parameters }, values, text =
 }
 
 /**
- * Returns a list with filters and pages.
+ * Returns a list with filters and pages. It does not follow the ledger, so it shows when it was read.
  * @template Row
  * @param {object} list
  * @param {unknown[]} list.filters Fields, which begin with their values in `query`.
  * @param {URLSearchParams} list.query
- * @param {(values: Record<string, string>, position: Record<string, string>) => Promise<Page<Row>>} list.read
+ * @param {(values: Record<string, string>, position: Record<string, string>, isPaging: boolean) => Promise<Page<Row>>} list.read
  * @param {(rows: Row[]) => unknown} list.show
  * @param {(values: Record<string, string>) => unknown} list.empty Returns the text for a list without rows.
  * @param {Csv} [list.csv]
+ * @param {() => void} [list.refresh] Reads a view again that has more than this list.
  */
-export function pagedList({ filters, query, read, show, empty, csv }) {
+export function pagedList({ filters, query, read, show, empty, csv, refresh }) {
     const [rows, warning, place] = [el('div', { class: 'rows' }), notice(), el('span', { role: 'status' })];
     /** @type {Record<string, string>[]} The position of each page up to the one that follows. */
     const positions = [{}];
     let [number, turns] = [0, 0];
-    const turn = async (/** @type {number} */ to) => {
+    const turn = async (/** @type {number} */ to, isPaging = false) => {
         const mine = (turns += 1);
         const values = valuesOf(form);
         rows.ariaBusy = 'true';
-        const page = await read(values, positions[to]).catch((/** @type {Error} */ error) => error);
+        const page = await read(values, positions[to], isPaging).catch((/** @type {Error} */ error) => error);
         // An answer to earlier filters may arrive after a later one.
         if (mine !== turns) return;
         rows.ariaBusy = 'false';
@@ -178,11 +188,13 @@ export function pagedList({ filters, query, read, show, empty, csv }) {
         if (page instanceof Error) {
             next.disabled = true;
             put(place);
+            put(time);
             put(rows, failure(page));
             warn(warning);
             if (page instanceof Failed && page.isTemporary) pause(RETRY_MS).then(() => mine === turns && rows.isConnected && turn(to));
             return;
         }
+        if (!isPaging || !time.textContent) put(time, `As of ${moment(nowMs())} `);
         positions[to + 1] = page.next ?? {};
         next.disabled = !page.next;
         for (const part of [previous, place, next]) part.hidden = to === 0 && !page.next;
@@ -192,9 +204,11 @@ export function pagedList({ filters, query, read, show, empty, csv }) {
         if (rows.getBoundingClientRect().top < 0) rows.scrollIntoView();
     };
     const form = filterForm(filters, query, () => turn(0));
-    const previous = el('button', { disabled: true, click: () => turn(number - 1) }, 'Previous');
-    const next = el('button', { disabled: true, click: () => turn(number + 1) }, 'Next');
+    const previous = el('button', { disabled: true, click: () => turn(number - 1, true) }, 'Previous');
+    const next = el('button', { disabled: true, click: () => turn(number + 1, true) }, 'Next');
+    const time = el('span');
+    const age = el('p', { class: 'as-of' }, time, el('button', { class: 'small', click: refresh ?? (() => turn(0)) }, 'Refresh'));
     const save = csv && downloadButton(csv, () => valuesOf(form));
     turn(0);
-    return { form, element: el('section', {}, form, warning, rows, el('p', { class: 'pager' }, previous, place, next, save)) };
+    return { form, age, element: el('section', {}, form, age, warning, rows, el('p', { class: 'pager' }, previous, place, next, save)) };
 }

@@ -53,11 +53,18 @@ export async function isFrozen(account, visit) {
     if (!(balance instanceof Failed)) return balance.state === 'frozen';
     if (!balance.isTemporary) return false;
 
+    return (await listedAccount(account).catch(() => undefined))?.state === 'frozen';
+}
+
+/**
+ * Returns an account as this site's chain has it. No other site is asked.
+ * @param {string} account
+ */
+export async function listedAccount(account) {
     const [name] = nameAndHome(account);
-    const conditions = { prefix: name, contains: `${name}@`, state: 'frozen' };
     /** @type {Page<ListedAccount>} */
-    const { rows } = await readPage('accounts', conditions, {}, SITES_MAX).catch(() => ({ rows: [], next: null }));
-    return rows.some((row) => row.account === account);
+    const { rows } = await readPage('accounts', { prefix: name, contains: `${name}@` }, {}, SITES_MAX);
+    return rows.find((row) => row.account === account);
 }
 
 /**
@@ -98,6 +105,24 @@ export async function findAccounts(typed, site, prefixes = []) {
     ]);
     const warnings = [...new Set(named.flatMap((found) => found.warnings))];
     return { accounts: [...new Set([...own.flat(), ...named.flatMap((found) => found.accounts)])], warnings };
+}
+
+/**
+ * Returns a text, and also its form with a card's prefix if the text has that prefix in another letter case.
+ * @type {(typed: string, prefixes: string[]) => string[]}
+ */
+export function spellingsOf(typed, prefixes) {
+    const meant = prefixes.filter((prefix) => typed.toLowerCase().startsWith(prefix.toLowerCase()));
+    return [...new Set([typed, ...meant.map((prefix) => prefix + typed.slice(prefix.length))])];
+}
+
+/**
+ * Like `findAccounts`, but a card's prefix may be in any letter case. Forms that move money take no such guess.
+ * @type {typeof findAccounts}
+ */
+export async function searchAccounts(typed, site, prefixes = []) {
+    const found = await Promise.all(spellingsOf(typed, prefixes).map((text) => findAccounts(text, site, prefixes)));
+    return { accounts: [...new Set(found.flatMap(({ accounts }) => accounts))], warnings: [...new Set(found.flatMap(({ warnings }) => warnings))] };
 }
 
 /**

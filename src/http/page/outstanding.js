@@ -1,7 +1,7 @@
 // @ts-check
 // The outstanding balance of all cards, which the business owes its customers.
 //
-// Its report scans every account, so it is read only when Today opens and on request.
+// Its report scans every account, so it is read only when Today opens, on request, and while it is incomplete.
 
 import { ask, Failed } from './ask.js';
 import { dayOf, nowMs, period } from './days.js';
@@ -104,7 +104,7 @@ function shares(lines) {
 }
 
 /**
- * Returns the tile, and the function that fills it.
+ * Returns the tile, the function that fills it, and one that returns true if the tile is still empty or incomplete.
  * @param {Visit} visit
  */
 export function outstandingTile({ rights, sites }) {
@@ -112,11 +112,13 @@ export function outstandingTile({ rights, sites }) {
     const button = el('button', { class: 'small', 'aria-busy': 'true', click: () => button.ariaBusy === 'true' || read() }, 'Refresh');
     const element = el('section', { class: 'tile outstanding' }, el('h2', {}, 'Outstanding on cards'), button, content);
 
+    let needsReading = true;
     const figures = async () => {
         const time = new Date(nowMs()).toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'short' });
         const { lines, answers, hasCards } = await readCards(sites);
         const warnings = warningsOf(...answers);
         element.hidden = !hasCards;
+        needsReading = warnings.length > 0;
 
         const whose = readsAll(rights) ? 'all cards' : 'the cards that you may read';
         const patterns = list(cardPrefixes().map((prefix) => `${prefix}*`));
@@ -126,6 +128,7 @@ export function outstandingTile({ rights, sites }) {
 
     const read = async () => {
         button.ariaBusy = 'true';
+        needsReading = false;
         const shown = await figures().catch((error) => {
             if (!(error instanceof Failed)) throw error;
             return el('small', {}, `The cards could not be added up. ${error.message}`);
@@ -134,5 +137,5 @@ export function outstandingTile({ rights, sites }) {
         put(content, shown);
         button.ariaBusy = 'false';
     };
-    return { element, read };
+    return { element, read, needsReading: () => needsReading };
 }

@@ -7,7 +7,7 @@ import { el, isAmount, smallest, typed } from './dom.js';
 import { accountField, field, valuesOf } from './forms.js';
 import { isId } from './ids.js';
 import { pagedList, periodButtons, readPage, ROWS } from './list.js';
-import { findAccounts } from './lookup.js';
+import { searchAccounts, spellingsOf } from './lookup.js';
 import { nameAndHome } from './rights.js';
 import { paymentTable } from './rows.js';
 import { till } from './till.js';
@@ -62,8 +62,8 @@ export const paymentsCsv = (parameters) => ({
  * @type {(text: string, site: string) => Promise<string[]>}
  */
 async function accountsMeant(text, site) {
-    if (/^\D.*@/.test(text)) return [text];
-    const { accounts } = await findAccounts(text, site, till.prefixes());
+    if (/^\D.*@/.test(text)) return spellingsOf(text, till.prefixes());
+    const { accounts } = await searchAccounts(text, site, till.prefixes());
     if (!accounts.length) throw new Failed(404, `Unknown account: ${text}.`);
     return accounts;
 }

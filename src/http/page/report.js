@@ -121,7 +121,7 @@ export function report(root, visit) {
     query.delete('site');
 
     const [totals, pictures, off] = [el('div', { class: 'tiles' }), el('div'), el('p', { class: 'hint' })];
-    /** @type {{ path: string, answer: Promise<PeriodReport> } | undefined} All pages of the list use one answer. */
+    /** @type {Promise<PeriodReport> | undefined} All pages of the list use one answer. */
     let last;
     /** The pictures do not wait for the lines. They are left out where they would have other accounts than these. */
     const draw = (/** @type {Record<string, string>} */ values) => {
@@ -130,24 +130,24 @@ export function report(root, visit) {
         put(pictures, drawn);
         if (sales.canSum && !values.search) keepTrying(drawn, async () => put(drawn, await picturesOf(values, sales)));
     };
-    const { form, element } = pagedList({
+    const { form, age, element } = pagedList({
         query,
         filters: [field('Day', 'first', { type: 'date', required: true, value: dayOf(nowMs()) }), field('Until (optional)', 'last', { type: 'date' }), periodButtons(),
             choice('Rows', 'by', { '': 'with turnover', account: 'all accounts', site: 'by site' }), whose.siteField(),
             field('Search', 'search', { type: 'search' })],
-        read: async (values, position) => {
-            const path = `/v1/report?${new URLSearchParams({ ...parameters(values), within_ms: '60000' })}`;
-            if (path !== last?.path) {
-                last = { path, answer: ask(path, undefined, 120_000) };
+        read: async (values, position, isPaging) => {
+            if (!last || !isPaging) {
+                last = ask(`/v1/report?${new URLSearchParams({ ...parameters(values), within_ms: '60000' })}`, undefined, 120_000);
                 draw(values);
             }
-            const told = await last.answer.catch((error) => {
-                if (path !== last?.path) throw error;
+            const answer = last;
+            const told = await answer.catch((error) => {
+                if (answer !== last) throw error;
                 last = undefined;
                 for (const part of [totals, pictures, off]) put(part);
                 throw error;
             });
-            if (path === last?.path) {
+            if (answer === last) {
                 put(off, sitesOff(told));
                 put(totals, totalTiles(told, values.search));
             }
@@ -157,7 +157,7 @@ export function report(root, visit) {
         empty: ({ search }) => (search ? 'No row was found.' : 'No money moved in this period.'),
         csv: { list: 'report', parameters: async (values) => parameters(values) },
     });
-    form.after(element.querySelector('.notice'), pictures, totals, off);
+    age.after(element.querySelector('.notice'), pictures, totals, off);
     root.append(el('h1', {}, 'Report'), element);
     if (readsAll(rights)) root.append(el('h2', {}, 'Journal ', el('small', {}, 'of all sites')), journalForm(form));
 }

@@ -3,28 +3,72 @@
 // reads them again before it saves, so that an untouched field never changes a setting.
 
 import { ask, Failed, keepTrying } from './ask.js';
-import { LOCAL_ZONE } from './days.js';
+import { LOCAL_ZONE, nowMs } from './days.js';
 import { accountLink, el, put } from './dom.js';
 import { DAY_MS, dayText, endOfDay, graceDays, graceText, ruleFor, shortenings, validityText } from './expiry.js';
 import { amountToEdit, moment, smallest, sum } from './format.js';
 import { accountField, amountField, checkbox, choice, field, taskForm } from './forms.js';
-import { accountOf } from './lookup.js';
+import { accountOf, readBalance } from './lookup.js';
+import { mayRead, nameAndHome } from './rights.js';
 import { till } from './till.js';
+import { uuidIn } from './uuid.js';
 import { notice } from './warnings.js';
 
 /** @typedef {Record<string, string>} Values */
 
-/** @type {(account: string, schedule: AccountSchedule) => unknown[] | undefined} */
-export const refillText = (account, { refill }) => refill && [
-    `Each ${refill.every} it is refilled to ${sum(refill.total_text, account)} from `,
-    accountLink(refill.from),
-    `, next on ${moment(refill.next_ms)}.`,
-];
+/** A weekly or longer period that begins this close to an account's expiry date may get no refill. */
+const LAST_PERIOD_MS = 2 * DAY_MS;
+
+/** @type {(balance: Balance, isBlocked: boolean) => unknown[] | undefined} */
+export function refillText({ account, refill, expires_ms: end = Infinity }, isBlocked) {
+    if (!refill) return undefined;
+    const { every, next_ms: next } = refill;
+    const terms = [`${sum(refill.total_text, account)} from `, accountLink(refill.from)];
+    if (isBlocked) return ['Its refill to ', ...terms, ` each ${every} is not being paid.`];
+
+    const isLast = next >= end || (every !== 'day' && next > end - LAST_PERIOD_MS);
+    return [`Each ${every} it is refilled to `, ...terms,
+        isLast ? `. To get the refill on ${moment(next)}, it needs a later expiry date.` : `, next on ${moment(next)}.`];
+}
+
+/**
+ * Returns why the refill of an account is not being paid and what to do about it, or '' if nothing is in its way.
+ * @type {(balance: Balance, visit: Visit) => Promise<string>}
+ */
+export async function refillObstacle(balance, visit) {
+    const { account, refill, replaced_by: successor } = balance;
+    if (!refill) return '';
+    if (successor) return `Its refill has not moved to ${successor}, so neither card is refilled by it. Stop this refill, and set one for the new card.`;
+
+    const own = hindranceOf(balance);
+    if (own) return `It gets no refill while it is ${own.state}. ${own.remedy} it to resume the refills.`;
+
+    // Without the payer's balance, only the date can show that the refill is blocked.
+    const payer = mayRead(visit.rights, refill.from) ? await readBalance(refill.from, visit).catch(() => undefined) : undefined;
+    const ofPayer = payer && hindranceOf(payer);
+    if (ofPayer) return `The refill is blocked, because ${refill.from} is ${ofPayer.state}. ${ofPayer.remedy} that account, or choose another payer.`;
+    if (refill.next_ms > nowMs()) return '';
+
+    const needed = refill.up_to ? 1n : BigInt(refill.total_text) - BigInt(balance.available_text) - BigInt(balance.held_text);
+    return payer && BigInt(payer.available_text) < needed
+        ? `The refill is blocked, because ${refill.from} has only ${sum(payer.available_text, account)} available. Top up that account, or choose another payer.`
+        : `The refill is overdue. Check that ${refill.from} can pay, that site ${nameAndHome(account)[1]} is online, and that this account does not expire within two days.`;
+}
+
+/**
+ * Returns the state that keeps an account from paying or getting a refill, with the verb that ends that state.
+ * @param {AccountCondition} account
+ */
+function hindranceOf({ state, expired }) {
+    if (state === 'frozen') return { state, remedy: 'Unfreeze' };
+    if (state === 'closed') return { state, remedy: 'Reopen' };
+    return expired ? { state: 'expired', remedy: 'Extend' } : undefined;
+}
 
 /** @type {(account: string, change?: string) => string} */
 const pathOf = (account, change = '') => `/v1/accounts/${encodeURIComponent(account)}${change}?within_ms=4000`;
 
-/** @type {(account: string) => Promise<AccountSchedule>} */
+/** @type {(account: string) => Promise<Balance>} */
 const readSchedule = (account) => ask(pathOf(account));
 
 /** @type {() => Promise<Answer & { rules: ExpiryRule[] }>} */
@@ -73,7 +117,8 @@ class Edits {
 export const endForm = (account) => whenRead(async () => {
     const [stored, { rules }] = await Promise.all([readSchedule(account), readRules()]);
     const rule = ruleFor(rules, account);
-    if (!rule) return [el('p', {}, 'This account cannot expire, because no expiry rule covers it.')];
+    const toRules = el('a', { href: '#/accounts?rules' }, 'Expiry rules');
+    if (!rule) return [el('p', {}, 'This account cannot expire, because no expiry rule covers it. ', toRules)];
 
     const date = field('Valid through (empty for never)', 'day', { type: 'date', max: '9999-12-31' });
     const form = taskForm('Set the expiry date', [date], async ({ day }, step, task) => {
@@ -100,11 +145,11 @@ export const endForm = (account) => whenRead(async () => {
     edits.show({ day: stored.valid_through ?? '' });
 
     const renewal = rule.renew && ` Each top-up extends it to at least ${rule.after} from that day.`;
-    return [el('p', { class: 'hint' }, `The date is in the time zone ${rule.zone}.`, renewal), form];
+    return [el('p', { class: 'hint' }, `The date is in the time zone ${rule.zone}.`, renewal, ' ', toRules), form];
 });
 
 /** @type {(account: string, visit: Visit) => HTMLElement} */
-export const refillForm = (account, { site }) => whenRead(async () => {
+export const refillForm = (account, visit) => whenRead(async () => {
     /** @type {(schedule: AccountSchedule) => Values} */
     const valuesOf = ({ refill }) => ({
         amount: refill ? amountToEdit(refill.total_text, account) : '',
@@ -121,12 +166,15 @@ export const refillForm = (account, { site }) => whenRead(async () => {
 
         const total = smallest(values.amount, account);
         await task.confirmIfCardLike(edits.changed.amount ?? '', `Refill to ${sum(total, account)}`);
-        const from = values.payer === payer ? payer : await task.oneAccount(accountOf(values.payer, site));
+        const from = values.payer === payer ? payer : await task.oneAccount(accountOf(values.payer, visit.site));
         if (from !== payer && till.isCard(from)) await task.confirm(`${from} is a card. Let it pay?`, `Use ${from}`);
 
         await step(pathOf(account, '/refill'), { total, from, every: values.every, zone, up_to });
         edits.show(values);
-        return 'The refill is set.';
+
+        const obstacle = await readSchedule(account).then((balance) => refillObstacle(balance, visit), () => '');
+        task.warn(obstacle);
+        return obstacle ? 'The refill is saved, but it is not being paid.' : 'The refill is set.';
     });
     const edits = new Edits(form);
     edits.show(valuesOf(await readSchedule(account)));
@@ -172,11 +220,24 @@ function ruleText(rule) {
 }
 
 /**
- * Saves the changed fields of a rule, and asks first if cards would lose their money sooner.
+ * Returns true for an account that looks like a customer's. The accounts of the business have no expiry rule.
+ * @type {(account: string, rules: ExpiryRule[]) => boolean}
+ */
+const isOfCustomer = (account, rules) => till.isCard(account) || Boolean(uuidIn(account) || ruleFor(rules, account));
+
+/** @param {ExpiryRule} rule */
+function effectOnExisting({ packs, renew }) {
+    if (packs) return 'Only accounts that are opened under such a rule have packs.';
+    return `Existing cards keep their dates${renew ? ' until their next top-up' : ''}, and those without one never expire until you set it on their page.`;
+}
+
+/**
+ * Saves the changed fields of a rule. Asks first if cards would lose their money sooner, or a customer would get it.
  * @type {(accounts: string, changed: Values, site: string, task: import('./task.js').Task) => Promise<ExpiryRule>}
  */
 async function saveRule(accounts, changed, site, task) {
-    const old = storedRule((await readRules()).rules, accounts);
+    const { rules } = await readRules();
+    const old = storedRule(rules, accounts);
     const { after, zone, renew, packs } = { ...ruleValues(old), ...changed };
     if (renew && packs) throw new Failed(400, 'A top-up can renew the card or expire on its own date, but not both.');
     if ((renew || packs) && !after) throw new Failed(400, `Enter the time after which a ${packs ? 'pack' : 'card'} expires.`);
@@ -185,6 +246,10 @@ async function saveRule(accounts, changed, site, task) {
     const grace_ms = changed.grace ? Math.round(Number(changed.grace) * DAY_MS) : old.grace_ms;
     const rule = { accounts, after: after || null, zone, renew: Boolean(renew), packs: Boolean(packs), rest_to, grace_ms };
 
+    if (rest_to !== old.rest_to && isOfCustomer(rest_to, [...rules, { ...rule, accounts: accounts.replace(/@\*$/, '') }])) {
+        const question = `${rest_to} looks like a customer’s card. Let its holder spend the funds of all expired ${accounts} accounts?`;
+        await task.confirm(question, `Use ${rest_to}`);
+    }
     const risks = old === NEW_RULE ? [] : shortenings(old, rule);
     if (risks.length) await task.confirm(risks.join(' '), 'Change the rule');
     await ask('/v1/expiry', rule);
@@ -212,7 +277,7 @@ export const rulesPanel = ({ rights, site }) => whenRead(async () => {
         drawList();
 
         const sweep = `The rule is set. Funds are swept ${graceText(rule)} after ${rule.packs ? 'a pack' : 'an account'} expires.`;
-        return rule.packs ? `${sweep} Only accounts that are opened under such a rule have packs.` : sweep;
+        return `${sweep} ${effectOnExisting(rule)}`;
     });
     const pattern = form.querySelector('input');
     const edits = new Edits(form);
@@ -228,5 +293,6 @@ export const rulesPanel = ({ rights, site }) => whenRead(async () => {
 
     edits.show(ruleValues(NEW_RULE));
     drawList();
-    return [list, rights.members && form];
+    const hint = el('p', { class: 'hint' }, 'A rule gives dates to new cards, and leaves the dates of existing cards alone.');
+    return [list, rights.members && hint, rights.members && form];
 });

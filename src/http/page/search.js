@@ -6,7 +6,7 @@ import { keepTrying } from './ask.js';
 import { scanIn } from './counter/scanner.js';
 import { accountLink, el, isCharacter, isolated, put } from './dom.js';
 import { isId } from './ids.js';
-import { findAccounts } from './lookup.js';
+import { searchAccounts } from './lookup.js';
 import { readPayments } from './payments.js';
 import { nameAndHome } from './rights.js';
 import { addressOf, paymentTable } from './rows.js';
@@ -64,7 +64,7 @@ export function search(root, { rest: text, query, rights, site }) {
     root.append(el('h1', {}, 'Search for ', isolated(text)), results);
     const encoded = encodeURIComponent(text);
     keepTrying(results, async () => {
-        const [{ accounts, warnings }, orders] = await Promise.all([findAccounts(text, site, till.prefixes()),
+        const [{ accounts, warnings }, orders] = await Promise.all([searchAccounts(text, site, till.prefixes()),
             new Blob([text]).size <= REFERENCE_MAX ? readPayments({ reference: text, unsettled: 'true' }, {}) : { rows: [], warnings: [] }]);
         const links = accounts.map(accountLink);
         if (query.has('counter')) for (const link of links) link.hash += '?counter';

@@ -3,7 +3,7 @@
 
 import { debtsTo, findFloats } from './advances.js';
 import { ask, Failed } from './ask.js';
-import { forUser, isOverdue, NEARLY_USED } from './attention.js';
+import { forUser, isOverdue, NEARLY_USED, overdueAdvice, overdueTitle } from './attention.js';
 import { dayOf, nowMs, period, when } from './days.js';
 import { count, el, isolated, put, released, sleep, sum } from './dom.js';
 import { field } from './forms.js';
@@ -11,7 +11,7 @@ import { badge, table, tile } from './list.js';
 import { isCashier, nameAndHome, readsAll } from './rights.js';
 import { SalesChoice } from './sales.js';
 import { byNumber, isCutOff, STATES, votersOf } from './sites.js';
-import { readTurnover, turnoverTiles } from './turnover.js';
+import { netOf, readTurnover, turnoverTiles } from './turnover.js';
 import { notice, warn } from './warnings.js';
 
 const LOOK_MS = 3000;
@@ -27,7 +27,7 @@ const KINDS = ['bad', 'waits', 'good', 'closed'];
 
 /** @type {(name: string, nodes: Record<string, NodeStatus>, isLinked: boolean, floats: Debts[], concerns: Concern[]) => Condition} */
 function condition(name, nodes, isLinked, floats, concerns) {
-    const { state, reason, off, log, allowance, access, report } = nodes[name];
+    const { state, reason, off, log, allowance, access, report, overdue = [] } = nodes[name];
     if (state === 'outside' || concerns.some((one) => one.is_problem)) {
         const text = state === 'outside' ? STATES.baby : report?.state === 'stopped' ? STATES.stopped : 'cannot sell';
         return { text, kind: state === 'outside' ? 'waits' : 'bad' };
@@ -41,7 +41,8 @@ function condition(name, nodes, isLinked, floats, concerns) {
     if (isCutOff(name, nodes)) return { text: 'offline', kind: 'bad', why: `${count(log ?? 0, 'entry', 'entries')} unsettled` };
     if (state === 'baby' || state === 'zombie') return { text: STATES[state], kind: 'waits', why: reason };
     const nearLimit = allowance && allowance.used_percent >= NEARLY_USED ? 'near its limit' : undefined;
-    const why = reason ?? nearLimit ?? access?.trouble ?? (!report && floats.some((one) => BigInt(one.balance_text) < BigInt(one.limit_text ?? 0)) ? 'its float is low' : undefined);
+    const blocked = overdue.length > 0 ? overdue.map((work) => `${overdueTitle(work)}. ${overdueAdvice(work)}`).join(' ') : undefined;
+    const why = reason ?? nearLimit ?? access?.trouble ?? blocked ?? (!report && floats.some((one) => BigInt(one.balance_text) < BigInt(one.limit_text ?? 0)) ? 'its float is low' : undefined);
     return { text: 'online', kind: why || concerns.length ? 'waits' : 'good', why };
 }
 
@@ -71,7 +72,7 @@ const nameColumn = (readable) => ({ head: 'Site', role: 'title', cell: ({ name, 
 const COLUMNS = [
     { head: 'State', cell: ({ text, kind, why, concerns }) => [badge(text, kind), why && el('small', {}, why), ...concerns.map((one) => el('div', {}, el('small', {}, isolated(one.text))))] },
     { head: 'Last seen', role: 'figure', cell: ({ heard }) => heard },
-    { head: 'Sales today', role: 'sum', cell: ({ turnover }) => turnover.map((line) => el('div', {}, sum(line.amount_text, line))) },
+    { head: 'Net sales today', role: 'sum', cell: ({ turnover }) => turnover.map((line) => el('div', {}, sum(netOf(line).amount, line))) },
     { head: 'Open advances', role: 'figure', cell: ({ floats }) => floats.filter(({ debtors }) => debtors > 0)
         .map(({ float, owed_text: owed }) => el('div', {}, el('a', { id: `owed-${float}`, href: `#/advances?${new URLSearchParams({ float })}` }, sum(owed, float)))) },
     { head: 'Float', role: 'figure', cell: ({ floats }) => floats.map(({ float, balance_text: left }) => el('div', {}, sum(left, float))) },

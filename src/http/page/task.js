@@ -20,8 +20,25 @@ export class Changes {
     /** @type {Set<string>} The changes that an earlier attempt may have made. */
     #inDoubt = new Set();
 
-    /** @type {(path: string, body: Record<string, unknown>) => Promise<Counter.Attempt>} */
+    /**
+     * Sends a change. A freeze that has not reached the console's own site is made there too, because that site would
+     * keep selling. If that fails, the first answer's warning about the site remains true.
+     * @type {(path: string, body: Record<string, unknown>) => Promise<Counter.Attempt>}
+     */
     async send(path, body) {
+        const { site = '' } = document.body.dataset;
+        const first = await this.#attempt(path, body);
+        const { not_heard: absent = [], can_still_pay_text: exposure } = first.outcome;
+        if (body.state !== 'frozen' || first.verdict !== 'paid' || !absent.includes(site)) return first;
+
+        const second = await this.#attempt(path, { ...body, at: site, id: newId() }).catch(() => undefined);
+        if (second?.verdict !== 'paid') return first;
+        const others = absent.filter((other) => other !== site);
+        return { ...first, outcome: { ...first.outcome, not_heard: others, can_still_pay_text: others.length ? exposure : undefined } };
+    }
+
+    /** @type {(path: string, body: Record<string, unknown>) => Promise<Counter.Attempt>} */
+    async #attempt(path, body) {
         const key = JSON.stringify([path, { ...body, id: undefined }]);
         const id = this.#ids.get(key) ?? newId();
         this.#ids.set(key, id);
@@ -45,7 +62,7 @@ export class Changes {
 export class Task {
     #changes = new Changes();
 
-    /** @type {Outcome[]} The answers of the current run, whose warnings are shown with its result. */
+    /** @type {(Outcome | string)[]} The answers of the current run, whose warnings are shown with its result. */
     #answers = [];
 
     #area;
@@ -78,6 +95,11 @@ export class Task {
         if (hasLostFocus && focused instanceof HTMLButtonElement) focused.focus({ preventScroll: true });
         if (result.text) showResult(this.#area, result, notice(...this.#answers));
         else this.#area.replaceChildren();
+    }
+
+    /** @param {string} text A warning to show with the result, or ''. */
+    warn(text) {
+        this.#answers.push(text);
     }
 
     #lock() {

@@ -2,7 +2,7 @@
 // A manager's first view: today's sales against last week's, what needs attention, and the balance of all cards. It polls
 // only its own node, because it may be open all day.
 
-import { OpenAdvances } from './advances.js';
+import { BlockedDebtors, OpenAdvances } from './advances.js';
 import { Failed } from './ask.js';
 import { attentionList } from './attention.js';
 import { LastWeek } from './comparison.js';
@@ -28,6 +28,30 @@ const LATEST = 8;
 
 /** Number of days in the second chart. */
 const DAYS = 30;
+
+/**
+ * Decides when to read incomplete figures again. The caveats of an answer can lag behind the status, but a site can also
+ * stay away for days, so the pause doubles until the status changes.
+ */
+class Retries {
+    #state = '';
+    #sinceMs = 0;
+    #lastMs = 0;
+
+    /**
+     * Returns true if the caller should read now.
+     * @type {(state: string, isComplete: boolean) => boolean}
+     */
+    isDue(state, isComplete) {
+        const now = performance.now();
+        if (state !== this.#state) this.#sinceMs = now;
+        else if (isComplete || now - this.#lastMs < this.#lastMs - this.#sinceMs) return false;
+
+        this.#state = state;
+        this.#lastMs = now;
+        return true;
+    }
+}
 
 /** @type {(day: string, accounts: string[]) => Record<string, string>} */
 const paymentsOf = (day, accounts) => ({ ...period(day, day), ...(accounts.length > 0 && { accounts: accounts.join() }), unsettled: 'true' });
@@ -91,6 +115,7 @@ export function today(root, visit) {
     const choice = new SalesChoice(visit);
     const lastWeek = new LastWeek();
     const openAdvances = new OpenAdvances(site);
+    const debtors = new BlockedDebtors();
     const outstanding = isCashier(rights) ? undefined : outstandingTile(visit);
 
     const date = el('small');
@@ -114,8 +139,10 @@ export function today(root, visit) {
     let floats = [];
 
     /** @param {Record<string, NodeStatus>} nodes */
-    const showAttention = (nodes) => {
-        const list = attentionList(visit, { nodes, floats, limited: turnover?.incomplete?.waiting ?? [] });
+    const showAttention = async (nodes) => {
+        const blockedDebtors = await debtors.read(floats.filter((answer) => typeof answer !== 'string'), nodes[site].height ?? 0);
+        await released();
+        const list = attentionList(visit, { nodes, floats, blockedDebtors, limited: turnover?.incomplete?.waiting ?? [] });
         if (list.outerHTML !== attention.innerHTML) put(attention, list);
     };
 
@@ -149,7 +176,6 @@ export function today(root, visit) {
         showComparison(compared);
         put(details, comparison, others);
         put(hours, figures.hours);
-        showAttention(nodes);
         put(days, el('h2', {}, 'Trend'), figures.days, monthLinks());
         put(latest, figures.list);
         put(definition, sales.name && `Sales are the payments to each site’s account “${sales.name}”. `);
@@ -157,8 +183,9 @@ export function today(root, visit) {
         return warning.hidden && !warningsOf(...floats).length;
     };
 
-    let shownState = '';
-    let readState = '';
+    let figureReads = new Retries();
+    const cardReads = new Retries();
+    let isComplete = false;
     const look = async () => {
         const nodes = await readOwnSite();
         const day = dayOf(nowMs());
@@ -166,29 +193,24 @@ export function today(root, visit) {
 
         // Payments are read again only after something has changed.
         const state = JSON.stringify([day, sales, Object.values(nodes).map((node) => [node.state, node.height, node.log, node.peers_up, node.reason])]);
-        if (state === shownState) {
+        if (figureReads.isDue(state, isComplete)) isComplete = await draw(day, sales, nodes);
+        else {
             const compared = turnover && await lastWeek.compare(sales, turnover);
             if (compared?.tile.textContent !== comparison.textContent) showComparison(compared);
-
-            // A warning about a shop comes and goes without any payment.
-            await released();
-            showAttention(nodes);
-            return;
         }
-        const isComplete = await draw(day, sales, nodes);
+
+        // A warning about a shop or a refill comes and goes without any payment.
+        await showAttention(nodes);
 
         // The scan of all cards starts after the other figures are drawn, and nothing waits for it.
-        if (!readState && root.isConnected) outstanding?.read();
-
-        // The caveats of an answer can lag behind the state by a moment, so a warning stays only after a second read.
-        shownState = isComplete || state === readState ? state : '';
-        readState = state;
+        const links = JSON.stringify([nodes[site].state, nodes[site].peers_up, isComplete]);
+        if (root.isConnected && outstanding?.needsReading() && cardReads.isDue(links, false)) outstanding.read();
     };
 
     let turn = Promise.resolve();
     const refresh = () => (turn = turn.then(look).catch((error) => {
         if (!(error instanceof Failed)) throw error;
-        shownState = '';
+        figureReads = new Retries();
         put(attention, el('ul', {}, el('li', { class: 'bad' }, 'The state of the sites is unknown')));
         warn(warning, `These figures are not up to date. ${error.message}`);
     }));

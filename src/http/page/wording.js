@@ -27,14 +27,21 @@ const BY_TEXT = [
     [/^no payment with this reference.*/i, 'No payment with this order number was found. Check the number and the card.'],
     [/.*Permission denied: \S+ may not debit (\S+?)\. .*/, 'You may not take money from $1.'],
     [/.*Permission denied: \S+ (.*?)(\.( .*)?)?$/, 'You $1.'],
-    [/.*\(in `\w+_ms`\)$/, 'The date is not valid.'],
-    [/ \(in `[^`]+`\)$/, ''],
+];
+
+/** @type {[RegExp, string][]} Messages that start or end with a field of the API. */
+const BY_FIELD = [
+    [/^from_ms is after to_ms.*/, 'The last day is before the first day.'],
+    [/.*\(in `grace_ms`\)$/, 'The grace period is not valid.'],
+    [/.*\(in `\w+_ms`\)$|^\w+_ms: .*/, 'The date is not valid.'],
+    [/^invalid query string: (?!the ).*/, 'A filter is not valid. Check the dates and amounts.'],
+    [/ \(in `[^`]+`\)$|^(invalid query string|accounts|after|before|every|name|prefix|zone): /, ''],
 ];
 
 const COMMAND = /\bpaxbank [a-z]|(^|[ `(])--[a-z]/;
 
 /** A field of the API or a key of the access file, as the node's messages write them. */
-const FIELD = /`[a-z_]+`|\[site\.NAME]| (up_to|to_at)\.$|idempotency.key|omit the id/i;
+const FIELD = /`[a-z_]+`|\[site\.NAME]|(^| )([a-z]+_ms|up_to|to_at|rest_to|never_expires)[.;]?( |$)|idempotency.key|omit the id/i;
 
 /** @param {string} text */
 const clausesOf = (text) => text.split(/(?<=[.;]) /);
@@ -59,15 +66,26 @@ function withoutField(text) {
 /** @param {string} text */
 export const withoutFields = (text) => joined(clausesOf(text).map(withoutField));
 
+/** @type {(text: string, rules: [RegExp, string][]) => string} */
+function rewritten(text, rules) {
+    const rule = rules.find(([pattern]) => pattern.test(text));
+    return rule ? text.replace(...rule) : text;
+}
+
+/**
+ * Returns a message as a sentence that names no field of the API.
+ * @param {string} message
+ */
+export const formWords = (message) => sentence(withoutFields(rewritten(message, BY_FIELD)))
+    .replace(/^(the|there|this|an?|write|unknown) /, (word) => word[0].toUpperCase() + word.slice(1));
+
 /**
  * Returns the reason of a refusal or an error in a cashier's words.
  * @param {Reason} reason
  */
 export function plainWords({ code = '', message = '' }) {
     if (Object.hasOwn(BY_CODE, code)) return BY_CODE[code];
-    const rule = BY_TEXT.find(([pattern]) => pattern.test(message));
-    const text = (rule ? message.replace(...rule) : message).replace(/[\w:-]+\.\.[\w-]+@[\w-]+/g, wholeOf);
-    return sentence(withoutFields(text)).replace(/^(the|this|an?) /, (word) => word[0].toUpperCase() + word.slice(1));
+    return formWords(rewritten(message, BY_TEXT).replace(/[\w:-]+\.\.[\w-]+@[\w-]+/g, wholeOf));
 }
 
 /**

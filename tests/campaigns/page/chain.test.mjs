@@ -91,7 +91,7 @@ test('head office of a chain', async (test) => {
         await says(attention(page), /^Needs attentionsouth is unreachableLast seen/);
         await visit(page, 'Shops');
         await says(rows(page).first(), /^southoffline.*\d:\d\d.*24\.00\sEUR500\.00/);
-        await says(rows(page).last(), /^northclosedeverything settled\d+:\d\d.*12\.50\sEUR500\.00/);
+        await says(rows(page).last(), /^northclosedeverything settled\d+:\d\d.*3\.50\sEUR500\.00/);
         await look(page, 'shops');
         await page.getByRole('link', { name: 'north' }).click();
         await hasRows(page, 1);

@@ -152,7 +152,9 @@ test('the console of invited shops', async (test) => {
         assert.equal(await page.getByRole('button', { name: /Expiry|Refill/, includeHidden: true }).count(), 0);
         const { name, text } = await downloaded(page, 'Download history');
         assert.match(name, /^card-1004@north-as-of-\d{4}-\d\d-\d\d\.csv$/);
-        assert.deepEqual(text.trim().split('\n').slice(1).map((row) => row.includes('card-1004@north')), Array(4).fill(true));
+        const [titles, ...entries] = text.trim().split('\n').map((row) => row.split(','));
+        assert.deepEqual(titles.slice(1, 5), ['credit', 'debit', 'balance', 'other']);
+        assert.equal(entries.filter((cells) => cells[4].endsWith('@north')).length, 4);
         await search(page, id);
         await says(page.locator('.payment'), 'Order numberN-1');
         await search(page, '1001');

@@ -70,29 +70,24 @@ export function* replaceCard(form) {
     const path = `/v1/accounts/${encodeURIComponent(lost)}`;
     // The first step must outlast the five seconds for which a starting node approves nothing.
     const frozen = yield* change(`${path}/state?within_ms=8000`, { state: 'frozen' });
-    if (yield* hasOtherSuccessor(lost, card)) return alreadyReplaced(lost);
+    // A second replacement would be refused, and leave the new number open. Without a balance, the node decides.
+    const old = yield* caught(call('balance', lost));
+    const { replaced_by: successor = card, refill } = old instanceof Failed ? {} : old;
+    if (successor !== card) return alreadyReplaced(lost);
     yield* after(`${lost} is frozen.`, openReplacement(card, lost));
     const move = change(`${path}/replace?within_ms=4000`, { to: card, at: site });
     const moved = yield* after(`${lost} is frozen, and ${card} is open.`, move);
 
+    const endsRefill = refill && nameAndHome(card)[1] !== nameAndHome(lost)[1];
+    const aboutRefill = endsRefill ? ' It does not get the old card’s refill, because it has another home site. Set a refill for it.' : '';
     const balance = moved.balance_text && `${moved.balance_incomplete ? 'about ' : ''}${sum(moved.balance_text, card)}`;
     return {
         kind: 'done',
         title: '',
-        text: [{ account: card }, ` replaces this card${balance ? `, and has ${balance}` : ''}.`],
+        text: [{ account: card }, ` replaces this card${balance ? `, and has ${balance}` : ''}.${aboutRefill}`],
         actions: { 'Print receipt': { slip: replacementReceipt({ moved, lost, card, balance }, prefixes) } },
         answers: [frozen, moved],
     };
-}
-
-/**
- * Returns true if this site knows that another card has replaced the lost one. The replacement would be refused, and
- * leave the new number open. A balance that cannot be read must not stop a replacement, so the node decides then.
- * @type {(lost: string, card: string) => Counter.Script<boolean>}
- */
-function* hasOtherSuccessor(lost, card) {
-    const balance = yield* caught(call('balance', lost));
-    return !(balance instanceof Failed) && (balance.replaced_by ?? card) !== card;
 }
 
 /** @type {(lost: string) => Counter.Message} */
