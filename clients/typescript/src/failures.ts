@@ -12,7 +12,7 @@ export interface Failure {
 }
 
 export interface ErrorBody {
-    error?: { code?: unknown; message?: unknown; next_step?: unknown; id_ahead?: boolean };
+    error?: { code?: unknown; message?: unknown; next_step?: unknown };
 }
 
 const TLS_REJECTION = /CERT|^UNABLE_TO_|^ERR_SSL_|^INVALID_(CA|PURPOSE)$/;
@@ -24,7 +24,7 @@ export function readError({ status, headers }: Reply, body: ErrorBody | undefine
     const code = String(error?.code ?? 'garbled');
     const message = String(error?.message ?? `The response with the HTTP status ${status} is not the node's answer to this call.`);
 
-    const step = knownStep(error?.next_step) ?? (error?.id_ahead ? 'new_id' : undefined);
+    const step = knownStep(error?.next_step);
     const isFromNode = Boolean(step || (error && headers.get('Paxbank-Time')));
 
     // The statuses 2xx and 409 come with an outcome, so that outcome was lost.

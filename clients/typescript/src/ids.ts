@@ -51,7 +51,7 @@ export class NodeClock {
     }
 
     learn(headers: { get(name: string): string | null }): void {
-        // Older nodes send only `Date`, which has the clock of their machine or of a proxy.
+        // The error page of a proxy has only `Date`.
         const nodeMs = Number(headers.get('Paxbank-Time')) || Date.parse(headers.get('Date') ?? '') || Date.now();
         this.#node = nodeMs - monotonicMs();
         this.#local = Date.now() - monotonicMs();

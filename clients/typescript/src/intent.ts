@@ -44,10 +44,6 @@ export class Intent {
         return this.route === 'transfers' || this.route === 'refunds' || Boolean(chargedHold(this.route));
     }
 
-    isVoid(): boolean {
-        return Boolean(this.fields.of) && !this.fields.amount;
-    }
-
     /** Returns true if the payers need not have the whole amount. A refund never shrinks for lack of funds. */
     acceptsLess(): boolean {
         return Boolean(this.fields.up_to) && !(this.fields.of || this.fields.refund_of);

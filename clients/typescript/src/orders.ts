@@ -14,7 +14,6 @@ import { canonical, type NodeClock } from './ids.js';
 import type { Intent } from './intent.js';
 import type { Outcome } from './models.js';
 import type { Node, Nodes } from './nodes.js';
-import { refusesOnlyId } from './older-nodes.js';
 import { withField } from './operations.js';
 import { type Done, isApproved, type Paid, readResult, type Refunded, type Refused, type Result, stepOf, type Unknown, unknown } from './results.js';
 
@@ -161,7 +160,7 @@ export class Row {
 
     mustGiveUp(): boolean {
         if (this.manner.givesUp || this.rejection) return true;
-        // An id that a site has refused cannot pay, so it is sent as usual, which older nodes understand too.
+        // An id that a site has refused cannot pay, so it is sent as usual.
         const { id, refusedId } = this.order;
         const isBarred = id !== undefined && id === refusedId && id !== this.#staleId;
         return this.#isEnded && this.intent.canGiveUp() && !isBarred;
@@ -319,9 +318,8 @@ export class Row {
     }
 
     /** Returns true if a refusal says nothing about the order, so that even giving up needs another id. */
-    #refusesOnlyId({ code, next_step, raw }: Refused): boolean {
-        if (next_step === 'new_id') return code !== 'too_late' && code !== 'together';
-        return refusesOnlyId(raw, this.intent.isVoid());
+    #refusesOnlyId({ code, next_step }: Refused): boolean {
+        return next_step === 'new_id' && code !== 'too_late' && code !== 'together';
     }
 
     /** Returns true if a refusal may be that of an earlier call, so that a new try may pay. */
@@ -335,10 +333,10 @@ export class Row {
     #mayBeLate({ code, next_step, raw }: Refused): boolean {
         if (code !== 'too_late') return false;
 
-        // A home that is older or has restarted repeats its refusal without saying that a stall has caused it.
+        // A home that has restarted repeats its refusal without saying that a stall has caused it.
         const least = this.intent.acceptsLess() ? 1n : raw.amount || 1n;
         const hasFunds = (raw.reason?.spendable ?? 0n) >= least;
-        if (hasFunds && raw.id_known && raw.next_step) return true;
+        if (hasFunds && raw.id_known) return true;
 
         // Failing over must not make a payer without funds wait for a second limit.
         const hasWaitedForFunds = raw.next_step === 'final' && !raw.id_known && !hasFunds;

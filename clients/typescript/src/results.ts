@@ -2,7 +2,6 @@
 
 import { knownStep, type NextStep } from './errors.js';
 import { accountOf, type Outcome, type PaymentPart, type ReceiptAccount, serializable } from './models.js';
-import { stepOfUnsent } from './older-nodes.js';
 
 interface Answer {
     /** The payers and payees for a receipt. Only a till gets them, and not in a batch. */
@@ -93,7 +92,7 @@ export function unknown({ code, message }: { code: string; message: string }, ne
 export function stepOf(raw: Outcome): NextStep {
     const step = knownStep(raw.next_step);
     if (step) return step;
-    if (raw.outcome === 'not_sent') return stepOfUnsent(raw);
+    if (raw.outcome === 'not_sent') return 'person';
     return raw.outcome === 'approved' || raw.outcome === 'refused' ? 'final' : 'repeat';
 }
 

@@ -145,7 +145,7 @@ two holds are charged together:
 a batch repeats only the rows that are undecided:
   - *sell
   - batch: {rows: [{pay: *too-much}, {pay: *sale}]}
-    faults: [{status: 200, body: {outcomes: [{outcome: refused, reason: {code: frozen}}, {outcome: not_sent, reason: {code: busy}}]}}]
+    faults: [{status: 200, body: {outcomes: [{outcome: refused, reason: {code: frozen}}, {outcome: not_sent, reason: {code: busy}, next_step: repeat}]}}]
     requests: 2
     expect: [{status: refused}, {status: paid}]
   - balance: {account: card-$n}
@@ -269,7 +269,7 @@ an error after a lost answer does not hide the payment:
     requests: 2
     expect: {status: unknown, code: unauthorized}
   - pay: *sale
-    faults: [drop, &several {status: 409, body: {outcome: not_sent, reason: {code: several}}}, drop, &not-found {status: 404, body: Not Found}, *not-found]
+    faults: [drop, &several {status: 409, body: {outcome: not_sent, reason: {code: several}, next_step: final}}, drop, &not-found {status: 404, body: Not Found}, *not-found]
     expect: {status: unknown}
   - pay: *sale
     faults: [*not-found]
@@ -370,15 +370,15 @@ an id that the site cannot use is replaced:
     ids: 3
   - {pay: {<<: *sale, amount: 1, reference: $n-4}, settings: {timeout: 58}, clock_lead: 3600, site_time: true, faults: [], requests: 1}
   - pay: {<<: *sale, amount: 1, reference: $n-5}
-    faults: [{status: 503, body: {error: {code: not_ready, message: Reworded., id_ahead: true}}}]
+    faults: [{status: 503, body: {error: {code: not_ready, message: Reworded., next_step: new_id}}}]
     ids: 2
   - pay: {<<: *sale, reference: $n-2}
-    faults: [{status: 409, body: {outcome: refused, reason: {code: expired}}}]
+    faults: [{status: 409, body: {outcome: refused, reason: {code: expired}, next_step: new_id}}]
     ids: 2
   - void: {of: $n-1, reference: $n-3}
     faults:
-      - {status: 409, body: {outcome: refused, reason: {code: conflict}}}
-      - {status: 409, body: {outcome: refused, reason: {code: refund_too_large, left: 5}}}
+      - {status: 409, body: {outcome: refused, reason: {code: conflict}, next_step: new_id}}
+      - {status: 409, body: {outcome: refused, reason: {code: refund_too_large, left: 5}, next_step: new_id}}
     ids: 3
   - void: {of: $n-2, reference: $n-3}
     expect: {status: refused, code: conflict}
@@ -446,7 +446,7 @@ a call waits for settlement beyond one attempt:
     faults: [{add: {height: null}}, *not-found]
     expect: {status: paid, settled: false}
   - pay: {<<: *sale, amount: 1, wait: settled, reference: $n-3}
-    faults: [{add: {height: null}}, {status: 409, body: {outcome: refused, reason: {code: expired}}}]
+    faults: [{add: {height: null}}, {status: 409, body: {outcome: refused, reason: {code: expired}, next_step: new_id}}]
     ids: 2
     expect: {status: paid, settled: true}
 
@@ -537,7 +537,7 @@ a row that is not sent reports what has become of it:
   - batch: {together: true, rows: [{load_card: {card: card-$n, amount: 7, reference: $n-4}}, {pay: {<<: *sale, reference: $n-5}}]}
     expect: [{status: paid}, {status: paid}]
   - batch: {together: true, rows: [{pay: {<<: *sale, reference: $n-5}}, {pay: {<<: *sale, reference: $n-6}}, {pay: {<<: *sale, payer: [card-$n, card-$n@south], reference: $n-7}}]}
-    faults: [{status: 409, body: {outcomes: [&rest {outcome: not_sent, reason: {code: together}}, *rest, {outcome: not_sent, reason: {code: details}}]}}]
+    faults: [{status: 409, body: {outcomes: [&rest {outcome: not_sent, reason: {code: together}}, *rest, {outcome: not_sent, reason: {code: details}, next_step: final}]}}]
     expect: [{status: paid, repeated: true}, {status: refused, code: together}, {status: refused, code: details}]
   - {void: {of: $n-5, reference: $n-8}, faults: [*several], requests: 1, expect: {status: refused, code: several}}
   - {void: {of: $n-5, reference: $n-8}, faults: [drop, *several], requests: 3, expect: {status: paid, repeated: false}}

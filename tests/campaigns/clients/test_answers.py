@@ -104,6 +104,11 @@ def test_an_answer_is_read_as_the_table_says(stage: Stage, name: str) -> None:
             assert result["status"] == "unknown"
 
 
+def test_an_unsent_order_with_an_unknown_step_needs_a_person(stage: Stage) -> None:
+    stage.set([outcome("not_sent", "wait", "busy")])
+    assert reading_of(stage.call("pay", SALE)) == {"verdict": "open", "next_step": "person"}
+
+
 def test_an_order_that_is_open_at_the_deadline_is_to_be_repeated(stage: Stage) -> None:
     stage.set([NO_ROUTE], [NOT_READY])
     assert reading_of(stage.call("pay", SALE, deadline=0.3)) == {"verdict": "open", "next_step": "repeat"}
@@ -214,7 +219,7 @@ def test_a_freeze_keeps_the_best_answer(stage: Stage, answers: list[Json], expec
         ([unknown_account("other_node"), unknown_account("final"), LOST], {"next_step": "final"}, [1, 2, 0]),
         ([unknown_account("other_node"), HUNG, NO_ROUTE], {"raised": "PaxbankError", "next_step": "other_node"}, [2, 1, 1]),
         ([NO_ROUTE, balance(2)], {"total": 2}, [1, 2]),
-        # This is the error of a node of 0.11.0.
+        # An error without a step may come from a proxy.
         ([unknown_account(None), LOST, NO_ROUTE], {"raised": "PaxbankError", "code": "unknown_account"}, [2, 2, 2]),
     ],
 )

@@ -32,8 +32,6 @@ def read_error(response: httpx.Response, body: object, expects_outcome: bool) ->
     )
 
     step: NextStep | None = error["next_step"] if error.get("next_step") in STEPS else None
-    if not step and error.get("id_ahead"):
-        step = "new_id"
     is_from_node = bool(step or (error and "Paxbank-Time" in response.headers))
 
     # The statuses 2xx and 409 come with an outcome, so that outcome was lost.

@@ -49,7 +49,7 @@ class NodeClock:
 
     def learn(self, headers: Mapping[str, str]) -> None:
         node = local = time.time()
-        # Older nodes send only `Date`, which has the clock of their machine or of a proxy.
+        # The error page of a proxy has only `Date`.
         with contextlib.suppress(ValueError, OverflowError):
             if site_ms := headers.get("Paxbank-Time"):
                 node = int(site_ms) / 1000

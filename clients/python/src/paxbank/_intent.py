@@ -34,9 +34,6 @@ class Intent:
     def is_payment(self) -> bool:
         return self.route in ("transfers", "refunds") or self.route.endswith("/charge")
 
-    def is_void(self) -> bool:
-        return "of" in self.body and self.body.get("amount") is None
-
     def accepts_less(self) -> bool:
         """Returns true if the payers need not have the whole amount. A refund never shrinks for lack of funds."""
         return bool(self.body.get("up_to")) and not (self.body.get("of") or self.body.get("refund_of"))

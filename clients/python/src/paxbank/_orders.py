@@ -22,7 +22,6 @@ from ._ids import NodeClock, canonical
 from ._intent import Intent
 from ._models import Json
 from ._nodes import Nodes
-from ._older_nodes import refuses_only_id
 from ._results import Approval, Refused, Result, Unknown, read_result, step_of
 
 DOUBTS_MAX = 10_000
@@ -190,7 +189,7 @@ class Row:
     def must_give_up(self) -> bool:
         if self._gives_up or self.is_rejected():
             return True
-        # An id that a site has refused cannot pay, so it is sent as usual, which older nodes understand too.
+        # An id that a site has refused cannot pay, so it is sent as usual.
         is_barred = self.order.id not in (None, self._stale_id) and self.order.id == self.order.refused_id
         return self._is_ended and self.intent.can_give_up() and not is_barred
 
@@ -299,9 +298,7 @@ class Row:
 
     def _refuses_only_id(self, refusal: Refused) -> bool:
         """Returns true if a refusal says nothing about the order, so that even giving up needs another id."""
-        if refusal.next_step == "new_id":
-            return refusal.code not in ("too_late", "together")
-        return refuses_only_id(refusal.raw, self.intent.is_void())
+        return refusal.next_step == "new_id" and refusal.code not in ("too_late", "together")
 
     def _is_outdated(self, clock: NodeClock) -> bool:
         """Returns true if a refusal may be that of an earlier call, so that a new try may pay."""
@@ -314,11 +311,11 @@ class Row:
         if refusal.code != "too_late":
             return False
 
-        # A home that is older or has restarted repeats its refusal without saying that a stall has caused it.
+        # A home that has restarted repeats its refusal without saying that a stall has caused it.
         raw = refusal.raw
         least = 1 if self.intent.accepts_less() else raw.get("amount") or 1
         has_funds = (raw["reason"].get("spendable") or 0) >= least
-        if has_funds and raw.get("id_known") and raw.get("next_step"):
+        if has_funds and raw.get("id_known"):
             return True
 
         # Failing over must not make a payer without funds wait for a second limit.

@@ -6,7 +6,6 @@ from typing import NoReturn, cast
 
 from ._errors import STEPS, NextStep
 from ._models import Json, Model, PaymentPart, ReceiptAccount, account_of
-from ._older_nodes import step_of_unsent
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -137,5 +136,5 @@ def step_of(outcome: Json) -> NextStep:
     if outcome.get("next_step") in STEPS:
         return cast(NextStep, outcome["next_step"])
     if outcome["outcome"] == "not_sent":
-        return step_of_unsent(outcome.get("reason") or {})
+        return "person"
     return "final" if outcome["outcome"] in ("approved", "refused") else "repeat"
