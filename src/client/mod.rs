@@ -317,12 +317,11 @@ impl Client {
         self.with_attempt(|attempt| attempt.is_at_once = true)
     }
 
-    /// Returns the protocol version of each site with which the client is connected.
+    /// Returns the sites with which the client is connected.
     #[cfg(feature = "cli")]
-    pub(crate) fn connected_versions(&self) -> BTreeMap<NodeId, u32> {
+    pub(crate) fn connected_sites(&self) -> BTreeSet<NodeId> {
         let sites = self.directory.homes().into_keys().chain(self.heirs().into_keys());
-        let connection = |site| self.directory.live(Some(self.directory.serving_node(site)));
-        sites.filter_map(|site| Some((site, connection(site)?.protocol_version()))).collect()
+        sites.filter(|site| self.directory.live(Some(self.directory.serving_node(*site))).is_some()).collect()
     }
 
     /// Generates an id for [`Order::id`], using the clocks of the nodes if they are known, and otherwise the local

@@ -52,7 +52,7 @@ use crate::ledger::Answers;
 use crate::ledger::answers::Facts;
 use crate::wire::access::Access;
 use crate::wire::access::identity::Fingerprint;
-use crate::wire::client::{BALANCES, Failure, FailureCode, ORDERS, ReplyBody, TRANSFERS_MAX, TransferOutcome};
+use crate::wire::client::{Failure, FailureCode, ReplyBody, TRANSFERS_MAX, TransferOutcome};
 use crate::wire::delays::{Delay, Delays};
 use crate::wire::reach::Budget;
 use crate::wire::shortcut::DirectReply;
@@ -355,7 +355,7 @@ impl ClientConnection {
                 audit.write_line(if let ReplyBody::Failed(failure) = &response { Some(failure) } else { None });
             }
 
-            outcomes.send(self.encoder.reply(call.path.tag, response, self.pulse.newest_version()).frame());
+            outcomes.send(self.encoder.reply(call.path.tag, response).frame());
             if is_over {
                 self.finish(slot);
             } else if call.failure.is_some() {
@@ -422,9 +422,7 @@ impl ClientConnection {
             if let Some(paid) = paid {
                 outcome.set_paid(*paid);
             }
-            if let Some(split) = split.as_deref()
-                && self.pulse.newest_version() >= BALANCES
-            {
+            if let Some(split) = split.as_deref() {
                 let mut split = split.clone();
                 split.came_late &= !call.is_given_up;
                 if !split.accounts.is_empty() {
@@ -435,9 +433,7 @@ impl ClientConnection {
         }
 
         refunds.add_to(slot, &mut call.decided[before..]);
-        if self.pulse.newest_version() >= ORDERS {
-            repeats::mark_known_ids(answers, &mut call.decided[before..]);
-        }
+        repeats::mark_known_ids(answers, &mut call.decided[before..]);
     }
 
     /// Ends a call with a failure, which replaces the missing outcomes.
@@ -520,7 +516,7 @@ impl Handler<Answers> for ClientConnection {
         let slot = answers.iter().next().map(|(number, _)| slot_and_index(number).0);
         if let Some(slot) = slot {
             let repeated = answers.take_repeated();
-            if !repeated.is_empty() && self.pulse.newest_version() >= ORDERS {
+            if !repeated.is_empty() {
                 return self.answer_with_refunds(slot, answers, repeated, ctx);
             }
             self.add_outcomes(slot, &answers, &RefundSums::default());

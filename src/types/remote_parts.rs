@@ -79,15 +79,6 @@ impl AccountId {
         self.is_extended() && !self.whole().is_extended()
     }
 
-    /// Returns true if the remote parts of this account have extended names, although its own name is not extended.
-    #[cfg(feature = "node")]
-    pub(crate) fn has_extended_parts(self) -> bool {
-        let remote_part = Self::of_parts(&[self.name(), SEPARATOR, self.home().as_str()], self.home());
-        !self.is_extended()
-            && !self.is_remote_part()
-            && remote_part.is_some_and(|remote_part| remote_part.is_extended())
-    }
-
     /// Returns `alice@A` for `alice..A@B`, and `None` for a name that is not that of a remote part.
     #[inline]
     fn whole_in_name(&self) -> Option<Self> {

@@ -27,7 +27,7 @@ pub struct AccessStatus {
     /// Fingerprint of the access file.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "text::deserialize_option")]
     pub file: Option<String>,
-    /// Fingerprint of that file as shops of release 0.6.0 get it, if it has keys that they do not know. Version 9.
+    /// Fingerprint of that file as shops of release 0.6.0 get it, if it has keys that they do not know.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "text::deserialize_option")]
     pub file_for_older: Option<String>,
     /// Address at which an added node, or a named voter, accepts its peers.
@@ -36,13 +36,13 @@ pub struct AccessStatus {
     /// The node is a founder of a bank with further sites, and would begin the bank again with an empty store (V7).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub may_begin_anew: bool,
-    /// The node is a limited site, so its claims about the bank count for nothing. Version 8.
+    /// The node is a limited site, so its claims about the bank count for nothing.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub limited: bool,
-    /// At a voter: the allowances of the limited sites. Version 8.
+    /// At a voter: the allowances of the limited sites.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub allowances: BTreeMap<NodeId, SiteAllowance>,
-    /// At a voter: its news of the shops. Version 9.
+    /// At a voter: its news of the shops.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub site_news: BTreeMap<NodeId, SiteNews>,
     /// The limited sites whose entries wait for their limits, this node included.
@@ -54,10 +54,10 @@ pub struct AccessStatus {
     /// At an only voter: the heights of the shops that claim to have blocks of this bank which the voter lacks.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub(crate) longer_chains: BTreeMap<NodeId, Height>,
-    /// At a shop: the periods for which it had to guess the time. Version 9.
+    /// At a shop: the periods for which it had to guess the time.
     #[serde(default, skip_serializing_if = "Guesses::is_empty")]
     pub guesses: Guesses,
-    /// The sites without `parts` whose tills may take a customer's card for a shop's account (C6). Version 10.
+    /// The sites without `parts` whose tills may take a customer's card for a shop's account (C6).
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub lack_parts: BTreeSet<NodeId>,
     /// No client would get an advance from this node (A5).

@@ -36,13 +36,7 @@ pub use super::site_report::{FloatReport, SiteNews, SiteReport};
 pub use super::statement::{ReferOptions, Referred, STATEMENT_PAGE_MAX, StatementEntry, StatementPage, StatementQuery};
 pub use super::status::{Levels, State, Status};
 pub use super::turnover::{Sellers, Turnover, TurnoverLine, TurnoverPage, TurnoverQuery};
-pub(crate) use super::version::{
-    BALANCES, DECIDES_ALONE, KNOWS_FURTHER_UNITS, ORDERS, READS_EXTENDED, RECALLS, STANDS_IN,
-};
-pub use super::version::{
-    CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, KEEPS_DEADLINES, KNOWS_ALL_SITES, REFERS_TO_LOGS,
-    TELLS_WALL_CLOCK, client_protocol_for, common_version, newest_in, token_in,
-};
+pub use super::version::{CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, client_protocol_for};
 pub use super::welcome::Welcome;
 use crate::ledger::{Details, Request, Wait};
 use crate::types::codec::{DecodeError, ValueReader};

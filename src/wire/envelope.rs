@@ -1,4 +1,4 @@
-//! Calls and replies with the fields that version 6 adds to all of them. These tell each side which further units the
+//! Calls and replies with the fields that any of them may have. Two of these tell each side which further units the
 //! other one knows, so that no amount is read in the wrong unit (U5).
 
 use std::collections::BTreeSet;
@@ -7,7 +7,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
-use super::client::{CallBody, CallLeg, ReferOptions, ReplyBody, TransferOutcome};
+use super::client::{CallBody, CallLeg, ReplyBody, TransferOutcome};
 use crate::ledger::Fork;
 use crate::types::codec::{self, DecodeError, ValueReader};
 use crate::types::{FurtherUnit, NodeId};
@@ -25,18 +25,17 @@ pub struct CallFrame {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub units_known: Option<u8>,
     /// With an order that repeats approvals of a lost store under their ids: the time of these, in milliseconds since
-    /// 1970 (R19). Nodes up to release 0.6.0 ignore it, and answer `expired`.
+    /// 1970 (R19).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub repeated_ms: Option<u64>,
-    /// With `repeated_ms`: the payment was a refill, and keeps that mark. Nodes up to release 0.7.0 ignore it.
+    /// With `repeated_ms`: the payment was a refill, and keeps that mark.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub repeats_refill: bool,
     /// With an opening: the payment or the group that follows it. The node rejects the opening if it would reject these
-    /// legs for a permission or for the format level (Q5). Nodes up to release 0.10.0 ignore it.
+    /// legs for a permission or for the format level (Q5).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) followed_by: Option<Arc<[CallLeg]>>,
-    /// With an order whose `until_ms` is 0: its time ran out at the client, which has not given it up (R22). Nodes up to
-    /// release 0.12.0 ignore it.
+    /// With an order whose `until_ms` is 0: its time ran out at the client, which has not given it up (R22).
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) overdue: bool,
     /// The arrival of the till's request that has caused this call (A10). Only a shortcut carries it.
@@ -58,30 +57,18 @@ pub struct ReplyFrame {
     /// With the welcome of a restored bank: its earlier cluster ids, the oldest first (B5).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub earlier: Vec<Fork>,
-    /// With the welcome of a bank whose voters are named: the voters. Version 8.
+    /// With the welcome of a bank whose voters are named: the voters.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub voters: BTreeSet<NodeId>,
-    /// With the welcome of a client that has `at` in the access file: the only site that takes its orders. Version 8.
+    /// With the welcome of a client that has `at` in the access file: the only site that takes its orders.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub bound_to: Option<NodeId>,
-    /// With the welcome of a till of that site: the patterns in the site's `parts`, if it has any. Version 9.
+    /// With the welcome of a till of that site: the patterns in the site's `parts`, if it has any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub till: Option<Vec<String>>,
     /// With the welcome of a demo: how far its test clock is ahead, in milliseconds.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) clock_offset_ms: Option<i64>,
-}
-
-/// The optional field of a call `refer`. [`CallBody::Refer`] lacks it, because released programs construct that variant.
-#[derive(Deserialize)]
-struct ReferCall {
-    ask: ReferBody,
-}
-
-#[derive(Deserialize)]
-#[serde(rename_all = "snake_case")]
-enum ReferBody {
-    Refer { options: Option<ReferOptions> },
 }
 
 impl CallFrame {
@@ -112,13 +99,7 @@ impl CallFrame {
     /// # Errors
     /// As those of [`codec::decode`].
     pub fn from_bytes(frame: &[u8]) -> Result<Self, DecodeError> {
-        let mut call: Self = ValueReader::read(frame, Self::read_transfers).map_or_else(|| codec::decode(frame), Ok)?;
-        if let CallBody::Refer { reference } = &call.ask
-            && let ReferCall { ask: ReferBody::Refer { options: Some(options) } } = codec::decode(frame)?
-        {
-            call.ask = CallBody::ReferPage { reference: reference.clone(), options };
-        }
-        Ok(call)
+        ValueReader::read(frame, Self::read_transfers).map_or_else(|| codec::decode(frame), Ok)
     }
 
     /// Reads a call of transfers without serde, which is faster.

@@ -47,7 +47,7 @@ pub struct JournalPage {
     pub movements: Vec<Movement>,
     /// The beginning of the next page; `None` on the last page.
     pub next: Option<JournalCursor>,
-    /// The metadata of the movements that have any, each with its index in `movements`. Version 12.
+    /// The metadata of the movements that have any, each with its index in `movements`.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub metadata: Vec<(usize, Metadata)>,
 }

@@ -1,11 +1,10 @@
-//! A *leg* is one payment of the call [`CallBody::Order`]. Earlier calls with a single payment are converted to such an
-//! order here.
+//! A *leg* is one payment of the call [`CallBody::Order`](super::client::CallBody::Order).
 
 use serde::{Deserialize, Serialize};
 
-use super::client::{CallBody, Transfer};
+use super::client::Transfer;
 use crate::ledger::card_sale::SaleKind;
-use crate::ledger::{Details, Price, Wait};
+use crate::ledger::{Details, Price};
 use crate::types::Amount;
 
 /// One payment, hold, charge, release or refund in a call. It gets one outcome.
@@ -29,13 +28,13 @@ pub struct CallLeg {
     /// True if the leg pays 0, and only records its reference.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub record: bool,
-    /// True if a call that asks for the balance of the payers also asks for that of the payees. Version 9.
+    /// True if a call that asks for the balance of the payers also asks for that of the payees.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub payee_balance: bool,
-    /// True if the answer is to have the accounts of the leg, also after a refusal. Version 10.
+    /// True if the answer is to have the accounts of the leg, also after a refusal.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accounts: bool,
-    /// Present if the payment sells its payee, and is to be refused if somebody owns that card. Version 12.
+    /// Present if the payment sells its payee, and is to be refused if somebody owns that card.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) sale: Option<SaleKind>,
 }
@@ -51,40 +50,5 @@ impl CallLeg {
         let is_plain = self.price.is_fixed() && !self.up_to;
         let has_only_texts = self.details.reference.is_some() && self.details.is_ordinary_payment();
         matches!(self.transfers[..], [Transfer(.., Amount::ZERO)]) && is_plain && has_only_texts
-    }
-}
-
-impl CallBody {
-    /// Returns the [`CallBody::Order`] that an earlier call with one leg stands for, or `None` for any other call.
-    pub(crate) fn as_order(&self) -> Option<Self> {
-        let single = |transfer: &Transfer, details: &Details| CallLeg {
-            details: details.clone(),
-            ..CallLeg::new(vec![*transfer])
-        };
-        let (wait, &within_ms, &until_ms, leg) = match self {
-            Self::PayUpTo { within_ms, until_ms, transfer, details } => {
-                (Wait::Local, within_ms, until_ms, CallLeg { up_to: true, ..single(transfer, details) })
-            }
-            Self::PayAlone { within_ms, until_ms, transfer, details, up_to } => {
-                (Wait::Local, within_ms, until_ms, CallLeg { up_to: *up_to, alone: true, ..single(transfer, details) })
-            }
-            &Self::PayBalancing {
-                wait,
-                ref within_ms,
-                ref until_ms,
-                ref transfers,
-                ref details,
-                price,
-                up_to,
-                alone,
-            } => {
-                let transfers = transfers.clone();
-                let details = details.clone();
-                let leg = CallLeg { transfers, details, price, up_to, alone, ..CallLeg::default() };
-                (wait, within_ms, until_ms, CallLeg { record: leg.has_form_of_record() && !alone, ..leg })
-            }
-            _ => return None,
-        };
-        Some(Self::Order { wait, within_ms, until_ms, legs: vec![leg], together: false, balance: false })
     }
 }

@@ -37,7 +37,7 @@ pub struct AccountsQuery {
     pub count: u64,
     /// Greatest height that the client has seen. A node whose index is below it answers `not_ready`.
     pub seen: Height,
-    /// Text within `NAME@NODE`. Case does not matter. Nodes before version 9 ignore it, so the client applies it, too.
+    /// Text within `NAME@NODE`. Case does not matter. Nodes ignore a text that no name can have, so the client applies it, too.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub contains: Option<Box<str>>,
     /// The state of the accounts. The client applies this condition to the pages of the node.
@@ -86,7 +86,7 @@ pub struct AccountsPage {
     pub accounts: Vec<ListedAccount>,
     /// Account after which the next page begins; `None` on the last page.
     pub next: Option<AccountId>,
-    /// The reasons why entries may be missing. `None` if there is none, or if the node runs 0.4.0.
+    /// The reasons why entries may be missing. `None` if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gaps: Option<Gaps>,
 }
@@ -103,22 +103,22 @@ pub struct ListedAccount {
     pub total: Amount,
     /// The sum of its open holds.
     pub held: Amount,
-    /// The sum of its open advances. Version 8.
+    /// The sum of its open advances.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub owed: Amount,
-    /// The first moment at which it has expired, in milliseconds since 1970. Version 9.
+    /// The first moment at which it has expired, in milliseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub expires_ms: Option<u64>,
-    /// True if that moment has come, by the time of the node. Version 9.
+    /// True if that moment has come, by the time of the node.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_expired: bool,
-    /// Its refill. Version 9.
+    /// Its refill.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refill: Option<Refill>,
-    /// Its packs that have credits left, the earliest first. `None` unless it is a pack account. Version 14.
+    /// Its packs that have credits left, the earliest first. `None` unless it is a pack account.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub packs: Option<Vec<Pack>>,
-    /// The time zone of the rule by which its packs expire. Version 14.
+    /// The time zone of the rule by which its packs expire.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone: Option<ZoneName>,
 }
@@ -161,7 +161,7 @@ pub struct PaymentsQuery {
     pub to_ms: u64,
     /// Account that paid or was paid, at any site.
     pub account: Option<AccountId>,
-    /// Accounts of which one paid or was paid, such as those of a customer: at most 64. Version 8.
+    /// Accounts of which one paid or was paid, such as those of a customer: at most 64.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub accounts: Vec<AccountId>,
     /// Account that paid, at any site.
@@ -172,7 +172,7 @@ pub struct PaymentsQuery {
     pub reference: Option<Box<str>>,
     /// Text within the note. Case does not matter.
     pub note: Option<Box<str>>,
-    /// Keys and values that a payment must all have. Whole values are compared, and case matters. Version 12.
+    /// Keys and values that a payment must all have. Whole values are compared, and case matters.
     #[serde(skip_serializing_if = "Metadata::is_empty")]
     pub metadata: Metadata,
     /// The smallest amount.
@@ -186,7 +186,7 @@ pub struct PaymentsQuery {
     /// Greatest height that the client has seen. A node whose index is below it answers `not_ready`.
     pub seen: Height,
     /// Begins the list with the unsettled payments of the answering node, which is the one at the client's first
-    /// address. Version 7.
+    /// address.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub unsettled: bool,
 }
@@ -230,7 +230,7 @@ pub struct PaymentsPage {
     pub payments: Vec<ListedPayment>,
     /// Point before which the next page begins; `None` on the last page.
     pub next: Option<PaymentCursor>,
-    /// The reasons why entries may be missing. `None` if there is none, or if the node runs 0.4.0.
+    /// The reasons why entries may be missing. `None` if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gaps: Option<Gaps>,
 }
@@ -255,7 +255,7 @@ pub struct ListedPayment {
     pub time_ms: u64,
     /// Reference, note, metadata, and the payment that this one refunds.
     pub details: Details,
-    /// The sum of its settled refunds. `None` if there is none, or if the node runs 0.4.0.
+    /// The sum of its settled refunds. `None` if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refunded: Option<Amount>,
     /// Its share of `refunded`, if several sites have paid its id. The client moves it into `refunded`.

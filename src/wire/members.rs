@@ -23,7 +23,7 @@ pub struct PeerStatus {
     /// New store with which the peer was recently rejected, because the bank knows another one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub newcomer: Option<Incarnation>,
-    /// The newcomer is a shop of the lost bank, which repeats its lost approvals once it is let in. Version 8.
+    /// The newcomer is a shop of the lost bank, which repeats its lost approvals once it is let in.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub returns: bool,
     /// Number of blocks that such a shop claims to have above the fork, if it has told its height.
@@ -32,10 +32,10 @@ pub struct PeerStatus {
     /// The link is encrypted, and the peer has shown its certificate.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub secured: bool,
-    /// The voter through which this shop reaches the peer, if it has no link of its own. Version 8.
+    /// The voter through which this shop reaches the peer, if it has no link of its own.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub through: Option<NodeId>,
-    /// The last contact, while there is no link. Version 8.
+    /// The last contact, while there is no link.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub last_heard: Option<LastHeard>,
 }
@@ -60,7 +60,7 @@ pub struct MemberStatus {
     /// The node does not belong to the bank, and has recently tried to connect.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub outside: bool,
-    /// True if the node has a vote. `None` unless a block has named the voters. Version 7.
+    /// True if the node has a vote. `None` unless a block has named the voters.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub votes: Option<bool>,
     /// State of the node as a peer. About itself, the answering node reports only its store.

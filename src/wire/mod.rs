@@ -2,8 +2,8 @@
 //!
 //! - [`read_frame`], [`write_frame`]: one message of a node or a client, within [`FrameLimits`].
 //! - [`client::Call`], [`client::Reply`]: a client's [`client::CallBody`] with its tag, and the node's [`client::ReplyBody`].
-//! - `CallBody::row` in `calls.rs`: name, first version, right, audit line, weight and handler of each call.
-//! - [`client::common_version`]: the version of the protocol that a connection uses.
+//! - `CallBody::row` in `calls.rs`: name, right, audit line, weight and handler of each call.
+//! - `version`: the versions of the client protocol, and the check that both sides share one.
 //! - `connect`, `socket`: connections with and without TLS. [`access`]: who connects, and what they may do.
 //! - `forward`: a connection that one node forwards to another.
 //!

@@ -10,7 +10,7 @@ use std::num::NonZeroU64;
 
 use serde::{Deserialize, Serialize};
 
-use super::client::{Condition, Failure, FailureCode, State, Status};
+use super::client::{Failure, FailureCode, Status};
 use crate::types::text;
 use crate::types::{AccountId, Height, NodeId, TransferId, nodes_text};
 
@@ -119,17 +119,9 @@ pub(crate) struct Conditions {
 }
 
 impl Status {
-    /// Returns the conditions of the node. Those of release 0.7.0 and earlier ones are only in its reason.
+    /// Returns the conditions of the node. One that has stopped reports none.
     pub(crate) fn conditions(&self) -> Conditions {
-        let after = |beginning| self.reason.as_deref()?.split("; ").find_map(|reason| reason.strip_prefix(beginning));
-        let detail = |beginning| after(beginning)?.strip_prefix(": ");
-        self.levels.as_ref().and_then(|levels| levels.conditions.clone()).unwrap_or_else(|| Conditions {
-            undrained: detail(UNDRAINED).and_then(|count| count.parse().ok()).unwrap_or_default(),
-            lacks_limits: after(NO_LIMITS).is_some(),
-            is_repeating: after(REPEATING).is_some(),
-            not_repeated: detail(NOT_REPEATED).map(str::to_owned),
-            paid_twice: None,
-        })
+        self.levels.as_ref().and_then(|levels| levels.conditions.clone()).unwrap_or_default()
     }
 
     /// Returns why the node cannot write, if its store fails.
@@ -152,17 +144,6 @@ impl Status {
     pub(crate) fn has_store_in_memory(&self) -> bool {
         self.store == "memory"
     }
-
-    /// Returns whether a node up to release 0.4.0 can decide. Later ones tell that in their answer to `recall`.
-    pub(crate) fn condition_of_older_node(&self) -> Condition {
-        match (self.state, self.reason.as_deref().unwrap_or_default()) {
-            (State::Stopped, _) => Condition::Stopped,
-            (State::Baby | State::Zombie, _) => Condition::Starting,
-            (State::Ready, reason) if reason.starts_with("this node cannot write") => Condition::CannotWrite,
-            (State::Ready, reason) if reason.starts_with("drained") => Condition::Drained,
-            (State::Ready, _) => Condition::Ready,
-        }
-    }
 }
 
 #[cfg(feature = "node")]
@@ -175,11 +156,6 @@ impl super::client::SiteReport {
 }
 
 impl Failure {
-    /// Returns true if a node up to release 0.4.0 rejects a change because it needs a higher format level.
-    pub(crate) fn needs_higher_level(&self) -> bool {
-        self.message.starts_with("the chain has no room for that yet")
-    }
-
     /// Returns true for [`MAY_BE_LOST`]. Released programs build and match a failure, so it has no other field for that.
     pub(crate) fn says_may_be_lost(&self) -> bool {
         self.message == MAY_BE_LOST

@@ -28,18 +28,16 @@ pub struct ReportCall {
     pub unsettled: bool,
     /// [`ReportPage::next`] of the previous page.
     pub after: Option<ReportCursor>,
-    /// Counts sweeps and refills in sums of their own, which older clients would lose. Version 9.
+    /// Counts sweeps and refills in sums of their own.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub separates_due: bool,
-    /// Only the accounts whose names contain this text. Nodes before version 9 ignore it.
+    /// Only the accounts whose names contain this text.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) contains: Option<NameFragment>,
-    /// The client adds up the lines of each home, so one line may have the balances of several of its accounts. Nodes
-    /// before release 0.8.0 ignore it.
+    /// The client adds up the lines of each home, so one line may have the balances of several of its accounts.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) by_site: bool,
-    /// The client drops the accounts that have not moved, so the node may leave them out. Nodes before release 0.8.0
-    /// ignore it.
+    /// The client drops the accounts that have not moved, so the node may leave them out.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub(crate) moved: bool,
 }
@@ -108,10 +106,10 @@ pub struct PeriodSums {
     /// Advances and repayments that came in, minus those that went out. They are no turnover (A6).
     #[serde(skip_serializing_if = "is_zero")]
     pub advances: i128,
-    /// Refills that came in, minus those that went out. Version 9.
+    /// Refills that came in, minus those that went out.
     #[serde(skip_serializing_if = "is_zero")]
     pub refills: i128,
-    /// The money of expired accounts that came in, minus that which went out. Version 9.
+    /// The money of expired accounts that came in, minus that which went out.
     #[serde(skip_serializing_if = "is_zero")]
     pub breakage: i128,
     /// The money that was created. Only the line `(new money)` and the totals have it, so it is never sent by a node.

@@ -77,7 +77,7 @@ impl CallBody {
     /// Returns true for the questions that take the shortcut. Their calls and replies are small, and read the same as
     /// values and as bytes.
     pub(crate) fn takes_shortcut(&self) -> bool {
-        matches!(self, Self::TraceHold { .. } | Self::ReferPage { .. } | Self::Used { .. })
+        matches!(self, Self::TraceHold { .. } | Self::Refer { .. } | Self::Used { .. })
     }
 
     /// Returns true for the further questions that take the shortcut for a till, because the node needs its budget.

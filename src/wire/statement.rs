@@ -29,16 +29,21 @@ pub struct StatementQuery {
     /// Greatest height that the client has seen. A node whose index is below it answers `not_ready`.
     pub seen: Height,
     /// Lists the entries at all sites of the account, without the transfers between them. A remote part still has only
-    /// its own entries. Version 6.
+    /// its own entries.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_whole: bool,
     /// Lists other entries instead: those that the answering node has approved, and that the chain lacks at this
-    /// height. They have no balances, and `before` is a seq of that node. Version 7.
+    /// height. They have no balances, and `before` is a seq of that node.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub unsettled_at: Option<Height>,
 }
 
 impl StatementQuery {
+    /// Like [`StatementQuery::new`], for the entries at all sites.
+    pub(crate) fn whole(account: AccountId) -> Self {
+        Self { is_whole: true, ..Self::new(account) }
+    }
+
     /// Returns a query for all entries of an account, the newest first.
     pub fn new(account: AccountId) -> Self {
         let to_ms = u64::MAX;
@@ -64,7 +69,7 @@ pub struct StatementPage {
     pub entries: Vec<StatementEntry>,
     /// Beginning of the next page, if there may be one.
     pub next: Option<u64>,
-    /// The reasons why entries may be missing. `None` if there is none, or if the node runs 0.4.0.
+    /// The reasons why entries may be missing. `None` if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gaps: Option<Gaps>,
 }
@@ -129,7 +134,7 @@ impl<'a> FromIterator<&'a StatementEntry> for CardHistory {
     }
 }
 
-/// The options of a search by reference. Nodes up to release 0.8.0 ignore them.
+/// The options of a search by reference.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
@@ -170,7 +175,7 @@ pub struct Referred {
     pub time_ms: u64,
     /// Details of the payment.
     pub details: Details,
-    /// Sum of its refunds; `None` from a node that runs 0.2.0.
+    /// Sum of its refunds, if it has any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refunded: Option<Amount>,
     /// True if the payment also has money of accounts that the client may not read.

@@ -201,25 +201,24 @@ pub struct Levels {
     /// Sum of all balances in that unit.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub total: Option<Amount>,
-    /// The further units, each with the sum of its balances if the client may know that. Version 6.
+    /// The further units, each with the sum of its balances if the client may know that.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub further_units: Vec<(FurtherUnit, Option<Amount>)>,
-    /// The accounts out of which the node advances money, as far as the client may read them. Version 7.
+    /// The accounts out of which the node advances money, as far as the client may read them.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub floats: Vec<AccountId>,
-    /// The voters. Empty unless a block has named them. Version 7.
+    /// The voters. Empty unless a block has named them.
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub voters: BTreeSet<NodeId>,
-    /// The rules for accounts that can expire. Version 9.
+    /// The rules for accounts that can expire.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub expiry_rules: Vec<ExpiryRule>,
-    /// The sweeps and refills that the node has to make. Version 9.
+    /// The sweeps and refills that the node has to make.
     #[serde(default, skip_serializing_if = "DueWork::is_empty")]
     pub due: DueWork,
     /// True if the bank has a rule for packs, or a pack account.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_packs: bool,
-    /// Version 10.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) conditions: Option<Conditions>,
     /// The time before which the node's chain has all entries of a site, for each site where that is known (V11).

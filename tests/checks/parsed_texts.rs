@@ -51,23 +51,14 @@ const READERS: &[(&str, &[Text])] = &[
         ],
     ),
     (
-        "Released clients choose another site than one whose reason begins so, and `status` takes the store's error out",
+        "`status` takes the store's error out of a node's reason",
         &[
-            ("actors/ledger/clock.rs", r#"= "drained"#),
             (REMARKS, r#""this node cannot write to its store (""#),
             (
                 REMARKS,
                 "\"), so it approves and settles nothing. It resumes automatically once you fix the cause, such as a \
                  full disk or a stopped server\"",
             ),
-        ],
-    ),
-    (
-        "This client reads what nodes up to release 0.4.0 send",
-        &[
-            (REMARKS, r#"starts_with("the chain has no room for that yet")"#),
-            (REMARKS, r#"starts_with("this node cannot write")"#),
-            (REMARKS, r#"starts_with("drained")"#),
         ],
     ),
     (

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use paxos_banking::ledger::{AccountState, PartBalance, WholeBalance};
 use paxos_banking::types::{AccountId, Amount, Height, NodeId, Seq};
-use paxos_banking::wire::client::{CLIENT_PROTOCOL_NEWEST, CallBody, ReadLevel, ReplyBody, Welcome};
+use paxos_banking::wire::client::{CallBody, ReadLevel, ReplyBody};
 use serde_json::json;
 
 use crate::commands::json_of;
@@ -15,9 +15,8 @@ type Chain = (u64, [u64; 3]);
 
 /// Starts a site without unsettled entries. It answers from these chains in turn, and stays with the last one.
 fn site(bank: &mut Bank, name: &'static str, chains: &[Chain]) -> Node {
-    let welcome = Welcome { newest: CLIENT_PROTOCOL_NEWEST, ..bank.welcome(name) };
     let mut chains = chains.to_vec();
-    bank.start_as(name, welcome, move |call| {
+    bank.start(name, move |call| {
         assert!(matches!(call.ask, CallBody::WholeBalance { .. }), "{call:?}");
         let (height, amounts) = if chains.len() > 1 { chains.remove(0) } else { chains[0] };
         let part = |(account, amount): (&str, u64)| {
@@ -65,9 +64,8 @@ async fn s12_a_gift_never_counts_twice_if_the_sites_stay_on_different_chains() {
 async fn read_beside_silent_home(mut statuses_with_link: u32, deadline: Duration) -> NodeId {
     let mut bank = Bank::new().await;
     let card: AccountId = "card@A".parse().unwrap();
-    let welcome = |name| Welcome { newest: CLIENT_PROTOCOL_NEWEST, ..bank.welcome(name) };
-    let [home_welcome, welcome] = ["A", "C"].map(welcome);
-    let _home = bank.start_as("A", home_welcome, |_| Vec::new());
+    let welcome = bank.welcome("C");
+    let _home = bank.start("A", |_| Vec::new());
     let own_site = bank.start_bare("C", move |call| {
         let reply = match call.ask {
             CallBody::Hello { .. } => ReplyBody::Welcome(welcome.clone()),

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use crate::commands::{json_of, paxbank};
 use crate::common::orders::WithoutDeadline as _;
-use crate::node::{Act, Bank, Node, all, approved, client, node, request, status};
+use crate::node::{Act, Bank, Node, all, approved, client, node, request, status, transfers_in};
 
 const HOUR: i64 = 3_600;
 
@@ -38,14 +38,13 @@ fn start(bank: &mut Bank, name: &'static str, ahead: i64, mut lost: usize) -> No
             let clock_ms = Some(wall_clock_ms().saturating_add_signed(ahead * 1_000));
             vec![Act::Send(ReplyBody::Status(Status { clock_ms, ..good.clone() }))]
         }
-        CallBody::Transfers { .. } if lost > 0 => {
+        ask if transfers_in(ask).is_some() && lost > 0 => {
             lost -= 1;
             vec![Act::Close]
         }
-        CallBody::Transfers { transfers, .. } => vec![take(call, transfers[0].0)],
         CallBody::Open { id, .. } => vec![take(call, *id)],
         CallBody::Trace { .. } => vec![Act::Send(ReplyBody::Traces { height: Height(1), traces: Vec::new() })],
-        _ => panic!("{call:?}"),
+        ask => vec![take(call, transfers_in(ask).unwrap_or_else(|| panic!("{call:?}"))[0].0)],
     })
 }
 

@@ -3,14 +3,14 @@
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
-use paxos_banking::ledger::{AccountState, Answer, Approval, Reason, Trace, Verdict};
+use paxos_banking::ledger::{Answer, Approval, Reason, Trace, Verdict};
 use paxos_banking::types::{Amount, Height, Seq};
-use paxos_banking::wire::client::{Balance, Call, CallBody, Failure, FailureCode, GenesisPage, LogEntry, ReplyBody};
+use paxos_banking::wire::client::{Call, CallBody, FailureCode, GenesisPage, LogEntry, ReplyBody, Welcome};
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::common::ports::free_address;
-use crate::node::{Act, Bank, Node, all, approved, failed, genesis, node};
+use crate::node::{Act, Bank, Node, all, approved, failed, genesis, node, transfers_in, whole_balance};
 use crate::reads::{chain, operation, page};
 
 const ID: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
@@ -107,7 +107,7 @@ async fn unwritable_output_is_status_2_for_queries_and_keeps_the_status_of_a_tra
     let blocks = chain(2);
     let (mut bank, full) = (Bank::new().await, || Stdio::from(std::fs::File::create("/dev/full").unwrap()));
     let node = bank.start("A", move |call| match &call.ask {
-        CallBody::Transfers { .. } => vec![all(call, &approved("A", 1, None))],
+        ask if transfers_in(ask).is_some() => vec![all(call, &approved("A", 1, None))],
         CallBody::Genesis { after } => vec![Act::Send(ReplyBody::Genesis(GenesisPage::of(&genesis(), *after)))],
         _ => vec![page(&blocks, call)],
     });
@@ -214,7 +214,7 @@ async fn the_short_help_fits_on_one_screen_and_points_to_the_right_command() {
 async fn a_refusal_for_an_unknown_account_comes_with_advice() {
     let mut bank = Bank::new().await;
     let home = bank.start("A", move |call| {
-        let CallBody::Transfers { transfers, .. } = &call.ask else { panic!("transfers") };
+        let Some(transfers) = transfers_in(&call.ask) else { panic!("transfers") };
         let reason = Reason::UnknownAccount { height: Height(3), account: transfers[0].2 };
         vec![all(call, &Answer::Refused(reason))]
     });
@@ -234,7 +234,7 @@ async fn a_transfer_reports_its_outcome_as_text_json_and_exit_status() {
     let refusal =
         Reason::InsufficientFunds { height: Height(3), spendable: Amount::new(20), not_heard: [node("C")].into() };
     let home = bank.start("A", move |call| {
-        let CallBody::Transfers { transfers, .. } = &call.ask else {
+        let Some(transfers) = transfers_in(&call.ask) else {
             return vec![Act::Send(ReplyBody::Traces { height: Height(3), traces: Vec::new() })];
         };
         match transfers[0].3.units() {
@@ -407,7 +407,7 @@ async fn a_signal_ends_a_transfer_at_once_and_its_id_is_told() {
 async fn a_signal_stops_a_run_which_prints_its_outcomes_and_how_to_resume() {
     let mut bank = Bank::new().await;
     let home = bank.start("B", |call| {
-        let CallBody::Transfers { transfers, .. } = &call.ask else { panic!("transfers") };
+        let Some(transfers) = transfers_in(&call.ask) else { panic!("transfers") };
         match transfers[0].3.units() {
             1 => vec![all(call, &approved("B", 1, None))],
             _ => vec![],
@@ -505,20 +505,11 @@ async fn the_outcome_of_an_opening_is_shown_as_an_opening() {
 async fn balances_settlements_and_the_state_of_nodes_are_shown_as_text_and_json() {
     let mut bank = Bank::new().await;
     let a = bank.start("A", |call| match &call.ask {
-        CallBody::Balance { account, .. } if account.name() == "x" || account.is_remote_part() => {
-            vec![failed(FailureCode::UnknownAccount)]
-        }
-        CallBody::Balance { account, .. } => {
-            let (spendable, settled) = (Some(Amount::new(70)), Amount::new(80));
-            let not_heard = [node("C")].into();
-            vec![Act::Send(ReplyBody::Balance(Balance {
-                account: *account,
-                spendable,
-                settled,
-                height: Height(2),
-                not_heard,
-                state: AccountState::Open,
-            }))]
+        CallBody::WholeBalance { account, .. } if account.name() == "x" => vec![failed(FailureCode::UnknownAccount)],
+        CallBody::WholeBalance { account, .. } => {
+            let mut balance = whole_balance(*account, 70, 80);
+            balance.not_heard = [node("C")].into();
+            vec![Act::Send(ReplyBody::WholeBalance { balance, peers_up: [].into() })]
         }
         _ => vec![Act::Send(ReplyBody::Settled { height: Height(3), not_heard: [node("C")].into() })],
     });
@@ -593,7 +584,7 @@ async fn a_file_runs_in_order_stops_at_an_unknown_outcome_and_resumes_with_its_r
         (std::sync::Arc::new(std::sync::atomic::AtomicBool::new(true)), "01ARZ3NDEKTSV4RRFFQ69G5FAV");
     let quiet = silent.clone();
     let home = bank.start("A", move |call| {
-        let CallBody::Transfers { transfers, .. } = &call.ask else { panic!("transfers") };
+        let Some(transfers) = transfers_in(&call.ask) else { panic!("transfers") };
         match transfers[0].3.units() {
             99 => vec![all(call, &Answer::Refused(Reason::AmountZero))],
             3 if quiet.load(std::sync::atomic::Ordering::Relaxed) => vec![],
@@ -707,18 +698,17 @@ async fn verify_finds_two_histories_and_damage_and_names_who_was_not_heard() {
     assert!(status == 5 && message.starts_with("block 3 of node A: its parent is"), "{message}");
 }
 
-/// The nodes answer an unknown call like version 0.1.0.
 #[tokio::test]
-async fn a_bank_too_old_for_statements_gives_a_version_error() {
+async fn a_node_of_an_older_protocol_version_is_asked_nothing_and_is_named_for_an_upgrade() {
     let mut bank = Bank::new().await;
-    let old = |_: &Call| {
-        let message = "it does not decode: unknown variant `statement`, expected one of `hello`, `transfers`";
-        let failure = Failure { code: FailureCode::BadCall, message: message.to_owned() };
-        vec![Act::SendTo(0, ReplyBody::Failed(failure)), Act::Close]
-    };
-    let nodes = ["A", "B", "C"].map(|name| bank.start(name, old));
-    let (status, value) = json_of(&["balance", "A", "--at", "2026-11-30", "--nodes", &nodes[0].address]).await;
-    let message = value["error"]["message"].as_str().unwrap();
-    assert!(status == 2 && value["error"]["code"] == "version", "{value}");
-    assert!(message.contains("its version is too old for this query"), "{message}");
+    let welcome = Welcome { version: 2, newest: 13, ..bank.welcome("A") };
+    let home = bank.start_as("A", welcome, |call| panic!("{call:?}"));
+
+    for command in [&["balance", "A"][..], &["transfer", "A", "B", "5"], &["cancel", ID, "A"]] {
+        let (status, value) = json_of(&[command, &["--nodes", &home.address]].concat()).await;
+        let message = value["error"]["message"].as_str().unwrap();
+        assert!(status == 2 && value["error"]["code"] == "version", "{value}");
+        assert!(message.contains(&home.address) && message.contains("Upgrade the node to paxbank 0.15.0"), "{message}");
+    }
+    assert_eq!(home.calls.lock().unwrap().len(), home.hellos());
 }

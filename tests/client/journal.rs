@@ -1,31 +1,21 @@
-//! Tests of `paxbank journal` with nodes of an earlier release or without an index, and with a node that fails halfway.
+//! Tests of `paxbank journal` with nodes without an index, and with a node that fails halfway.
 
 use paxos_banking::types::Height;
-use paxos_banking::wire::client::{
-    CLIENT_PROTOCOL_NEWEST, Call, CallBody, FailureCode, JournalCursor, JournalPage, ReplyBody, ReportPage, Welcome,
-};
+use paxos_banking::wire::client::{Call, CallBody, FailureCode, JournalCursor, JournalPage, ReplyBody, ReportPage};
 
 use crate::commands::json_of;
 use crate::node::{Act, Bank, Node, failed};
-
-/// The client protocol of release 0.8.0.
-const WITHOUT_JOURNAL: u32 = 10;
 
 /// The exit status of every answer here, because scripted nodes have no links.
 const INCOMPLETE: i32 = 4;
 
 /// Starts a node that has nothing to settle, and whose script answers the calls for the books.
-fn start(bank: &mut Bank, name: &str, newest: u32, script: fn(&Call) -> Vec<Act>) -> Node {
-    let welcome = Welcome { newest, ..bank.welcome(name) };
-    bank.start_as(name, welcome, move |call| match call.ask {
+fn start(bank: &mut Bank, name: &str, script: fn(&Call) -> Vec<Act>) -> Node {
+    bank.start(name, move |call| match call.ask {
         CallBody::Accounts(_) => vec![failed(FailureCode::Store)],
         CallBody::Settle { .. } => vec![Act::Send(ReplyBody::Settled { height: Height(0), not_heard: [].into() })],
         _ => script(call),
     })
-}
-
-fn start_old(bank: &mut Bank, name: &str) -> Node {
-    start(bank, name, WITHOUT_JOURNAL, |call| panic!("an old node cannot read {call:?}"))
 }
 
 fn empty_books(call: &Call) -> Vec<Act> {
@@ -40,30 +30,10 @@ async fn november(command: &str, node: &Node) -> (i32, serde_json::Value) {
 }
 
 #[tokio::test]
-async fn old_nodes_are_reported_as_too_old() {
-    let mut bank = Bank::new().await;
-    let nodes = ["A", "B", "C"].map(|name| start_old(&mut bank, name));
-    for command in ["journal", "clearing"] {
-        let (status, answer) = november(command, &nodes[0]).await;
-        assert_eq!((status, answer["error"]["code"].as_str()), (2, Some("version")), "{answer}");
-    }
-}
-
-#[tokio::test]
-async fn the_only_upgraded_node_answers() {
-    let mut bank = Bank::new().await;
-    let old = ["A", "C"].map(|name| start_old(&mut bank, name));
-    let _upgraded = start(&mut bank, "B", CLIENT_PROTOCOL_NEWEST, empty_books);
-    let (status, answer) = november("journal", &old[0]).await;
-    assert_eq!((status, answer["node"].as_str()), (INCOMPLETE, Some("B")), "{answer}");
-}
-
-#[tokio::test]
 async fn the_only_node_with_an_index_answers() {
     let mut bank = Bank::new().await;
-    let broken =
-        ["A", "C"].map(|name| start(&mut bank, name, CLIENT_PROTOCOL_NEWEST, |_| vec![failed(FailureCode::Store)]));
-    let _sound = start(&mut bank, "B", CLIENT_PROTOCOL_NEWEST, empty_books);
+    let broken = ["A", "C"].map(|name| start(&mut bank, name, |_| vec![failed(FailureCode::Store)]));
+    let _sound = start(&mut bank, "B", empty_books);
     for command in ["journal", "clearing"] {
         let (status, answer) = november(command, &broken[0]).await;
         assert_eq!((status, answer["node"].as_str()), (INCOMPLETE, Some("B")), "{answer}");
@@ -79,7 +49,7 @@ async fn a_journal_that_breaks_off_ends_with_an_error() {
         vec![if journal.after.is_none() { Act::Send(ReplyBody::Journal(page)) } else { failed(FailureCode::BadCall) }]
     }
     let mut bank = Bank::new().await;
-    let nodes = ["A", "B", "C"].map(|name| start(&mut bank, name, CLIENT_PROTOCOL_NEWEST, first_page_only));
+    let nodes = ["A", "B", "C"].map(|name| start(&mut bank, name, first_page_only));
     let (status, answer) = november("journal", &nodes[0]).await;
     assert!(status == 2 && answer["entries"].is_array() && answer["error"].is_object(), "{answer}");
 }

@@ -5,11 +5,11 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use paxos_banking::client::{Client, ClientOptions};
-use paxos_banking::ledger::{Answer, Approval, Genesis, Request, Wait};
-use paxos_banking::types::{Amount, Hash, Height, NodeId, Seq, Unit};
+use paxos_banking::ledger::{AccountState, Answer, Approval, Genesis, PartBalance, Request, Wait, WholeBalance};
+use paxos_banking::types::{AccountId, Amount, Hash, Height, NodeId, Seq, Unit};
 use paxos_banking::wire::client::{
-    CALL_LIMITS, CLIENT_PROTOCOL_VERSION, Call, CallBody, Failure, FailureCode, PeerStatuses, Reply, ReplyBody, State,
-    Status, Transfer, TransferOutcome, Welcome,
+    CALL_LIMITS, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, CallBody, Condition, Failure, FailureCode,
+    Known, PeerStatuses, Reply, ReplyBody, State, Status, Transfer, TransferOutcome, Welcome,
 };
 use paxos_banking::wire::frame::{read_value, write_frame};
 use tokio::io::AsyncWriteExt as _;
@@ -60,12 +60,16 @@ impl Node {
 
     /// Returns the transfers of each call so far.
     pub fn transfers(&self) -> Vec<Vec<Transfer>> {
-        let calls = self.calls.lock().unwrap();
-        let of = |ask: &CallBody| match ask {
-            CallBody::Transfers { transfers, .. } => Some(transfers.clone()),
-            _ => None,
-        };
-        calls.iter().filter_map(of).collect()
+        self.calls.lock().unwrap().iter().filter_map(transfers_in).collect()
+    }
+}
+
+/// Returns the transfers of a call that makes payments, in whichever form.
+pub fn transfers_in(ask: &CallBody) -> Option<Vec<Transfer>> {
+    match ask {
+        CallBody::Transfers { transfers, .. } | CallBody::Pay { transfers, .. } => Some(transfers.clone()),
+        CallBody::Order { legs, .. } => Some(legs.iter().flat_map(|leg| leg.transfers.clone()).collect()),
+        _ => None,
     }
 }
 
@@ -100,11 +104,10 @@ impl Bank {
 
     pub fn welcome(&self, name: &str) -> Welcome {
         let cluster = self.genesis.id();
-        let (version, newest, steady_ms) = (CLIENT_PROTOCOL_VERSION, 0, 0);
         Welcome {
-            version,
-            newest,
-            steady_ms,
+            version: CLIENT_PROTOCOL_VERSION,
+            newest: CLIENT_PROTOCOL_NEWEST,
+            steady_ms: 0,
             node: node(name),
             cluster,
             homes: self.homes.clone(),
@@ -113,7 +116,7 @@ impl Bank {
         }
     }
 
-    /// Starts a node that answers greetings and status requests itself. `script` answers all other calls.
+    /// Starts a node that answers `hello`, `status` and `recall` itself. `script` answers all other calls.
     pub fn start(&mut self, name: &str, script: impl FnMut(&Call) -> Vec<Act> + Send + 'static) -> Node {
         let welcome = self.welcome(name);
         self.start_as(name, welcome, script)
@@ -132,6 +135,12 @@ impl Bank {
         let whole = move |call: &Call| match &call.ask {
             CallBody::Hello { .. } => vec![Act::Send(ReplyBody::Welcome(welcome.clone()))],
             CallBody::Status => vec![Act::Send(ReplyBody::Status(status.clone()))],
+            CallBody::Recall { ids } => vec![Act::Send(ReplyBody::Recalled {
+                condition: Condition::Ready,
+                peers_up: [].into(),
+                voters: [].into(),
+                known: vec![Known::New; ids.len()],
+            })],
             _ => script(call),
         };
         run(listener, address, Arc::new(Mutex::new(whole)))
@@ -185,12 +194,6 @@ fn run(listener: TcpListener, address: String, script: Script) -> Node {
 
 async fn serve(mut stream: TcpStream, script: Script, calls: Arc<Mutex<Vec<CallBody>>>) {
     while let Ok(call) = read_value::<Call>(&mut stream, &CALL_LIMITS).await {
-        // No account in these tests is shared between sites.
-        if matches!(&call.ask, CallBody::Balance { account, .. } if account.is_remote_part()) {
-            let failure = Failure { code: FailureCode::UnknownAccount, message: "there is none".to_owned() };
-            let _ = write_frame(&mut stream, &Reply { tag: call.tag, told: ReplyBody::Failed(failure) }).await;
-            continue;
-        }
         calls.lock().unwrap().push(call.ask.clone());
         let acts = (script.lock().unwrap())(&call);
         for act in acts {
@@ -248,6 +251,14 @@ pub fn all(call: &Call, answer: &Answer) -> Act {
     Act::Send(ReplyBody::Outcomes(
         (0..count).map(|n| TransferOutcome::new(n.try_into().unwrap(), answer.clone())).collect(),
     ))
+}
+
+/// Returns the balance of an account that has money only at its home, as that home reports it at height 2.
+pub fn whole_balance(account: AccountId, spendable: u64, settled: u64) -> WholeBalance {
+    let mut part = PartBalance::new(account, account.home(), Amount::new(settled), Amount::ZERO, Seq(0));
+    part.amount = Amount::new(spendable);
+    part.spendable = Some(part.amount);
+    WholeBalance::new(account, Height(2), AccountState::Open, vec![part])
 }
 
 pub fn failed(code: FailureCode) -> Act {

@@ -7,21 +7,19 @@ use std::time::Duration;
 use paxos_banking::client::{ClientError, Order, OrderError, OrderResult, Outcome};
 use paxos_banking::ledger::{Answer, Approval, Cause, Reason, Trace, Verdict};
 use paxos_banking::types::{AccountId, Amount, Height, Seq};
-use paxos_banking::wire::client::{
-    CLIENT_PROTOCOL_NEWEST, Call, CallBody, Failure, FailureCode, ReplyBody, TransferOutcome, Welcome,
-};
+use paxos_banking::wire::client::{Call, CallBody, Failure, FailureCode, ReplyBody, TransferOutcome, Welcome};
 use serde_json::json;
 use tokio::time::Instant;
 
 use crate::commands::{json_of, text_of};
-use crate::node::{Act, Bank, Node, all, approved, client, failed, hasty_client, node};
+use crate::node::{Act, Bank, Node, approved, client, failed, hasty_client, node};
 
 const LONG: Duration = Duration::from_secs(30);
 const ID: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
 
-/// Starts A with a protocol version that supports deadlines.
+/// Starts A, whose steady clock is at 1,000 seconds.
 fn home(bank: &mut Bank, script: impl FnMut(&Call) -> Vec<Act> + Send + 'static) -> Node {
-    let welcome = Welcome { newest: CLIENT_PROTOCOL_NEWEST, steady_ms: 1_000_000, ..bank.welcome("A") };
+    let welcome = Welcome { steady_ms: 1_000_000, ..bank.welcome("A") };
     bank.start_as("A", welcome, script)
 }
 
@@ -158,11 +156,9 @@ fn cancelled() -> TransferOutcome {
 async fn a_payment_is_cancelled_at_every_site_and_one_approval_is_the_answer() {
     for (is_paid_by_c, expected) in [(false, (0, "refused", "A")), (true, (1, "approved", "A..A@C"))] {
         let mut bank = Bank::new().await;
-        let newest = |name: &str, bank: &Bank| Welcome { newest: CLIENT_PROTOCOL_NEWEST, ..bank.welcome(name) };
-        let [a, b, c] = ["A", "B", "C"].map(|name| newest(name, &bank));
         let paid = move || if is_paid_by_c { TransferOutcome::new(0, approved("C", 4, None)) } else { cancelled() };
-        let home = bank.start_as("A", a, cancelling(cancelled));
-        let others = [bank.start_as("B", b, cancelling(cancelled)), bank.start_as("C", c, cancelling(paid))];
+        let home = bank.start("A", cancelling(cancelled));
+        let others = [bank.start("B", cancelling(cancelled)), bank.start("C", cancelling(paid))];
         let ask = ["cancel", ID, "A", "--nodes", &home.address];
         let (status, value) = json_of(&ask).await;
         assert_eq!((status, value["outcome"].as_str().unwrap(), value["from"].as_str().unwrap()), expected, "{value}");
@@ -181,9 +177,8 @@ async fn a_payment_is_cancelled_at_every_site_and_one_approval_is_the_answer() {
 #[tokio::test]
 async fn a_site_that_does_not_respond_is_named_and_nothing_is_said_to_be_cancelled() {
     let mut bank = Bank::new().await;
-    let [a, b] = ["A", "B"].map(|name| Welcome { newest: CLIENT_PROTOCOL_NEWEST, ..bank.welcome(name) });
-    let home = bank.start_as("A", a, cancelling(cancelled));
-    let _other = bank.start_as("B", b, cancelling(cancelled));
+    let home = bank.start("A", cancelling(cancelled));
+    let _other = bank.start("B", cancelling(cancelled));
     bank.close("C");
     let ask = ["cancel", ID, "A", "--nodes", &home.address];
     let (status, value) = json_of(&ask).await;
@@ -250,37 +245,4 @@ async fn k4_a_key_does_not_count_as_unused_while_only_the_index_is_silent() {
 
     let result = send_with_key(&home, Duration::from_secs(6)).await;
     assert!(matches!(result, Err(OrderError::Client(ClientError::NotReady(_)))), "{result:?}");
-}
-
-#[tokio::test]
-async fn s10_the_retry_of_a_long_batch_goes_to_the_older_node_that_stood_in_for_the_home() {
-    let mut bank = Bank::new().await;
-    let part: AccountId = "A..A@B".parse().unwrap();
-    let [a, b] = ["A", "B"].map(|name| Welcome { newest: 6, ..bank.welcome(name) });
-    let home = bank.start_as("A", a, |call| match call.ask {
-        CallBody::Trace { .. } => vec![Act::Send(ReplyBody::Traces { height: Height(0), traces: Vec::new() })],
-        _ => vec![all(call, &approved("A", 1, None))],
-    });
-    let _stand_in = bank.start_as("B", b, move |call| match call.ask {
-        CallBody::Trace { id } => {
-            let verdict = Verdict::Approved(Approval { origin: node("B"), seq: Seq(1), height: None });
-            let trace = Trace { id, from: part, to: "C".parse().unwrap(), amount: Amount::new(1), verdict };
-            vec![Act::Send(ReplyBody::Traces { height: Height(0), traces: vec![trace.into()] })]
-        }
-        _ => vec![all(call, &approved("B", 1, None))],
-    });
-    bank.close("C");
-
-    // Another client has made these ids, so they may have been sent before.
-    let earlier = client([&home.address]);
-    let row = |number: u32| {
-        let payment = Order::pay(part.whole(), "C".parse().unwrap(), Amount::new(1));
-        payment.at(node("B")).reference(&format!("R-{number}")).id(earlier.new_id())
-    };
-    let results = client([&home.address]).send(&Order::batch((0..40).map(row)).within(LONG)).await.unwrap();
-
-    for result in results {
-        let outcome = result.unwrap().outcome;
-        assert!(matches!(outcome, Outcome::Approved(approval) if approval.origin == node("B")), "{outcome:?}");
-    }
 }

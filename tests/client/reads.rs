@@ -9,9 +9,7 @@ use paxos_banking::ledger::{
     AccountState, Action, Approval, Bank as Ledger, Block, Operation, Reason, Run, Trace, Verdict,
 };
 use paxos_banking::types::{Amount, Height, Seq};
-use paxos_banking::wire::client::{
-    Call, CallBody, FailureCode, GENESIS_PAGE_MAX, GenesisPage, LogEntry, ReplyBody, Welcome,
-};
+use paxos_banking::wire::client::{Call, CallBody, FailureCode, GENESIS_PAGE_MAX, GenesisPage, LogEntry, ReplyBody};
 use tokio::time::Instant;
 
 use crate::node::{Act, Bank, client, failed, genesis, node};
@@ -105,17 +103,15 @@ async fn a_read_keeps_the_reason_of_a_node_if_the_deadline_ends_its_last_attempt
 }
 
 #[tokio::test]
-async fn a_whole_balance_comes_from_a_new_node_if_the_home_is_down_and_the_next_node_is_old() {
+async fn a_whole_balance_comes_from_the_last_node_if_the_home_is_down_and_the_next_node_is_behind() {
     let mut bank = Bank::new().await;
     bank.close("A");
-    let b = bank.start("B", |call| vec![balance(call, 8)]);
+    let b = bank.start("B", |_| vec![failed(FailureCode::NotReady)]);
     let account = "A".parse().unwrap();
     let part = PartBalance::new(account, node("A"), Amount::new(70), Amount::ZERO, Seq(1));
     let whole = WholeBalance::new(account, Height(8), AccountState::Open, vec![part]);
-    let welcome = Welcome { newest: 6, ..bank.welcome("C") };
-    let c = bank.start_as("C", welcome, move |_| {
-        vec![Act::Send(ReplyBody::WholeBalance { balance: whole.clone(), peers_up: [].into() })]
-    });
+    let c = bank
+        .start("C", move |_| vec![Act::Send(ReplyBody::WholeBalance { balance: whole.clone(), peers_up: [].into() })]);
     let heard = client([&b.address, &c.address]).whole_balance(account, ReadLevel::Local, LONG).await.unwrap();
     assert_eq!((heard.node, heard.told.total), (node("C"), Amount::new(70)));
 }

@@ -7,9 +7,7 @@ use paxos_banking::client::{Order, OrderResult};
 use paxos_banking::ledger::{Answer, Approval, Cause, Details, Trace, Verdict};
 use paxos_banking::types::codec;
 use paxos_banking::types::{AccountId, Amount, Height, Seq, TransferId};
-use paxos_banking::wire::client::{
-    CLIENT_PROTOCOL_NEWEST, Call, CallBody, Levels, Referred, ReplyBody, TransferOutcome, Welcome,
-};
+use paxos_banking::wire::client::{Call, CallBody, Levels, Referred, ReplyBody, TransferOutcome};
 use serde_json::{Value, json};
 
 use crate::commands::json_of;
@@ -19,7 +17,7 @@ const PAID: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
 
 /// Starts A, whose chain has this format level.
 fn home(bank: &mut Bank, level: u8, mut script: impl FnMut(&Call) -> Vec<Act> + Send + 'static) -> Node {
-    let welcome = Welcome { newest: CLIENT_PROTOCOL_NEWEST, ..bank.welcome("A") };
+    let welcome = bank.welcome("A");
     let mut status = status(node("A"), &welcome);
     status.levels = Some(Levels::new(level, BTreeMap::new()));
     bank.start_bare("A", move |call| match &call.ask {
@@ -69,7 +67,7 @@ async fn corrected(first: &str, refunded: Option<u64>) -> (i32, Value) {
                 )
             }
             CallBody::Settle { .. } => ReplyBody::Settled { height: Height(1), not_heard: [].into() },
-            CallBody::Refer { .. } => ReplyBody::Referred(vec![referred(1_000, refunded)]),
+            CallBody::Refer { .. } => ReplyBody::ReferredPage { entries: vec![referred(1_000, refunded)], next: None },
             CallBody::Trace { id } => {
                 let (from, to, amount) = (account("A"), account("B"), Amount::new(1_000));
                 let trace = Trace { id: *id, from, to, amount, verdict: Verdict::Approved(approval) };
@@ -145,11 +143,5 @@ async fn a_retry_whose_search_for_refunds_is_cut_short_is_unknown_and_not_paid()
     let retry = Order::pay(account("A"), account("sales@A"), Amount::new(5)).reference("w-1");
     let receipt = client([&home.address]).send(&retry.within(Duration::from_secs(3))).await.unwrap();
     assert!(matches!(receipt.result(), OrderResult::Unknown(_)), "{receipt:?}");
-    assert!(
-        home.calls
-            .lock()
-            .unwrap()
-            .iter()
-            .any(|call| matches!(call, CallBody::Refer { .. } | CallBody::ReferPage { .. }))
-    );
+    assert!(home.calls.lock().unwrap().iter().any(|call| matches!(call, CallBody::Refer { .. })));
 }

@@ -7,14 +7,13 @@ use std::process::Stdio;
 use paxos_banking::ledger::{AccountState, Action, Answer, Operation, PaymentPart, Reason, Split};
 use paxos_banking::types::{Amount, Height, Seq, TransferId};
 use paxos_banking::wire::client::{
-    Balance, CLIENT_PROTOCOL_NEWEST, Call, CallBody, FailureCode, LogEntry, ReplyBody, Transfer, TransferOutcome,
-    Welcome,
+    Balance, Call, CallBody, FailureCode, LogEntry, ReplyBody, Transfer, TransferOutcome,
 };
 use serde_json::json;
 use tokio::io::AsyncWriteExt as _;
 
 use crate::commands::{json_of, text_of};
-use crate::node::{Act, Bank, all, approved, failed};
+use crate::node::{Act, Bank, all, approved, failed, transfers_in};
 
 const ID: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
 
@@ -36,7 +35,7 @@ fn nothing_paid(call: &Call) -> Act {
 async fn r10_a_line_whose_id_has_expired_is_sent_under_its_next_one_once_nothing_of_it_is_found() {
     let mut bank = Bank::new().await;
     let home = bank.start("A", move |call| {
-        let CallBody::Transfers { transfers, .. } = &call.ask else { return vec![nothing_paid(call)] };
+        let Some(transfers) = transfers_in(&call.ask) else { return vec![nothing_paid(call)] };
         let expired = transfers[0].3.units() == 1 && transfers[0].0.to_string().starts_with(&ID[..10]);
         vec![all(call, &if expired { Answer::Expired } else { approved("A", 1, None) })]
     });
@@ -50,9 +49,9 @@ async fn r10_a_line_whose_id_has_expired_is_sent_under_its_next_one_once_nothing
     let settled = position(|ask| matches!(ask, CallBody::Settle { .. }));
     let read =
         [position(|ask| matches!(ask, CallBody::Log { .. })), position(|ask| matches!(ask, CallBody::Chain { .. }))];
-    let transfers = |ask: &CallBody| matches!(ask, CallBody::Transfers { .. });
+    let transfers = |ask: &CallBody| transfers_in(ask).is_some();
     let next = calls[settled..].iter().position(transfers).unwrap() + settled;
-    assert!(position(|ask| matches!(ask, CallBody::Transfers { .. })) < settled && settled < read[0]);
+    assert!(position(|ask| transfers_in(ask).is_some()) < settled && settled < read[0]);
     assert!(read[0] < read[1] && read[1] < next, "first the log, then the chain, then the next id");
 }
 
@@ -63,9 +62,9 @@ async fn homes_are_searched_once_for_all_lines_that_are_under_way() {
     let horizon = TransferId::from_parts(run_ms, 1 << 79);
     let mut bank = Bank::new().await;
     let home = bank.start("A", move |call| {
-        let CallBody::Transfers { transfers, .. } = &call.ask else { return vec![nothing_paid(call)] };
+        let Some(transfers) = transfers_in(&call.ask) else { return vec![nothing_paid(call)] };
         let answer = |id| if id <= horizon { Answer::Expired } else { approved("A", 1, None) };
-        let outcomes = (0..).zip(transfers).map(|(index, transfer)| TransferOutcome::new(index, answer(transfer.0)));
+        let outcomes = (0..).zip(&transfers).map(|(index, transfer)| TransferOutcome::new(index, answer(transfer.0)));
         vec![Act::Send(ReplyBody::Outcomes(outcomes.collect()))]
     });
     let directory = tempfile::tempdir().unwrap();
@@ -85,7 +84,7 @@ async fn an_unfinished_run_must_be_resumed_and_cannot_be_started_again() {
     let silent = std::sync::Arc::new(std::sync::atomic::AtomicBool::new(true));
     let is_silent = silent.clone();
     let home = bank.start("A", move |call| {
-        let CallBody::Transfers { transfers, .. } = &call.ask else { return vec![nothing_paid(call)] };
+        let Some(transfers) = transfers_in(&call.ask) else { return vec![nothing_paid(call)] };
         let is_lost = transfers[0].3.units() == 2 && is_silent.load(std::sync::atomic::Ordering::Relaxed);
         if is_lost { vec![] } else { vec![all(call, &approved("A", 1, None))] }
     });
@@ -114,8 +113,7 @@ async fn an_unfinished_run_must_be_resumed_and_cannot_be_started_again() {
 async fn r10_lines_that_are_paid_together_go_on_after_their_ids_have_expired() {
     for was_paid in [true, false] {
         let (mut bank, mut first) = (Bank::new().await, Vec::new());
-        let welcome = Welcome { newest: CLIENT_PROTOCOL_NEWEST, ..bank.welcome("A") };
-        let home = bank.start_as("A", welcome, move |call| {
+        let home = bank.start("A", move |call| {
             let CallBody::Pay { transfers, .. } = &call.ask else {
                 let paid = if was_paid { first.as_slice() } else { &[] };
                 let logged = paid.iter().zip(1..).map(|(Transfer(id, from, to, amount), seq)| {
@@ -166,8 +164,7 @@ async fn r10_a_group_skips_the_ids_that_have_expired_for_a_later_payer_of_a_line
     let horizon = TransferId::from_parts(ID.parse::<TransferId>().unwrap().unix_ms() + 100_000, 0);
     let has_expired = move |Transfer(id, from, ..): &Transfer| *id <= horizon && from.to_string() == "second@A";
     let mut bank = Bank::new().await;
-    let welcome = Welcome { newest: CLIENT_PROTOCOL_NEWEST, ..bank.welcome("A") };
-    let home = bank.start_as("A", welcome, move |call| match &call.ask {
+    let home = bank.start("A", move |call| match &call.ask {
         CallBody::Order { legs, .. } if legs[0].transfers.iter().any(has_expired) => vec![all(call, &Answer::Expired)],
         CallBody::Order { legs, .. } => {
             let Transfer(_, from, to, amount) = legs[0].transfers[0];
@@ -200,8 +197,7 @@ async fn r10_a_group_skips_the_ids_that_have_expired_for_a_later_payer_of_a_line
 async fn r10_a_group_takes_no_later_ids_while_its_probes_fail() {
     let run_ms = ID.parse::<TransferId>().unwrap().unix_ms();
     let mut bank = Bank::new().await;
-    let welcome = Welcome { newest: CLIENT_PROTOCOL_NEWEST, ..bank.welcome("A") };
-    let home = bank.start_as("A", welcome, move |call| match &call.ask {
+    let home = bank.start("A", move |call| match &call.ask {
         CallBody::Pay { transfers, .. } if transfers[0].0.unix_ms() == run_ms => vec![all(call, &Answer::Expired)],
         CallBody::Pay { .. } => vec![all(call, &approved("A", 1, None))],
         CallBody::Transfers { .. } => vec![failed(FailureCode::BadCall)],
@@ -228,7 +224,7 @@ async fn r10_a_line_that_waits_through_many_settlements_gets_no_further_id() {
     let home = bank.start("A", move |call| {
         settlements += usize::from(matches!(call.ask, CallBody::Settle { .. }));
         vec![match &call.ask {
-            CallBody::Transfers { transfers, .. } => {
+            CallBody::Transfers { transfers, .. } | CallBody::Pay { transfers, .. } => {
                 // An earlier process has left the line waiting under its third id.
                 let Transfer(id, from, to, amount) = transfers[0];
                 let third = TransferId::from_parts(run_ms + 2_000, id.into());
@@ -254,9 +250,8 @@ async fn r10_a_line_that_waits_through_many_settlements_gets_no_further_id() {
 #[tokio::test]
 async fn a_signal_ends_the_wait_for_a_group_and_the_run_keeps_its_id() {
     let mut bank = Bank::new().await;
-    let welcome = Welcome { newest: CLIENT_PROTOCOL_NEWEST, ..bank.welcome("A") };
     let (arrived, mut arrivals) = tokio::sync::mpsc::unbounded_channel();
-    let home = bank.start_as("A", welcome, move |call| {
+    let home = bank.start("A", move |call| {
         let CallBody::Pay { .. } = call.ask else { return vec![nothing_paid(call)] };
         arrived.send(()).unwrap();
         Vec::new()
@@ -286,7 +281,7 @@ async fn r10_each_line_is_sent_under_the_smallest_of_its_ids_that_has_not_expire
     let horizon = TransferId::from_parts(run_ms + 5 * 86_400_000, REST / 2);
     let mut bank = Bank::new().await;
     let home = bank.start("A", move |call| {
-        let CallBody::Transfers { transfers, .. } = &call.ask else { return vec![nothing_paid(call)] };
+        let Some(transfers) = transfers_in(&call.ask) else { return vec![nothing_paid(call)] };
         let Transfer(id, _, to, _) = transfers[0];
         let unknown = Reason::UnknownAccount { height: Height(0), account: to };
         vec![match (id <= horizon, to.home().as_str()) {
@@ -346,7 +341,9 @@ async fn lines_keep_their_order_if_their_home_rejects_a_call_because_of_one() {
             not_heard: [].into(),
             state: AccountState::Open,
         }))],
-        CallBody::Transfers { ref transfers, .. } if is_denied(transfers) => vec![failed(FailureCode::BadCall)],
+        ref ask if transfers_in(ask).is_some_and(|transfers| is_denied(&transfers)) => {
+            vec![failed(FailureCode::BadCall)]
+        }
         _ => vec![all(call, &approved("A", 1, None))],
     });
     let directory = tempfile::tempdir().unwrap();

@@ -3,13 +3,13 @@
 
 use std::process::{Output, Stdio};
 
-use paxos_banking::ledger::{AccountState, Answer, Reason};
+use paxos_banking::ledger::{Answer, Reason};
 use paxos_banking::types::{Amount, Height, Seq};
-use paxos_banking::wire::client::{Balance, CallBody, FailureCode, GenesisPage, LogEntry, ReplyBody};
+use paxos_banking::wire::client::{CallBody, FailureCode, GenesisPage, LogEntry, ReplyBody};
 use serde_json::{Value, json};
 use tokio::io::AsyncWriteExt as _;
 
-use crate::node::{Act, Bank, Node, all, approved, failed, genesis};
+use crate::node::{Act, Bank, Node, all, approved, failed, genesis, transfers_in, whole_balance};
 use crate::reads::{chain, operation, page};
 
 /// The warning that comes with a balance or a chain, because the node of these tests reports no peers.
@@ -19,25 +19,16 @@ const OFFLINE: &str = "paxbank: node A is offline";
 fn start_node(bank: &mut Bank) -> Node {
     let (blocks, genesis) = (chain(2), genesis());
     bank.start("A", move |call| match &call.ask {
-        CallBody::Transfers { transfers, .. } => match transfers[0].3.units() {
+        ask if transfers_in(ask).is_some() => match transfers_in(ask).unwrap()[0].3.units() {
             5 => vec![],
             90 => vec![all(call, &Answer::Refused(refusal()))],
             units => vec![all(call, &approved("A", units, None))],
         },
         CallBody::Open { .. } => vec![all(call, &approved("A", 7, Some(2)))],
-        CallBody::Balance { account, .. } if account.name() == "A" => {
-            let (account, settled) = (*account, Amount::new(80));
-            let reply = Balance {
-                account,
-                spendable: Some(settled),
-                settled,
-                height: Height(2),
-                not_heard: [].into(),
-                state: AccountState::Open,
-            };
-            vec![Act::Send(ReplyBody::Balance(reply))]
+        CallBody::WholeBalance { account, .. } if account.name() == "A" => {
+            vec![Act::Send(ReplyBody::WholeBalance { balance: whole_balance(*account, 80, 80), peers_up: [].into() })]
         }
-        CallBody::Balance { .. } => vec![failed(FailureCode::UnknownAccount)],
+        CallBody::WholeBalance { .. } => vec![failed(FailureCode::UnknownAccount)],
         CallBody::Log { from } if *from <= Seq(1) => {
             vec![Act::Send(ReplyBody::Log(vec![LogEntry(Seq(1), operation(1))]))]
         }

@@ -1,9 +1,7 @@
 //! Tests of `paxbank statement`, for an account with a payment that was settled late, because its home was cut off.
 
 use paxos_banking::types::{Amount, Height, TransferId};
-use paxos_banking::wire::client::{
-    CLIENT_PROTOCOL_NEWEST, Call, CallBody, Failure, FailureCode, ReplyBody, StatementEntry, StatementPage, Welcome,
-};
+use paxos_banking::wire::client::{Call, CallBody, Failure, FailureCode, ReplyBody, StatementEntry, StatementPage};
 use serde_json::json;
 
 use crate::commands::{json_of, paxbank};
@@ -42,8 +40,7 @@ fn november(call: &Call) -> Vec<Act> {
 #[tokio::test]
 async fn the_rows_of_a_statement_add_up_from_the_first_balance_to_the_last() {
     let mut bank = Bank::new().await;
-    let welcome = Welcome { newest: CLIENT_PROTOCOL_NEWEST, ..bank.welcome("A") };
-    let home = bank.start_as("A", welcome, november);
+    let home = bank.start("A", november);
     let statement =
         ["statement", "A", "--from", "2024-11-01", "--to", "2024-11-30", "--nodes", &home.address, "--deadline", "2s"];
     let (status, reply) = json_of(&statement).await;

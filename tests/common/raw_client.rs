@@ -7,7 +7,7 @@ use paxos_banking::ledger::{Answer, Wait};
 use paxos_banking::types::codec;
 use paxos_banking::types::{Amount, NodeId, TransferId};
 use paxos_banking::wire::FrameError;
-use paxos_banking::wire::client::{CLIENT_PROTOCOL_VERSION, Call, CallBody, Reply, ReplyBody, State, Status, Transfer};
+use paxos_banking::wire::client::{Call, CallBody, Reply, ReplyBody, State, Status, Transfer};
 use paxos_banking::wire::frame::{FrameLimits, frame_of, read_frame};
 use tokio::io::AsyncWriteExt;
 use tokio::net::{TcpStream, ToSocketAddrs};
@@ -31,7 +31,7 @@ impl Client {
     /// Connects, and sends a greeting.
     pub async fn greeted(to: impl ToSocketAddrs) -> Self {
         let mut client = Self::connect(to).await;
-        let told = client.ask(CallBody::Hello { version: CLIENT_PROTOCOL_VERSION }).await;
+        let told = client.ask(CallBody::hello(None)).await;
         let ReplyBody::Welcome(welcome) = told else { panic!("{told:?}") };
         client.home = Some(welcome.node);
         client

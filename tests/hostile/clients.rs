@@ -4,7 +4,7 @@ use std::io::Write as _;
 use std::net::TcpStream;
 
 use paxos_banking::types::text::printable;
-use paxos_banking::wire::client::{CALL_LIMITS, CLIENT_PROTOCOL_VERSION, Call, CallBody, ReplyBody};
+use paxos_banking::wire::client::{CALL_LIMITS, Call, CallBody, ReplyBody};
 use paxos_banking::wire::frame::{FrameLimits, frame_of, read_frame};
 use serde_json::json;
 
@@ -23,7 +23,7 @@ const FILES_MAX: usize = 512 + 128 + 64;
 const QUIET_MEMORY_MAX: u64 = 128;
 
 fn hello() -> Vec<u8> {
-    frame_of(&Call { tag: 1, ask: CallBody::Hello { version: CLIENT_PROTOCOL_VERSION } })
+    frame_of(&Call { tag: 1, ask: CallBody::hello(None) })
 }
 
 /// Opens enough connections to fill all connection slots of the node. Then checks that 20 further clients are

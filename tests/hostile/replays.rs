@@ -8,7 +8,7 @@ use paxos_banking::ledger::{Answer, Approval, Wait};
 use paxos_banking::paxos::Message;
 use paxos_banking::types::codec;
 use paxos_banking::types::{AccountId, Amount, Height};
-use paxos_banking::wire::client::{CLIENT_PROTOCOL_VERSION, Call, CallBody, FailureCode, ReadLevel, Reply, ReplyBody};
+use paxos_banking::wire::client::{Call, CallBody, FailureCode, ReadLevel, Reply, ReplyBody};
 use paxos_banking::wire::frame::{FrameLimits, frame_of, read_frame};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
@@ -59,7 +59,7 @@ async fn r10_a_clients_calls_sent_again_in_any_order_execute_nothing_twice() {
     let node = Node::start("info").await;
     Client::greeted(node.client_address()).await.until_ready().await;
     let [x, y] = ACCOUNTS;
-    let hello = frame_of(&Call { tag: 1, ask: CallBody::Hello { version: CLIENT_PROTOCOL_VERSION } });
+    let hello = frame_of(&Call { tag: 1, ask: CallBody::hello(None) });
     let pay =
         |tag: u64, some: &[(u128, &str, &str, u64)]| frame_of(&Call { tag, ask: transfers(Wait::Local, 5_000, some) });
     let open = CallBody::Open { id: 9u128.into(), account: account("z@A"), wait: Wait::Local, within_ms: 5_000 };

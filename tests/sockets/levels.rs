@@ -4,24 +4,14 @@ use std::collections::BTreeSet;
 
 use paxos_banking::ledger::{Answer, Wait};
 use paxos_banking::paxos::{Hello, KnownOfYou, Message, ReconcileAck};
-use paxos_banking::types::{Height, Seq};
-use paxos_banking::wire::client::{
-    CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, CallBody, Failure, FailureCode, ReadLevel, ReplyBody,
-};
+use paxos_banking::types::Height;
+use paxos_banking::wire::client::{CallBody, Failure, FailureCode, ReplyBody};
 
-use crate::bank::{Plan, Sockets, account, node, three};
+use crate::bank::{Plan, Sockets, node, three};
 use crate::common::raw_client::{Client, transfers};
 use crate::peers::{Stranger, cluster, hello};
 
 const UPGRADE: CallBody = CallBody::Upgrade { without: BTreeSet::new(), within_ms: 20_000 };
-
-/// Connects a client with the newest protocol version.
-async fn greeted(address: std::net::SocketAddr) -> Client {
-    let mut client = Client::connect(address).await;
-    let hello = CallBody::Greet { version: CLIENT_PROTOCOL_VERSION, newest: CLIENT_PROTOCOL_NEWEST, token: None };
-    assert!(matches!(client.ask(hello).await, ReplyBody::Welcome(_)));
-    client
-}
 
 fn failure(response: ReplyBody) -> Failure {
     match response {
@@ -31,25 +21,14 @@ fn failure(response: ReplyBody) -> Failure {
 }
 
 #[actix_rt::test]
-async fn an_older_client_can_still_pay_and_learns_which_version_reads_the_chain() {
+async fn entries_have_their_times_after_an_upgrade() {
     let servers = three().await;
     let address = servers["A"].client_address();
-    let mut old = Client::greeted(address).await;
-    assert!(matches!(old.ask(CallBody::Chain { from: Height(1), to: Height(9) }).await, ReplyBody::Chain { .. }));
-    let mut new = greeted(address).await;
-    assert_eq!(new.ask(UPGRADE).await, ReplyBody::Upgraded { level: 10, height: Height(1) });
-    for unreadable in [CallBody::Chain { from: Height(1), to: Height(9) }, CallBody::Log { from: Seq(1) }] {
-        let Failure { code, message } = failure(old.ask(unreadable).await);
-        assert_eq!(code, FailureCode::Version);
-        assert!(message.contains("use paxbank 0.15.0 or later"), "{message}");
-    }
-    let tag = old.send(transfers(Wait::Settled, 20_000, &[(1, "A", "B", 5)])).await;
-    assert!(matches!(old.outcomes(tag, 1).await[&0], Answer::Approved(_)));
-    let balance =
-        CallBody::Balance { account: account("A"), read: ReadLevel::Local, seen: Height(2), within_ms: 5_000 };
-    let ReplyBody::Balance(balance) = old.ask(balance).await else { panic!() };
-    assert_eq!(balance.settled.units(), 95);
-    let ReplyBody::Chain { blocks, .. } = new.ask(CallBody::Chain { from: Height(1), to: Height(9) }).await else {
+    let mut client = Client::greeted(address).await;
+    assert_eq!(client.ask(UPGRADE).await, ReplyBody::Upgraded { level: 10, height: Height(1) });
+    let tag = client.send(transfers(Wait::Settled, 20_000, &[(1, "A", "B", 5)])).await;
+    assert!(matches!(client.outcomes(tag, 1).await[&0], Answer::Approved(_)));
+    let ReplyBody::Chain { blocks, .. } = client.ask(CallBody::Chain { from: Height(1), to: Height(9) }).await else {
         panic!()
     };
     let times: Vec<_> = blocks.iter().flat_map(|block| block.entries().map(|(_, time_ms, _)| time_ms)).collect();
@@ -85,7 +64,7 @@ async fn the_level_is_not_raised_while_a_node_runs_an_old_version() {
     for (name, newest) in [("A", paxos_banking::paxos::message::PROTOCOL_NEWEST), ("B", 3)] {
         actix_rt::spawn(play_peer(address.clone(), name, newest));
     }
-    let mut client = greeted(server.client_address()).await;
+    let mut client = Client::greeted(server.client_address()).await;
     client.until_ready().await;
     client.until(|status| status.peers_up.len() == 2).await;
     let Failure { code, message } = failure(client.ask(UPGRADE).await);

@@ -11,7 +11,6 @@ mod clients;
 mod embedded;
 mod levels;
 mod mixed;
-mod names;
 mod peers;
 mod runs;
 mod searches;

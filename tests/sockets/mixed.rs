@@ -5,17 +5,17 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use paxos_banking::client::{self, ClientError, ClientOptions};
-use paxos_banking::ledger::{AccountState, Answer, Change, Wait};
+use paxos_banking::ledger::{AccountState, Change};
 use paxos_banking::node::server::Server;
 use paxos_banking::paxos::{Hello, KnownOfYou, Message, ReconcileAck};
-use paxos_banking::types::{Amount, Height, Incarnation, Seq};
-use paxos_banking::wire::client::{CLIENT_PROTOCOL_VERSION, CallBody, Failure, FailureCode, ReplyBody};
+use paxos_banking::types::{Amount, Height, Incarnation};
+use paxos_banking::wire::client::CallBody;
 use tokio::sync::mpsc;
 use tokio::task::JoinHandle;
 use tokio::time::timeout;
 
 use crate::bank::{Plan, Sockets, account, node};
-use crate::common::raw_client::{Client, PATIENCE, id};
+use crate::common::raw_client::{Client, PATIENCE};
 use crate::peers::{Stranger, cluster, hello};
 
 /// The newest protocol versions of releases.
@@ -55,8 +55,6 @@ fn play(address: String, own: Hello, proposed: mpsc::UnboundedSender<Change>) ->
 struct MixedBank {
     servers: BTreeMap<&'static str, Server>,
     peer_addresses: BTreeMap<&'static str, String>,
-    /// The connections of B.
-    links: Vec<JoinHandle<()>>,
     /// The changes that were proposed to B.
     proposed: mpsc::UnboundedReceiver<Change>,
 }
@@ -66,32 +64,29 @@ impl MixedBank {
     async fn start(newest: u32) -> Self {
         let sockets = [("A", Sockets::new().await), ("C", Sockets::new().await)];
         let peer_addresses: BTreeMap<_, _> = sockets.iter().map(|(name, own)| (*name, own.peer_address())).collect();
-        let (mut servers, mut links) = (BTreeMap::new(), Vec::new());
+        let mut servers = BTreeMap::new();
         let (report, proposed) = mpsc::unbounded_channel();
         for ((name, sockets), other) in sockets.into_iter().zip(["C", "A"]) {
             let peers = [("B", "127.0.0.1:1".to_owned()), (other, peer_addresses[other].clone())];
             servers.insert(name, Plan::new(name, &["A", "B", "C"]).start(sockets, &peers).await);
-            links.push(play(peer_addresses[name].clone(), Hello { newest, ..hello("B", name, 1, 1) }, report.clone()));
+            play(peer_addresses[name].clone(), Hello { newest, ..hello("B", name, 1, 1) }, report.clone());
         }
-        let bank = Self { servers, peer_addresses, links, proposed };
+        let bank = Self { servers, peer_addresses, proposed };
         for name in ["A", "C"] {
-            let mut client = bank.client(name, OF_0_4_0).await;
+            let mut client = bank.client(name).await;
             client.until_ready().await;
             client.until(|status| status.peers_up.len() == 2).await;
         }
         bank
     }
 
-    async fn client(&self, name: &str, newest: u32) -> Client {
-        let mut client = Client::connect(self.servers[name].client_address()).await;
-        let greeting = CallBody::Greet { version: CLIENT_PROTOCOL_VERSION, newest, token: None };
-        assert!(matches!(client.ask(greeting).await, ReplyBody::Welcome(_)));
-        client
+    async fn client(&self, name: &str) -> Client {
+        Client::greeted(self.servers[name].client_address()).await
     }
 
     /// Lets a node show the new store 9 to C. Returns a client of C.
-    async fn show_new_store(&self, name: &str, newest: u32) -> Client {
-        let mut client = self.client("C", newest).await;
+    async fn show_new_store(&self, name: &str) -> Client {
+        let mut client = self.client("C").await;
         client.until(|status| !status.peers_up.contains(&node(name))).await;
         play(
             self.peer_addresses["C"].clone(),
@@ -115,7 +110,7 @@ impl MixedBank {
 #[actix_rt::test]
 async fn a_node_is_added_at_a_level_that_the_oldest_node_reads() {
     let mut bank = MixedBank::start(OF_0_2_0).await;
-    let mut client = bank.show_new_store("D", OF_0_4_0).await;
+    let mut client = bank.show_new_store("D").await;
     client.send(CallBody::Add { node: node("D"), store: Incarnation(9), within_ms: 20_000 }).await;
     assert_eq!(bank.level_before_change().await, Some(2));
 }
@@ -123,39 +118,9 @@ async fn a_node_is_added_at_a_level_that_the_oldest_node_reads() {
 #[actix_rt::test]
 async fn a_node_leaves_at_a_level_that_the_oldest_node_reads() {
     let mut bank = MixedBank::start(OF_0_3_0).await;
-    let mut client = bank.client("C", OF_0_4_0).await;
+    let mut client = bank.client("C").await;
     client.send(CallBody::Remove { node: node("C"), heir: node("A"), within_ms: 20_000 }).await;
     assert_eq!(bank.level_before_change().await, Some(3));
-}
-
-#[actix_rt::test]
-async fn a_store_is_replaced_at_a_level_that_the_client_reads() {
-    let bank = MixedBank::start(OF_0_4_0).await;
-    bank.links.iter().for_each(JoinHandle::abort);
-    let mut client = bank.show_new_store("B", OF_0_2_0).await;
-    let replace = CallBody::Replace { node: node("B"), store: Incarnation(9), within_ms: 20_000 };
-    assert_eq!(client.ask(replace).await, ReplyBody::Replaced { height: Height(2) });
-    assert_eq!(client.status().await.levels.unwrap().chain, 2);
-}
-
-#[actix_rt::test]
-async fn an_older_client_reads_the_chain_but_not_a_log_that_is_ahead_of_it() {
-    let sockets = Sockets::new().await;
-    let (address, nowhere) = (sockets.peer_address(), || "127.0.0.1:1".to_owned());
-    let server = Plan::new("C", &["A", "B", "C"]).start(sockets, &[("A", nowhere()), ("B", nowhere())]).await;
-    let (report, proposed) = mpsc::unbounded_channel();
-    let links = ["A", "B"].map(|name| play(address.clone(), hello(name, "C", 1, 1), report.clone())).into();
-    let bank = MixedBank { servers: [("C", server)].into(), peer_addresses: BTreeMap::new(), links, proposed };
-    let mut client = Client::greeted(bank.servers["C"].client_address()).await;
-    client.until_ready().await;
-    let (account, state) = (account("C"), AccountState::Frozen);
-    let tag = client.send(CallBody::Set { id: id(1), account, state, wait: Wait::Local, within_ms: 20_000 }).await;
-    assert!(matches!(client.outcomes(tag, 1).await[&0], Answer::Approved(_)));
-    let (log, chain) = (CallBody::Log { from: Seq(1) }, CallBody::Chain { from: Height(1), to: Height(9) });
-    let mut old = bank.client("C", OF_0_2_0).await;
-    assert!(matches!(old.ask(chain).await, ReplyBody::Chain { .. }));
-    assert!(matches!(old.ask(log.clone()).await, ReplyBody::Failed(Failure { code: FailureCode::Version, .. })));
-    assert!(matches!(bank.client("C", OF_0_3_0).await.ask(log).await, ReplyBody::Entries { .. }));
 }
 
 #[actix_rt::test]
@@ -183,6 +148,6 @@ async fn r21_metadata_is_rejected_while_any_node_could_not_read_it() {
     assert_eq!(error.code(), "version");
     assert!(error.to_string().contains("Once all nodes run paxbank 0.10.0"), "{error}");
 
-    let status = bank.client("A", OF_0_4_0).await.status().await;
+    let status = bank.client("A").await.status().await;
     assert_eq!((status.height, status.log), (Height(0), Some(0)), "nothing is paid, and no level is raised");
 }

@@ -17,9 +17,7 @@ use crate::ledger::Answer;
 use crate::types::NodeId;
 use crate::types::entropy::Entropy;
 use crate::wire::access::{Identity, tls};
-use crate::wire::client::{
-    CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, CallBody, REPLY_BYTES_MAX, Reply, ReplyBody, ReplyFrame,
-};
+use crate::wire::client::{Call, CallBody, REPLY_BYTES_MAX, Reply, ReplyBody, ReplyFrame};
 use crate::wire::frame::frame_of;
 
 /// Pause before a call is repeated after the answer `busy`.
@@ -157,8 +155,7 @@ pub(super) async fn connect(address: &str, identity: Option<&Identity>) -> std::
 /// Connects to a node, and returns its id.
 async fn greet(address: &str, identity: Option<&Identity>) -> std::io::Result<(Stream, NodeId)> {
     let mut stream = connect(address, identity).await?;
-    let token = identity.and_then(Identity::token).map(str::to_owned);
-    let hello = CallBody::Greet { version: CLIENT_PROTOCOL_VERSION, newest: CLIENT_PROTOCOL_NEWEST, token };
+    let hello = CallBody::hello(identity.and_then(Identity::token));
     stream.write_all(&frame_of(&Call { tag: 0, ask: hello })).await?;
     stream.flush().await?;
     let mut replies = Replies::default();

@@ -73,7 +73,7 @@ impl Client {
             return Ok(FromNode { node: contact, told: self.seen() });
         };
         let ask = |within| CallBody::Replace { node, store, within_ms: millis(within) };
-        let (contact, response) = self.change(contact, &[node].into(), until, ask).await?;
+        let (contact, response) = self.change(contact, until, ask).await?;
         let ReplyBody::Replaced { height } = response else {
             return Err(self.unexpected_response(contact, "a height"));
         };
@@ -232,30 +232,19 @@ impl Client {
         }
     }
 
-    /// Asks `contact` for a change of the bank's nodes. If it answers that the format level of the chain is too low,
-    /// raises the level and asks again. The nodes in `without` need not read the level.
+    /// Asks `contact` for a change of the bank's nodes. Asks again after an error that may pass.
     async fn change(
         &self,
         contact: NodeId,
-        without: &BTreeSet<NodeId>,
         until: Instant,
         ask: impl Fn(Duration) -> CallBody,
     ) -> Result<(NodeId, ReplyBody), ClientError> {
         let left = || until.saturating_duration_since(Instant::now());
-        let error = match self.try_for(contact, until, until, ask(left())).await {
-            Ok(response) => return Ok((contact, response)),
-            Err((error, _)) => error,
-        };
-        match error.node_error().as_deref() {
-            Some(NodeError::Failed { failure, .. }) if failure.needs_higher_level() => {
-                let homes = self.directory.homes();
-                let without = without.iter().copied().filter(|node| homes.contains_key(node)).collect();
-                self.upgrade_for_all(&without, left()).await?;
-            }
-            _ if matches!(error, ClientError::Failed(_)) => return Err(error),
-            _ => {}
+        match self.try_for(contact, until, until, ask(left())).await {
+            Ok(response) => Ok((contact, response)),
+            Err((error @ ClientError::Failed(_), _)) => Err(error),
+            Err(_) => self.ask_with_attempt_limit(Some(contact), false, left(), left(), ask).await,
         }
-        self.ask_with_attempt_limit(Some(contact), false, left(), left(), ask).await
     }
 
     /// Polls until `node` has tried to connect with a new store. Returns a serving node that saw the attempt, and the

@@ -9,9 +9,8 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep_until};
 
 use crate::client::connections::directory::unknown_node;
-use crate::client::connections::greeting::greeting;
 use crate::client::error::{ClientError, NodeError};
-use crate::client::reading::asking::{Missed, MoreAnswers, Retry, too_old};
+use crate::client::reading::asking::{Missed, MoreAnswers, Retry};
 use crate::client::reading::reads::FromNode;
 use crate::client::sites::survey::Ability;
 use crate::client::{Client, millis, moment_after};
@@ -48,19 +47,6 @@ impl Client {
         Ok(FromNode { node, told: (level, height) })
     }
 
-    /// Raises the chain to a level that all nodes read, except for those in `without`. A node raises it to the newest
-    /// level that it reads itself, so the node with the oldest program is asked.
-    pub(super) async fn upgrade_for_all(
-        &self,
-        without: &BTreeSet<NodeId>,
-        deadline: Duration,
-    ) -> Result<(), ClientError> {
-        let oldest = self.nodes_by_level(without).await?.first().copied();
-        let FromNode { told: (level, _), .. } = self.upgrade_at(oldest, without, deadline).await?;
-        self.wait_for_level(level, without, moment_after(Instant::now(), deadline)).await;
-        Ok(())
-    }
-
     /// Asks a node to raise the chain to the newest level that it reads. Returns that level with the height.
     async fn upgrade_at(
         &self,
@@ -72,9 +58,6 @@ impl Client {
         let ask = |within| CallBody::Upgrade { without: without.clone(), within_ms: millis(within) };
         let connection =
             self.directory.connection(wanted, until).await.map_err(|missing| ClientError::of(missing.error))?;
-        if connection.protocol_version() < ask(deadline).version() {
-            return Err(too_old(connection.node()));
-        }
         let homes = self.directory.homes();
         if let Some(stranger) = without.iter().find(|node| !homes.contains_key(node)) {
             return Err(ClientError::of(unknown_node(*stranger, &homes).error));
@@ -127,7 +110,7 @@ impl Client {
             }
 
             let left = until.saturating_duration_since(Instant::now());
-            let (node, response) = match (self.ask(wanted, true, left, |_| greeting(None)).await, not_ready) {
+            let (node, response) = match (self.ask(wanted, true, left, |_| CallBody::hello(None)).await, not_ready) {
                 // An earlier answer explains more than an unreachable node, or a last try that the deadline cuts off.
                 (Err(ClientError::NoNode(_) | ClientError::Late(_)), Some(node)) => {
                     return Err(self.not_ready(node).await);
@@ -219,7 +202,7 @@ impl Client {
         Ok(self.ready_levels(deadline).await?.map(|levels| levels.expiry_rules).unwrap_or_default())
     }
 
-    /// Returns the levels of a node that is ready, or `None` if its release reports none.
+    /// Returns the levels of a node that is ready, or `None` if its store does not respond.
     pub(crate) async fn ready_levels(&self, deadline: Duration) -> Result<Option<Levels>, ClientError> {
         match self.ask(self.able_node(deadline).await, true, deadline, |_| CallBody::Status).await? {
             (_, ReplyBody::Status(Status { state: State::Ready, levels, .. })) => Ok(levels),
@@ -238,9 +221,6 @@ impl Client {
         let until = moment_after(Instant::now(), deadline);
         let connection = self.directory.connection(self.able_node(deadline).await, until).await;
         let connection = connection.map_err(|missing| ClientError::of(missing.error))?;
-        if connection.protocol_version() < ask(deadline).version() {
-            return Err(too_old(connection.node()));
-        }
         let (node, response) =
             self.ask_with_attempt_limit(Some(connection.node()), true, deadline, deadline, ask).await?;
         let ReplyBody::Settled { height, .. } = response else {

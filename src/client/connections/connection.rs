@@ -16,7 +16,7 @@ use tokio::task::AbortHandle;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::calls::{BatchResult, Calls, FinishedBatch};
-use super::greeting::{Greeter, Greeting, Hop, greeting};
+use super::greeting::{Greeter, Greeting, Hop};
 use super::limited::about_itself;
 use super::steady::{CLOCK_WITHIN, READING_AGE_MAX, ROUND_TRIP_MAX, SteadyReading};
 use super::tasks::{read, write};
@@ -26,10 +26,7 @@ use crate::client::Client;
 use crate::client::error::NodeError;
 use crate::ledger::voters::SITES_MAX;
 use crate::types::NodeId;
-use crate::wire::client::{
-    CLIENT_PROTOCOL_VERSION, CallBody, CallFrame, KNOWS_FURTHER_UNITS, REPLY_BYTES_MAX, Reply, ReplyBody,
-    common_version,
-};
+use crate::wire::client::{CallBody, CallFrame, REPLY_BYTES_MAX, Reply, ReplyBody};
 use crate::wire::connect::{connect_any, is_dial_out};
 use crate::wire::delays::{self, Delay, DelayTimer};
 use crate::wire::frame::{FrameLimits, frame_of};
@@ -63,8 +60,6 @@ pub(crate) type OwnNode = Arc<dyn Fn(NodeId, Shortcut) -> BoxFuture<'static, boo
 /// An open connection whose node has identified itself.
 pub(in crate::client) struct NodeConnection {
     address: String,
-    /// Version of the protocol on this connection.
-    protocol_version: u32,
     /// The round trip of a slow network, or else zero. An answer that left the node in time needs that long to arrive.
     network_delay: Duration,
     /// The last reading of the node's monotonic clock. Deadlines are times on that clock.
@@ -147,7 +142,6 @@ impl NodeConnection {
 
         let connection = Self {
             address: address.to_owned(),
-            protocol_version: common_version(welcome.version, welcome.newest).unwrap_or(CLIENT_PROTOCOL_VERSION),
             network_delay,
             steady,
             clock_refresh: Default::default(),
@@ -171,11 +165,6 @@ impl NodeConnection {
     /// Returns the address of that node.
     pub(in crate::client) fn address(&self) -> &str {
         &self.address
-    }
-
-    /// Returns the version of the protocol on this connection.
-    pub(in crate::client) fn protocol_version(&self) -> u32 {
-        self.protocol_version
     }
 
     /// Returns the time for one attempt, which is `usual` unless the network is slow. The node may need two round trips
@@ -211,7 +200,8 @@ impl NodeConnection {
     fn read_clock(&self) -> BoxFuture<'_, bool> {
         Box::pin(async move {
             let began = Instant::now();
-            let Some(ReplyBody::Welcome(welcome)) = self.ask_best_effort(greeting(None), CLOCK_WITHIN).await else {
+            let Some(ReplyBody::Welcome(welcome)) = self.ask_best_effort(CallBody::hello(None), CLOCK_WITHIN).await
+            else {
                 return false;
             };
             locked(&self.steady).learn(SteadyReading::new(welcome.steady_ms, began));
@@ -263,7 +253,7 @@ impl NodeConnection {
         let _timer = DelayTimer::start(Delay::Site(self.node()));
         let Some((_permit, queue_slot)) = self.reserve_call(until).await else { return Err(self.last_error()) };
         let (tag, answer) = self.calls.wait_for_one()?;
-        queue_slot.send(frame_of(&self.call(tag.number(), ask(within(until)), parsed_with)));
+        queue_slot.send(frame_of(&call_with_units(tag.number(), ask(within(until)), parsed_with)));
         match timeout_at(until + self.network_delay, answer).await {
             Ok(Ok(result)) => result.map(|reply| self.believed(reply)),
             Ok(Err(_)) => Err(self.last_error()),
@@ -287,7 +277,7 @@ impl NodeConnection {
         let began = Instant::now();
         let _timer = DelayTimer::start(Delay::Site(self.node()));
         let (tag, answered) = self.calls.wait_for_one()?;
-        let call = CallFrame { budget_from, ..self.call(tag.number(), ask, client.parsed_with()) };
+        let call = CallFrame { budget_from, ..call_with_units(tag.number(), ask, client.parsed_with()) };
         let reply = shortcut.send(call).ok_or_else(|| self.last_error())?;
         let DirectReply { answer, failure, further_units, .. } = match timeout_at(until, reply).await {
             Ok(reply) => reply.map_err(|_| self.last_error())?,
@@ -310,7 +300,7 @@ impl NodeConnection {
     ) -> BatchResult {
         let attempt = &client.attempt;
         let call = |tag| {
-            let mut call = self.call(tag, ask(within(until)), client.parsed_with());
+            let mut call = call_with_units(tag, ask(within(until)), client.parsed_with());
             call.repeated_ms = attempt.repeated_ms;
             call.repeats_refill = attempt.repeats_refill;
             call.followed_by.clone_from(&attempt.followed_by);
@@ -358,16 +348,6 @@ impl NodeConnection {
                 BatchResult { error: Some(self.give_up(began)), ..partial }
             }
         }
-    }
-
-    /// Returns a call whose amounts were parsed with this number of further units.
-    fn call(&self, tag: u64, ask: CallBody, parsed_with: Option<u8>) -> CallFrame {
-        // A node that knows no further units has none.
-        let units_known = match parsed_with {
-            Some(units) if self.protocol_version >= KNOWS_FURTHER_UNITS && ask.has_amounts() => Some(units),
-            _ => None,
-        };
-        CallFrame::new(tag, ask, units_known)
     }
 
     /// Waits for a permit for another call, and for room in the writer's queue.
@@ -424,6 +404,12 @@ impl Drop for NodeConnection {
     fn drop(&mut self) {
         self.abort_tasks();
     }
+}
+
+/// Returns a call whose amounts were parsed with this number of further units.
+fn call_with_units(tag: u64, ask: CallBody, parsed_with: Option<u8>) -> CallFrame {
+    let units_known = if ask.has_amounts() { parsed_with } else { None };
+    CallFrame::new(tag, ask, units_known)
 }
 
 /// Returns how long a node may take so that its answer arrives in time. A tenth of the remaining time, and at most half

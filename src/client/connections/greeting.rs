@@ -15,22 +15,14 @@ use crate::types::codec::{self, DecodeError};
 use crate::types::{FurtherUnit, NodeId};
 use crate::wire::access::tls::{self, Shown};
 use crate::wire::access::{Identity, Party};
-use crate::wire::client::{
-    CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, CallBody, FailureCode, ReplyBody, ReplyFrame, Welcome,
-    common_version,
-};
+use crate::wire::client::{Call, CallBody, FailureCode, ReplyBody, ReplyFrame, Welcome};
 use crate::wire::forward::{ForwardCall, Forwarded};
 use crate::wire::frame::{FrameError, read_frame, write_frame};
 use crate::wire::socket::{ReadHalf, Socket, WriteHalf};
+use crate::wire::version::check_versions;
 
 /// Number of nodes that may forward a connection: the client's own shop, and a voter.
 const HOPS_MAX: u8 = 2;
-
-/// Returns the first call of a client.
-pub(in crate::client) fn greeting(token: Option<&str>) -> CallBody {
-    let token = token.map(str::to_owned);
-    CallBody::Greet { version: CLIENT_PROTOCOL_VERSION, newest: CLIENT_PROTOCOL_NEWEST, token }
-}
 
 /// The first answer of a node, with the further units, the earlier cluster ids and the voters of its bank.
 pub(in crate::client) struct Greeting {
@@ -149,7 +141,7 @@ impl Greeter {
             _ => None,
         };
         let tag = 0;
-        let ask = greeting(token.or(self.own_token.get().map(String::as_str)));
+        let ask = CallBody::hello(token.or(self.own_token.get().map(String::as_str)));
         let written = match forward_to {
             Some(forward_to) => write_frame(&mut writer, &ForwardCall { tag, ask, forward_to }).await,
             None => write_frame(&mut writer, &Call { tag, ask }).await,
@@ -174,17 +166,13 @@ impl Greeter {
             decode_reply(&frame).map_err(|error| unreachable(explain_missing_welcome(&error.into())))?;
         let till = bound_to.zip(till).map(|(site, customers)| Till::new(site, &customers));
         let welcome = match told {
-            ReplyBody::Welcome(welcome) if common_version(welcome.version, welcome.newest).is_some() => welcome,
-            ReplyBody::Welcome(Welcome { version: theirs, .. }) => {
-                let why = format!(
-                    "it uses protocol version {theirs}, but the client supports only up to {CLIENT_PROTOCOL_NEWEST}"
-                );
-                return Err(version(why));
-            }
+            ReplyBody::Welcome(welcome) => welcome,
             ReplyBody::Failed(failure) if failure.code == FailureCode::Version => return Err(version(failure.message)),
             ReplyBody::Failed(failure) => return Err(unreachable(failure.message)),
             _ => return Err(unreachable("it did not identify itself".to_owned())),
         };
+        check_versions("client", "node", welcome.version, welcome.newest).map_err(version)?;
+
         match shown {
             Some(Shown { party, .. }) if party != Party::Node(welcome.node) => {
                 Err(version(format!("it claims to be {}, but presents the certificate of {party}", welcome.node)))

@@ -28,7 +28,6 @@ pub(super) fn about_itself(site: NodeId, mut reply: ReplyBody) -> ReplyBody {
             access.waiting.retain(|waiting| *waiting == site);
         }
         ReplyBody::Traces { traces, .. } => traces.retain(|found| found.from.home() == site),
-        ReplyBody::Referred(payments) => payments.retain(|payment| payment.from.home() == site),
         ReplyBody::ReferredPage { entries, next } => {
             entries.retain(|entry| entry.from.home() == site);
             next.take_if(|cursor| cursor.node() != Some(site));

@@ -10,8 +10,8 @@ use futures_util::future::BoxFuture;
 use tokio::time::{Instant, timeout};
 
 use super::connection::locked;
-use super::greeting::greeting;
 use crate::client::{Client, moment_after};
+use crate::wire::client::CallBody;
 use crate::wire::clock::{test_clock_offset_ms, wall_clock_ms};
 
 /// Time limit for asking a demo for its offset. Without an answer, the known offset applies.
@@ -80,7 +80,7 @@ impl Client {
     fn read_test_clock(&self, within: Duration) -> BoxFuture<'_, ()> {
         Box::pin(async move {
             if let Some(connection) = self.directory.live(None)
-                && connection.ask_best_effort(greeting(None), OFFSET_WITHIN.min(within / 4)).await.is_some()
+                && connection.ask_best_effort(CallBody::hello(None), OFFSET_WITHIN.min(within / 4)).await.is_some()
             {
                 return;
             }

@@ -9,9 +9,9 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::connection::locked;
-use super::greeting::greeting;
 use crate::client::{Client, ClientError};
 use crate::types::{FurtherUnit, Unit, UnitTable};
+use crate::wire::client::CallBody;
 
 /// Time for which a client assumes that the bank has no more units than a node has reported. An operator may add one.
 const UNITS_CACHED_FOR: Duration = Duration::from_secs(1);
@@ -84,7 +84,7 @@ impl Client {
             && let Some(connection) = self.directory.live(self.attempt.own_site())
         {
             // Any reply brings the units that are new.
-            connection.ask_best_effort(greeting(None), deadline.min(NEW_UNITS_WITHIN)).await;
+            connection.ask_best_effort(CallBody::hello(None), deadline.min(NEW_UNITS_WITHIN)).await;
             *locked(&known.reported) = Some(Instant::now());
         }
         Ok(known.table())

@@ -44,7 +44,7 @@ impl Client {
     /// payers, see [`Client::cancel_list`].
     ///
     /// # Errors
-    /// [`ClientError`] if no site responded, and [`ClientError::WrongPlace`] if the home site runs release 0.1.0.
+    /// [`ClientError`] if no site responded.
     pub async fn cancel(&self, id: TransferId, account: AccountId, deadline: Duration) -> Result<Receipt, ClientError> {
         self.cancel_and_describe(id, &[account.into()], deadline).await
     }

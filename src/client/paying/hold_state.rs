@@ -41,12 +41,9 @@ impl Client {
             let id = entries[0].id;
             let holders: Vec<_> = entries.iter().map(|entry| entry.from).collect();
 
-            if let Ok(state) = self.ask_for_state(site, id, &holders, within).await {
-                return state;
-            }
-
             // Any other node knows an end that is settled.
-            for node in self.directory.central_nodes().into_iter().filter(|node| *node != site) {
+            let others = self.directory.central_nodes().into_iter().filter(|node| *node != site);
+            for node in [site].into_iter().chain(others) {
                 if let Ok(state) = self.ask_for_state(node, id, &holders, within).await {
                     return state;
                 }

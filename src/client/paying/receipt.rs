@@ -78,7 +78,7 @@ pub struct Receipt {
     /// the payee's site is unreachable. Less than `kept` may be left, so repeat the order later before you deliver.
     pub kept_may_be_outdated: bool,
     /// True if the site knew the id from an earlier call, and has repeated its answer. An approval lacks it if an earlier
-    /// attempt of this call may have arrived, and with nodes before release 0.11.0, so it is no lock for deliveries.
+    /// attempt of this call may have arrived, so it is no lock for deliveries.
     pub id_known: bool,
     /// The amount that can still be refunded, after a [`Refusal::RefundTooLarge`].
     pub refund_left: Option<Amount>,
@@ -262,7 +262,6 @@ impl Receipt {
         self.may_be_charged = facts.is_held == Some(false);
         self.lacks_refunds |= facts.lacks_refunds;
         self.came_late = facts.came_late;
-        // Nodes before release 0.11.0 reveal the retry of a hold only by its state.
         self.is_repeated = facts.id_known || facts.is_held.is_some();
         self.payer = facts.used_by;
         self.parts = facts.parts;

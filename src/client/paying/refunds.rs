@@ -34,12 +34,6 @@ struct EarlierPayments {
 }
 
 impl Referred {
-    /// Returns true if the whole amount is refunded.
-    #[cfg(feature = "node")]
-    pub(crate) fn is_refunded(&self) -> bool {
-        self.refunded.is_some_and(|refunded| refunded >= self.amount)
-    }
-
     /// Returns the amount that the payee has not refunded.
     #[cfg(feature = "cli")]
     pub(crate) fn kept(&self) -> Amount {
@@ -211,8 +205,7 @@ impl Client {
         Some(index)
     }
 
-    /// Looks up the refunds of an earlier payment that has no reference, or that the search by reference has missed. A
-    /// node up to release 0.8.0 returns only the newest 1,000 payments of all payers.
+    /// Looks up the refunds of an earlier payment that has no reference, or that the search by reference has missed.
     async fn add_refunds_by_id(&self, leg: &CheckedLeg, receipt: &mut Receipt) -> Result<(), ClientError> {
         let Payment { from, to, .. } = leg.payment;
         let asks_payee = !self.attempt.is_unresponsive(to.home());

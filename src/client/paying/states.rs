@@ -267,7 +267,7 @@ impl Client {
             if sites.contains(&self.directory.serving_node(part.home())) {
                 match self.settled_at(node, part, Instant::now() + SITE_WITHIN).await {
                     Ok(balance) => money = money.checked_add(balance.settled)?,
-                    Err(error) if error.code() == "unknown_account" || is_impossible_part(part, &error) => {}
+                    Err(error) if error.code() == "unknown_account" => {}
                     Err(_) => return None,
                 }
             }
@@ -293,7 +293,6 @@ impl Client {
                 is_complete |= voters.contains(&node);
             }
         }
-        // Nodes of release 0.6.0 name only the sites that have floats.
         let if_unnamed = |site| (is_complete || voters.contains(site)).then_some(Amount::ZERO);
         let each = sites.iter().map(|site| limits.get(site).copied().unwrap_or_else(|| if_unnamed(site)));
         each.collect::<Option<Vec<_>>>().map(sum)

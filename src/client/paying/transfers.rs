@@ -34,11 +34,10 @@ use crate::client::{Client, Transfer, millis, moment_after};
 use crate::ledger::home::WAIT_MS_MAX;
 use crate::ledger::{Deadline, Wait};
 use crate::types::{Height, NodeId, TransferId};
-use crate::wire::client::{CLIENT_PROTOCOL_NEWEST, FailureCode, KEEPS_DEADLINES};
+use crate::wire::client::FailureCode;
 use crate::wire::reach::{Awaited, Budget};
-use crate::wire::version::DECIDES_AT_ONCE;
 pub(crate) use orders::AccountRequest;
-pub(in crate::client) use orders::{Cancelling, ClientOrder, LegRequest, NO_METADATA, Terms};
+pub(in crate::client) use orders::{Cancelling, ClientOrder, LegRequest, Terms};
 
 /// The state of a request.
 #[derive(Clone, Copy, Default)]
@@ -254,32 +253,21 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
     fn connection_for_one_call(&self) -> Option<Arc<NodeConnection>> {
         let directory = &self.client.directory;
         let connection = directory.live(Some(directory.serving_node(self.home)))?;
-        let version = connection.protocol_version();
-        // The newest version supports every request, so the requests are examined only for an older home.
-        let is_supported = version == CLIENT_PROTOCOL_NEWEST || version >= self.required_version().0;
-        let takes_all = is_supported && self.chunk_len(version) == self.orders.len();
+        let takes_all = self.chunk_len() == self.orders.len();
         (takes_all && Instant::now() < self.until && !self.client.is_known_unreachable(self.home)).then_some(connection)
     }
 
-    /// Returns the protocol version that the waiting requests need, and the message for a home that lacks it.
-    fn required_version(&self) -> (u32, &'static str) {
-        let needs = self.waiting.iter().map(|index| self.orders[*index].required_version()).max();
-        let (needed, too_old) = needs.unwrap_or((T::VERSION, T::TOO_OLD));
-        (if self.is_too_late() { needed.max(KEEPS_DEADLINES) } else { needed }, too_old)
-    }
-
-    /// Returns how many of the waiting requests go into the next call to a home with this version.
-    fn chunk_len(&self, version: u32) -> usize {
+    /// Returns how many of the waiting requests go into the next call.
+    fn chunk_len(&self) -> usize {
         // A group must stay in one call.
         let per_call = if self.is_group() { usize::MAX } else { self.client.options.transfers_per_call };
         let most = self.waiting.len().min(per_call).min(self.per_call);
-        most.min(T::call_len(self.waiting.iter().take(most).map(|index| self.orders[*index]), version))
+        most.min(T::call_len(self.waiting.iter().take(most).map(|index| self.orders[*index])))
     }
 
     /// Sends the waiting requests until all are decided, or until the deadline.
     async fn send_and_retry(&mut self) {
         let mut in_flight = FuturesUnordered::new();
-        let (needed, too_old) = self.required_version();
         loop {
             if std::mem::take(&mut self.needs_clock_check) {
                 self.check_home_clock().await;
@@ -291,12 +279,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
             // Send as many calls as may be in flight.
             while in_flight.len() < self.client.options.calls_in_flight && self.may_send() {
                 let Some(connection) = self.connection().await else { break };
-                if connection.protocol_version() < needed {
-                    let error = NodeError::Version { address: connection.address().to_owned(), why: too_old.into() };
-                    self.give_up(error.into());
-                    break;
-                }
-                let count = self.chunk_len(connection.protocol_version());
+                let count = self.chunk_len();
                 let chunk = self.waiting.drain(..count).collect();
                 in_flight.push(self.submit(connection, chunk));
             }
@@ -362,7 +345,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         connection: Arc<NodeConnection>,
         chunk: Vec<usize>,
     ) -> impl Future<Output = (Vec<usize>, BatchResult)> + use<'a, T> {
-        self.is_enforced = self.wants_enforcement && connection.protocol_version() >= KEEPS_DEADLINES;
+        self.is_enforced = self.wants_enforcement;
         let orders: Vec<T> = chunk.iter().map(|index| self.orders[*index]).collect();
         let try_within = if self.budget().is_some() { TILL_TRY_WITHIN } else { self.client.options.try_within };
         let attempt_until = self.asking_ends_at().min(Instant::now() + connection.attempt_limit(try_within));
@@ -370,9 +353,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         let wait = self.wait;
         let until = self.until;
         let is_enforced = self.is_enforced;
-        let are_approved = chunk.iter().all(|index| self.states[*index].is_unsettled);
         let client = self.client;
-        let version = connection.protocol_version();
         let is_too_late = self.is_too_late();
         debug!(site = %connection.node(), requests = chunk.len(), "sending to the deciding site");
 
@@ -381,13 +362,13 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
                 // Giving up must never pay, so it does not rely on an estimate of the site's clock.
                 true if is_too_late => Some(0),
                 true => Some(connection.deadline(until).await),
-                false => (client.attempt.is_at_once && version >= DECIDES_AT_ONCE).then_some(Deadline::AT_ONCE.0),
+                false => client.attempt.is_at_once.then_some(Deadline::AT_ONCE.0),
             };
             let ask = |within: Duration| {
                 // If a request is approved, but not settled by the deadline, the home reports that soon afterwards.
                 let left = until.saturating_duration_since(Instant::now()) + UNSETTLED_ANSWER_WITHIN;
                 let within = if is_enforced && wait == Wait::Settled { within.min(left) } else { within };
-                T::ask(&orders, Terms { wait, within_ms: millis(within), until_ms, version, are_approved })
+                T::ask(&orders, Terms { wait, within_ms: millis(within), until_ms })
             };
             let batch = connection.submit(client, attempt_until, orders.len(), ask).await;
             (chunk, batch)

@@ -10,7 +10,6 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::{Instant, timeout};
 
-use super::asking::is_too_old;
 use super::in_time::SITES_WITHIN;
 use crate::client::{Client, ClientError, FromNode, Hold, HoldPage, NodeError, ReadLevel, WholeBalance, millis};
 use crate::ledger::PartBalance;
@@ -93,9 +92,6 @@ impl Client {
         {
             Ok((node, ReplyBody::WholeBalance { balance, peers_up })) => (node, balance, peers_up),
             Ok((node, _)) => return Err(self.unexpected_response(node, "a balance")),
-            Err(error) if is_too_old(&error) => {
-                return Ok((self.balance_at_older_nodes(account, read, deadline).await?, true));
-            }
             Err(error) if read == ReadLevel::Local => self.balance_of_new_account(account, error, deadline).await?,
             Err(error) => return Err(error),
         };
@@ -205,13 +201,9 @@ impl Client {
         let count = count.max(1);
         let ask = |_| CallBody::HoldPage { account, after, count: count as u64, seen: self.seen() };
         let head_start = head_start_within(deadline);
-        let (node, first, peers_up) = match self.ask_first_or_own_site(first, head_start, deadline, ask).await {
-            Ok((node, ReplyBody::HoldPage { page, peers_up })) => (node, page, peers_up),
-            Ok((node, _)) => return Err(self.unexpected_response(node, "holds")),
-            Err(error) if is_too_old(&error) => {
-                return self.holds_at_older_nodes(account, after, count, deadline).await;
-            }
-            Err(error) => return Err(error),
+        let (node, reply) = self.ask_first_or_own_site(first, head_start, deadline, ask).await?;
+        let ReplyBody::HoldPage { page: first, peers_up } = reply else {
+            return Err(self.unexpected_response(node, "holds"));
         };
         self.record_height_of(node, first.height);
 

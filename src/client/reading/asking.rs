@@ -16,7 +16,7 @@ use crate::client::error::{ClientError, NodeError};
 use crate::client::{Client, moment_after};
 use crate::types::{AccountId, NodeId};
 use crate::wire::calls::CallHandler;
-use crate::wire::client::{CallBody, Failure, FailureCode, ReplyBody};
+use crate::wire::client::{CallBody, FailureCode, ReplyBody};
 use crate::wire::remarks::is_about_credentials;
 
 /// Time limit for the remaining nodes once an answer is certain. They may still know the block of a transfer, or
@@ -221,9 +221,6 @@ impl Client {
             let retry = if missing.is_permanent { Retry::Never } else { Retry::Later };
             (ClientError::of(missing.error), retry)
         })?;
-        if connection.protocol_version() < ask.version() {
-            return Err((too_old(node), Retry::Never));
-        }
         connection.ask_for(self, until.min(end), ask).await.map_err(|error| match ClientError::of(error) {
             error @ ClientError::Failed(_) => (error, Retry::Never),
             error => (error, Retry::Later),
@@ -231,7 +228,6 @@ impl Client {
     }
 
     /// Asks `node` until the deadline. If it does not answer and `may_ask_others` is true, asks other nodes in turn.
-    /// If another node is too old for the call, the search fails only after all remaining nodes were asked.
     pub(in crate::client) async fn ask(
         &self,
         node: Option<NodeId>,
@@ -259,17 +255,9 @@ impl Client {
         let mut delays = self.delays();
         let mut wanted = node;
         let mut previous = None;
-        let mut skipped = BTreeSet::new();
 
         loop {
             let error = match self.directory.connection(wanted, until).await {
-                Ok(connection) if connection.protocol_version() < ask(Duration::ZERO).version() => {
-                    if !may_ask_others || previous.is_none() || !skipped.insert(wanted) {
-                        return Err(too_old(connection.node()));
-                    }
-                    wanted = self.directory.next_node(wanted);
-                    continue;
-                }
                 Ok(connection) => {
                     let soon = until.min(Instant::now() + connection.attempt_limit(try_within));
                     match connection.ask_with_amounts(soon, self.parsed_with(), &ask).await {
@@ -325,28 +313,17 @@ impl Client {
     }
 }
 
-pub(in crate::client) fn too_old(node: NodeId) -> ClientError {
-    let message = "its version is too old for this query. Upgrade paxbank on that node".to_owned();
-    let failure = Failure { code: FailureCode::Version, message };
-    ClientError::Failed(Arc::new(NodeError::Failed { node, failure }))
-}
-
-/// Returns true if a call about a remote part has failed because the node or its chain has no room for the name. The
-/// node has neither money nor payments of the remote part then (N2).
+/// Returns true if an order for a remote part has failed because the format level of the chain has no room for its name.
+/// The node has neither money nor payments of the remote part then (N2).
 pub(in crate::client) fn is_impossible_part(remote_part: AccountId, error: &ClientError) -> bool {
-    remote_part.is_extended_part() && is_too_old(error)
+    let error = error.node_error();
+    let Some(NodeError::Failed { failure, .. }) = error.as_deref() else { return false };
+
+    // A node that rejects the client itself uses the same code, but that says nothing about its accounts or payments.
+    remote_part.is_extended_part() && failure.code == FailureCode::Version && !is_about_credentials(&failure.message)
 }
 
 /// Returns true if a node has not responded. One that answers with a failure has.
 pub(in crate::client) fn is_unreachable(error: &ClientError) -> bool {
     matches!(error.code(), "no_node" | "timed_out")
-}
-
-/// Returns true if a node or its chain lacks what a call needs.
-///
-/// A node that rejects the client itself uses the same code, but that says nothing about its accounts or payments.
-pub(in crate::client) fn is_too_old(error: &ClientError) -> bool {
-    let error = error.node_error();
-    let Some(NodeError::Failed { failure, .. }) = error.as_deref() else { return false };
-    failure.code == FailureCode::Version && !is_about_credentials(&failure.message)
 }

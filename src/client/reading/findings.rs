@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::asking::{MoreAnswers, REMAINING_NODES_WITHIN, too_old};
+use super::asking::{MoreAnswers, REMAINING_NODES_WITHIN};
 use crate::client::error::{ClientError, NodeError};
 use crate::client::{Client, Outcome, Payer, Receipt, moment_after};
 use crate::ledger::order_history::{Debit, OrderHistory, PaidEntry, divide_refunds};
@@ -32,7 +32,7 @@ pub struct Findings<T = Found> {
     pub not_heard: BTreeMap<NodeId, Arc<NodeError>>,
     /// True if a search by reference has more results than `found`.
     pub is_cut_short: bool,
-    /// The point at which [`Client::find_referred_before`] continues such a search. Nodes up to release 0.8.0 name none.
+    /// The point at which [`Client::find_referred_before`] continues such a search.
     pub next: Option<PaymentCursor>,
 }
 
@@ -270,7 +270,7 @@ impl Client {
         self.search_with(&CallBody::TraceHold { id, in_chain: true, state: false }, site, id, payer, deadline).await
     }
 
-    /// Like [`Client::search_id_at`], with this question for the nodes that know it.
+    /// Like [`Client::search_id_at`], with this question.
     async fn search_with(
         &self,
         question: &CallBody,
@@ -283,14 +283,7 @@ impl Client {
         let nodes = self.nodes_to_ask(site, deadline).await?;
 
         // Use the whole deadline for one attempt, because a retry would begin the search of a long chain again.
-        let ask = move |node| async move {
-            match self.try_for(node, until, until, question.clone()).await {
-                Err((error, _)) if error == too_old(node) => {
-                    self.try_for(node, until, until, CallBody::Trace { id }).await
-                }
-                response => response,
-            }
-        };
+        let ask = |node| self.try_for(node, until, until, question.clone());
 
         let mut found: BTreeMap<AccountId, Found> = BTreeMap::new();
         let mut heard = BTreeSet::new();
@@ -312,7 +305,7 @@ impl Client {
                     is_certain |= approval.height.is_some() || self.directory.serving_node(trace.from.home()) == node;
                 }
 
-                // Nodes of earlier releases report no parts, and the index of a later block knows more refunds.
+                // A node may report fewer parts to this client, and the index of a later block knows more refunds.
                 let weight = |found: &Found| (weight(found), found.parts.len(), found.refunded);
                 if found.get(&trace.from).is_none_or(|other| weight(other) < weight(&trace)) {
                     found.insert(trace.from, trace);

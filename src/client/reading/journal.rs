@@ -50,7 +50,7 @@ pub(crate) struct MovementPages {
 impl Client {
     /// Begins to read the movements of a period. Needs the permission to read all accounts.
     ///
-    /// Asks the node with the longest chain, or another one if that node has no index or is too old.
+    /// Asks the node with the longest chain, or another one if that node has no index.
     pub(crate) async fn movements(
         &self,
         period_ms: Range<u64>,

@@ -30,8 +30,8 @@ impl Client {
     /// so a page may be short or empty and still have a `next`.
     ///
     /// # Errors
-    /// [`ClientError`]; [`ClientError::Failed`] if no node has an index, if all run 0.3.0 or older, or if the query
-    /// names a block that the bank does not have.
+    /// [`ClientError`]; [`ClientError::Failed`] if no node has an index, or if the query names a block
+    /// that the bank does not have.
     pub async fn list_accounts(
         &self,
         query: &AccountsQuery,
@@ -158,7 +158,7 @@ impl Client {
             FromNode { node, told: ReplyBody::Payments(mut page) } if makes_progress(query.before, page.next) => {
                 self.record_height_of(node, page.height);
                 let entries: Vec<_> = page.payments.iter().map(|payment| payment.paid_entry()).collect();
-                // Since version 12, the node also divides among payments that are not on this page.
+                // The node also divides among payments that are not on this page.
                 for (payment, share) in page.payments.iter_mut().zip(divide_refunds(&entries)) {
                     payment.refunded = payment.refund_share.take().or(share);
                 }

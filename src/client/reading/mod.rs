@@ -26,7 +26,6 @@ mod heights;
 mod in_time;
 #[cfg(feature = "cli")]
 pub(super) mod journal;
-mod older_nodes;
 pub(super) mod pages;
 #[cfg(feature = "cli")]
 mod settling;

@@ -7,13 +7,13 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::asking::{MoreAnswers, Retry, too_old};
+use super::asking::{MoreAnswers, Retry};
 use super::statements::is_without_index;
 use crate::client::error::{ClientError, NodeError};
 use crate::client::{Client, Findings, FromNode, moment_after};
 use crate::ledger::order_history::{PaidEntry, divide_refunds};
 use crate::types::{AccountId, NodeId, TransferId};
-use crate::wire::client::{CallBody, PaymentCursor, REFERRED_MAX, REFERS_TO_LOGS, ReferOptions, Referred, ReplyBody};
+use crate::wire::client::{CallBody, PaymentCursor, ReferOptions, Referred, ReplyBody};
 
 /// Recognizes the entries that a search is for. Once it has one, it no longer waits for unrelated sites that are stalled.
 pub(in crate::client) type IsSought<'a> = &'a (dyn Fn(&Referred) -> bool + Sync);
@@ -22,15 +22,8 @@ pub(in crate::client) type IsSought<'a> = &'a (dyn Fn(&Referred) -> bool + Sync)
 struct Page {
     node: NodeId,
     entries: Vec<Referred>,
-    end: PageEnd,
-}
-
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum PageEnd {
-    /// The next page begins at this cursor, if there is one.
-    Known(Option<PaymentCursor>),
-    /// The node has ignored the options, because it runs release 0.8.0 or an earlier one.
-    Unknown { is_full: bool },
+    /// The cursor at which the next page begins, if there is one.
+    next: Option<PaymentCursor>,
 }
 
 impl Client {
@@ -133,7 +126,7 @@ impl Client {
     ) -> Result<Findings<Referred>, ClientError> {
         let lacks_index = |error: &ClientError| error.node_error().filter(|error| is_without_index(error));
         let ask = move |node| async move {
-            let question = CallBody::ReferPage { reference: reference.into(), options: options.clone() };
+            let question = CallBody::Refer { reference: reference.into(), options: Some(options.clone()) };
             self.try_once(node, until, question).await.map_err(|(error, retry)| match lacks_index(&error) {
                 Some(error) => (ClientError::Failed(error), Retry::Never),
                 None => (error, retry),
@@ -147,28 +140,16 @@ impl Client {
         let not_heard = self.ask_each(nodes.into_iter(), until, ask, take).await;
 
         // Nodes without an index accept no references, so none of their payments are missing.
-        let (mut without_index, mut not_heard): (BTreeMap<_, _>, BTreeMap<_, _>) =
+        let (without_index, not_heard): (BTreeMap<_, _>, BTreeMap<_, _>) =
             not_heard.into_iter().partition(|(_, error)| lacks_index(error).is_some());
-        // An older node has answered with the first page again.
-        let is_repeated = |page: &mut Page| options.before.is_some() && matches!(page.end, PageEnd::Unknown { .. });
-        without_index.extend(pages.extract_if(.., is_repeated).map(|page| (page.node, too_old(page.node))));
         if pages.is_empty() {
             let mut errors = not_heard.into_values().chain(without_index.into_values());
             return Err(errors.next().unwrap_or_else(nobody_answered));
         }
 
         let heard: BTreeSet<_> = pages.iter().map(|page| page.node).collect();
-        for node in &heard {
-            let connection = self.directory.connection(Some(*node), until).await;
-            if connection.is_ok_and(|at| at.protocol_version() < REFERS_TO_LOGS) {
-                not_heard.insert(*node, too_old(*node));
-            }
-        }
-
-        let may_have_more = pages.iter().any(|page| page.end == PageEnd::Unknown { is_full: true })
-            && pages.iter().all(|page| page.end != PageEnd::Known(None));
         let (found, next) = merge(pages);
-        Ok(Findings { is_cut_short: next.is_some() || may_have_more, next, ..Findings::new(found, heard, not_heard) })
+        Ok(Findings { is_cut_short: next.is_some(), next, ..Findings::new(found, heard, not_heard) })
     }
 
     /// Returns true if the pages have a sought entry, and the answers of all sites that may have its refunds or a first try.
@@ -192,7 +173,7 @@ impl Client {
     }
 
     /// Like [`Client::referred_at`], for the payments that name one of these payers, however many others have used the
-    /// reference. An older node ignores the payers.
+    /// reference.
     pub(crate) async fn referred_from(
         &self,
         node: Option<NodeId>,
@@ -201,7 +182,7 @@ impl Client {
         deadline: Duration,
     ) -> Result<FromNode<Vec<Referred>>, ClientError> {
         let options = ReferOptions::of_payers(payers);
-        let ask = || CallBody::ReferPage { reference: reference.into(), options: options.clone() };
+        let ask = || CallBody::Refer { reference: reference.into(), options: Some(options.clone()) };
         let FromNode { node, told: response } = self.ask_any(node, ask, deadline).await?;
         let mut payments = self.read_page(node, response)?.entries;
         divide_settled_refunds(&mut payments);
@@ -209,13 +190,11 @@ impl Client {
     }
 
     fn read_page(&self, node: NodeId, response: ReplyBody) -> Result<Page, ClientError> {
-        let (end, mut entries) = match response {
-            ReplyBody::ReferredPage { entries, next } => (PageEnd::Known(next), entries),
-            ReplyBody::Referred(entries) => (PageEnd::Unknown { is_full: entries.len() >= REFERRED_MAX }, entries),
-            _ => return Err(self.unexpected_response(node, "payments with a reference")),
+        let ReplyBody::ReferredPage { mut entries, next } = response else {
+            return Err(self.unexpected_response(node, "payments with a reference"));
         };
         Referred::join_payers(&mut entries);
-        Ok(Page { node, entries, end })
+        Ok(Page { node, entries, next })
     }
 }
 
@@ -226,9 +205,8 @@ fn nobody_answered() -> ClientError {
 /// Merges the pages of several nodes. The result ends where the shortest page does, and the entries after that point are
 /// left to the next page. A list has the logs of the nodes in the order of their names, and then the chain.
 fn merge(pages: Vec<Page>) -> (Vec<Referred>, Option<PaymentCursor>) {
-    let cursor = |page: &Page| if let PageEnd::Known(next) = page.end { next } else { None };
-    let shortest = pages.iter().max_by_key(|page| cursor(page).map(|next| (next.node().map(Reverse), next)));
-    let next = shortest.and_then(cursor);
+    let shortest = pages.iter().max_by_key(|page| page.next.map(|next| (next.node().map(Reverse), next)));
+    let next = shortest.and_then(|page| page.next);
     let in_shortest: BTreeSet<_> = shortest.iter().flat_map(|page| &page.entries).map(identity).collect();
     let precedes_next = |node: NodeId, entry: &Referred| match next.map(|next| (next.node(), next.height)) {
         None => true,

@@ -108,8 +108,7 @@ impl Client {
     ///
     /// The report covers settled entries, so call [`Client::settle`] first to include the latest payments.
     ///
-    /// If the node has no index or runs release 0.5.0 or older, the client reads its whole chain, which needs the
-    /// permission to read all accounts.
+    /// If the node has no index, the client reads its whole chain, which needs the permission to read all accounts.
     ///
     /// # Errors
     /// [`ClientError`].

@@ -13,9 +13,7 @@ use crate::client::error::{ClientError, NodeError};
 use crate::client::sites::own_site::SiteStatement;
 use crate::client::{Client, FromNode, moment_after};
 use crate::types::{AccountId, Amount, Height, NodeId};
-use crate::wire::client::{
-    CallBody, FailureCode, KNOWS_ALL_SITES, ReplyBody, StatementEntry, StatementPage, StatementQuery,
-};
+use crate::wire::client::{CallBody, FailureCode, ReplyBody, StatementEntry, StatementPage, StatementQuery};
 
 /// The balance of an account at an earlier time.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -60,15 +58,14 @@ impl Client {
     /// answer. If you pass a site balance, you get only the entries of that site.
     ///
     /// # Errors
-    /// As [`Client::balance_at`]. Nodes of release 0.3.0 also fail for an account that has money at several sites.
+    /// As [`Client::balance_at`].
     pub async fn whole_statement(
         &self,
         account: AccountId,
         period: Range<u64>,
         page_within: Duration,
     ) -> Result<WholeStatement, ClientError> {
-        let query = self.whole_query(account, page_within).await?;
-        let query = Some(StatementQuery { from_ms: period.start, to_ms: period.end, ..query });
+        let query = Some(StatementQuery { from_ms: period.start, to_ms: period.end, ..StatementQuery::whole(account) });
         let mut pages = StatementPages { client: self.clone(), query, height: None, node: account.home(), page_within };
         let mut head = pages.next().await?.ok_or_else(|| self.unexpected_response(account.home(), "a statement"))?;
         let entries = std::mem::take(&mut head.told.entries).into();
@@ -79,15 +76,14 @@ impl Client {
     /// with the entries that this node has approved and that are not settled yet.
     ///
     /// # Errors
-    /// As [`Client::whole_statement`]. Also if that node runs release 0.4.0 or an older one.
+    /// As [`Client::whole_statement`].
     pub async fn site_statement(
         &self,
         account: AccountId,
         period: Range<u64>,
         page_within: Duration,
     ) -> Result<WholeStatement, ClientError> {
-        let query =
-            StatementQuery { from_ms: period.start, to_ms: period.end, is_whole: true, ..StatementQuery::new(account) };
+        let query = StatementQuery { from_ms: period.start, to_ms: period.end, ..StatementQuery::whole(account) };
         let SiteStatement { settled: mut head, unsettled, change } =
             self.begin_site_statement(&query, page_within).await?;
         let query = head.next.map(|next| StatementQuery { before: Some(next), ..query });
@@ -107,21 +103,7 @@ impl Client {
         unix_ms: u64,
         deadline: Duration,
     ) -> Result<FromNode<PastBalance>, ClientError> {
-        self.past_balance(self.whole_query(account, deadline).await?, unix_ms, deadline).await
-    }
-
-    /// Returns the query for all entries of an account at all sites. Older nodes can answer it if there are no remote
-    /// parts.
-    pub(crate) async fn whole_query(
-        &self,
-        account: AccountId,
-        within: Duration,
-    ) -> Result<StatementQuery, ClientError> {
-        let connection = self.directory.connection(None, moment_after(Instant::now(), within)).await;
-        let connection = connection.map_err(|missing| ClientError::of(missing.error))?;
-        let is_whole = connection.protocol_version() >= KNOWS_ALL_SITES
-            || !self.remote_parts_at(connection.node(), account, within).await?.is_empty();
-        Ok(StatementQuery { is_whole, ..StatementQuery::new(account) })
+        self.past_balance(StatementQuery::whole(account), unix_ms, deadline).await
     }
 
     /// Returns the settled entries of an account at its home whose time is in `period`, in milliseconds since 1970.
@@ -186,7 +168,7 @@ impl Client {
     }
 
     /// Asks each node in turn until one answers, and starts with `home`. Stops when the only remaining nodes have no
-    /// index or too old a program.
+    /// index.
     pub(in crate::client) async fn ask_any(
         &self,
         home: Option<NodeId>,
@@ -233,9 +215,9 @@ impl Client {
     }
 }
 
-/// Returns true if a node has no index, or too old a program for the question.
+/// Returns true if a node has no index.
 pub(super) fn is_without_index(error: &NodeError) -> bool {
-    matches!(error, NodeError::Failed { failure, .. } if matches!(failure.code, FailureCode::Store | FailureCode::Version))
+    matches!(error, NodeError::Failed { failure, .. } if failure.code == FailureCode::Store)
 }
 
 impl WholeStatement {

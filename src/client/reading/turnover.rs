@@ -11,7 +11,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError`]; [`ClientError::Failed`] if the query has a [mistake](TurnoverQuery::mistake), or if the nodes
-    /// have no index or run 0.5.0 or older.
+    /// have no index.
     pub async fn turnover(
         &self,
         query: &TurnoverQuery,

@@ -12,7 +12,6 @@ use std::ops::ControlFlow::{self, Break, Continue};
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::iter;
-use tokio::time::Instant;
 
 use super::sale::Sale;
 use super::{LEGS_AT_ONCE, search_time};
@@ -21,29 +20,20 @@ use crate::client::paying::forgotten::has_expired;
 use crate::client::paying::keys::reference_for;
 use crate::client::paying::payments::{Payment, interrupted};
 use crate::client::paying::sending::LegResult;
-use crate::client::paying::transfers::{AccountRequest, NO_METADATA};
+use crate::client::paying::transfers::AccountRequest;
 use crate::client::{
-    CheckedLeg, Client, ClientError, Delivery, Details, NodeError, OrderError, Outcome, ReadLevel, Receipt, Refusal,
+    CheckedLeg, Client, ClientError, Delivery, Details, OrderError, Outcome, ReadLevel, Receipt, Refusal,
 };
 use crate::ledger::card_sale::{CARD_ENTRIES_MAX, CardHistory, SaleKind, mark_for_sale, opening_id, payer_hash};
 use crate::ledger::{Cause, ReceiptAccount, ReferenceKind, Wait};
 use crate::types::{AccountId, Height, NodeId, TransferId};
 use crate::wire::client::{CallBody, CallLeg, FailureCode, ReplyBody, StatementQuery};
-use crate::wire::version::{CARD_SALES, KEEPS_METADATA};
 
 /// Number of digits of the hash that stands for the payer in the reference of an opening.
 const PAYER_DIGITS: usize = 16;
 
 /// The way in which a leg pays its payee after the opening, or the result of a leg that must not be sent.
 type AfterOpening = ControlFlow<LegResult, Option<TopUp>>;
-
-/// The ability of a card's home to judge a resale.
-#[derive(PartialEq, Eq)]
-enum ResaleSupport {
-    Supported,
-    TooOld,
-    Unreachable,
-}
 
 impl Client {
     /// Opens the payees, and sends the legs. A leg whose payee is not opened has the result of the opening.
@@ -106,21 +96,15 @@ impl Client {
         if !leg.opens_payee() {
             return Continue(leg.top_up);
         }
-        if let Err(error) = self.check_site_keeps_metadata(order, delivery).await {
-            return Break(Err(error));
-        }
 
         let Payment { id, from, to, ref details, .. } = leg.payment;
         let (mut id, reference) = opening_for(id, from, details.reference.as_deref());
         let account = to.whole();
 
-        // Only the card's home can keep two sales apart. Without a reference, older programs recognize a retry by the
-        // unmarked id of its opening.
+        // Only the card's home can keep two sales apart. An order with only a given id is never resold, and its retry
+        // is recognized by the unmarked id of its opening.
         let is_at_home = to == account && account.home() == from.home();
-        if is_at_home
-            && (reference.is_some()
-                || !leg.is_id_given && self.resale_support(account, delivery).await == ResaleSupport::Supported)
-        {
+        if is_at_home && (reference.is_some() || !leg.is_id_given) {
             id = mark_for_sale(id);
         }
 
@@ -135,10 +119,8 @@ impl Client {
                 if is_at_home && leg.is_id_given && reference.is_some() { SaleKind::Retry } else { SaleKind::First }
             }
             Ok(receipt) if matches!(receipt.refusal(), Some(Refusal::AccountExists { .. })) => {
-                // A lost connection is no reason to refuse, because an earlier attempt may have resold the card.
-                // Older programs could not recognize the retry of a resale that has only an id.
                 let has_only_id = leg.is_id_given && reference.is_none();
-                if !is_at_home || has_only_id || self.resale_support(account, delivery).await == ResaleSupport::TooOld {
+                if !is_at_home || has_only_id {
                     return self.refuse_unless_paid(leg, receipt, delivery).await;
                 }
                 SaleKind::Resale
@@ -146,27 +128,6 @@ impl Client {
             result => return Break(result),
         };
         Continue(Some(TopUp::Sale(kind)))
-    }
-
-    /// Fails if an order has metadata, and its site is too old for that. Such a site checks nothing with an opening.
-    async fn check_site_keeps_metadata(&self, order: &[CheckedLeg], delivery: Delivery) -> Result<(), ClientError> {
-        let Some(leg) = order.iter().find(|leg| !leg.payment.details.metadata.is_empty()) else { return Ok(()) };
-        let site = leg.payment.from.home();
-        match self.directory.connection(Some(site), Instant::now() + delivery.left() / 4).await {
-            Ok(connection) if connection.protocol_version() < KEEPS_METADATA => {
-                let error = NodeError::Version { address: connection.address().to_owned(), why: NO_METADATA.into() };
-                Err(ClientError::WrongPlace(error.into()))
-            }
-            _ => Ok(()),
-        }
-    }
-
-    async fn resale_support(&self, card: AccountId, delivery: Delivery) -> ResaleSupport {
-        match self.directory.connection(Some(card.home()), Instant::now() + delivery.left() / 4).await {
-            Ok(connection) if connection.protocol_version() >= CARD_SALES => ResaleSupport::Supported,
-            Ok(_) => ResaleSupport::TooOld,
-            Err(_) => ResaleSupport::Unreachable,
-        }
     }
 
     /// Gives a leg the refusal of its opening, unless its payer has used the reference. That happens after a resale, and

@@ -24,7 +24,6 @@ use tracing::debug;
 use super::deciding::{SiteRequest, SiteRequestKind, has_mark};
 use super::survey::{Ability, Survey};
 use crate::client::paying::forgotten::{Absence, Fate, has_expired};
-use crate::client::reading::asking::is_impossible_part;
 use crate::client::{ClientError, Hold, Outcome, Receipt, Refusal, Unknown, Why};
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::client::{FailureCode, Known};
@@ -369,7 +368,7 @@ impl<S: Sites> Router<'_, S> {
         }
 
         let until = self.until();
-        let is_missing = |error: &ClientError| error.code() == "unknown_account" || is_impossible_part(account, error);
+        let is_missing = |error: &ClientError| error.code() == FailureCode::UnknownAccount.name();
         let mut lacking = Vec::new();
         let mut is_any_behind = false;
         for site in self.survey.able_sites().collect::<Vec<_>>() {

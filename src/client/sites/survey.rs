@@ -3,8 +3,6 @@
 //! A *site* is a node at which an account can pay, and a *part* is the money of the account at one site.
 //! [`Survey::can_decide`] is the only test of a site's availability: every request that chooses a site uses it.
 
-mod older_node;
-
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -19,9 +17,7 @@ use crate::client::connections::connection::NodeConnection;
 use crate::client::{Client, ClientError, NodeError, parts_at};
 use crate::ledger::voters::NODES_MAX;
 use crate::types::{AccountId, NodeId, TransferId};
-use crate::wire::client::{
-    CallBody, Condition, FailureCode, Known, READS_EXTENDED, RECALLED_MAX, RECALLS, ReplyBody, STANDS_IN,
-};
+use crate::wire::client::{CallBody, Condition, FailureCode, Known, RECALLED_MAX, ReplyBody};
 
 /// Time for which the preferred sites are asked alone.
 const HEAD_START: Duration = Duration::from_millis(250);
@@ -91,7 +87,6 @@ struct SiteReport {
     /// True for a limited site, and for one that has left and may have been limited.
     may_be_limited: bool,
     condition: Condition,
-    version: u32,
     peers_up: BTreeSet<NodeId>,
     /// Empty unless a block has named the voters.
     voters: BTreeSet<NodeId>,
@@ -168,12 +163,9 @@ impl Survey {
         }
     }
 
-    /// Returns true if the site of a remote part can decide now, and its program can do that in place of the account's
-    /// home.
+    /// Returns true if the site of a remote part can decide now in place of the account's home.
     pub(super) fn can_stand_in(&self, remote_part: AccountId, need: Ability) -> bool {
-        let version = if remote_part.is_extended() { READS_EXTENDED } else { STANDS_IN };
-        let is_fit = |report: &SiteReport| report.version >= version && report.is_believed;
-        self.can_decide(remote_part.home(), need) && is_fit(&self.reports[&remote_part.home()])
+        self.can_decide(remote_part.home(), need) && self.reports[&remote_part.home()].is_believed
     }
 
     /// Returns the sites that can decide now, by name. Only these answer all reads: the others wait for their stores.
@@ -408,10 +400,7 @@ impl Client {
         let until = Instant::now() + *patience;
         let mut delays = self.delays();
         loop {
-            let answer = match connection.protocol_version() >= RECALLS {
-                true => self.recall(&connection, &ids, until).await,
-                false => self.recall_at_older_node(&connection, &ids, until).await,
-            };
+            let answer = self.recall(&connection, &ids, until).await;
             let is_temporary = match &answer {
                 Ok(report) => report.condition == Condition::Starting && preferred.contains(&site),
                 Err(error) => error.code() == FailureCode::Busy.name(),
@@ -457,15 +446,7 @@ impl Client {
             };
             by_id.extend(ids.iter().copied().zip(known));
             if later.is_empty() {
-                return Ok(SiteReport {
-                    condition,
-                    version: connection.protocol_version(),
-                    peers_up,
-                    voters,
-                    by_id,
-                    is_believed: true,
-                    may_be_limited: false,
-                });
+                return Ok(SiteReport { condition, peers_up, voters, by_id, is_believed: true, may_be_limited: false });
             }
             rest = later;
         }
@@ -474,7 +455,7 @@ impl Client {
 
 #[cfg(test)]
 impl Survey {
-    /// Adds the answer of a site that runs this program, and has no limits.
+    /// Adds the answer of a site that has no limits.
     pub(super) fn add_answer(
         &mut self,
         site: NodeId,
@@ -482,10 +463,8 @@ impl Survey {
         peers_up: BTreeSet<NodeId>,
         by_id: BTreeMap<(TransferId, AccountId), Known>,
     ) {
-        let version = crate::wire::client::CLIENT_PROTOCOL_NEWEST;
         let voters = BTreeSet::new();
-        let report =
-            SiteReport { is_believed: true, may_be_limited: false, condition, version, peers_up, voters, by_id };
+        let report = SiteReport { is_believed: true, may_be_limited: false, condition, peers_up, voters, by_id };
         self.record(site, Ok(report));
     }
 }

@@ -230,7 +230,7 @@ pub(in crate::http) async fn get_whole_statement(
     period: web::Query<Period>,
 ) -> Result<web::Json<AccountStatement>, Problem> {
     let client = caller.in_time().client().await?;
-    let query = client.whole_query(*account, period.within_ms.0).await?;
+    let query = StatementQuery::whole(*account);
     statement_page(&client, query, period.into_inner()).await
 }
 

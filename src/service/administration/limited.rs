@@ -11,8 +11,7 @@ use crate::ledger::SiteAllowance;
 use crate::service::{Service, failure, stopped};
 use crate::types::{NodeId, nodes_text};
 use crate::wire::calls::Right;
-use crate::wire::client::{CallBody, Failure, FailureCode, ORDERS, ReplyBody, Status};
-use crate::wire::version::SEES_SHOPS;
+use crate::wire::client::{CallBody, Failure, FailureCode, ReplyBody, Status};
 
 impl Service {
     /// Rejects a change of the bank at a limited site, which proposes no block.
@@ -39,17 +38,14 @@ impl Service {
     }
 
     /// Returns the status. That of a voter has the allowances and the reports of the shops.
-    pub(in crate::service) async fn status_with_shops(&self, client_version: u32) -> Result<Status, Failure> {
+    pub(in crate::service) async fn status_with_shops(&self) -> Result<Status, Failure> {
         let mut status = self.status().await?;
         let is_voter = status.named_voters().is_some_and(|voters| voters.contains(&self.node));
-        if let Some(access) = status.access.as_mut().filter(|access| is_voter && access.ends_s.is_some())
-            && client_version >= ORDERS
-        {
+        if let Some(access) = status.access.as_mut().filter(|access| is_voter && access.ends_s.is_some()) {
             access.allowances = self.allowances().await;
         }
         if let Some(board) = &self.ports.site_news
             && is_voter
-            && client_version >= SEES_SHOPS
         {
             status.access.get_or_insert_default().site_news = board.send(ReadSiteNews).await.unwrap_or_default();
         }

@@ -25,7 +25,7 @@ use crate::types::{Height, Incarnation, NodeId, nodes_text};
 use crate::wire::client::{Failure, FailureCode, MemberStatus, ReplyBody, Status};
 use crate::wire::connect::is_dial_out;
 use crate::wire::members::{entries_wait, how_to_return, name_is_used_up};
-use crate::wire::version::KNOWS_VOTERS;
+use crate::wire::version::CLIENT_PROTOCOL_VERSION;
 
 /// The reason why a store enters the bank.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -184,7 +184,7 @@ impl Service {
         let view = self.view(&members, &status).await;
         let election = Election::new(voters, self.known_stores(&status));
         view.may_elect(&election).map_err(|objection| refusal(&view, self.node, objection))?;
-        self.upgrade(&BTreeSet::new(), within, KNOWS_VOTERS).await?;
+        self.upgrade(&BTreeSet::new(), within, CLIENT_PROTOCOL_VERSION).await?;
         let left = until.saturating_duration_since(Instant::now());
         let Collected { height, not_heard } = self.propose(Change::Voters(election.clone()), left).await?;
         if self.read_members().await?.voters() == Some(&election.voters) {

@@ -3,8 +3,7 @@
 
 use std::sync::Arc;
 
-use super::units::uses_unit_of;
-use crate::ledger::{Details, Found, LEVEL_FIRST, LEVEL_NEWEST, LEVEL_WITH_METADATA, ReceiptAccount, Verdict};
+use crate::ledger::{Details, Found, LEVEL_FIRST, LEVEL_NEWEST, ReceiptAccount, Verdict};
 use crate::service::{bad_call, failure};
 use crate::types::{AccountId, ClientName, Height, NodeId};
 use crate::wire::access::identity::Fingerprint;
@@ -12,7 +11,7 @@ use crate::wire::access::rights::{Denial, Grants, PLAIN};
 use crate::wire::access::tls::Shown;
 use crate::wire::access::{Access, BankFacts, Credentials, Party, Rights};
 use crate::wire::client::{
-    AccessStatus, CallBody, Failure, FailureCode, Hold, Levels, READS_EXTENDED, ReplyBody, Status, client_protocol_for,
+    AccessStatus, CallBody, Failure, FailureCode, Hold, Levels, ReplyBody, Status, client_protocol_for,
 };
 
 /// The client of a connection.
@@ -50,54 +49,22 @@ pub(in crate::service) enum Reads {
     Simulated(Arc<Grants>, BankFacts),
     /// The client is no longer known, and can read nothing.
     Nothing,
-    /// The client's program has an earlier version, so lists leave out the accounts that it cannot use (U7, N3).
-    Older(Box<Self>, u32, BankFacts),
 }
 
 impl Reads {
-    /// Limits the access to the accounts whose names and amounts a program of this version shows correctly.
-    pub(in crate::service) fn for_version(self, client_version: u32, facts: &BankFacts) -> Self {
-        if client_version >= READS_EXTENDED { self } else { Self::Older(Box::new(self), client_version, facts.clone()) }
-    }
-
     /// Returns the visible part of a trace, or `None` if the client can read neither account.
     ///
     /// The reason of a refusal reveals the payer's balance, so it needs access to the payer.
     pub(in crate::service) fn visible_part(&self, found: Found) -> Option<Found> {
-        // A refused payment may go from one unit to another, and its amount is in the payer's.
-        if self.hides_unit_of(found.from) {
-            return None;
-        }
-        let sees_payer = self.has_right_to(found.from);
+        let sees_payer = self.may_read(found.from);
         if sees_payer || !matches!(found.verdict, Verdict::Refused(_)) {
-            return (sees_payer || self.has_right_to(found.to)).then_some(found);
+            return (sees_payer || self.may_read(found.to)).then_some(found);
         }
-        self.has_right_to(found.to).then(|| found.withheld())
-    }
-
-    /// Returns true if the client has the right to read an account, and knows its unit. Its program may be unable to
-    /// read the name.
-    pub(in crate::service) fn has_right_to(&self, account: AccountId) -> bool {
-        !self.hides_unit_of(account) && self.is_granted(|grants, facts| grants.may_read_in(facts, account))
+        self.may_read(found.to).then(|| found.withheld())
     }
 
     pub(in crate::service) fn may_read(&self, account: AccountId) -> bool {
-        !self.hides(account) && self.has_right_to(account)
-    }
-
-    /// Returns true if the client's program cannot use an account. It can use the remote parts of those that it can
-    /// name.
-    pub(in crate::service) fn hides(&self, account: AccountId) -> bool {
-        self.hides_name_of(account) && !account.is_extended_part() || self.hides_unit_of(account)
-    }
-
-    fn hides_name_of(&self, account: AccountId) -> bool {
-        matches!(self, Self::Older(..)) && account.is_extended()
-    }
-
-    /// Returns true if the client's program does not know the unit of an account.
-    fn hides_unit_of(&self, account: AccountId) -> bool {
-        matches!(self, Self::Older(_, version, facts) if !uses_unit_of(*version, &facts.units(), account))
+        self.is_granted(|grants, facts| grants.may_read_in(facts, account))
     }
 
     /// Returns the only site that takes the orders of the client.
@@ -114,8 +81,7 @@ impl Reads {
     }
 
     pub(in crate::service) fn may_read_hold(&self, hold: &Hold) -> bool {
-        let is_named = !self.hides_name_of(hold.from) && !self.hides_name_of(hold.to);
-        is_named && (self.may_read(hold.from) || self.may_read(hold.to))
+        self.may_read(hold.from) || self.may_read(hold.to)
     }
 
     pub(in crate::service) fn is_granted(&self, allows: impl FnOnce(&Grants, &BankFacts) -> bool) -> bool {
@@ -123,7 +89,6 @@ impl Reads {
             Self::All => true,
             Self::Nothing => false,
             Self::Simulated(grants, facts) => allows(grants, facts),
-            Self::Older(reads, ..) => reads.is_granted(allows),
             Self::Some(credentials, name, facts) => {
                 let grants = credentials.rights().ok().and_then(|rights| rights.clients.get(name));
                 grants.is_some_and(|grants| allows(grants, facts))
@@ -141,9 +106,9 @@ impl Reads {
 
     /// Removes from an answer what the client must not see, and what its program cannot read.
     pub(in crate::service) fn filter_response(&self, response: &mut ReplyBody, client_version: u32) {
-        // Older programs do not know the *terms* of a payment: the details of holds, groups and advances.
+        // A client cannot decode the details that a format level after its own has added.
         let level = level_of_client(client_version);
-        let strip_terms = |details: Option<&mut Details>| {
+        let fit_details = |details: Option<&mut Details>| {
             if let Some(details) = details {
                 details.leave_out_above(level);
             }
@@ -173,25 +138,24 @@ impl Reads {
             }
             ReplyBody::Traces { traces, .. } => {
                 for found in traces {
-                    strip_terms(found.details.as_mut());
+                    fit_details(found.details.as_mut());
                 }
             }
             ReplyBody::Statement(page) => {
                 for entry in &mut page.entries {
-                    strip_terms(entry.details.as_mut());
+                    fit_details(entry.details.as_mut());
                 }
             }
             ReplyBody::Payments(page) => {
                 for one in &mut page.payments {
-                    strip_terms(Some(&mut one.details));
+                    fit_details(Some(&mut one.details));
                 }
             }
-            ReplyBody::Referred(found) => {
+            ReplyBody::Referred(found) | ReplyBody::ReferredPage { entries: found, .. } => {
                 for one in found {
-                    strip_terms(Some(&mut one.details));
+                    fit_details(Some(&mut one.details));
                 }
             }
-            ReplyBody::Journal(page) if level < LEVEL_WITH_METADATA => page.metadata.clear(),
             _ => {}
         }
     }

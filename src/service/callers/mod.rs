@@ -2,5 +2,4 @@
 
 pub(crate) mod audit;
 pub(super) mod caller;
-pub(super) mod older_clients;
 pub(super) mod units;

@@ -19,19 +19,16 @@ use super::socket::{CallReader, ReadResult};
 use crate::actors::shared::counts::Counted;
 use crate::ledger::{Deadline, Wait};
 use crate::service::callers::audit::{CallAudit, IntroducedClient};
-use crate::service::callers::older_clients::check_version;
 use crate::service::callers::units::CallerUnits;
 use crate::service::paying::orders::read_order;
 use crate::service::reading::questions::ClientQuestion;
 use crate::service::{ClientConnection, OpenCall, ReplyPath, TimedOrder, WITHIN_MAX, failure};
 use crate::types::Height;
 use crate::wire::FrameError;
-use crate::wire::client::{
-    CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, CallBody, CallFrame, Failure, FailureCode, TRANSFERS_MAX,
-    common_version,
-};
+use crate::wire::client::{CallBody, CallFrame, Failure, FailureCode, TRANSFERS_MAX};
 use crate::wire::delays::Delays;
 use crate::wire::shortcut::{DirectOrder, Shortcut};
+use crate::wire::version::check_versions;
 
 impl actix::Message for Shortcut {
     /// False if the node has no such connection.
@@ -103,7 +100,7 @@ impl ClientConnection {
         let CallFrame { ask, units_known, repeated_ms, repeats_refill, followed_by, budget_from, .. } = call;
         let can_be_repeated = || ask.row().route.requests_len().is_some() && !matches!(ask, CallBody::Cancel { .. });
         let repeated_ms = repeated_ms.filter(|_| can_be_repeated());
-        let known_units = CallerUnits::of_call(self.pulse.newest_version(), units_known);
+        let known_units = CallerUnits::of_call(units_known);
 
         if !self.pulse.greeted() {
             self.caller.set_token(self.pulse.token());
@@ -161,9 +158,8 @@ impl ClientConnection {
         true
     }
 
-    /// Checks that the client knows the names and units of the call's accounts, and that it has the right to the call.
+    /// Checks that the client knows the units of the call's accounts, and that it has the right to the call.
     fn admit(&self, ask: &CallBody, known_units: CallerUnits, is_repeated: bool) -> Result<(), Failure> {
-        check_version(ask, self.pulse.newest_version())?;
         known_units.check_call(&self.service.ports.facts().units(), ask)?;
         if is_repeated {
             self.caller.admit_repeated(ask)?;
@@ -181,13 +177,10 @@ impl ClientConnection {
     /// Returns why this call ends the connection: the client is unknown, or does not begin with a fitting `Hello`.
     fn reason_to_close(&self, ask: &CallBody) -> Option<Failure> {
         match ask {
-            CallBody::Hello { version } if common_version(*version, self.pulse.newest_version()).is_none() => {
-                let message = format!(
-                    "this node speaks versions {CLIENT_PROTOCOL_VERSION} to {CLIENT_PROTOCOL_NEWEST} of the client protocol"
-                );
-                Some(failure(FailureCode::Version, message))
-            }
-            CallBody::Hello { .. } => self.caller.admit(ask).err(),
+            CallBody::Hello { version, newest, .. } => match check_versions("node", "client", *version, *newest) {
+                Ok(()) => self.caller.admit(ask).err(),
+                Err(advice) => Some(failure(FailureCode::Version, advice)),
+            },
             _ if !self.pulse.greeted() => {
                 Some(failure(FailureCode::BadCall, "the first call on a connection must be hello"))
             }
@@ -211,7 +204,7 @@ impl ClientConnection {
         // The queue has room for all questions in the window.
         self.questions.as_ref().is_some_and(|questions| {
             let client_version = self.pulse.newest_version();
-            let reads = self.caller.reads().for_version(client_version, self.service.ports.facts());
+            let reads = self.caller.reads();
             let has_sent_orders = self.last_slot > 0;
             let budget = budget_from.map(|arrived| self.service.budget_from(arrived));
             let question = ClientQuestion {
@@ -289,11 +282,7 @@ impl ClientConnection {
 /// Returns the event that the payments of a call wait for, or `None` if the call makes no payments.
 fn wait_of_payments(ask: &CallBody) -> Option<Wait> {
     match ask {
-        CallBody::Transfers { wait, .. }
-        | CallBody::Pay { wait, .. }
-        | CallBody::Order { wait, .. }
-        | CallBody::PayBalancing { wait, .. } => Some(*wait),
-        CallBody::PayUpTo { .. } | CallBody::PayAlone { .. } => Some(Wait::Local),
+        CallBody::Transfers { wait, .. } | CallBody::Pay { wait, .. } | CallBody::Order { wait, .. } => Some(*wait),
         _ => None,
     }
 }

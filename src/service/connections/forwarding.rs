@@ -19,7 +19,7 @@ use crate::service::callers::caller::Caller;
 use crate::service::{ClientPorts, Pulse};
 use crate::types::{NodeId, codec};
 use crate::wire::access::identity::Fingerprint;
-use crate::wire::client::{CallBody, token_in};
+use crate::wire::client::CallBody;
 use crate::wire::connect::connect;
 use crate::wire::forward::{ForwardCall, Forwarded};
 use crate::wire::frame::frame_of;
@@ -58,10 +58,9 @@ pub(in crate::service) struct Forwarding {
 impl Forwarder {
     /// Connects with the peer that a first frame asks for. Returns `None` if this node answers that frame itself.
     pub(in crate::service) async fn connect(mut self, frame: &[u8]) -> Option<Forwarding> {
-        let ForwardCall { tag, ask: hello @ CallBody::Hello { .. }, forward_to } = codec::decode(frame).ok()? else {
-            return None;
-        };
-        self.caller.set_token(token_in(frame).map(|token| Fingerprint::of(token.as_bytes())));
+        let ForwardCall { tag, ask: hello, forward_to } = codec::decode(frame).ok()?;
+        let CallBody::Hello { token, .. } = &hello else { return None };
+        self.caller.set_token(token.as_ref().map(|token| Fingerprint::of(token.as_bytes())));
 
         let forwarding = self.connect_to(forward_to, tag, &hello).await;
         forwarding.inspect_err(|error| debug!(to = %forward_to, %error, "a client is not forwarded")).ok()

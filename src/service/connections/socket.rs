@@ -13,7 +13,7 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::timeout;
 
 use crate::service::{Connection, OUTCOMES_MAX, Pulse, WriterEnded, Written};
-use crate::wire::client::{CALL_LIMITS, CallBody, CallFrame, newest_in, token_in};
+use crate::wire::client::{CALL_LIMITS, CallBody, CallFrame};
 use crate::wire::frame::{READ_BYTES, read_frame};
 use crate::wire::socket::{ReadHalf, WriteHalf};
 use crate::wire::{FrameError, FrameLimits};
@@ -57,9 +57,9 @@ impl CallReader {
             None => read_frame(&mut self.from, &CALL_LIMITS).await?,
         };
         let call = CallFrame::from_bytes(&frame)?;
-        if let CallBody::Hello { version } = call.ask {
-            self.pulse.set_newest_version(newest_in(&frame).unwrap_or(version));
-            self.pulse.set_token(token_in(&frame).as_deref());
+        if let CallBody::Hello { version, newest, token } = &call.ask {
+            self.pulse.set_newest_version(*newest.max(version));
+            self.pulse.set_token(token.as_deref());
         }
         let room = self.pulse.wait_for_room(&call).await;
         Ok((call, room))

@@ -36,7 +36,7 @@ pub(in crate::service) struct QueuedOrder {
 
 /// Returns the order in a call, or the failure of a malformed one, and how long the client waits for the answers.
 pub(in crate::service) fn read_order(ask: CallBody) -> (Result<Order, Failure>, Duration) {
-    let (order, within) = match ask.as_order().unwrap_or(ask) {
+    let (order, within) = match ask {
         CallBody::Transfers { wait, within_ms, transfers } => {
             (read_payments(transfers, Vec::new(), wait, Deadline::NEVER), within(within_ms))
         }
@@ -199,12 +199,6 @@ impl ClientConnection {
                 self.ready.push_back(slot);
                 return self.flush();
             }
-            Ok(Order::Cancel { id, account }) if self.service.hides_parts(account, self.pulse.newest_version()) => {
-                let service = self.service.clone();
-                let checked = async move { service.check_cancel(id, account).await.and(order) };
-                ctx.spawn(checked.into_actor(self).map(move |order, actor, ctx| actor.submit_late(slot, order, ctx)));
-                return;
-            }
             Ok(order) => order,
             failed => return self.submit(slot, failed, ctx),
         };
@@ -220,8 +214,7 @@ impl ClientConnection {
             self.queued.push_back(QueuedOrder { slot, order: None });
             let service = self.service.clone();
             let index = self.statements.clone();
-            let version = self.pulse.newest_version();
-            let mut prepared = Box::pin(async move { service.prepare(&index, order, version).await });
+            let mut prepared = Box::pin(async move { service.prepare(&index, order).await });
             // Most preparations wait for nothing.
             if let Some(prepared) = prepared.as_mut().now_or_never() {
                 return self.on_prepared(slot, prepared, ctx);

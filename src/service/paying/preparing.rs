@@ -23,7 +23,7 @@ use crate::service::patience::await_reply;
 use crate::service::{Service, bad_call, stopped};
 use crate::store::index::{PastQuery, Question};
 use crate::types::{AccountId, Height};
-use crate::wire::client::{Failure, ORDERS, STANDS_IN};
+use crate::wire::client::Failure;
 use crate::wire::reach::Budget;
 use crate::wire::wall_clock_ms;
 
@@ -78,12 +78,7 @@ impl Service {
     }
 
     /// Raises the format level of the chain if the order needs that, and gets what the Ledger must know to decide it.
-    pub(super) async fn prepare(
-        &self,
-        index: &Statements,
-        mut order: Order,
-        version: u32,
-    ) -> Result<Prepared, Failure> {
+    pub(super) async fn prepare(&self, index: &Statements, mut order: Order) -> Result<Prepared, Failure> {
         order.check_times(wall_clock_ms()).map_err(|error| bad_call(error.to_string()))?;
         // The steps below may wait for blocks to be written.
         if self.ports.store_health.is_down() && Box::pin(self.would_be_turned_away(index, &order)).await? {
@@ -113,7 +108,7 @@ impl Service {
                     self.ask_about_key(leg);
                 }
                 self.allow_keys(legs).await?;
-                self.allow_levels_for(legs, *together, version).await?;
+                self.allow_levels_for(legs, *together).await?;
                 self.look_up(index, legs).await?;
 
                 // The histories come first. If a card's first block arrives after this decision against a settlement,
@@ -207,13 +202,12 @@ impl Service {
     }
 
     /// Raises the format level to what the entries of these legs need.
-    async fn allow_levels_for(&self, legs: &[Leg], together: bool, client_version: u32) -> Result<(), Failure> {
+    async fn allow_levels_for(&self, legs: &[Leg], together: bool) -> Result<(), Failure> {
         // Below that level, only the payers that pay have entries (L15).
-        if client_version >= ORDERS && legs.iter().any(|leg| leg.payers().nth(1).is_some()) {
+        if legs.iter().any(|leg| leg.payers().nth(1).is_some()) {
             self.allow_level_if_possible(LEVEL_WITH_PAYMENTS_OF_NOTHING, SEVERAL_PAYERS).await?;
         }
-        // Older clients have always been able to use references at other sites, which counted only there.
-        if client_version >= STANDS_IN && !together {
+        if !together {
             self.allow_standing_in(legs).await?;
         }
         let (level, what) = needed_level(legs, together);

@@ -47,7 +47,6 @@ impl ClientConnection {
         let service = self.service.clone();
         let index = self.statements.clone();
         let reads = self.caller.reads();
-        let version = self.pulse.newest_version();
         let prepared = async move {
             let lost_up_to = service.read_members().await?.lost_up_to(service.node);
             let mut facts = repetition.facts;
@@ -58,7 +57,7 @@ impl ClientConnection {
                 reads.grant_order(&mut order);
                 facts.is_refill = false;
             }
-            let order = match service.prepare(&index, order, version).await? {
+            let order = match service.prepare(&index, order).await? {
                 Prepared::Ready(order) => order,
                 Prepared::AwaitsSettlement(order, settlement) => {
                     service.settle_for(&index, order, settlement, None).await?

@@ -28,12 +28,11 @@ impl Answerer {
         id: TransferId,
         scope: TraceScope,
         reads: &Reads,
-        client_version: u32,
     ) -> Result<ReplyBody, Failure> {
         self.service.check_ready().await?;
         // A hold that the search finds in the log is in none of these blocks.
         let settled = self.service.account(AccountId::of_node(self.service.node)).await?.height;
-        let mut response = self.trace(id, scope, reads, client_version).await?;
+        let mut response = self.trace(id, scope, reads).await?;
         if let ReplyBody::Traces { traces, .. } = &mut response {
             for hold in traces.iter_mut().filter(|found| found.is_hold && found.amount > Amount::ZERO) {
                 hold.hold_state = self.state_of(hold, settled).await?;

@@ -14,7 +14,6 @@ use crate::wire::client::{
     AccountsPage, AccountsQuery, Failure, FailureCode, Gaps, PaymentsPage, PaymentsQuery, ReplyBody, StatementPage,
 };
 use crate::wire::lists::QUERY_ACCOUNTS_MAX;
-use crate::wire::version::LISTS_UNSETTLED;
 
 impl Answerer {
     pub(in crate::service) async fn accounts(&self, query: AccountsQuery, reads: Reads) -> Result<ReplyBody, Failure> {
@@ -55,11 +54,10 @@ impl Answerer {
     }
 
     /// Adds to a list or a statement why it may lack entries (A7).
-    pub(super) async fn add_gaps(&self, response: &mut ReplyBody, client_version: u32) {
+    pub(super) async fn add_gaps(&self, response: &mut ReplyBody) {
         if let ReplyBody::Accounts(AccountsPage { gaps, .. })
         | ReplyBody::Payments(PaymentsPage { gaps, .. })
         | ReplyBody::Statement(StatementPage { gaps, .. }) = response
-            && client_version >= LISTS_UNSETTLED
         {
             *gaps = self.service.board_status().await.ok().as_ref().and_then(Gaps::of);
         }
@@ -72,8 +70,6 @@ impl ReadAccess for Reads {
     }
 
     fn treats_alike(&self, one: AccountId, other: AccountId) -> bool {
-        // An account that is hidden because of its unit or its name says nothing about its neighbours.
-        let rights_differ = || self.is_granted(|grants, _| !grants.reads_alike(one, other));
-        !self.hides(one) && !rights_differ()
+        !self.is_granted(|grants, _| !grants.reads_alike(one, other))
     }
 }

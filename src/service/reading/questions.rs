@@ -31,7 +31,7 @@ use crate::types::{AccountId, Height, Seq};
 use crate::wire::calls::CallHandler;
 use crate::wire::client::{
     CHAIN_PAGE_BYTES, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, CallBody, Failure, FailureCode, GenesisPage,
-    LOG_PAGE_MAX, Levels, LogEntry, ReplyBody, State, StatementQuery, Status, TELLS_WALL_CLOCK, Welcome,
+    LOG_PAGE_MAX, Levels, LogEntry, ReplyBody, State, StatementQuery, Status, Welcome,
 };
 use crate::wire::delays::Delays;
 use crate::wire::reach::Budget;
@@ -99,10 +99,9 @@ impl Answerer {
             let mut response = checked.unwrap_or(Ok(())).and(response).unwrap_or_else(ReplyBody::Failed);
 
             reads.filter_response(&mut response, client_version);
-            response = self.service.fit_to_client(response, client_version).await.unwrap_or_else(ReplyBody::Failed);
-            self.add_gaps(&mut response, client_version).await;
+            self.add_gaps(&mut response).await;
             if let ReplyBody::Status(status) = &mut response {
-                self.add_clock(status, has_sent_orders || client_version < TELLS_WALL_CLOCK).await;
+                self.add_clock(status, has_sent_orders).await;
             }
 
             if let Some(reply_to) = direct {
@@ -119,7 +118,7 @@ impl Answerer {
                 continue;
             }
 
-            let mut reply = encoder.reply(tag, response, client_version);
+            let mut reply = encoder.reply(tag, response);
             if matches!(reply.told, ReplyBody::Welcome(_)) {
                 reply.bound_to = reads.bound_to();
                 reply.till = reads.customers();
@@ -155,21 +154,18 @@ impl Answerer {
             CallBody::Debts { float, after, count, seen } => {
                 self.service.debts(float, after, count, seen, budget).await
             }
-            CallBody::Refer { reference } => self.referred(&reference, reads, client_version).await,
-            CallBody::ReferPage { reference, options } => self.referred_page(&reference, options, reads).await,
+            CallBody::Refer { reference, options } => self.referred(&reference, options, reads).await,
             CallBody::Unrefunded { payments } => self.unrefunded(&payments, reads).await,
             CallBody::Accounts(query) => self.accounts(query, reads.clone()).await,
             CallBody::Payments(query) => self.payments(query, reads.clone()).await,
             CallBody::Report(call) => self.report(call, reads).await,
             CallBody::Turnover(query) => self.turnover(query, reads).await,
             CallBody::Journal(call) => self.journal(call).await,
-            CallBody::Trace { id } => self.trace(id, TraceScope::All, reads, client_version).await,
+            CallBody::Trace { id } => self.trace(id, TraceScope::All, reads).await,
             CallBody::TraceHold { id, in_chain, state: true } => {
-                self.trace_with_states(id, TraceScope::Holds { in_chain }, reads, client_version).await
+                self.trace_with_states(id, TraceScope::Holds { in_chain }, reads).await
             }
-            CallBody::TraceHold { id, in_chain, .. } => {
-                self.trace(id, TraceScope::Holds { in_chain }, reads, client_version).await
-            }
+            CallBody::TraceHold { id, in_chain, .. } => self.trace(id, TraceScope::Holds { in_chain }, reads).await,
             CallBody::Recall { ids } => self.service.recall(ids, reads).await,
             CallBody::Used { account, key } => self.used(account, key).await,
             ask @ (CallBody::Log { .. } | CallBody::Chain { .. } | CallBody::Genesis { .. }) => {
@@ -253,9 +249,9 @@ impl Service {
     /// Answers a question. No change of the bank raises the format level beyond what the client reads.
     async fn answer_client(&self, ask: CallBody, client_version: u32) -> Result<ReplyBody, Failure> {
         match ask {
-            CallBody::Hello { .. } | CallBody::Greet { .. } => self.welcome().await,
+            CallBody::Hello { .. } => self.welcome().await,
             CallBody::Status => {
-                let mut status = self.status_with_shops(client_version).await?;
+                let mut status = self.status_with_shops().await?;
                 if let Some(levels) = &mut status.levels {
                     let others = AddConditions(levels.conditions.take().unwrap_or_default());
                     levels.conditions = self.ports.conditions.send(others).await.ok();
@@ -325,7 +321,6 @@ impl Service {
 
             CallBody::Statement(_)
             | CallBody::Refer { .. }
-            | CallBody::ReferPage { .. }
             | CallBody::Unrefunded { .. }
             | CallBody::Used { .. }
             | CallBody::Accounts(_)

@@ -18,8 +18,7 @@ use crate::service::{Service, failure};
 use crate::store::index::{Question, ReferenceSearch, RefundedPayment, RefundsByPayment, SearchPage};
 use crate::types::{Amount, Height, Seq, TransferId, sum};
 use crate::wire::client::{
-    DESCRIBED_MAX, Failure, FailureCode, ORDERS, PaymentCursor, REFERRED_MAX, REFERS_TO_LOGS, ReferOptions, Referred,
-    ReplyBody, Transfer,
+    DESCRIBED_MAX, Failure, FailureCode, PaymentCursor, REFERRED_MAX, ReferOptions, Referred, ReplyBody, Transfer,
 };
 use crate::wire::lists::{CursorPoint, QUERY_ACCOUNTS_MAX};
 
@@ -35,39 +34,22 @@ struct LogResults {
 }
 
 impl Answerer {
-    /// Answers a search without options, whose reply has no room for a cursor.
-    pub(in crate::service) async fn referred(
+    /// Answers a search by reference. Without options, the reply has no cursor.
+    pub(super) async fn referred(
         &self,
         reference: &str,
-        reads: &Reads,
-        version: u32,
-    ) -> Result<ReplyBody, Failure> {
-        let search = ReferenceSearch::new(reference, ReferOptions::default());
-        let mut log = self.service.matches_in_log(&search).await?;
-        if version < REFERS_TO_LOGS {
-            log.found.clear();
-        }
-        let mut entries = self.complete_search(search, &log, reads).await?.entries;
-        if version < ORDERS {
-            Referred::join_payers(&mut entries);
-        }
-        entries.truncate(REFERRED_MAX);
-        Ok(ReplyBody::Referred(entries))
-    }
-
-    pub(super) async fn referred_page(
-        &self,
-        reference: &str,
-        options: ReferOptions,
+        options: Option<ReferOptions>,
         reads: &Reads,
     ) -> Result<ReplyBody, Failure> {
+        let is_paged = options.is_some();
+        let options = options.unwrap_or_default();
         if options.payers.len() > QUERY_ACCOUNTS_MAX {
             return Err(failure(FailureCode::BadCall, format!("a search names at most {QUERY_ACCOUNTS_MAX} payers")));
         }
         let search = ReferenceSearch::new(reference, options);
         let log = self.service.matches_in_log(&search).await?;
         let SearchPage { entries, next } = self.complete_search(search, &log, reads).await?;
-        Ok(ReplyBody::ReferredPage { entries, next })
+        Ok(if is_paged { ReplyBody::ReferredPage { entries, next } } else { ReplyBody::Referred(entries) })
     }
 
     /// Returns a page that begins with the results of the log, and is filled from the index.
@@ -100,7 +82,7 @@ impl Answerer {
         reads: Reads,
     ) -> Result<SearchPage, Failure> {
         let (reply_to, page) = oneshot::channel();
-        let may_read = Box::new(move |account| reads.has_right_to(account));
+        let may_read = Box::new(move |account| reads.may_read(account));
         self.ask_index_at(height, Question::Referred(Arc::new(search), count, may_read, reply_to)).await?;
         let (mut page, mut refunds) = await_reply(page, SEARCH).await??;
 
@@ -162,7 +144,7 @@ impl Answerer {
         let in_chain = await_reply(in_chain, PATIENCE).await??;
 
         let is_unrefunded = |(payment @ Transfer(_, from, to, _), is_in_chain): (&Transfer, bool)| {
-            let may_read = reads.has_right_to(*from) || reads.has_right_to(*to);
+            let may_read = reads.may_read(*from) || reads.may_read(*to);
             may_read && !is_in_chain && !in_log.contains(&payment_of(payment))
         };
         Ok(ReplyBody::Unrefunded(payments.iter().zip(in_chain).map(is_unrefunded).collect()))
@@ -236,7 +218,7 @@ impl Service {
                 break;
             }
             let entries: Vec<_> = payment.iter().rev().map(|(_, entry)| entry.clone()).collect();
-            page.entries.extend(search.select(&entries, &|account| reads.has_right_to(account)));
+            page.entries.extend(search.select(&entries, &|account| reads.may_read(account)));
         }
         for entry in &mut page.entries {
             entry.refunded = total(&log.refunds, RefundedPayment::of(entry)).or(entry.refunded);

@@ -9,13 +9,13 @@ use tokio::time::timeout;
 use super::questions::Answerer;
 use super::search::{TraceScope, traces_in};
 use crate::actors::message::{ReadHoldTrace, ReadTrace};
-use crate::ledger::{Approval, Found, LEVEL_WITH_EXTRAS, LEVEL_WITH_UNIT, PaymentPart, Verdict};
+use crate::ledger::{Approval, Found, LEVEL_WITH_EXTRAS, PaymentPart, Verdict};
 use crate::service::callers::caller::Reads;
 use crate::service::patience::{PATIENCE, SEARCH, await_reply, timed_out};
 use crate::service::{Service, stopped};
 use crate::store::Head;
 use crate::types::{Height, TransferId};
-use crate::wire::client::{Failure, ORDERS, ReplyBody, client_protocol_for};
+use crate::wire::client::{Failure, ReplyBody};
 
 impl Answerer {
     /// Looks up an id, and the refunds of its payment.
@@ -24,17 +24,14 @@ impl Answerer {
         id: TransferId,
         scope: TraceScope,
         reads: &Reads,
-        client_version: u32,
     ) -> Result<ReplyBody, Failure> {
         let mut response = self.service.trace_within(id, scope, reads).await?;
         let ReplyBody::Traces { traces, .. } = &mut response else { return Ok(response) };
-        // An older program would take a hold for a payment.
-        traces.retain(|found| found.action().is_plain() || client_version >= client_protocol_for(LEVEL_WITH_UNIT));
         traces.retain_mut(|found| {
             let only_names_payer = found.only_names_payer();
-            let is_readable = |part: &PaymentPart| reads.has_right_to(part.from) || reads.has_right_to(part.to);
+            let is_readable = |part: &PaymentPart| reads.may_read(part.from) || reads.may_read(part.to);
             found.has_hidden_payers = !found.parts.iter().all(is_readable);
-            found.parts.retain(|part| client_version >= ORDERS && is_readable(part));
+            found.parts.retain(is_readable);
             // Without the parts, such an entry would look like a payment of 0.
             !only_names_payer || !found.parts.is_empty()
         });

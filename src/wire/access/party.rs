@@ -21,7 +21,7 @@ pub enum Party {
 /// The scheme of these URIs. A certificate may also have other names.
 const SCHEME: &str = "paxbank:";
 
-/// The beginning of the URI of a limited site (T1). Earlier releases reject it.
+/// The beginning of the URI of a limited site (T1).
 const LIMITED_SITE: &str = "paxbank:site/";
 
 /// Returns true if a certificate names a limited site.

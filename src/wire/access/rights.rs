@@ -148,9 +148,8 @@ impl Grants {
     /// The missing permission.
     pub(crate) fn allow_in(&self, facts: &BankFacts, ask: &CallBody) -> Result<(), Denial> {
         let unless = |is_allowed: bool, denial| if is_allowed { Ok(()) } else { Err(denial) };
-        let order = ask.as_order();
 
-        match order.as_ref().unwrap_or(ask).row().right {
+        match ask.row().right {
             Right::Known => Ok(()),
             Right::Debit(transfers, details) => {
                 let is_out_of_hold = |index: usize| {

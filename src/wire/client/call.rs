@@ -1,7 +1,6 @@
 //! The questions and requests of clients.
 //!
-//! "Version" is the first version of the client protocol that has a call. A *leg* is one payment, hold, charge, release
-//! or refund.
+//! A *leg* is one payment, hold, charge, release or refund.
 
 use std::collections::BTreeSet;
 
@@ -11,7 +10,7 @@ use super::{
     AccountsQuery, CallLeg, JournalCall, PaymentsQuery, ReadLevel, ReferOptions, ReportCall, StatementQuery, Transfer,
     TurnoverQuery,
 };
-use crate::ledger::{AccountState, Details, ExpiryRule, Price, Schedule, Wait};
+use crate::ledger::{AccountState, Details, ExpiryRule, Schedule, Wait};
 use crate::types::{AccountId, Amount, FurtherUnit, Height, Incarnation, NodeId, Seq, TransferId, Unit};
 
 /// The questions and requests of clients.
@@ -22,17 +21,11 @@ pub enum CallBody {
     Hello {
         /// Lowest version that the client speaks.
         version: u32,
-    },
-    /// The first call, with all its fields. A node reads it as [`CallBody::Hello`], and the other fields with [`newest_in`](super::newest_in)
-    /// and [`token_in`](super::token_in).
-    #[serde(rename = "hello", skip_deserializing)]
-    Greet {
-        /// Lowest version that the client speaks.
-        version: u32,
-        /// Newest version that the client speaks.
+        /// Newest version that the client speaks. If it is missing, the lowest one.
+        #[serde(default)]
         newest: u32,
         /// Token of a client without a certificate.
-        #[serde(skip_serializing_if = "Option::is_none")]
+        #[serde(default, skip_serializing_if = "Option::is_none")]
         token: Option<String>,
     },
     /// Transfers out of accounts of this home, at most [`TRANSFERS_MAX`](super::TRANSFERS_MAX). Answered by [`ReplyBody::Outcomes`](super::ReplyBody::Outcomes).
@@ -45,7 +38,6 @@ pub enum CallBody {
         transfers: Vec<Transfer>,
     },
     /// Transfers with a deadline, after which the home refuses them for good. Otherwise like [`CallBody::Transfers`].
-    /// Version 3.
     Pay {
         /// Event to wait for.
         wait: Wait,
@@ -55,27 +47,12 @@ pub enum CallBody {
         until_ms: u64,
         /// The transfers, which are decided in this order.
         transfers: Vec<Transfer>,
-        /// Details of some transfers, by their index. A call with any has at most [`DESCRIBED_MAX`](super::DESCRIBED_MAX) transfers. Version
-        /// 4.
+        /// Details of some transfers, by their index. A call with any has at most [`DESCRIBED_MAX`](super::DESCRIBED_MAX) transfers.
         #[serde(default, skip_serializing_if = "Vec::is_empty")]
         details: Vec<(u32, Details)>,
     },
-    /// The earlier form of [`CallBody::Order`] with one leg, whose payer pays as much of a price as it has. It waits
-    /// for no settlement. Version 6.
-    #[doc(hidden)]
-    PayUpTo {
-        /// Waiting time in milliseconds, as for transfers.
-        within_ms: u64,
-        /// Deadline, as for [`CallBody::Pay`].
-        until_ms: u64,
-        /// The transfer, with the price as its amount.
-        transfer: Transfer,
-        /// Reference and note.
-        #[serde(default, skip_serializing_if = "Details::is_empty")]
-        details: Details,
-    },
     /// Refuses the request with this id for good, unless it is approved. Answered by [`ReplyBody::Outcomes`](super::ReplyBody::Outcomes) with one
-    /// outcome, whose index is 0. Version 3.
+    /// outcome, whose index is 0.
     Cancel {
         /// Id of the request.
         id: TransferId,
@@ -94,7 +71,7 @@ pub enum CallBody {
         within_ms: u64,
     },
     /// Freezes, closes or reopens an account of this home. Answered by [`ReplyBody::Outcomes`](super::ReplyBody::Outcomes) with one outcome, whose index
-    /// is 0. Version 5. From version 6 on, a node also freezes and reopens its remote part of another node's account.
+    /// is 0. A node also freezes and reopens its remote part of another node's account.
     Set {
         /// Id of the request, kept through retries.
         id: TransferId,
@@ -107,12 +84,12 @@ pub enum CallBody {
         /// Waiting time in milliseconds, as for transfers.
         within_ms: u64,
     },
-    /// The holds on an account, and those for it. Answered by [`ReplyBody::Holds`](super::ReplyBody::Holds). Version 5.
+    /// The holds on an account, and those for it. Answered by [`ReplyBody::Holds`](super::ReplyBody::Holds).
     Holds {
         /// The account.
         account: AccountId,
     },
-    /// Reads a page of the holds on an account and for it. Answered by [`ReplyBody::HoldPage`](super::ReplyBody::HoldPage). Version 6.
+    /// Reads a page of the holds on an account and for it. Answered by [`ReplyBody::HoldPage`](super::ReplyBody::HoldPage).
     HoldPage {
         /// The account.
         account: AccountId,
@@ -123,7 +100,7 @@ pub enum CallBody {
         /// Greatest height that the client has seen. A node below it answers `not_ready`.
         seen: Height,
     },
-    /// Reads a page of the debts to a float. Answered by [`ReplyBody::Debts`](super::ReplyBody::Debts). Version 7.
+    /// Reads a page of the debts to a float. Answered by [`ReplyBody::Debts`](super::ReplyBody::Debts).
     Debts {
         /// The account that is owed.
         float: AccountId,
@@ -139,18 +116,18 @@ pub enum CallBody {
         /// The id.
         id: TransferId,
     },
-    /// Like [`CallBody::Trace`], for an approved hold. The node does not search its accounts. Version 9.
+    /// Like [`CallBody::Trace`], for an approved hold. The node does not search its accounts.
     TraceHold {
         /// The id of the hold.
         id: TransferId,
         /// True if the node searches its chain, unless it remembers such a hold of its own.
         in_chain: bool,
-        /// True if the node adds what has become of the hold. Version 10.
+        /// True if the node adds what has become of the hold.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         state: bool,
     },
     /// Asks whether the node can decide requests now, and what it remembers of some ids. Answered by
-    /// [`ReplyBody::Recalled`](super::ReplyBody::Recalled) in every state, without waiting for earlier questions. Version 7.
+    /// [`ReplyBody::Recalled`](super::ReplyBody::Recalled) in every state, without waiting for earlier questions.
     Recall {
         /// At most [`RECALLED_MAX`](super::RECALLED_MAX) ids, each with an account of this node.
         ids: Vec<(TransferId, AccountId)>,
@@ -166,7 +143,7 @@ pub enum CallBody {
         /// Time limit for a fresh read, in milliseconds.
         within_ms: u64,
     },
-    /// Reads the balance of an account at all sites, at any node. Answered by [`ReplyBody::WholeBalance`](super::ReplyBody::WholeBalance). Version 6.
+    /// Reads the balance of an account at all sites, at any node. Answered by [`ReplyBody::WholeBalance`](super::ReplyBody::WholeBalance).
     WholeBalance {
         /// The account.
         account: AccountId,
@@ -200,7 +177,7 @@ pub enum CallBody {
         within_ms: u64,
     },
     /// Moves the money that this node can spend of shared accounts to the other nodes, because this one will be
-    /// stopped. Answered by [`ReplyBody::Settled`](super::ReplyBody::Settled). Version 5.
+    /// stopped. Answered by [`ReplyBody::Settled`](super::ReplyBody::Settled).
     Drain {
         /// Time limit in milliseconds.
         within_ms: u64,
@@ -209,59 +186,53 @@ pub enum CallBody {
     Status,
     /// Reads settled entries of an account. Answered by [`ReplyBody::Statement`](super::ReplyBody::Statement).
     Statement(StatementQuery),
-    /// Finds the payments with a reference, out of any account: settled ones, and from version 5 on those in the node's
-    /// log. Answered by [`ReplyBody::Referred`](super::ReplyBody::Referred). Version 4.
+    /// Finds the payments with a reference, out of any account: settled ones, and those in the node's log.
     Refer {
         /// The reference.
         reference: Box<str>,
+        /// With options, the answer is [`ReplyBody::ReferredPage`](super::ReplyBody::ReferredPage), and otherwise
+        /// [`ReplyBody::Referred`](super::ReplyBody::Referred).
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        options: Option<ReferOptions>,
     },
-    /// [`CallBody::Refer`] with its optional field, which [`CallFrame::from_bytes`](super::CallFrame::from_bytes) reads.
-    /// Answered by [`ReplyBody::ReferredPage`](super::ReplyBody::ReferredPage), or like `Refer` by nodes up to release 0.8.0.
-    #[serde(rename = "refer", skip_deserializing)]
-    ReferPage {
-        /// The reference.
-        reference: Box<str>,
-        /// The options.
-        options: ReferOptions,
-    },
-    /// Asks which payments have no refunds. Answered by [`ReplyBody::Unrefunded`](super::ReplyBody::Unrefunded). Version 12.
+    /// Asks which payments have no refunds. Answered by [`ReplyBody::Unrefunded`](super::ReplyBody::Unrefunded).
     Unrefunded {
         /// At most [`DESCRIBED_MAX`](super::DESCRIBED_MAX) payments. Their amounts are ignored.
         payments: Vec<Transfer>,
     },
-    /// Lists the settled accounts that the client may read. Answered by [`ReplyBody::Accounts`](super::ReplyBody::Accounts). Version 6.
+    /// Lists the settled accounts that the client may read. Answered by [`ReplyBody::Accounts`](super::ReplyBody::Accounts).
     Accounts(AccountsQuery),
-    /// Lists the settled payments that the client may read. Answered by [`ReplyBody::Payments`](super::ReplyBody::Payments). Version 6.
+    /// Lists the settled payments that the client may read. Answered by [`ReplyBody::Payments`](super::ReplyBody::Payments).
     Payments(Box<PaymentsQuery>),
-    /// Reads a page of a report. Answered by [`ReplyBody::Report`](super::ReplyBody::Report). Version 8.
+    /// Reads a page of a report. Answered by [`ReplyBody::Report`](super::ReplyBody::Report).
     Report(ReportCall),
-    /// Reads the turnover of periods. Answered by [`ReplyBody::Turnover`](super::ReplyBody::Turnover). Version 8.
+    /// Reads the turnover of periods. Answered by [`ReplyBody::Turnover`](super::ReplyBody::Turnover).
     Turnover(TurnoverQuery),
-    /// Reads a page of the movements of a period. Answered by [`ReplyBody::Journal`](super::ReplyBody::Journal). Version 11.
+    /// Reads a page of the movements of a period. Answered by [`ReplyBody::Journal`](super::ReplyBody::Journal).
     Journal(JournalCall),
     /// Raises the chain to the newest format level that this node reads. Answered by [`ReplyBody::Upgraded`](super::ReplyBody::Upgraded) when that level
-    /// is in force. Version 4.
+    /// is in force.
     Upgrade {
         /// Nodes that are off for good, and need not take part.
         without: BTreeSet<NodeId>,
         /// Time limit in milliseconds.
         within_ms: u64,
     },
-    /// Names the unit of the bank, once and for ever. Answered by [`ReplyBody::Settled`](super::ReplyBody::Settled). Version 5.
+    /// Names the unit of the bank, once and for ever. Answered by [`ReplyBody::Settled`](super::ReplyBody::Settled).
     Unit {
         /// The unit.
         unit: Unit,
         /// Time limit in milliseconds.
         within_ms: u64,
     },
-    /// Adds a unit besides the bank's own, once and for ever. Answered by [`ReplyBody::Settled`](super::ReplyBody::Settled). Version 6.
+    /// Adds a unit besides the bank's own, once and for ever. Answered by [`ReplyBody::Settled`](super::ReplyBody::Settled).
     FurtherUnit {
         /// The unit, and the word with which the names of its accounts begin.
         further: FurtherUnit,
         /// Time limit in milliseconds.
         within_ms: u64,
     },
-    /// Creates money until the bank has a total. Answered by [`ReplyBody::Settled`](super::ReplyBody::Settled). Version 5.
+    /// Creates money until the bank has a total. Answered by [`ReplyBody::Settled`](super::ReplyBody::Settled).
     Supply {
         /// Account that gets the new money.
         to: AccountId,
@@ -270,15 +241,14 @@ pub enum CallBody {
         /// Time limit in milliseconds.
         within_ms: u64,
     },
-    /// Lists the nodes of the bank. Answered by [`ReplyBody::Members`](super::ReplyBody::Members). Version 4.
+    /// Lists the nodes of the bank. Answered by [`ReplyBody::Members`](super::ReplyBody::Members).
     Members,
-    /// Lists the last messages that the node has sent to others. Answered by [`ReplyBody::Sent`](super::ReplyBody::Sent). Version 4.
+    /// Lists the last messages that the node has sent to others. Answered by [`ReplyBody::Sent`](super::ReplyBody::Sent).
     Sent {
         /// Number of the last message that the client knows. The reply has later messages.
         after: u64,
     },
     /// Gives a node a new store in place of its lost one. Answered by [`ReplyBody::Replaced`](super::ReplyBody::Replaced) when the chain has the change.
-    /// Version 4.
     Replace {
         /// The node.
         node: NodeId,
@@ -288,7 +258,7 @@ pub enum CallBody {
         within_ms: u64,
     },
     /// Removes a node: the one that gets the call, or one that is off for good. Answered by [`ReplyBody::Removed`](super::ReplyBody::Removed) when the
-    /// chain has the change. Version 4.
+    /// chain has the change.
     Remove {
         /// The node.
         node: NodeId,
@@ -298,7 +268,7 @@ pub enum CallBody {
         within_ms: u64,
     },
     /// Like `Remove`, for a site without a vote that may still run. Answered by
-    /// [`ReplyBody::ShutOut`](super::ReplyBody::ShutOut). Version 8.
+    /// [`ReplyBody::ShutOut`](super::ReplyBody::ShutOut).
     ShutOut {
         /// The site.
         node: NodeId,
@@ -307,14 +277,14 @@ pub enum CallBody {
         /// Time limit in milliseconds.
         within_ms: u64,
     },
-    /// Names all voters of the bank. Answered by [`ReplyBody::Settled`](super::ReplyBody::Settled) when the chain has the change. Version 7.
+    /// Names all voters of the bank. Answered by [`ReplyBody::Settled`](super::ReplyBody::Settled) when the chain has the change.
     Voters {
         /// The voters: 1, 3, 5 or 7 nodes.
         voters: BTreeSet<NodeId>,
         /// Time limit in milliseconds.
         within_ms: u64,
     },
-    /// Adds a new node to the bank. Answered by [`ReplyBody::Added`](super::ReplyBody::Added) when the chain has the change. Version 4.
+    /// Adds a new node to the bank. Answered by [`ReplyBody::Added`](super::ReplyBody::Added) when the chain has the change.
     Add {
         /// The node.
         node: NodeId,
@@ -323,49 +293,8 @@ pub enum CallBody {
         /// Time limit in milliseconds.
         within_ms: u64,
     },
-    /// The earlier form of [`CallBody::Order`] with one leg that this site decides alone. It waits for no settlement.
-    /// Version 7.
-    #[doc(hidden)]
-    PayAlone {
-        /// Waiting time in milliseconds, as for transfers.
-        within_ms: u64,
-        /// Deadline, as for [`CallBody::Pay`].
-        until_ms: u64,
-        /// The transfer.
-        transfer: Transfer,
-        /// Reference and note.
-        #[serde(default, skip_serializing_if = "Details::is_empty")]
-        details: Details,
-        /// True if the amount is a price, of which the payer pays as much as it has.
-        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-        up_to: bool,
-    },
-    /// The earlier form of [`CallBody::Order`] with one leg. Version 7.
-    #[doc(hidden)]
-    PayBalancing {
-        /// Event to wait for. A node of version 7 reports the amounts only if this is [`Wait::Local`].
-        wait: Wait,
-        /// Waiting time in milliseconds, as for transfers.
-        within_ms: u64,
-        /// Deadline, as for [`CallBody::Pay`].
-        until_ms: u64,
-        /// A transfer out of each payer, in their order, with the whole amount. A refund has one to each payer.
-        transfers: Vec<Transfer>,
-        /// Reference, note, and the payment to refund.
-        #[serde(default, skip_serializing_if = "Details::is_empty")]
-        details: Details,
-        /// The meaning of the amount.
-        #[serde(default, skip_serializing_if = "Price::is_fixed")]
-        price: Price,
-        /// True if the payers pay as much of the price as they have.
-        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-        up_to: bool,
-        /// True if this site decides, as for [`CallBody::PayAlone`].
-        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
-        alone: bool,
-    },
     /// Makes payments, holds, charges, releases and refunds, with any options. Answered by [`ReplyBody::Outcomes`](super::ReplyBody::Outcomes) with one
-    /// outcome for each leg. [`CallBody::Pay`] is its compact form for legs with one payer and a fixed amount. Version 8.
+    /// outcome for each leg. [`CallBody::Pay`] is its compact form for legs with one payer and a fixed amount.
     Order {
         /// Event to wait for.
         wait: Wait,
@@ -382,7 +311,7 @@ pub enum CallBody {
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         balance: bool,
     },
-    /// Like [`CallBody::Set`], or without a state like [`CallBody::Open`], with a reference. Version 8.
+    /// Like [`CallBody::Set`], or without a state like [`CallBody::Open`], with a reference.
     Account {
         /// Id of the request.
         id: TransferId,
@@ -401,27 +330,27 @@ pub enum CallBody {
         /// Waiting time in milliseconds, as for transfers.
         within_ms: u64,
     },
-    /// Asks whether an account of this home has used a key. Answered by [`ReplyBody::Used`](super::ReplyBody::Used). Version 8.
+    /// Asks whether an account of this home has used a key. Answered by [`ReplyBody::Used`](super::ReplyBody::Used).
     Used {
         /// The account, or its part at this site.
         account: AccountId,
         /// A reference with its kind, or the key of an order.
         key: Details,
     },
-    /// Asks how much the node's peers advance to an account. Answered by [`ReplyBody::Lenders`](super::ReplyBody::Lenders). Version 8.
+    /// Asks how much the node's peers advance to an account. Answered by [`ReplyBody::Lenders`](super::ReplyBody::Lenders).
     Lenders {
         /// The account.
         account: AccountId,
     },
     /// Adds an expiry rule, or replaces the one with the same prefix. Answered by
-    /// [`ReplyBody::Settled`](super::ReplyBody::Settled). Version 9.
+    /// [`ReplyBody::Settled`](super::ReplyBody::Settled).
     Expiry {
         /// The rule.
         rule: ExpiryRule,
         /// Time limit in milliseconds.
         within_ms: u64,
     },
-    /// Changes the end or the refill of an account, or opens it with an end. Answered as [`CallBody::Open`]. Version 9.
+    /// Changes the end or the refill of an account, or opens it with an end. Answered as [`CallBody::Open`].
     Schedule {
         /// Id of the request.
         id: TransferId,

@@ -99,7 +99,7 @@ pub enum ReplyBody {
     Statement(StatementPage),
     /// Answer to [`CallBody::Refer`](super::CallBody::Refer): at most [`REFERRED_MAX`](super::REFERRED_MAX) payments, the newest first.
     Referred(Vec<Referred>),
-    /// Answer to [`CallBody::ReferPage`](super::CallBody::ReferPage).
+    /// Answer to [`CallBody::Refer`](super::CallBody::Refer) with options.
     ReferredPage {
         /// The entries, the newest first.
         entries: Vec<Referred>,

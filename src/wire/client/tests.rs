@@ -4,6 +4,7 @@ use super::*;
 use crate::ledger::{Answer, Approval, Reason};
 use crate::types::{Height, NodeId, Seq, codec};
 use crate::wire::frame::frame_of;
+use crate::wire::version::check_versions;
 
 fn round_trip(reply: &Reply) -> Reply {
     let (frame, whole) = (frame_of(reply), ReplyFrame::new(reply.tag, reply.told.clone(), Vec::new()));
@@ -48,27 +49,13 @@ fn every_answer_survives_encoding_and_decoding() {
 }
 
 #[test]
-fn a_full_call_of_the_longest_names_fits_its_frame() {
-    let home = "n".repeat(16).parse().unwrap();
-    let account = AccountId::new(&"a".repeat(32), home).unwrap();
+fn n1_a_full_call_of_the_longest_names_fits_its_frame() {
+    let [home, site] = ["h", "s"].map(|letter| letter.repeat(16).parse().unwrap());
+    let account = AccountId::new(&"a".repeat(46), home).unwrap().at(site).unwrap();
     let transfer = Transfer(u128::MAX.into(), account, account, Amount::new(u64::MAX));
     let transfers = vec![transfer; TRANSFERS_MAX];
     let ask = CallBody::Transfers { wait: Wait::Settled, within_ms: u64::MAX, transfers };
     assert!(frame_of(&Call { tag: u64::MAX, ask }).len() - 4 <= CALL_LIMITS.bytes_max);
-}
-
-#[test]
-fn the_status_of_an_older_node_decodes_without_program_clock_and_writes() {
-    // The status of an early 0.1.0 node. docs/internals/wire/client.md promises that a field that may be nil may be
-    // missing.
-    const OLDER: &str = "82 a3 74 61 67 07 a4 74 6f 6c 64 81 a6 73 74 61 74 75 73 8b a4 6e 6f 64 65 a1 41 a5 73 74 61 74 65 \
-                         a5 72 65 61 64 79 a6 72 65 61 73 6f 6e c0 a6 68 65 69 67 68 74 01 a3 74 69 70 c4 20 37 4d 0d 63 \
-                         df 71 92 69 f7 b5 da 7c 89 d7 e5 be 7e ce e3 42 b8 5e 02 a3 be 71 5c 7f e4 09 76 e6 a3 6c 6f 67 \
-                         00 a6 62 61 6c 6c 6f 74 c0 a8 70 65 65 72 73 5f 75 70 90 a5 73 74 6f 72 65 a6 6d 65 6d 6f 72 79 \
-                         a6 62 65 68 69 6e 64 00 a5 68 6f 6d 65 73 81 a1 41 c0";
-    let bytes: Vec<u8> = OLDER.split_whitespace().map(|byte| u8::from_str_radix(byte, 16).unwrap()).collect();
-    let ReplyBody::Status(status) = codec::decode::<Reply>(&bytes).unwrap().told else { panic!("a status") };
-    assert_eq!((status.state, status.program, status.clock_ms, status.writes), (State::Ready, None, None, None));
 }
 
 #[test]
@@ -84,7 +71,7 @@ fn an_outcome_of_an_unknown_kind_or_with_missing_fields_is_rejected() {
 }
 
 #[test]
-fn unknown_values_of_a_later_version_decode_and_a_common_version_is_found() {
+fn unknown_values_of_a_later_version_decode() {
     let bytes = |value: &dyn Fn(&mut Vec<u8>)| {
         let mut bytes = Vec::new();
         value(&mut bytes);
@@ -96,6 +83,13 @@ fn unknown_values_of_a_later_version_decode_and_a_common_version_is_found() {
     let later = BTreeMap::from([("refused", BTreeMap::from([("code", "frozen")]))]);
     let verdict = codec::decode::<crate::ledger::Verdict>(&bytes(&|bytes| codec::encode_into(bytes, &later))).unwrap();
     assert!(matches!(verdict, crate::ledger::Verdict::Refused(_)));
-    assert_eq!((common_version(2, 2), common_version(2, 15), common_version(3, 3)), (Some(2), Some(14), Some(3)));
-    assert_eq!((common_version(1, 1), common_version(15, 16)), (None, None));
+}
+
+#[test]
+fn the_side_that_is_too_old_is_the_one_to_upgrade() {
+    let check = |version, newest| check_versions("node", "client", version, newest);
+
+    assert_eq!([check(2, 14), check(14, 0), check(14, 15)], [Ok(()), Ok(()), Ok(())]);
+    assert!(check(2, 13).unwrap_err().ends_with("Upgrade the client to paxbank 0.15.0 or later."));
+    assert!(check(15, 16).unwrap_err().ends_with("Upgrade the node."));
 }

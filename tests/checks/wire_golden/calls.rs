@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use paxos_banking::ledger::{
     AccountState, Answer, Approval, Cause, Debt, DebtsPage, Details, End, ExpiryRule, LEVEL_FIRST, Operation, OrderKey,
-    PartBalance, PaymentPart, Price, Reason, ReferenceKind, Schedule, Split, Trace, Verdict, Wait, WholeBalance,
+    PartBalance, PaymentPart, Reason, ReferenceKind, Schedule, Split, Trace, Verdict, Wait, WholeBalance,
 };
 use paxos_banking::paxos::{Accept, Message};
 use paxos_banking::types::codec;
@@ -15,7 +15,7 @@ use paxos_banking::wire::client::{
     Known, Levels, ListedAccount, ListedPayment, LogEntry, MemberStatus, Movement, MovementKind, PaymentsPage,
     PaymentsQuery, PeerStatus, PeriodSums, ReadLevel, ReferOptions, Referred, Reply, ReplyBody, ReplyFrame, ReportCall,
     ReportCursor, ReportPage, SentMessage, State, StatementEntry, StatementPage, StatementQuery, Status, Transfer,
-    TransferOutcome, TurnoverLine, TurnoverPage, TurnoverQuery, Welcome, newest_in,
+    TransferOutcome, TurnoverLine, TurnoverPage, TurnoverQuery, Welcome,
 };
 use paxos_banking::wire::frame::frame_of;
 
@@ -28,6 +28,7 @@ pub fn examples() -> Vec<Example> {
         envelopes(),
         replies(),
         whole_statement(),
+        refer_page(),
         unsettled(),
         names(),
         outcomes(),
@@ -41,23 +42,7 @@ pub fn examples() -> Vec<Example> {
 }
 
 fn asks() -> Vec<Example> {
-    let call = |name, ask| match ask {
-        CallBody::Greet { version, newest, .. } => {
-            Example::read_by(name, frame_of(&Call { tag: 7, ask }), move |bytes| {
-                assert_eq!(codec::decode::<Call>(&bytes[4..]).unwrap().ask, CallBody::Hello { version });
-                assert_eq!(newest_in(&bytes[4..]), Some(newest));
-            })
-        }
-        CallBody::ReferPage { ref reference, .. } => {
-            let as_older_nodes_read_it = CallBody::Refer { reference: reference.clone() };
-            let call = Call { tag: 7, ask };
-            Example::read_by(name, frame_of(&call), move |bytes| {
-                assert_eq!(codec::decode::<Call>(&bytes[4..]).unwrap().ask, as_older_nodes_read_it);
-                assert_eq!(Call::from_bytes(&bytes[4..]).unwrap(), call);
-            })
-        }
-        ask => Example::frame(name, Call { tag: 7, ask }),
-    };
+    let call = |name, ask| Example::frame(name, Call { tag: 7, ask });
     let transfers = vec![
         Transfer(id('V'), account("A"), account("B"), Amount::new(60)),
         Transfer(id('Z'), account("alice@A"), account("bob@B"), Amount::new(5_000)),
@@ -66,11 +51,8 @@ fn asks() -> Vec<Example> {
     (query.from_ms, query.to_ms, query.count, query.seen) = (0, 1_735_689_600_000, 100, Height(1));
     let mut leg = CallLeg::new(vec![transfers[0]]);
     leg.alone = true;
-    let mut options = ReferOptions::default();
-    options.payers = vec![account("A")];
     every_variant!(call, CallBody {
-        Greet: "call.hello" => CallBody::Greet { version: CLIENT_PROTOCOL_VERSION, newest: CLIENT_PROTOCOL_NEWEST, token: None },
-        Hello: "call.hello_2" => CallBody::Hello { version: CLIENT_PROTOCOL_VERSION },
+        Hello: "call.hello" => CallBody::hello(None),
         Transfers: "call.transfers" => CallBody::Transfers { wait: Wait::Settled, within_ms: 5_000, transfers },
         Pay: "call.pay" => CallBody::Pay {
             wait: Wait::Local,
@@ -78,29 +60,6 @@ fn asks() -> Vec<Example> {
             until_ms: 17_000,
             transfers: vec![Transfer(id('V'), account("A"), account("B"), Amount::new(60))],
             details: vec![(0, Details::new("R-1042", "thank you", None).unwrap())],
-        },
-        PayUpTo: "call.pay_up_to" => CallBody::PayUpTo {
-            within_ms: 5_000,
-            until_ms: 17_000,
-            transfer: Transfer(id('V'), account("A"), account("B"), Amount::new(60)),
-            details: Details::new("R-1042", "", None).unwrap(),
-        },
-        PayAlone: "call.pay_alone" => CallBody::PayAlone {
-            within_ms: 5_000,
-            until_ms: 17_000,
-            transfer: Transfer(id('V'), account("A"), account("B"), Amount::new(60)),
-            details: Details::default(),
-            up_to: true,
-        },
-        PayBalancing: "call.pay_balancing" => CallBody::PayBalancing {
-            wait: Wait::Local,
-            within_ms: 5_000,
-            until_ms: 17_000,
-            transfers: ["x@A", "A"].map(|from| Transfer(id('V'), account(from), account("B"), Amount::new(60))).into(),
-            details: Details::default(),
-            price: Price::FillTo,
-            up_to: false,
-            alone: false,
         },
         Order: "call.order" => CallBody::Order {
             wait: Wait::Local, within_ms: 5_000, until_ms: 17_000, legs: vec![leg], together: false, balance: true,
@@ -141,8 +100,7 @@ fn asks() -> Vec<Example> {
         Drain: "call.drain" => CallBody::Drain { within_ms: 10_000 },
         Status: "call.status" => CallBody::Status,
         Statement: "call.statement" => CallBody::Statement(query),
-        Refer: "call.refer" => CallBody::Refer { reference: "R-1042".into() },
-        ReferPage: "call.refer_page" => CallBody::ReferPage { reference: "R-1042".into(), options },
+        Refer: "call.refer" => CallBody::Refer { reference: "R-1042".into(), options: None },
         Accounts: "call.accounts" => CallBody::Accounts(AccountsQuery::with_prefix("card-").unwrap()),
         Payments: "call.payments" => CallBody::Payments(Box::new(payments_query())),
         Upgrade: "call.upgrade" => CallBody::Upgrade { without: [node("C")].into(), within_ms: 10_000 },
@@ -312,6 +270,13 @@ fn whole_statement() -> Vec<Example> {
         Example::frame("call.whole_statement", Call { tag: 7, ask: CallBody::Statement(query) }),
         Example::frame("reply.whole_statement", Reply { tag: 7, told: ReplyBody::Statement(page) }),
     ]
+}
+
+fn refer_page() -> Vec<Example> {
+    let mut options = ReferOptions::default();
+    options.payers = vec![account("A")];
+    let ask = CallBody::Refer { reference: "R-1042".into(), options: Some(options) };
+    vec![Example::frame("call.refer_page", Call { tag: 7, ask })]
 }
 
 /// Returns a query for the unsettled payments of a site that is cut off, and a page of them.

@@ -17,10 +17,10 @@ fn numbers<const N: usize>(numbers: [u64; N]) -> Value {
 fn hello(node: &Node) -> (Client, Value) {
     let mut client = Client::connect(&node.client_address);
     // Nodes ignore unknown fields.
-    let fields = map([("version", Value::Number(2)), ("zone", text("eu"))]);
+    let fields = map([("version", Value::Number(14)), ("zone", text("eu"))]);
     let hello = map([("hello", fields)]);
     let welcome = client.ask(1, hello, "welcome");
-    assert_eq!(welcome.field("version").number(), 2);
+    assert_eq!(welcome.field("version").number(), 14);
     (client, welcome)
 }
 

@@ -10,8 +10,6 @@ use std::time::Duration;
 use futures_util::future::join;
 use paxos_banking::client::{Client, ClientOptions, State, Status};
 use paxos_banking::types::TransferId;
-use paxos_banking::wire::client::{Call, CallBody, FailureCode, Reply, ReplyBody};
-use paxos_banking::wire::{FrameLimits, read_frame, write_frame};
 use serde_json::{Value, json};
 use tempfile::TempDir;
 use tokio::net::TcpStream;
@@ -291,20 +289,16 @@ async fn v7_a_founder_that_has_lost_its_store_begins_no_second_bank_while_the_si
 }
 
 #[tokio::test]
-async fn v9_the_sixteenth_node_needs_a_confirmation_and_earlier_clients_are_told_to_update() {
+async fn v9_a_bank_of_sixteen_nodes_is_built_and_restored() {
     let mut bank = Shops::start().await;
     for number in 2..16 {
         let name = format!("S{number}");
         bank.add(&name).await;
         bank.kill(&[&name]).await;
     }
-    assert!(matches!(greet_as_release_0_1(&bank).await, ReplyBody::Welcome(_)));
     bank.run("S16", &[]).await;
-    bank.ends("members add S16", 2, "add --yes").await;
     bank.ok("members add S16 --yes").await;
     bank.ends("status", 0, "1 on, 14 off").await;
-    let reply = greet_as_release_0_1(&bank).await;
-    assert!(matches!(&reply, ReplyBody::Failed(failure) if failure.code == FailureCode::Version), "{reply:?}");
     the_balances_of_all_sites_are_restored(bank).await;
 }
 
@@ -342,13 +336,6 @@ async fn the_balances_of_all_sites_are_restored(mut bank: Shops) {
     for (account, amount) in balances {
         assert_eq!(bank.json(&format!("balance {account} --read fresh")).await["total"], amount, "{account}");
     }
-}
-
-async fn greet_as_release_0_1(bank: &Shops) -> ReplyBody {
-    let mut stream = TcpStream::connect(&bank.at["A"][1]).await.unwrap();
-    write_frame(&mut stream, &Call { tag: 1, ask: CallBody::Hello { version: 2 } }).await.unwrap();
-    let frame = read_frame(&mut stream, &FrameLimits { bytes_max: 1 << 20, idle: PATIENCE, finish: PATIENCE }).await;
-    paxos_banking::types::codec::decode::<Reply>(&frame.unwrap()).unwrap().told
 }
 
 #[tokio::test]

@@ -14,7 +14,7 @@ use crate::common::bank::{Bank, NAMES, Stores, account, node};
 use crate::common::process::PATIENCE;
 
 async fn hello<T: DeserializeOwned>(stream: &mut TcpStream, forward_to: Option<&str>) -> T {
-    let call = json!({ "tag": 7, "ask": { "hello": { "version": 2 } }, "forward_to": forward_to });
+    let call = json!({ "tag": 7, "ask": { "hello": { "version": 14 } }, "forward_to": forward_to });
     write_frame(stream, &call).await.unwrap();
     read_value(stream, &FrameLimits { bytes_max: 1 << 20, idle: PATIENCE, finish: PATIENCE }).await.unwrap()
 }

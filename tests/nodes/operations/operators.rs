@@ -5,7 +5,7 @@ use paxos_banking::client::{State, Status};
 use paxos_banking::ledger::Wait;
 use paxos_banking::service::listener::CLIENTS_MAX;
 use paxos_banking::types::{Amount, TransferId};
-use paxos_banking::wire::client::{CLIENT_PROTOCOL_VERSION, Call, CallBody, FailureCode, Reply, ReplyBody, Transfer};
+use paxos_banking::wire::client::{Call, CallBody, FailureCode, Reply, ReplyBody, Transfer};
 use paxos_banking::wire::frame::{FrameLimits, read_value, write_frame};
 use serde_json::json;
 use tokio::net::TcpStream;
@@ -268,7 +268,7 @@ async fn one_more_client_is_refused_as_busy_when_all_connections_wait_for_replie
     let mut clients = Vec::new();
     let refusal = loop {
         let mut client = TcpStream::connect(&address).await.unwrap();
-        let hello = Call { tag: 1, ask: CallBody::Hello { version: CLIENT_PROTOCOL_VERSION } };
+        let hello = Call { tag: 1, ask: CallBody::hello(None) };
         drop(write_frame(&mut client, &hello).await);
         let limits = FrameLimits { bytes_max: 1 << 20, idle: PATIENCE, finish: PATIENCE };
         let reply: Reply = read_value(&mut client, &limits).await.unwrap();

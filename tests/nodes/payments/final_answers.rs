@@ -117,8 +117,7 @@ async fn giving_up_ends_a_refund_that_waits_for_its_sale_to_be_settled() {
     let (wait, legs) = (Wait::Local, vec![refund]);
     let call =
         CallBody::Order { wait, within_ms: 60_000, until_ms: u64::MAX - 2, legs, together: false, balance: false };
-    let mut clerk = raw_client::Client::connect(bank.client_address("B")).await;
-    clerk.ask(CallBody::Greet { version: 2, newest: 12, token: None }).await;
+    let mut clerk = raw_client::Client::greeted(bank.client_address("B")).await;
     let tag = clerk.send(call).await;
     // The node reads the calls of a connection in their order.
     clerk.status().await;

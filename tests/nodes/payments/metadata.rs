@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use paxos_banking::client::{Metadata, Order, PaymentsQuery};
 use paxos_banking::ledger::{LEVEL_WITH_METADATA, Wait};
-use paxos_banking::types::{Amount, Height};
-use paxos_banking::wire::client::{CallBody, CallLeg, FailureCode, ReplyBody, Transfer};
+use paxos_banking::types::Amount;
+use paxos_banking::wire::client::{CallBody, CallLeg, ReplyBody, Transfer};
 use serde_json::{Value, json};
 
 use crate::common::bank::{Bank, account};
@@ -119,12 +119,6 @@ fn write_file(bank: &Bank, content: &str) -> String {
     file.display().to_string()
 }
 
-async fn client_with_protocol(bank: &Bank, newest: u32) -> raw_client::Client {
-    let mut client = raw_client::Client::connect(bank.client_address("A")).await;
-    assert!(matches!(client.ask(CallBody::Greet { version: 2, newest, token: None }).await, ReplyBody::Welcome(_)));
-    client
-}
-
 #[tokio::test]
 async fn r21_the_largest_metadata_reads_back_offline_after_settling_and_from_a_rebuilt_index() {
     let mut bank = bank(1_000, &[]).await;
@@ -193,7 +187,7 @@ async fn r21_a_request_that_cannot_keep_its_metadata_pays_nothing_and_raises_no_
         together: false,
         balance: false,
     };
-    let reply = client_with_protocol(&bank, 12).await.ask(call).await;
+    let reply = raw_client::Client::greeted(bank.client_address("A")).await.ask(call).await;
     assert!(matches!(&reply, ReplyBody::Failed(failure) if failure.message.contains("metadata")), "{reply:?}");
 
     let empty = json!({ "from": "A", "to": "B", "amount": 7, "metadata": { "a": " ", "b": null } });
@@ -260,7 +254,7 @@ async fn an_empty_list_means_no_metadata_on_every_route() {
 }
 
 #[tokio::test]
-async fn r21_a_retry_keeps_the_first_metadata_which_older_clients_and_logs_do_not_get() {
+async fn r21_a_retry_keeps_the_first_metadata_which_logs_do_not_get() {
     let mut bank = bank(1_000, &[]).await;
     bank.kill("A").await;
     bank.level = "debug";
@@ -273,18 +267,12 @@ async fn r21_a_retry_keeps_the_first_metadata_which_older_clients_and_logs_do_no
         let retry = succeeds(&bank, &format!("transfer A B 5 {name} --metadata model=other")).await;
         assert_eq!(retry["id"], first["id"], "{name}");
     }
-    let height = bank.settled().await;
+    bank.settled().await;
     let listed = succeeds(&bank, "payments").await;
     assert_eq!(column(&listed["payments"], "metadata"), json!([{ "model": "first-model" }]));
     bank.nodes["A"].line_with("R-1").await;
     let log = bank.nodes["A"].log();
     assert!(log.contains("R-1") && !log.contains("first-model"), "{log}");
-
-    let mut older = client_with_protocol(&bank, 11).await;
-    let ReplyBody::Payments(page) = older.ask(CallBody::Payments(Box::default())).await else { panic!() };
-    assert!(page.payments[0].details.reference.is_some() && page.payments[0].details.metadata.is_empty());
-    let chain = older.ask(CallBody::Chain { from: Height(1), to: height }).await;
-    assert!(matches!(&chain, ReplyBody::Failed(failure) if failure.code == FailureCode::Version), "{chain:?}");
 }
 
 #[tokio::test]

@@ -20,8 +20,7 @@ use crate::cli::consent::Consent;
 use crate::cli::signals::unless_interrupted;
 use crate::cli::{CommandFailure, Finished, Output, Report, remark};
 use crate::client::members::Departure;
-use crate::client::{Client, FromNode, StatusReport};
-use crate::ledger::voters::{FIFTH_LEVEL_SITES_MAX, NODES_MAX};
+use crate::client::{Client, FromNode};
 use crate::types::shell::option;
 use crate::types::text::followed_by;
 use crate::types::{Height, NodeId};
@@ -197,9 +196,9 @@ struct Add {
     /// The new node. Several are added one after the other.
     #[arg(value_name = "NODE", required = true)]
     new: Vec<NodeId>,
-    /// Do not ask before adding the sixteenth node, which locks out clients of earlier releases.
-    #[arg(long)]
-    yes: bool,
+    /// Has no effect, because the command asks nothing.
+    #[arg(long = "yes", hide = true)]
+    _yes: bool,
     #[command(flatten)]
     funding: FundingFlags,
     #[command(flatten)]
@@ -209,7 +208,7 @@ struct Add {
 }
 
 impl Add {
-    async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
+    async fn run(self) -> Result<Finished, CommandFailure> {
         let client = self.nodes.client()?;
         let within = self.deadline.deadline;
         let funding = self.funding.check(&client, &self.new, within).await?;
@@ -221,12 +220,6 @@ impl Add {
         for &new in &self.new {
             // If no node answers, the addition reports that.
             let report = client.direct_status().await.unwrap_or_default();
-            if let Some((most, release)) = outgrown_clients(&report, new) {
-                let what =
-                    format!("Clients of release {release} and earlier cannot use a bank of more than {most} nodes.");
-                Consent::new(self.yes, output).confirm(&what, "Are all of them updated?")?;
-            }
-
             let FromNode { node, told } = unless_interrupted(client.add(new, within), INTERRUPTED).await?;
             has_voters = report.voters().is_some();
             let role = if has_voters { " without a vote" } else { "" };
@@ -282,18 +275,6 @@ async fn gets_its_limits(client: &Client, site: NodeId) -> bool {
     timeout(LIMITS_WITHIN, arrival).await.is_ok()
 }
 
-/// Returns the greatest number of nodes that the clients of an earlier release accept, and that release, if adding
-/// `new` exceeds this number for the first time (V9).
-fn outgrown_clients(report: &StatusReport, new: NodeId) -> Option<(usize, &'static str)> {
-    let newest = report.nodes.values().flatten().filter(|status| status.node != new).max_by_key(|status| status.height);
-    let newest = newest?;
-    if report.voters().is_none() || newest.homes.contains_key(&new) {
-        return None;
-    }
-    let nodes = newest.homes.len();
-    [(NODES_MAX, "0.4.0"), (FIFTH_LEVEL_SITES_MAX, "0.5.0")].into_iter().find(|(most, _)| *most == nodes)
-}
-
 /// Returns flags for the nodes with which the bank began. With them, a node that lost its store does not begin a new
 /// bank.
 async fn settings(client: &Client, within: Duration) -> Result<String, CommandFailure> {
@@ -340,7 +321,7 @@ impl MembersArgs {
     pub(in crate::cli::commands) async fn run(self, output: Output) -> Result<Finished, CommandFailure> {
         match self.change {
             Some(MembersCommand::Replace(replace)) => replace.run(output).await,
-            Some(MembersCommand::Add(add)) => add.run(output).await,
+            Some(MembersCommand::Add(add)) => add.run().await,
             Some(MembersCommand::Remove(remove)) if remove.stolen => remove.shut_out(output).await,
             Some(MembersCommand::Remove(remove)) => remove.run(output).await,
             Some(MembersCommand::Voters(voters)) => voters.run().await,

@@ -118,7 +118,7 @@ impl ShowStatement {
         Ok(listing.end_with(&[("opening", opening), ("opening_text", opening_text)], ""))
     }
 
-    /// Returns the holds on the account, from the node that has answered. An old node knows none.
+    /// Returns the holds on the account, from the node that has answered.
     async fn holds(&self, client: &Client, head: &FromNode<StatementPage>) -> Vec<Hold> {
         // A node that is cut off and catching up lists no holds, and the other nodes may be unreachable.
         if head.gaps.as_ref().is_some_and(|gaps| gaps.is_cut_off && gaps.is_behind) {

@@ -62,9 +62,9 @@ impl SpellingGuard<'_> {
         CommandFailure { message, status: failure.status.min(3), ..failure }
     }
 
-    /// Fails after an error that may pass. Only warns if the nodes have no lists, because they are old or lack an index.
+    /// Fails after an error that may pass. Only warns if the nodes have no lists, because they lack an index.
     fn tolerate_missing_list(&self, error: ClientError) -> Result<(), CommandFailure> {
-        if !matches!(error.code(), "version" | "store") {
+        if error.code() != "store" {
             return Err(self.unchecked(error.into()));
         }
         remark(format_args!("the numbers in {} cannot be compared with their other spellings: {error}", self.file));

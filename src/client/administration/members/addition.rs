@@ -91,7 +91,7 @@ impl Client {
             // The node is no member, and has tried to connect: ask the bank to add it with that store.
             PeerStatus { newcomer: Some(store), .. } if outside => {
                 let ask = |within| CallBody::Add { node, store, within_ms: millis(within) };
-                match self.change(contact, &[node].into(), until, ask).await {
+                match self.change(contact, until, ask).await {
                     Err(error) if matches!(error, ClientError::Failed(_)) || Instant::now() >= until => Err(error),
                     // All nodes restart then, and the next poll shows the result.
                     _ => {

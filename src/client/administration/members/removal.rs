@@ -4,7 +4,6 @@
 //! does not answer is *lost*: another node removes it, and its unsettled approvals are given up. The *heir* is the node
 //! that serves its customers afterwards.
 
-use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
@@ -66,7 +65,7 @@ impl Client {
         // `false` sorts first, so this prefers a voter that can decide.
         let voter = voters.into_iter().min_by_key(|voter| !survey.can_decide(*voter, Ability::Log));
         let ask = |within| CallBody::ShutOut { node, heir, within_ms: millis(within) };
-        let (contact, response) = self.change(voter.unwrap_or(heir), &BTreeSet::new(), until, ask).await?;
+        let (contact, response) = self.change(voter.unwrap_or(heir), until, ask).await?;
         let ReplyBody::ShutOut(remains) = response else { return Err(self.unexpected_response(contact, "a removal")) };
         self.wait_until_serving_after_loss(heir, remains.height, until).await?;
         Ok(FromNode { node: contact, told: remains })
@@ -140,10 +139,8 @@ impl Client {
         heir: NodeId,
         until: Instant,
     ) -> Result<(), ClientError> {
-        // The removal may have to raise the format level first. That must not wait for a node that is off.
-        let without = if contact == node { BTreeSet::new() } else { [node].into() };
         let ask = |within| CallBody::Remove { node, heir, within_ms: millis(within) };
-        match self.change(contact, &without, until, ask).await {
+        match self.change(contact, until, ask).await {
             Err(error @ ClientError::Failed(_)) => Err(error),
             Err(error) if Instant::now() >= until && contact == node => Err(self.explain_stay(node, error).await),
             Err(error) if Instant::now() >= until => Err(error),
@@ -182,8 +179,7 @@ const GIVE_UP: &str = "To give up its unsettled approvals, stop its process and 
 /// Fails if the node cannot settle its log, although its store may be intact: its entries wait for its limits, or it
 /// has stopped for good.
 fn check_can_leave(node: NodeId, report: &StatusReport) -> Result<(), ClientError> {
-    // The client checks this itself, because the node that it asks may not know of these entries: among voters of
-    // 0.6.0, only the proposer does.
+    // The client checks this itself, because the node that it asks may not know of these entries.
     if report.allowance_of(node).is_some_and(|allowance| allowance.waiting > 0) {
         return Err(failed(node, FailureCode::BadCall, entries_wait(node)));
     }

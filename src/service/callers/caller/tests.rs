@@ -1,8 +1,7 @@
 use super::*;
-use crate::ledger::{Bank, Genesis, PartBalance, WholeBalance};
-use crate::store::index::ReadAccess as _;
-use crate::types::{Amount, FurtherUnit, Seq, UnitTable};
-use crate::wire::client::{StatementEntry, StatementPage};
+use crate::ledger::{PartBalance, WholeBalance};
+use crate::types::{Amount, Seq};
+use crate::wire::client::{CLIENT_PROTOCOL_NEWEST, StatementEntry, StatementPage};
 
 #[test]
 fn a_balance_has_only_the_parts_that_the_client_may_read() {
@@ -11,24 +10,10 @@ fn a_balance_has_only_the_parts_that_the_client_may_read() {
     balance.packs = Some(Vec::new());
     for (reads, parts, total, has_packs) in [(Reads::All, 1, 5, true), (Reads::Nothing, 0, 0, false)] {
         let mut response = ReplyBody::WholeBalance { balance: balance.clone(), peers_up: [].into() };
-        reads.filter_response(&mut response, 6);
+        reads.filter_response(&mut response, CLIENT_PROTOCOL_NEWEST);
         let ReplyBody::WholeBalance { balance, .. } = response else { unreachable!() };
         assert_eq!((balance.parts.len(), balance.total.units(), balance.packs.is_some()), (parts, total, has_packs));
     }
-}
-
-#[test]
-fn u7_an_old_client_sees_the_accounts_around_those_of_a_further_unit() {
-    let points = FurtherUnit::new("pts".parse().unwrap(), "PTS:0".parse().unwrap());
-    let units = UnitTable::default().with([points]).unwrap();
-    let facts = BankFacts::default();
-    facts.update(&Bank::new(&Genesis::with_units(["A".parse().unwrap()], [], &units).unwrap()), 0);
-    let [hidden, later] = ["pts-shop@A", "zoe@A"].map(|name| name.parse().unwrap());
-    assert!(Reads::All.for_version(6, &facts).may_read(hidden));
-    let old = Reads::All.for_version(5, &facts);
-    assert!(!old.may_read(hidden) && old.may_read(later));
-    // Without a unit, all accounts are alike for this client.
-    assert!(!Reads::Nothing.for_version(5, &facts).treats_alike(hidden, later));
 }
 
 #[test]
@@ -49,6 +34,6 @@ fn an_old_client_gets_only_details_that_it_knows_and_an_unknown_client_no_holds(
     let (from, to) = ("A".parse().unwrap(), "B".parse().unwrap());
     let hold = Hold { id: 7.into(), from, to, amount: Amount::new(1), until_ms: 1, note: None };
     let mut response = ReplyBody::Holds(vec![hold]);
-    Reads::Nothing.filter_response(&mut response, 5);
+    Reads::Nothing.filter_response(&mut response, CLIENT_PROTOCOL_NEWEST);
     assert_eq!(response, ReplyBody::Holds(Vec::new()));
 }

@@ -90,7 +90,8 @@ fn u6_a_limit_applies_in_its_own_unit_and_allows_no_other() {
         allow(&till, "card@A", 1).unwrap_err().contains("its limit \"40 CHF\" in the access file is not an amount")
     );
     let CallBody::Transfers { transfers, .. } = pay("pts-shop@A", 501) else { unreachable!() };
-    let up_to = CallBody::PayUpTo { within_ms: 1, until_ms: 1, transfer: transfers[0], details: Default::default() };
+    let legs = vec![crate::wire::client::CallLeg { up_to: true, ..crate::wire::client::CallLeg::new(transfers) }];
+    let up_to = CallBody::Order { wait: Wait::Local, within_ms: 1, until_ms: 1, legs, together: false, balance: false };
     assert!(till.allow_in(&facts, &up_to).unwrap_err().to_string().contains("at most 500 PTS"));
 }
 

@@ -9,7 +9,7 @@ use paxos_banking::paxos::Message;
 use paxos_banking::types::codec::decode;
 use paxos_banking::types::{Height, NodeId};
 use paxos_banking::wire::client::{
-    CALL_LIMITS, CLIENT_PROTOCOL_NEWEST, Call, CallBody, Reply, ReplyBody, Status, Welcome, token_in,
+    CALL_LIMITS, CLIENT_PROTOCOL_NEWEST, Call, CallBody, Reply, ReplyBody, Status, Welcome,
 };
 use paxos_banking::wire::frame::frame_of;
 use paxos_banking::wire::{read_frame, write_frame};
@@ -145,9 +145,9 @@ impl Thief {
             let frame = read_frame(&mut stream, &CALL_LIMITS).await.ok()?;
             let (Call { tag, ask }, status) = (Call::from_bytes(&frame).unwrap(), self.status.clone());
             let told = match ask {
-                CallBody::Hello { version } => {
+                CallBody::Hello { version, token, .. } => {
                     let (Status { node, homes, heirs, .. }, mut loot) = (status, self.loot.lock().unwrap());
-                    loot.tokens.push(token_in(&frame).is_some());
+                    loot.tokens.push(token.is_some());
                     let (newest, cluster) = (CLIENT_PROTOCOL_NEWEST, loot.liar.cluster);
                     ReplyBody::Welcome(Welcome {
                         version,

@@ -22,65 +22,67 @@ pub fn call() -> impl Strategy<Value = Call> {
     let level = prop::sample::select(vec![ReadLevel::Local, ReadLevel::Settled, ReadLevel::Fresh]);
     let transfer =
         || (id(), account(), account(), amount()).prop_map(|(id, from, to, amount)| Transfer(id, from, to, amount));
-    let ask = prop_oneof![
-        any::<u32>().prop_map(|version| CallBody::Hello { version }),
-        (wait(), number(), vec(transfer(), 0..4)).prop_map(|(wait, within_ms, transfers)| CallBody::Transfers {
-            wait,
-            within_ms,
-            transfers
-        }),
-        (wait(), number(), number(), vec(transfer(), 0..4)).prop_map(|(wait, within_ms, until_ms, transfers)| {
-            let details = Details::new("R-1", "", transfers.first().map(|transfer| transfer.0)).unwrap();
-            let details = transfers.iter().map(|_| (7, details.clone())).collect();
-            CallBody::Pay { wait, within_ms, until_ms, transfers, details }
-        }),
-        nodes().prop_map(|without| CallBody::Upgrade { without, within_ms: 7 }),
-        (node(), incarnation()).prop_map(|(node, store)| CallBody::Replace { node, store, within_ms: 7 }),
-        (node(), incarnation()).prop_map(|(node, store)| CallBody::Add { node, store, within_ms: 7 }),
-        (node(), node()).prop_map(|(node, heir)| CallBody::Remove { node, heir, within_ms: 7 }),
-        Just(CallBody::Members),
-        number().prop_map(|after| CallBody::Sent { after }),
-        (id(), account()).prop_map(|(id, account)| CallBody::Cancel { id, account }),
-        (id(), account(), wait(), number()).prop_map(|(id, account, wait, within_ms)| CallBody::Open {
-            id,
-            account,
-            wait,
-            within_ms
-        }),
-        id().prop_map(|id| CallBody::Trace { id }),
-        (id(), account()).prop_map(|id| CallBody::Recall { ids: vec![id] }),
-        (account(), level, height(), number()).prop_map(|(account, read, seen, within_ms)| CallBody::Balance {
-            account,
-            read,
-            seen,
-            within_ms
-        }),
-        seq().prop_map(|from| CallBody::Log { from }),
-        (height(), height()).prop_map(|(from, to)| CallBody::Chain { from, to }),
-        option::of(account()).prop_map(|after| CallBody::Genesis { after }),
-        number().prop_map(|within_ms| CallBody::Settle { within_ms }),
-        number().prop_map(|within_ms| CallBody::Drain { within_ms }),
-        number().prop_map(|within_ms| CallBody::Unit { unit: "kWh:0".parse().unwrap(), within_ms }),
-        (account(), number()).prop_map(|(to, within_ms)| CallBody::Supply {
-            to,
-            total: Amount::new(within_ms),
-            within_ms
-        }),
-        (id(), account()).prop_map(|(id, account)| {
-            let (state, wait) = (AccountState::Frozen, Wait::Settled);
-            CallBody::Set { id, account, state, wait, within_ms: 7 }
-        }),
-        account().prop_map(|account| CallBody::Holds { account }),
-        (account(), option::of((account(), id())), number(), height())
-            .prop_map(|(account, after, count, seen)| CallBody::HoldPage { account, after, count, seen }),
-        (account(), height()).prop_map(|(account, seen)| CallBody::WholeBalance {
-            account,
-            read: ReadLevel::Fresh,
-            seen,
-            within_ms: 7
-        }),
-        Just(CallBody::Status),
-    ];
+    let ask =
+        prop_oneof![
+            (any::<u32>(), any::<u32>(), option::of("[ -~]{0,30}"))
+                .prop_map(|(version, newest, token)| CallBody::Hello { version, newest, token }),
+            (wait(), number(), vec(transfer(), 0..4)).prop_map(|(wait, within_ms, transfers)| CallBody::Transfers {
+                wait,
+                within_ms,
+                transfers
+            }),
+            (wait(), number(), number(), vec(transfer(), 0..4)).prop_map(|(wait, within_ms, until_ms, transfers)| {
+                let details = Details::new("R-1", "", transfers.first().map(|transfer| transfer.0)).unwrap();
+                let details = transfers.iter().map(|_| (7, details.clone())).collect();
+                CallBody::Pay { wait, within_ms, until_ms, transfers, details }
+            }),
+            nodes().prop_map(|without| CallBody::Upgrade { without, within_ms: 7 }),
+            (node(), incarnation()).prop_map(|(node, store)| CallBody::Replace { node, store, within_ms: 7 }),
+            (node(), incarnation()).prop_map(|(node, store)| CallBody::Add { node, store, within_ms: 7 }),
+            (node(), node()).prop_map(|(node, heir)| CallBody::Remove { node, heir, within_ms: 7 }),
+            Just(CallBody::Members),
+            number().prop_map(|after| CallBody::Sent { after }),
+            (id(), account()).prop_map(|(id, account)| CallBody::Cancel { id, account }),
+            (id(), account(), wait(), number()).prop_map(|(id, account, wait, within_ms)| CallBody::Open {
+                id,
+                account,
+                wait,
+                within_ms
+            }),
+            id().prop_map(|id| CallBody::Trace { id }),
+            (id(), account()).prop_map(|id| CallBody::Recall { ids: vec![id] }),
+            (account(), level, height(), number()).prop_map(|(account, read, seen, within_ms)| CallBody::Balance {
+                account,
+                read,
+                seen,
+                within_ms
+            }),
+            seq().prop_map(|from| CallBody::Log { from }),
+            (height(), height()).prop_map(|(from, to)| CallBody::Chain { from, to }),
+            option::of(account()).prop_map(|after| CallBody::Genesis { after }),
+            number().prop_map(|within_ms| CallBody::Settle { within_ms }),
+            number().prop_map(|within_ms| CallBody::Drain { within_ms }),
+            number().prop_map(|within_ms| CallBody::Unit { unit: "kWh:0".parse().unwrap(), within_ms }),
+            (account(), number()).prop_map(|(to, within_ms)| CallBody::Supply {
+                to,
+                total: Amount::new(within_ms),
+                within_ms
+            }),
+            (id(), account()).prop_map(|(id, account)| {
+                let (state, wait) = (AccountState::Frozen, Wait::Settled);
+                CallBody::Set { id, account, state, wait, within_ms: 7 }
+            }),
+            account().prop_map(|account| CallBody::Holds { account }),
+            (account(), option::of((account(), id())), number(), height())
+                .prop_map(|(account, after, count, seen)| CallBody::HoldPage { account, after, count, seen }),
+            (account(), height()).prop_map(|(account, seen)| CallBody::WholeBalance {
+                account,
+                read: ReadLevel::Fresh,
+                seen,
+                within_ms: 7
+            }),
+            Just(CallBody::Status),
+        ];
     (number(), ask).prop_map(|(tag, ask)| Call { tag, ask })
 }
 

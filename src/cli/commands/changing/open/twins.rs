@@ -126,7 +126,7 @@ impl TwinSearch<'_> {
         };
         let listed = match self.guard.accounts_with_prefix(String::new(), &is_wanted).await {
             Ok(listed) => listed,
-            Err(error) if matches!(error, ClientError::Failed(_)) || error.code() == "version" => {
+            Err(error @ ClientError::Failed(_)) => {
                 remark(self.gap_text(&format!("the accounts cannot be listed ({error})")));
                 // Nodes that have no lists may have no searches either.
                 return Ok(self.probe(self.all_homes().await?).await.unwrap_or_default());

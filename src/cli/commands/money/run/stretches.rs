@@ -16,7 +16,6 @@ use crate::client::{Client, ClientError, ReadLevel};
 use crate::input::triplets::Triplet;
 use crate::ledger::Price;
 use crate::types::{AccountId, Amount, NodeId, sum};
-use crate::wire::version::DECIDES_AT_ONCE;
 
 /// Maximum number of lines in a stretch.
 pub(super) const STRETCH_MAX: usize = 2_048;
@@ -41,11 +40,11 @@ impl Stretches {
         client: &Client,
         lines: impl Iterator<Item = Option<&'a TransferLine>>,
     ) -> usize {
-        let versions = client.connected_versions();
-        let keeps_order = |site| versions.get(&site).is_some_and(|version| *version >= DECIDES_AT_ONCE);
-        let can_read = |site| versions.contains_key(&site) && !self.unreadable.contains(&site);
+        let connected = client.connected_sites();
+        let is_connected = |site| connected.contains(&site);
+        let can_read = |site| is_connected(site) && !self.unreadable.contains(&site);
         // Reads more balances while stretches are long.
-        let draft = DraftStretch::of(lines, keeps_order, can_read, LINES_MIN.max(4 * self.last_length));
+        let draft = DraftStretch::of(lines, is_connected, can_read, LINES_MIN.max(4 * self.last_length));
 
         let balances = match draft.length >= LINES_MIN {
             true => self.read_balances(client, &draft.to_read).await,
@@ -103,14 +102,14 @@ struct Debits {
 impl DraftStretch {
     fn of<'a>(
         lines: impl Iterator<Item = Option<&'a TransferLine>>,
-        keeps_order: impl Fn(NodeId) -> bool,
+        is_connected: impl Fn(NodeId) -> bool,
         can_read: impl Fn(NodeId) -> bool,
         reads_max: usize,
     ) -> Self {
         let mut draft = Self::default();
         for line in lines {
             let covered = draft.to_cover.len();
-            if line.is_some_and(|line| !draft.add(line, &keeps_order)) {
+            if line.is_some_and(|line| !draft.add(line, &is_connected)) {
                 break;
             }
 
@@ -125,32 +124,29 @@ impl DraftStretch {
     }
 
     /// Records what a line does to its accounts. Returns false if it cannot join, whatever the balances are.
-    fn add(&mut self, line: &TransferLine, keeps_order: impl Fn(NodeId) -> bool) -> bool {
-        let Some(site) = deciding_site(line) else { return false };
-        let is_ordered = keeps_order(site);
+    fn add(&mut self, line: &TransferLine, is_connected: impl Fn(NodeId) -> bool) -> bool {
+        // The first line of a site is sent alone, which shows whether the site is reachable.
+        let Some(site) = deciding_site(line).filter(|site| is_connected(*site)) else { return false };
         let is_exact = line.balancing.as_ref().is_none_or(|leg| leg.is_simple() && !leg.may_pay_less());
 
         for Triplet { from, amount, .. } in line.triplets() {
             let part = if from.home() == site { from } else { from.whole() };
             let payer = self.uses.entry(from.whole()).or_default();
             let earlier = payer.debits.unwrap_or(Debits { part, total: Some(Amount::ZERO) });
-            // Without an earlier credit, the line could pay less, or an older site could refuse it.
-            if earlier.part != part || payer.is_credited && !(is_exact && is_ordered) {
+            // Without an earlier credit, the line could pay less.
+            if earlier.part != part || payer.is_credited && !is_exact {
                 return false;
             }
 
             let total = if is_exact { earlier.total.map(|total| sum([total, amount])) } else { None };
-            let debits = Debits { part, total };
-            payer.debits = Some(debits);
-            // At an older site, later lines overtake one that waits for money.
-            self.to_cover.extend((!is_ordered).then_some((self.length, debits)));
+            payer.debits = Some(Debits { part, total });
         }
 
         let payee = self.uses.entry(line.triplet.to.whole()).or_default();
         payee.is_credited = true;
         let overtaken = payee.debits.filter(|debits| debits.part.home() != site);
         self.to_cover.extend(overtaken.map(|debits| (self.length, debits)));
-        (is_exact || is_ordered) && overtaken.is_none_or(|debits| debits.total.is_some())
+        overtaken.is_none_or(|debits| debits.total.is_some())
     }
 
     /// Returns the number of lines that can be sent together with these balances.
@@ -187,7 +183,7 @@ mod tests {
     use crate::input::table::TableOptions;
 
     /// Returns the lengths of the stretches in a file. The accounts with `rich` in their names always have 10, and the
-    /// site `OLD` runs an older release.
+    /// client has no connection with the site `OFF`.
     fn lengths(file: &str) -> Vec<usize> {
         let options = TableOptions { allows_lists: true, ..TableOptions::default() };
         let checked = Checked::read(file.replace(' ', "\n").as_bytes(), "it", options, LineFlags::default());
@@ -196,7 +192,7 @@ mod tests {
 
         let mut lengths = Vec::new();
         while !lines.is_empty() {
-            let draft = DraftStretch::of(lines.iter().map(Some), |site| site.as_str() != "OLD", |_| true, LINES_MIN);
+            let draft = DraftStretch::of(lines.iter().map(Some), |site| site.as_str() != "OFF", |_| true, LINES_MIN);
             let rich = draft.to_read.iter().filter(|part| part.name().contains("rich"));
             let length = draft.length_with(&rich.map(|part| (*part, Amount::new(10))).collect());
             lengths.push(lines.drain(..length).count());
@@ -227,8 +223,7 @@ mod tests {
     }
 
     #[test]
-    fn an_older_site_gets_only_covered_debits_that_follow_no_credit() {
-        assert_eq!(lengths("rich@OLD,x@A,6 rich@OLD,x@A,4 rich@OLD,x@A,1 y@OLD,x@A,1"), [2, 1, 1]);
-        assert_eq!(lengths("y@B,rich@OLD,5 rich@OLD,x@A,5"), [1, 1]);
+    fn a_line_of_a_site_without_a_connection_joins_no_stretch() {
+        assert_eq!(lengths("x@A,y@A,1 rich@OFF,x@A,6 rich@OFF,x@A,4 x@A,y@A,1 x@A,y@A,1"), [1, 1, 1, 2]);
     }
 }

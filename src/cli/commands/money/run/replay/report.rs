@@ -106,7 +106,7 @@ impl RowEnd {
                 (OutcomeCode::Unknown, "overpaid", why)
             }
             Self::Expired => {
-                let why = "its site does not repeat this id; if that runs release 0.6.0 or an earlier one, upgrade it";
+                let why = "its site does not repeat this id";
                 (OutcomeCode::NotSent, "expired", why.to_owned())
             }
             Self::HeldBack => (OutcomeCode::NotSent, "not_sent", "an earlier row is not decided".to_owned()),

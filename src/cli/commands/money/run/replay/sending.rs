@@ -168,9 +168,9 @@ impl RowSender {
         };
         let schedule = lost.details.schedule.as_deref();
         match (send(schedule).await, schedule) {
-            // Older nodes take no next time, and no node one that a wrong clock has given.
+            // No node takes a next time that a wrong clock has given.
             (Err(error), Some(Schedule::Refill(refill @ Refill { wanted_next_ms: Some(_), .. })))
-                if matches!(error.code(), "version" | "bad_call") =>
+                if error.code() == "bad_call" =>
             {
                 send(Some(&Schedule::Refill(Refill { wanted_next_ms: None, ..refill.clone() }))).await
             }
