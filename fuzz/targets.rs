@@ -24,7 +24,7 @@ use paxos_banking::types::codec;
 use paxos_banking::types::text::printable;
 use paxos_banking::types::text_file::TextReader;
 use paxos_banking::types::{AccountId, Amount, Epoch};
-use paxos_banking::wire::client::{Call, Reply, ReplyFrame};
+use paxos_banking::wire::client::{Call, Reply};
 use paxos_banking::wire::frame::{FrameLimits, read_value};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -76,7 +76,7 @@ pub fn calls(data: &[u8]) {
 /// Reads a reply without its length, as a client does.
 pub fn replies(data: &[u8]) {
     check_round_trip::<Reply>(data);
-    assert_eq!(ReplyFrame::from_bytes(data).ok(), codec::decode(data).ok(), "with serde and without");
+    assert_eq!(Reply::from_bytes(data).ok(), codec::decode(data).ok(), "with serde and without");
 }
 
 /// Reads a message without its length, as a node does at its peer port.

@@ -14,7 +14,7 @@ use serde::{Deserialize, Serialize};
 
 pub use super::access_status::AccessStatus;
 pub use super::account::{Balance, Hold, HoldPage};
-pub use super::envelope::{CallFrame, ReplyFrame};
+pub use super::envelope::{Call, Reply};
 pub use super::failure::{Failure, FailureCode};
 use super::frame::FrameLimits;
 pub use super::gaps::Gaps;
@@ -39,10 +39,10 @@ pub use super::turnover::{Sellers, Turnover, TurnoverLine, TurnoverPage, Turnove
 pub use super::version::{CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, client_protocol_for};
 pub use super::welcome::Welcome;
 use crate::ledger::{Details, Request, Wait};
-use crate::types::codec::{DecodeError, ValueReader};
+use crate::types::codec::ValueReader;
 use crate::types::{AccountId, Amount, TransferId};
 pub use call::CallBody;
-pub use reply::{LogEntry, Reply, ReplyBody};
+pub use reply::{LogEntry, ReplyBody};
 
 /// Limits for the frames of clients.
 pub const CALL_LIMITS: FrameLimits =
@@ -67,26 +67,6 @@ pub const LOG_PAGE_MAX: usize = 4_096;
 
 /// Approximate size of the blocks in a reply, which has at least one block.
 pub const CHAIN_PAGE_BYTES: usize = 1 << 20;
-
-/// A call of a client.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Call {
-    /// Number that the client has chosen for the call.
-    pub tag: u64,
-    /// The question or request.
-    pub ask: CallBody,
-}
-
-impl Call {
-    /// Reads the call in a frame, whose content is not trusted.
-    ///
-    /// # Errors
-    /// The errors of [`crate::types::codec::decode`].
-    pub fn from_bytes(frame: &[u8]) -> Result<Self, DecodeError> {
-        let CallFrame { tag, ask, .. } = CallFrame::from_bytes(frame)?;
-        Ok(Self { tag, ask })
-    }
-}
 
 impl CallBody {
     /// Reads [`CallBody::Transfers`] or [`CallBody::Pay`] without serde, which is faster.

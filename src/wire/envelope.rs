@@ -12,10 +12,9 @@ use crate::ledger::Fork;
 use crate::types::codec::{self, DecodeError, ValueReader};
 use crate::types::{FurtherUnit, NodeId};
 
-/// A [`Call`](super::client::Call) with all its fields.
+/// A call of a client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct CallFrame {
+pub struct Call {
     /// Number that the client has chosen for the call.
     pub tag: u64,
     /// The question or request.
@@ -43,11 +42,10 @@ pub struct CallFrame {
     pub(crate) budget_from: Option<Instant>,
 }
 
-/// A [`Reply`](super::client::Reply) with all its fields.
+/// A reply of a node.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct ReplyFrame {
-    /// Tag of the call.
+pub struct Reply {
+    /// Tag of the call; 0 if the call could not be read. The node closes the connection then.
     pub tag: u64,
     /// The answer.
     pub told: ReplyBody,
@@ -71,13 +69,13 @@ pub struct ReplyFrame {
     pub(crate) clock_offset_ms: Option<i64>,
 }
 
-impl CallFrame {
+impl Call {
     /// Creates a call.
-    pub fn new(tag: u64, ask: CallBody, units_known: Option<u8>) -> Self {
+    pub fn new(tag: u64, ask: CallBody) -> Self {
         Self {
             tag,
             ask,
-            units_known,
+            units_known: None,
             repeated_ms: None,
             repeats_refill: false,
             followed_by: None,
@@ -114,17 +112,17 @@ impl CallFrame {
             3 => Some(u8::try_from(from.name("units_known").and_then(|()| from.number())?).ok()?),
             _ => return None,
         };
-        Some(Self::new(tag, ask, units_known))
+        Some(Self { units_known, ..Self::new(tag, ask) })
     }
 }
 
-impl ReplyFrame {
+impl Reply {
     /// Creates a reply.
-    pub fn new(tag: u64, told: ReplyBody, further_units: Vec<FurtherUnit>) -> Self {
+    pub fn new(tag: u64, told: ReplyBody) -> Self {
         Self {
             tag,
             told,
-            further_units,
+            further_units: Vec::new(),
             earlier: Vec::new(),
             voters: BTreeSet::new(),
             bound_to: None,
@@ -149,7 +147,7 @@ impl ReplyFrame {
         from.name("told")?;
         from.begin(1)?;
         from.name("outcomes")?;
-        Some(Self::new(tag, ReplyBody::Outcomes(TransferOutcome::read_all(from)?), Vec::new()))
+        Some(Self::new(tag, ReplyBody::Outcomes(TransferOutcome::read_all(from)?)))
     }
 
     /// Returns the whole frame with this reply. Writes outcomes without serde, which is faster.

@@ -12,7 +12,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{mpsc, oneshot};
 
-use super::client::{CallBody, CallFrame, Failure, ReplyBody, TransferOutcome};
+use super::client::{Call, CallBody, Failure, ReplyBody, TransferOutcome};
 use super::delays::Delays;
 use crate::types::FurtherUnit;
 
@@ -56,7 +56,7 @@ impl SocketEnds {
 /// A call on its way to the node.
 #[cfg_attr(not(feature = "node"), expect(dead_code, reason = "only a node reads it"))]
 pub(crate) struct DirectOrder {
-    pub(crate) call: Box<CallFrame>,
+    pub(crate) call: Box<Call>,
     pub(crate) reply_to: oneshot::Sender<DirectReply>,
 }
 
@@ -110,7 +110,7 @@ impl ShortcutEntrance {
     ///
     /// The call leaves when the other tasks that are ready have run, or with [`GATHERED_MAX`] requests. So requests
     /// that arrive together share a wake-up of the node.
-    pub(crate) fn send(self: &Arc<Self>, call: CallFrame) -> Option<oneshot::Receiver<DirectReply>> {
+    pub(crate) fn send(self: &Arc<Self>, call: Call) -> Option<oneshot::Receiver<DirectReply>> {
         if self.to_node.is_closed() {
             return None;
         }
@@ -151,7 +151,7 @@ mod tests {
     async fn orders_of_one_turn_arrive_together_and_none_waits_for_a_node_that_has_ended() {
         let address = SocketAddr::from(([127, 0, 0, 1], 1));
         let (entrance, mut shortcut) = ShortcutEntrance::open(SocketEnds::Tcp { client: address, node: address });
-        let send = |tag| entrance.send(CallFrame::new(tag, CallBody::Recall { ids: Vec::new() }, None));
+        let send = |tag| entrance.send(Call::new(tag, CallBody::Recall { ids: Vec::new() }));
         let _replies = [1, 2, 3].map(send);
         let orders = shortcut.orders.recv().await.unwrap();
         assert_eq!(orders.iter().map(|order| order.call.tag).collect::<Vec<_>>(), [1, 2, 3]);
@@ -169,7 +169,7 @@ mod tests {
         let send = |count| {
             let transfer = || Transfer(1.into(), "A".parse().unwrap(), "B".parse().unwrap(), Amount::new(1));
             let transfers = std::iter::repeat_with(transfer).take(count).collect();
-            entrance.send(CallFrame::new(0, CallBody::Transfers { wait: Wait::Local, within_ms: 1, transfers }, None))
+            entrance.send(Call::new(0, CallBody::Transfers { wait: Wait::Local, within_ms: 1, transfers }))
         };
         let _replies = [1; GATHERED_MAX + 1].map(send);
         assert_eq!(shortcut.orders.try_recv().unwrap().len(), GATHERED_MAX);

@@ -198,8 +198,8 @@ async fn serve(mut stream: TcpStream, script: Script, calls: Arc<Mutex<Vec<CallB
         let acts = (script.lock().unwrap())(&call);
         for act in acts {
             let sent = match act {
-                Act::Send(told) => write_frame(&mut stream, &Reply { tag: call.tag, told }).await,
-                Act::SendTo(tag, told) => write_frame(&mut stream, &Reply { tag, told }).await,
+                Act::Send(told) => write_frame(&mut stream, &Reply::new(call.tag, told)).await,
+                Act::SendTo(tag, told) => write_frame(&mut stream, &Reply::new(tag, told)).await,
                 Act::Raw(bytes) => stream.write_all(&bytes).await,
                 Act::Close => return,
             };

@@ -39,7 +39,7 @@ impl Client {
 
     pub async fn send(&mut self, ask: CallBody) -> u64 {
         self.tag += 1;
-        self.stream.write_all(&frame_of(&Call { tag: self.tag, ask })).await.unwrap();
+        self.stream.write_all(&frame_of(&Call::new(self.tag, ask))).await.unwrap();
         self.tag
     }
 
@@ -54,7 +54,7 @@ impl Client {
     pub async fn outcomes(&mut self, tag: u64, count: usize) -> BTreeMap<u32, Answer> {
         let mut outcomes = BTreeMap::new();
         while outcomes.len() < count {
-            let Reply { tag: reply_tag, told } = self.reply().await.unwrap();
+            let Reply { tag: reply_tag, told, .. } = self.reply().await.unwrap();
             let ReplyBody::Outcomes(batch) = told else { panic!("{told:?}") };
             assert_eq!(reply_tag, tag);
             for outcome in batch {

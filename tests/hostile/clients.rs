@@ -23,7 +23,7 @@ const FILES_MAX: usize = 512 + 128 + 64;
 const QUIET_MEMORY_MAX: u64 = 128;
 
 fn hello() -> Vec<u8> {
-    frame_of(&Call { tag: 1, ask: CallBody::hello(None) })
+    frame_of(&Call::new(1, CallBody::hello(None)))
 }
 
 /// Opens enough connections to fill all connection slots of the node. Then checks that 20 further clients are

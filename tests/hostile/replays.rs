@@ -28,7 +28,7 @@ async fn replay(node: &Node, frames: &[Vec<u8>], outcomes: usize) -> BTreeMap<(u
     client.raw(&frames.concat()).await;
     let mut answers = BTreeMap::new();
     while answers.len() < outcomes {
-        let Reply { tag, told: answer } = client.reply().await.unwrap();
+        let Reply { tag, told: answer, .. } = client.reply().await.unwrap();
         match answer {
             ReplyBody::Outcomes(some) => {
                 for outcome in some {
@@ -59,14 +59,14 @@ async fn r10_a_clients_calls_sent_again_in_any_order_execute_nothing_twice() {
     let node = Node::start("info").await;
     Client::greeted(node.client_address()).await.until_ready().await;
     let [x, y] = ACCOUNTS;
-    let hello = frame_of(&Call { tag: 1, ask: CallBody::hello(None) });
+    let hello = frame_of(&Call::new(1, CallBody::hello(None)));
     let pay =
-        |tag: u64, some: &[(u128, &str, &str, u64)]| frame_of(&Call { tag, ask: transfers(Wait::Local, 5_000, some) });
+        |tag: u64, some: &[(u128, &str, &str, u64)]| frame_of(&Call::new(tag, transfers(Wait::Local, 5_000, some)));
     let open = CallBody::Open { id: 9u128.into(), account: account("z@A"), wait: Wait::Local, within_ms: 5_000 };
     let calls = [
         pay(2, &[(1, x, y, 10), (2, y, x, 3)]),
         pay(3, &[(3, x, y, 5), (4, x, x, 1), (5, x, y, 9_000_000)]),
-        frame_of(&Call { tag: 4, ask: open }),
+        frame_of(&Call::new(4, open)),
     ];
     let recorded = [&[hello.clone()][..], &calls].concat();
     let first = replay(&node, &recorded, 6).await;

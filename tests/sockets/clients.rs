@@ -48,7 +48,9 @@ async fn calls_are_pipelined_and_a_slow_one_does_not_hold_up_the_next() {
     let quick = client.send(transfers(Wait::Local, 5_000, &[(2, "A", "B", 5)])).await;
     let mut answers = BTreeMap::new();
     while answers.len() < 2 {
-        let Reply { tag, told: ReplyBody::Outcomes(mut outcomes) } = client.reply().await.unwrap() else { panic!() };
+        let Reply { tag, told: ReplyBody::Outcomes(mut outcomes), .. } = client.reply().await.unwrap() else {
+            panic!()
+        };
         answers.insert(tag, outcomes.remove(0).answer(node("A")).unwrap());
     }
     assert_eq!((answers[&slow].clone(), answers[&quick].clone()), (approved(1, Some(1)), approved(2, None)));
@@ -268,7 +270,9 @@ async fn a_client_that_does_not_read_gets_backpressure_blocks_nobody_and_loses_n
     // Some replies bypassed the writer, some were split, and some waited in their call.
     let mut answered = BTreeMap::new();
     while answered.values().map(BTreeSet::len).sum::<usize>() < sent * batch.len() {
-        let Reply { tag, told: ReplyBody::Outcomes(outcomes) } = not_reading.reply().await.unwrap() else { panic!() };
+        let Reply { tag, told: ReplyBody::Outcomes(outcomes), .. } = not_reading.reply().await.unwrap() else {
+            panic!()
+        };
         for outcome in outcomes {
             assert!(answered.entry(tag).or_insert_with(BTreeSet::new).insert(outcome.index()), "told once");
         }
@@ -287,7 +291,7 @@ async fn thousands_of_small_calls_at_once_are_all_answered() {
         let mut bytes = Vec::new();
         for tag in tags.clone() {
             let ask = transfers(wait, 20_000, &[(u128::from(tag), "A", "B", 1)]);
-            bytes.extend(frame_of(&Call { tag, ask }));
+            bytes.extend(frame_of(&Call::new(tag, ask)));
         }
         let sender = tokio::task::spawn_local(async move {
             to.write_all(&bytes).await.unwrap();

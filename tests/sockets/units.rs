@@ -5,7 +5,7 @@ use std::time::Duration;
 use paxos_banking::client::{Client, ClientOptions, Order, Outcome};
 use paxos_banking::ledger::{LEVEL_WITH_EXTENDED_UNITS, Request, Wait};
 use paxos_banking::types::{Amount, FurtherUnit, Height};
-use paxos_banking::wire::client::{CallBody, CallFrame, FailureCode, ReadLevel, ReplyBody};
+use paxos_banking::wire::client::{Call, CallBody, FailureCode, ReadLevel, ReplyBody};
 use paxos_banking::wire::frame::frame_of;
 
 use crate::bank::{self, Plan, Sockets, account, three};
@@ -83,7 +83,11 @@ async fn u5_a_question_that_waits_while_its_unit_arrives_is_checked_again() {
             CallBody::Supply { to: account, total: Amount::new(100_000), within_ms },
             CallBody::Balance { account, read: ReadLevel::Local, seen: Height(0), within_ms },
         ];
-        let frames = calls.into_iter().flat_map(|ask| frame_of(&CallFrame::new(9, ask, Some(known))));
+        let frames = calls.into_iter().flat_map(|ask| {
+            let mut call = Call::new(9, ask);
+            call.units_known = Some(known);
+            frame_of(&call)
+        });
         let mut client = raw_client::Client::greeted(server.client_address()).await;
         client.raw(&frames.collect::<Vec<_>>()).await;
         for expected in [None, None, Some(FailureCode::BadCall), Some(FailureCode::BadCall)] {

@@ -137,7 +137,7 @@ impl Frames {
         let first_id = self.ids.take(self.batch);
         let start = out.len();
         out.extend([0; 4]);
-        codec::encode_into(out, &Call { tag, ask: self.call_without_transfers() });
+        codec::encode_into(out, &Call::new(tag, self.call_without_transfers()));
         // Replaces the empty array of transfers (0x90) by an array with a length of 32 bits (0xdd).
         const EMPTY: &[u8] = b"transfers\x90";
         let field = memchr::memmem::find(&out[start..], EMPTY).expect("the call has this field");

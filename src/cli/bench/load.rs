@@ -17,7 +17,7 @@ use crate::ledger::Answer;
 use crate::types::NodeId;
 use crate::types::entropy::Entropy;
 use crate::wire::access::{Identity, tls};
-use crate::wire::client::{Call, CallBody, REPLY_BYTES_MAX, Reply, ReplyBody, ReplyFrame};
+use crate::wire::client::{Call, CallBody, REPLY_BYTES_MAX, Reply, ReplyBody};
 use crate::wire::frame::frame_of;
 
 /// Pause before a call is repeated after the answer `busy`.
@@ -156,7 +156,7 @@ pub(super) async fn connect(address: &str, identity: Option<&Identity>) -> std::
 async fn greet(address: &str, identity: Option<&Identity>) -> std::io::Result<(Stream, NodeId)> {
     let mut stream = connect(address, identity).await?;
     let hello = CallBody::hello(identity.and_then(Identity::token));
-    stream.write_all(&frame_of(&Call { tag: 0, ask: hello })).await?;
+    stream.write_all(&frame_of(&Call::new(0, hello))).await?;
     stream.flush().await?;
     let mut replies = Replies::default();
     loop {
@@ -232,7 +232,7 @@ impl CallerSocket {
             replies.fill(&mut self.stream).await?;
 
             let mut busy = false;
-            while let Some(Reply { tag, told }) = replies.next()? {
+            while let Some(Reply { tag, told, .. }) = replies.next()? {
                 let tag = usize::try_from(tag).unwrap_or(usize::MAX);
                 match self.take(tag, told)? {
                     CallProgress::Part => {}
@@ -363,8 +363,8 @@ impl Replies {
             return Err(std::io::Error::other("a reply that is too long"));
         }
         let Some(frame) = rest.get(..length) else { return Ok(None) };
-        let ReplyFrame { tag, told, .. } = ReplyFrame::from_bytes(frame).map_err(std::io::Error::other)?;
+        let reply = Reply::from_bytes(frame).map_err(std::io::Error::other)?;
         self.taken += 4 + length;
-        Ok(Some(Reply { tag, told }))
+        Ok(Some(reply))
     }
 }

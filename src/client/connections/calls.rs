@@ -13,7 +13,7 @@ use super::connection::locked;
 use crate::client::error::NodeError;
 use crate::ledger::{Answer, Cause, Split};
 use crate::types::{Amount, NodeId};
-use crate::wire::client::{Failure, Reply, ReplyBody, TransferOutcome};
+use crate::wire::client::{Failure, ReplyBody, TransferOutcome};
 
 /// A home's answer to one transfer.
 #[derive(Clone)]
@@ -188,7 +188,7 @@ impl Calls {
     ///
     /// # Errors
     /// The reason why the reply is invalid. The connection can no longer be used then.
-    pub(in crate::client) fn deliver(&self, Reply { tag, told: response }: Reply) -> Result<(), String> {
+    pub(in crate::client) fn deliver(&self, tag: u64, response: ReplyBody) -> Result<(), String> {
         let mut table = locked(&self.table);
         table.last_reply = Instant::now();
         if tag == 0 || tag > table.tag {

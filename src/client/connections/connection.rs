@@ -26,7 +26,7 @@ use crate::client::Client;
 use crate::client::error::NodeError;
 use crate::ledger::voters::SITES_MAX;
 use crate::types::NodeId;
-use crate::wire::client::{CallBody, CallFrame, REPLY_BYTES_MAX, Reply, ReplyBody};
+use crate::wire::client::{Call, CallBody, REPLY_BYTES_MAX, ReplyBody};
 use crate::wire::connect::{connect_any, is_dial_out};
 use crate::wire::delays::{self, Delay, DelayTimer};
 use crate::wire::frame::{FrameLimits, frame_of};
@@ -213,7 +213,7 @@ impl NodeConnection {
     pub(in crate::client) async fn ask_best_effort(&self, ask: CallBody, within: Duration) -> Option<ReplyBody> {
         let (_permit, queue_slot) = self.reserve_call(Instant::now() + within).await?;
         let (tag, answer) = self.calls.wait_for_one().ok()?;
-        queue_slot.send(frame_of(&CallFrame::new(tag.number(), ask, None)));
+        queue_slot.send(frame_of(&Call::new(tag.number(), ask)));
         timeout(within, answer).await.ok()?.ok()?.ok().map(|reply| self.believed(reply))
     }
 
@@ -277,7 +277,7 @@ impl NodeConnection {
         let began = Instant::now();
         let _timer = DelayTimer::start(Delay::Site(self.node()));
         let (tag, answered) = self.calls.wait_for_one()?;
-        let call = CallFrame { budget_from, ..call_with_units(tag.number(), ask, client.parsed_with()) };
+        let call = Call { budget_from, ..call_with_units(tag.number(), ask, client.parsed_with()) };
         let reply = shortcut.send(call).ok_or_else(|| self.last_error())?;
         let DirectReply { answer, failure, further_units, .. } = match timeout_at(until, reply).await {
             Ok(reply) => reply.map_err(|_| self.last_error())?,
@@ -286,7 +286,7 @@ impl NodeConnection {
 
         self.units.learn_further(further_units);
         let told = answer.map(|answer| *answer).or(failure.map(ReplyBody::Failed)).ok_or_else(|| self.last_error())?;
-        drop(self.calls.deliver(Reply { tag: tag.number(), told }));
+        drop(self.calls.deliver(tag.number(), told));
         answered.await.map_err(|_| self.last_error())?.map(|reply| self.believed(reply))
     }
 
@@ -329,7 +329,7 @@ impl NodeConnection {
         }
     }
 
-    async fn submit_to_socket(&self, until: Instant, count: usize, call: impl FnOnce(u64) -> CallFrame) -> BatchResult {
+    async fn submit_to_socket(&self, until: Instant, count: usize, call: impl FnOnce(u64) -> Call) -> BatchResult {
         let began = Instant::now();
         let _timer = DelayTimer::start(Delay::Site(self.node()));
         let Some((_permit, queue_slot)) = self.reserve_call(until).await else {
@@ -407,9 +407,9 @@ impl Drop for NodeConnection {
 }
 
 /// Returns a call whose amounts were parsed with this number of further units.
-fn call_with_units(tag: u64, ask: CallBody, parsed_with: Option<u8>) -> CallFrame {
+fn call_with_units(tag: u64, ask: CallBody, parsed_with: Option<u8>) -> Call {
     let units_known = if ask.has_amounts() { parsed_with } else { None };
-    CallFrame::new(tag, ask, units_known)
+    Call { units_known, ..Call::new(tag, ask) }
 }
 
 /// Returns how long a node may take so that its answer arrives in time. A tenth of the remaining time, and at most half

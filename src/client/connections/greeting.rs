@@ -15,7 +15,7 @@ use crate::types::codec::{self, DecodeError};
 use crate::types::{FurtherUnit, NodeId};
 use crate::wire::access::tls::{self, Shown};
 use crate::wire::access::{Identity, Party};
-use crate::wire::client::{Call, CallBody, FailureCode, ReplyBody, ReplyFrame, Welcome};
+use crate::wire::client::{Call, CallBody, FailureCode, Reply, ReplyBody, Welcome};
 use crate::wire::forward::{ForwardCall, Forwarded};
 use crate::wire::frame::{FrameError, read_frame, write_frame};
 use crate::wire::socket::{ReadHalf, Socket, WriteHalf};
@@ -144,7 +144,7 @@ impl Greeter {
         let ask = CallBody::hello(token.or(self.own_token.get().map(String::as_str)));
         let written = match forward_to {
             Some(forward_to) => write_frame(&mut writer, &ForwardCall { tag, ask, forward_to }).await,
-            None => write_frame(&mut writer, &Call { tag, ask }).await,
+            None => write_frame(&mut writer, &Call::new(tag, ask)).await,
         };
         written.map_err(|error| unreachable(error.to_string()))?;
         let frame = read_frame(&mut reader, &REPLY_LIMITS).await.map_err(|error| match (&tls_identity, error) {
@@ -162,7 +162,7 @@ impl Greeter {
             let next = Hop { forward_to: (forwarded != wanted).then_some(wanted), is_given: false };
             return Box::pin(self.greet_within(hops - 1, address, stream.into(), next)).await;
         }
-        let ReplyFrame { told, further_units: further, earlier, voters, bound_to, till, clock_offset_ms, .. } =
+        let Reply { told, further_units: further, earlier, voters, bound_to, till, clock_offset_ms, .. } =
             decode_reply(&frame).map_err(|error| unreachable(explain_missing_welcome(&error.into())))?;
         let till = bound_to.zip(till).map(|(site, customers)| Till::new(site, &customers));
         let welcome = match told {
@@ -198,7 +198,7 @@ impl Greeter {
 
 /// Decodes outside of the async function, so that the generic decoder is not compiled again in each program.
 #[inline(never)]
-fn decode_reply(frame: &[u8]) -> Result<ReplyFrame, DecodeError> {
+fn decode_reply(frame: &[u8]) -> Result<Reply, DecodeError> {
     codec::decode(frame)
 }
 

@@ -14,7 +14,7 @@ use super::connection::REPLY_LIMITS;
 use super::test_clock::TestClock;
 use super::units::KnownUnits;
 use crate::client::error::NodeError;
-use crate::wire::client::{Reply, ReplyFrame};
+use crate::wire::client::Reply;
 use crate::wire::frame::{FrameError, read_frame};
 use crate::wire::socket::{ReadHalf, WriteHalf};
 
@@ -48,11 +48,11 @@ pub(super) async fn read(
 ) {
     let node = calls.node();
     let why = loop {
-        match read_frame(&mut from, &REPLY_LIMITS).await.and_then(|frame| Ok(ReplyFrame::from_bytes(&frame)?)) {
-            Ok(ReplyFrame { tag, told, further_units, clock_offset_ms, .. }) => {
+        match read_frame(&mut from, &REPLY_LIMITS).await.and_then(|frame| Ok(Reply::from_bytes(&frame)?)) {
+            Ok(Reply { tag, told, further_units, clock_offset_ms, .. }) => {
                 test_clock.learn(clock_offset_ms);
                 units.learn_further(further_units);
-                if let Err(why) = calls.deliver(Reply { tag, told }) {
+                if let Err(why) = calls.deliver(tag, told) {
                     break NodeError::Garbled { node, why };
                 }
             }

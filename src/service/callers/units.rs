@@ -10,7 +10,7 @@ use crate::service::ClientPorts;
 use crate::service::failure;
 use crate::types::{AccountId, FurtherUnit, NodeId, UnitTable};
 use crate::wire::access::BankFacts;
-use crate::wire::client::{CallBody, Failure, FailureCode, ReplyBody, ReplyFrame};
+use crate::wire::client::{CallBody, Failure, FailureCode, Reply, ReplyBody};
 
 /// The units that a client knew when it made a call.
 #[derive(Clone, Copy)]
@@ -76,15 +76,14 @@ impl ReplyEncoder {
         }
     }
 
-    pub(in crate::service) fn reply(&mut self, tag: u64, told: ReplyBody) -> ReplyFrame {
+    pub(in crate::service) fn reply(&mut self, tag: u64, told: ReplyBody) -> Reply {
         let units = self.facts.units();
-        let mut further_units = Vec::new();
+        let mut frame = Reply::new(tag, told);
         if units.further().len() > self.units_sent {
-            further_units = units.further().to_vec();
-            self.units_sent = further_units.len();
+            frame.further_units = units.further().to_vec();
+            self.units_sent = frame.further_units.len();
         }
 
-        let mut frame = ReplyFrame::new(tag, told, further_units);
         if let ReplyBody::Welcome(_) = &frame.told {
             frame.earlier = self.earlier.as_deref().unwrap_or_default().to_vec();
             frame.voters.clone_from(&self.voters);

@@ -25,7 +25,7 @@ use crate::service::reading::questions::ClientQuestion;
 use crate::service::{ClientConnection, OpenCall, ReplyPath, TimedOrder, WITHIN_MAX, failure};
 use crate::types::Height;
 use crate::wire::FrameError;
-use crate::wire::client::{CallBody, CallFrame, Failure, FailureCode, TRANSFERS_MAX};
+use crate::wire::client::{Call, CallBody, Failure, FailureCode, TRANSFERS_MAX};
 use crate::wire::delays::Delays;
 use crate::wire::shortcut::{DirectOrder, Shortcut};
 use crate::wire::version::check_versions;
@@ -90,14 +90,14 @@ impl ClientConnection {
 
     /// Checks the client's rights, and passes the call on as a question or an order. Returns false if no more calls
     /// are read from this client.
-    fn handle_call(&mut self, mut call: CallFrame, path: ReplyPath, ctx: &mut Context<Self>) -> bool {
+    fn handle_call(&mut self, mut call: Call, path: ReplyPath, ctx: &mut Context<Self>) -> bool {
         if call.overdue
             && let Some(until_ms) = call.passed_deadline()
         {
             *until_ms = Deadline::OVERDUE.0;
         }
 
-        let CallFrame { ask, units_known, repeated_ms, repeats_refill, followed_by, budget_from, .. } = call;
+        let Call { ask, units_known, repeated_ms, repeats_refill, followed_by, budget_from, .. } = call;
         let can_be_repeated = || ask.row().route.requests_len().is_some() && !matches!(ask, CallBody::Cancel { .. });
         let repeated_ms = repeated_ms.filter(|_| can_be_repeated());
         let known_units = CallerUnits::of_call(units_known);

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 
 use crate::service::{QUESTION, WINDOW};
 use crate::wire::access::identity::Fingerprint;
-use crate::wire::client::{CallFrame, TRANSFERS_MAX};
+use crate::wire::client::{Call, TRANSFERS_MAX};
 
 /// The window, the activity and the `hello` of one connection.
 pub(crate) struct Pulse {
@@ -46,7 +46,7 @@ impl Pulse {
     }
 
     /// Records that a call has arrived, and returns its share of the window.
-    pub(super) fn wait_for_room(&self, call: &CallFrame) -> impl Future<Output = OwnedSemaphorePermit> + use<> {
+    pub(super) fn wait_for_room(&self, call: &Call) -> impl Future<Output = OwnedSemaphorePermit> + use<> {
         self.record_activity();
         // Each request for the Ledger counts as 1. Any other call, such as a read, has the fixed size `QUESTION`.
         let size = call.ask.row().route.requests_len().map_or(QUESTION, |count| count.clamp(1, TRANSFERS_MAX));

@@ -13,7 +13,7 @@ use tokio::sync::{OwnedSemaphorePermit, mpsc};
 use tokio::time::timeout;
 
 use crate::service::{Connection, OUTCOMES_MAX, Pulse, WriterEnded, Written};
-use crate::wire::client::{CALL_LIMITS, CallBody, CallFrame};
+use crate::wire::client::{CALL_LIMITS, Call, CallBody};
 use crate::wire::frame::{READ_BYTES, read_frame};
 use crate::wire::socket::{ReadHalf, WriteHalf};
 use crate::wire::{FrameError, FrameLimits};
@@ -25,7 +25,7 @@ const STALLED: Duration = Duration::from_secs(30);
 pub(super) const HELLO_WITHIN: Duration = Duration::from_secs(10);
 
 /// A call with its permit from the window, or the reason why none could be read.
-pub(in crate::service) type ReadResult = Result<(CallFrame, OwnedSemaphorePermit), FrameError>;
+pub(in crate::service) type ReadResult = Result<(Call, OwnedSemaphorePermit), FrameError>;
 
 /// Reads the first frame of a connection, and no byte beyond it.
 pub(super) async fn read_first_frame(from: &mut ReadHalf) -> Result<Vec<u8>, FrameError> {
@@ -56,7 +56,7 @@ impl CallReader {
             Some(first) => first?,
             None => read_frame(&mut self.from, &CALL_LIMITS).await?,
         };
-        let call = CallFrame::from_bytes(&frame)?;
+        let call = Call::from_bytes(&frame)?;
         if let CallBody::Hello { version, newest, token } = &call.ask {
             self.pulse.set_newest_version(*newest.max(version));
             self.pulse.set_token(token.as_deref());

@@ -13,15 +13,6 @@ use super::{
 use crate::ledger::{Block, DebtsPage, Entry, Extras, Found, Operation, WholeBalance};
 use crate::types::{Amount, Height, NodeId, Seq, TransferId};
 
-/// A reply of a node.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Reply {
-    /// Tag of the call; 0 if the call could not be read. The node closes the connection then.
-    pub tag: u64,
-    /// The answer.
-    pub told: ReplyBody,
-}
-
 /// The answers of nodes.
 #[expect(clippy::large_enum_variant, reason = "an answer is built once, and encoded")]
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]

@@ -7,16 +7,16 @@ use crate::wire::frame::frame_of;
 use crate::wire::version::check_versions;
 
 fn round_trip(reply: &Reply) -> Reply {
-    let (frame, whole) = (frame_of(reply), ReplyFrame::new(reply.tag, reply.told.clone(), Vec::new()));
+    let frame = frame_of(reply);
     #[cfg(feature = "node")]
-    assert_eq!(whole.frame(), frame, "without serde and with it");
-    assert_eq!(ReplyFrame::from_bytes(&frame[4..]).unwrap(), whole);
+    assert_eq!(reply.frame(), frame, "without serde and with it");
+    assert_eq!(Reply::from_bytes(&frame[4..]).unwrap(), *reply);
     codec::decode(&frame[4..]).unwrap()
 }
 
 fn outcomes(answers: Vec<Answer>) -> Reply {
     let outcomes = (0u32..).zip(answers).map(|(index, answer)| TransferOutcome::new(index, answer));
-    Reply { tag: 7, told: ReplyBody::Outcomes(outcomes.collect()) }
+    Reply::new(7, ReplyBody::Outcomes(outcomes.collect()))
 }
 
 #[test]
@@ -55,7 +55,7 @@ fn n1_a_full_call_of_the_longest_names_fits_its_frame() {
     let transfer = Transfer(u128::MAX.into(), account, account, Amount::new(u64::MAX));
     let transfers = vec![transfer; TRANSFERS_MAX];
     let ask = CallBody::Transfers { wait: Wait::Settled, within_ms: u64::MAX, transfers };
-    assert!(frame_of(&Call { tag: u64::MAX, ask }).len() - 4 <= CALL_LIMITS.bytes_max);
+    assert!(frame_of(&Call::new(u64::MAX, ask)).len() - 4 <= CALL_LIMITS.bytes_max);
 }
 
 #[test]

@@ -10,12 +10,12 @@ use paxos_banking::paxos::{Accept, Message};
 use paxos_banking::types::codec;
 use paxos_banking::types::{AccountId, Amount, Height, Incarnation, Seq, TransferId};
 use paxos_banking::wire::client::{
-    AccountsPage, AccountsQuery, Balance, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, CallBody, CallFrame,
-    CallLeg, Condition, Failure, FailureCode, Gaps, GenesisPage, HoldPage, JournalCall, JournalCursor, JournalPage,
-    Known, Levels, ListedAccount, ListedPayment, LogEntry, MemberStatus, Movement, MovementKind, PaymentsPage,
-    PaymentsQuery, PeerStatus, PeriodSums, ReadLevel, ReferOptions, Referred, Reply, ReplyBody, ReplyFrame, ReportCall,
-    ReportCursor, ReportPage, SentMessage, State, StatementEntry, StatementPage, StatementQuery, Status, Transfer,
-    TransferOutcome, TurnoverLine, TurnoverPage, TurnoverQuery, Welcome,
+    AccountsPage, AccountsQuery, Balance, CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, Call, CallBody, CallLeg,
+    Condition, Failure, FailureCode, Gaps, GenesisPage, HoldPage, JournalCall, JournalCursor, JournalPage, Known,
+    Levels, ListedAccount, ListedPayment, LogEntry, MemberStatus, Movement, MovementKind, PaymentsPage, PaymentsQuery,
+    PeerStatus, PeriodSums, ReadLevel, ReferOptions, Referred, Reply, ReplyBody, ReportCall, ReportCursor, ReportPage,
+    SentMessage, State, StatementEntry, StatementPage, StatementQuery, Status, Transfer, TransferOutcome, TurnoverLine,
+    TurnoverPage, TurnoverQuery, Welcome,
 };
 use paxos_banking::wire::frame::frame_of;
 
@@ -42,7 +42,7 @@ pub fn examples() -> Vec<Example> {
 }
 
 fn asks() -> Vec<Example> {
-    let call = |name, ask| Example::frame(name, Call { tag: 7, ask });
+    let call = |name, ask| Example::frame(name, Call::new(7, ask));
     let transfers = vec![
         Transfer(id('V'), account("A"), account("B"), Amount::new(60)),
         Transfer(id('Z'), account("alice@A"), account("bob@B"), Amount::new(5_000)),
@@ -131,13 +131,16 @@ fn asks() -> Vec<Example> {
 /// Returns a call and a reply with the fields about further units.
 fn envelopes() -> Vec<Example> {
     let transfers = vec![Transfer(id('V'), account("A"), account("B"), Amount::new(60))];
-    let call = CallFrame::new(7, CallBody::Transfers { wait: Wait::Local, within_ms: 5_000, transfers }, Some(1));
+    let mut call = Call::new(7, CallBody::Transfers { wait: Wait::Local, within_ms: 5_000, transfers });
+    call.units_known = Some(1);
     let typed = Example::read_by("call.typed", frame_of(&call), move |bytes| {
-        assert_eq!(CallFrame::from_bytes(&bytes[4..]).unwrap(), call);
-        assert_eq!(codec::decode::<CallFrame>(&bytes[4..]).unwrap(), call);
+        assert_eq!(Call::from_bytes(&bytes[4..]).unwrap(), call);
+        assert_eq!(codec::decode::<Call>(&bytes[4..]).unwrap(), call);
     });
     let told = ReplyBody::Settled { height: Height(1), not_heard: [].into() };
-    vec![typed, Example::frame("reply.further_units", ReplyFrame::new(7, told, vec![points()]))]
+    let mut reply = Reply::new(7, told);
+    reply.further_units = vec![points()];
+    vec![typed, Example::frame("reply.further_units", reply)]
 }
 
 fn approval(height: Option<u64>) -> Approval {
@@ -267,8 +270,8 @@ fn whole_statement() -> Vec<Example> {
     let (mut query, mut page) = (StatementQuery::new(account("bob@B")), statement());
     (query.is_whole, page.entries[0].site) = (true, Some(node("C")));
     vec![
-        Example::frame("call.whole_statement", Call { tag: 7, ask: CallBody::Statement(query) }),
-        Example::frame("reply.whole_statement", Reply { tag: 7, told: ReplyBody::Statement(page) }),
+        Example::frame("call.whole_statement", Call::new(7, CallBody::Statement(query))),
+        Example::frame("reply.whole_statement", Reply::new(7, ReplyBody::Statement(page))),
     ]
 }
 
@@ -276,7 +279,7 @@ fn refer_page() -> Vec<Example> {
     let mut options = ReferOptions::default();
     options.payers = vec![account("A")];
     let ask = CallBody::Refer { reference: "R-1042".into(), options: Some(options) };
-    vec![Example::frame("call.refer_page", Call { tag: 7, ask })]
+    vec![Example::frame("call.refer_page", Call::new(7, ask))]
 }
 
 /// Returns a query for the unsettled payments of a site that is cut off, and a page of them.
@@ -287,8 +290,8 @@ fn unsettled() -> Vec<Example> {
     (page.payments[0].height, page.payments[0].is_unsettled) = (Height(0), true);
     (page.next, page.gaps) = ("2-8-A".parse().ok(), Some(gaps));
     vec![
-        Example::frame("call.unsettled", Call { tag: 7, ask: CallBody::Payments(Box::new(query)) }),
-        Example::frame("reply.unsettled", Reply { tag: 7, told: ReplyBody::Payments(page) }),
+        Example::frame("call.unsettled", Call::new(7, CallBody::Payments(Box::new(query)))),
+        Example::frame("reply.unsettled", Reply::new(7, ReplyBody::Payments(page))),
     ]
 }
 
@@ -343,7 +346,7 @@ fn referred() -> Referred {
 }
 
 fn replies() -> Vec<Example> {
-    let reply = |name, told| Example::frame(name, Reply { tag: 7, told });
+    let reply = |name, told| Example::frame(name, Reply::new(7, told));
     let trace = |verdict| Trace { id: id('V'), from: account("A"), to: account("B"), amount: Amount::new(60), verdict };
     let outcomes = vec![
         TransferOutcome::new(0, Answer::Approved(approval(Some(1)))),

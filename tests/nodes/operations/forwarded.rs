@@ -2,7 +2,7 @@
 
 use paxos_banking::ledger::{Answer, Wait};
 use paxos_banking::types::Amount;
-use paxos_banking::wire::client::{CallBody, CallFrame, FailureCode, ReplyBody, ReplyFrame, Status, Transfer};
+use paxos_banking::wire::client::{Call, CallBody, FailureCode, Reply, ReplyBody, Status, Transfer};
 use paxos_banking::wire::frame::{FrameLimits, read_value, write_frame};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
@@ -21,7 +21,7 @@ async fn hello<T: DeserializeOwned>(stream: &mut TcpStream, forward_to: Option<&
 
 /// Returns the name of the node that answers a `hello`.
 async fn welcomed_by(stream: &mut TcpStream, forward_to: Option<&str>) -> String {
-    match hello::<ReplyFrame>(stream, forward_to).await.told {
+    match hello::<Reply>(stream, forward_to).await.told {
         ReplyBody::Welcome(welcome) => welcome.node.to_string(),
         other => panic!("{other:?}"),
     }
@@ -51,10 +51,10 @@ async fn a_client_that_has_closed_its_sending_side_gets_its_outcome() {
     assert_eq!(welcomed_by(&mut stream, None).await, "A");
     let transfers = vec![Transfer(bank.client().new_id(), account("A"), account("C"), Amount::new(1))];
     let ask = CallBody::Transfers { wait: Wait::Local, within_ms: 30_000, transfers };
-    write_frame(&mut stream, &CallFrame::new(8, ask, None)).await.unwrap();
+    write_frame(&mut stream, &Call::new(8, ask)).await.unwrap();
     stream.shutdown().await.unwrap();
     let limits = FrameLimits { bytes_max: 1 << 20, idle: PATIENCE, finish: PATIENCE };
-    let reply = read_value::<ReplyFrame>(&mut stream, &limits).await.unwrap().told;
+    let reply = read_value::<Reply>(&mut stream, &limits).await.unwrap().told;
     let ReplyBody::Outcomes(mut outcomes) = reply else { panic!("{reply:?}") };
     let answer = outcomes.remove(0).answer(node("A"));
     assert!(matches!(answer, Some(Answer::Approved(_))), "{answer:?}");
@@ -69,6 +69,6 @@ async fn a_node_forwards_nothing_for_an_unknown_client() {
     let is_linked = |status: &Option<Status>| status.as_ref().is_some_and(|status| status.peers_up.len() == 2);
     secured.until(&secured.client("admin"), |report| report.nodes.values().all(is_linked)).await;
     let mut stream = TcpStream::connect(secured.bank.client_address("A")).await.unwrap();
-    let reply = hello::<ReplyFrame>(&mut stream, Some("B")).await.told;
+    let reply = hello::<Reply>(&mut stream, Some("B")).await.told;
     assert!(matches!(&reply, ReplyBody::Failed(failure) if failure.code == FailureCode::Version), "{reply:?}");
 }

@@ -268,7 +268,7 @@ async fn one_more_client_is_refused_as_busy_when_all_connections_wait_for_replie
     let mut clients = Vec::new();
     let refusal = loop {
         let mut client = TcpStream::connect(&address).await.unwrap();
-        let hello = Call { tag: 1, ask: CallBody::hello(None) };
+        let hello = Call::new(1, CallBody::hello(None));
         drop(write_frame(&mut client, &hello).await);
         let limits = FrameLimits { bytes_max: 1 << 20, idle: PATIENCE, finish: PATIENCE };
         let reply: Reply = read_value(&mut client, &limits).await.unwrap();
@@ -278,9 +278,9 @@ async fn one_more_client_is_refused_as_busy_when_all_connections_wait_for_replie
                 let id = TransferId::from(1 + clients.len() as u128);
                 let transfers = vec![Transfer(id, account("A"), account("B"), Amount::new(1))];
                 let ask = CallBody::Transfers { wait: Wait::Settled, within_ms: 240_000, transfers };
-                write_frame(&mut client, &Call { tag: 2, ask }).await.unwrap();
+                write_frame(&mut client, &Call::new(2, ask)).await.unwrap();
                 // Calls are processed in order. So after this response, the previous call is in progress.
-                write_frame(&mut client, &Call { tag: 3, ask: CallBody::Status }).await.unwrap();
+                write_frame(&mut client, &Call::new(3, CallBody::Status)).await.unwrap();
                 let reply: Reply = read_value(&mut client, &limits).await.unwrap();
                 assert_eq!(reply.tag, 3);
                 clients.push(client);

@@ -143,7 +143,7 @@ impl Thief {
         let mut stream = self.acceptor.accept(stream).await.ok()?;
         loop {
             let frame = read_frame(&mut stream, &CALL_LIMITS).await.ok()?;
-            let (Call { tag, ask }, status) = (Call::from_bytes(&frame).unwrap(), self.status.clone());
+            let (Call { tag, ask, .. }, status) = (Call::from_bytes(&frame).unwrap(), self.status.clone());
             let told = match ask {
                 CallBody::Hello { version, token, .. } => {
                     let (Status { node, homes, heirs, .. }, mut loot) = (status, self.loot.lock().unwrap());
@@ -163,7 +163,7 @@ impl Thief {
                 CallBody::Trace { .. } => ReplyBody::Traces { height: status.height, traces: Vec::new() },
                 _ => ReplyBody::Status(status),
             };
-            write_frame(&mut stream, &Reply { tag, told }).await.ok()?;
+            write_frame(&mut stream, &Reply::new(tag, told)).await.ok()?;
         }
     }
 }

@@ -83,7 +83,7 @@ pub fn call() -> impl Strategy<Value = Call> {
             }),
             Just(CallBody::Status),
         ];
-    (number(), ask).prop_map(|(tag, ask)| Call { tag, ask })
+    (number(), ask).prop_map(|(tag, ask)| Call::new(tag, ask))
 }
 
 /// Generates a response of a node.
@@ -104,7 +104,7 @@ pub fn reply() -> impl Strategy<Value = Reply> {
         status().prop_map(ReplyBody::Status),
         failure().prop_map(ReplyBody::Failed),
     ];
-    (number(), told).prop_map(|(tag, told)| Reply { tag, told })
+    (number(), told).prop_map(|(tag, told)| Reply::new(tag, told))
 }
 
 fn approval() -> impl Strategy<Value = Approval> {
