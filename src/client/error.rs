@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::ledger::{Approval, Reason};
 use crate::types::{Hash, NodeId, TransferId};
-use crate::wire::client::{Failure, FailureCode};
+use crate::wire::client::{Failure, FailureCode, FailureFact};
 
 /// A site's decision about a request. To handle an order, match on [`Receipt::result`](super::Receipt::result) instead.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -139,13 +139,13 @@ impl ClientError {
     /// Returns true if the home has not accepted the request because of the future time in its id.
     pub(crate) fn is_id_ahead(&self) -> bool {
         let Self::NotReady(error) = self else { return false };
-        matches!(&**error, NodeError::Failed { failure, .. } if failure.says_id_ahead())
+        matches!(&**error, NodeError::Failed { failure, .. } if failure.fact() == Some(FailureFact::IdAhead))
     }
 
     /// Returns true if an account is unknown, but its home site could not confirm that.
     pub(crate) fn may_be_new(&self) -> bool {
         let Self::Failed(error) = self else { return false };
-        matches!(&**error, NodeError::Failed { failure, .. } if failure.says_may_be_new())
+        matches!(&**error, NodeError::Failed { failure, .. } if failure.fact() == Some(FailureFact::MayBeNew))
     }
 
     /// Adds to the error for an unknown account that its home has not responded. Returns other errors unchanged.
@@ -157,7 +157,8 @@ impl ClientError {
         }
 
         let message = format!("{} The account may be new, because {home} did not respond in time.", failure.message);
-        Self::Failed(Arc::new(NodeError::Failed { node: *node, failure: Failure { code: failure.code, message } }))
+        let failure = Failure::new(failure.code, message).with_fact(FailureFact::MayBeNew);
+        Self::Failed(Arc::new(NodeError::Failed { node: *node, failure }))
     }
 
     /// Returns the error of the node that was asked last.
@@ -299,6 +300,6 @@ impl NodeError {
 
     /// Returns the error for a single transfer of a call that was not decided.
     pub(super) fn undecided(node: NodeId, code: FailureCode, message: &str) -> Arc<Self> {
-        Arc::new(Self::Failed { node, failure: Failure { code, message: message.to_owned() } })
+        Arc::new(Self::Failed { node, failure: Failure::new(code, message) })
     }
 }

@@ -212,7 +212,7 @@ impl Handler<AcceptedStream> for ListenerActor {
             debug!("a client is turned away: too many are connected");
             let message =
                 format!("this node has reached its limit of {} clients that wait for answers", self.clients_max);
-            let told = ReplyBody::Failed(Failure { code: FailureCode::Busy, message });
+            let told = ReplyBody::Failed(Failure::new(FailureCode::Busy, message));
             // The frame is short, so the system accepts it at once.
             drop(stream.try_write(&frame_of(&Reply::new(0, told))));
             return;

@@ -592,7 +592,7 @@ fn within(ms: u64) -> Duration {
 }
 
 fn failure(code: FailureCode, message: impl Into<String>) -> Failure {
-    Failure { code, message: message.into() }
+    Failure::new(code, message)
 }
 
 fn bad_call(message: impl Into<String>) -> Failure {

@@ -15,6 +15,7 @@ use serde::{Deserialize, Serialize};
 pub use super::access_status::AccessStatus;
 pub use super::account::{Balance, Hold, HoldPage};
 pub use super::envelope::{Call, Reply};
+pub(crate) use super::failure::FailureFact;
 pub use super::failure::{Failure, FailureCode};
 use super::frame::FrameLimits;
 pub use super::gaps::Gaps;

@@ -15,6 +15,41 @@ pub struct Failure {
     /// Description and advice, for people.
     #[serde(deserialize_with = "text::deserialize")]
     pub message: String,
+    /// Read this field with [`Failure::fact`].
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    fact: Option<FailureFact>,
+}
+
+/// A circumstance of a [`Failure`] on which clients act, and which its code does not express.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum FailureFact {
+    /// A search has not found an id, but a lost store may have approved it (R19).
+    MayBeLost,
+    /// An account is unknown, but its home may have opened it.
+    MayBeNew,
+    /// The node cannot answer until its index has caught up.
+    IndexBehind,
+    /// The time in an id is too far ahead of the node's clock. The client finds that out itself.
+    IdAhead,
+    /// A fact of a later version.
+    #[serde(other)]
+    Unknown,
+}
+
+impl Failure {
+    /// Creates a failure.
+    pub fn new(code: FailureCode, message: impl Into<String>) -> Self {
+        Self { code, message: message.into(), fact: None }
+    }
+
+    pub(crate) fn with_fact(self, fact: FailureFact) -> Self {
+        Self { fact: Some(fact), ..self }
+    }
+
+    pub(crate) fn fact(&self) -> Option<FailureFact> {
+        self.fact.or_else(|| self.fact_in_message())
+    }
 }
 
 /// Kinds of [`Failure`]. An unknown kind of a later version is read as [`FailureCode::BadCall`], which must not be

@@ -1,7 +1,7 @@
 //! The conditions of a node that commands act on, and the texts with which it tells people of them.
 //!
-//! Clients go by [`Conditions`]. Only this file reads texts: those of older nodes, and those in released types that
-//! have no other field for the fact. Released programs read them too, so `tests/checks/parsed_texts.rs` pins their wording.
+//! Clients go by [`Conditions`] and [`FailureFact`]. Only this file reads texts, where a supported node sends a fact in
+//! no other form. Released programs read them too, so `tests/checks/parsed_texts.rs` pins their wording.
 //!
 //! A *shop* is a site without a vote, and a *limited site* is a shop whose spending the voters limit.
 
@@ -10,7 +10,7 @@ use std::num::NonZeroU64;
 
 use serde::{Deserialize, Serialize};
 
-use super::client::{Failure, FailureCode, Status};
+use super::client::{Failure, FailureCode, FailureFact, Status};
 use crate::types::text;
 use crate::types::{AccountId, Height, NodeId, TransferId, nodes_text};
 
@@ -156,30 +156,21 @@ impl super::client::SiteReport {
 }
 
 impl Failure {
-    /// Returns true for [`MAY_BE_LOST`]. Released programs build and match a failure, so it has no other field for that.
-    pub(crate) fn says_may_be_lost(&self) -> bool {
-        self.message == MAY_BE_LOST
-    }
-
-    /// Returns true if an account is unknown, but its home may have opened it. Older nodes use the same words.
-    pub(crate) fn says_may_be_new(&self) -> bool {
-        let doubts = ["The account may be new", "Its opening may not be settled yet"];
-        self.code == FailureCode::UnknownAccount && doubts.iter().any(|doubt| self.message.contains(doubt))
-    }
-
     /// Returns the failure of a node that cannot answer yet because of its index. `state` continues "The index is".
     pub(crate) fn index_is(state: &str) -> Self {
-        Self { code: FailureCode::NotReady, message: format!("The index is {state}") }
+        Self::new(FailureCode::NotReady, format!("The index is {state}")).with_fact(FailureFact::IndexBehind)
     }
 
-    /// Returns true for [`Failure::index_is`], and for the same failures of older nodes.
-    pub(crate) fn says_index_is_behind(&self) -> bool {
-        self.code == FailureCode::NotReady && self.message.to_ascii_lowercase().starts_with("the index is ")
-    }
-
-    /// Returns true for a whole [`id_ahead_message`], whatever its wording. A text that only quotes one does not count.
-    pub(crate) fn says_id_ahead(&self) -> bool {
-        let mut ids = self.message.split(|c: char| !c.is_ascii_alphanumeric()).filter_map(|word| word.parse().ok());
-        ids.any(|id| [true, false].into_iter().any(|is_first| self.message == id_ahead_message(id, is_first)))
+    /// Returns the fact that a node of release 0.16.0 states only in its message.
+    pub(super) fn fact_in_message(&self) -> Option<FailureFact> {
+        let doubts = ["The account may be new", "Its opening may not be settled yet"];
+        match self.code {
+            FailureCode::BadCall if self.message == MAY_BE_LOST => Some(FailureFact::MayBeLost),
+            FailureCode::NotReady if self.message.starts_with("The index is ") => Some(FailureFact::IndexBehind),
+            FailureCode::UnknownAccount if doubts.iter().any(|doubt| self.message.contains(doubt)) => {
+                Some(FailureFact::MayBeNew)
+            }
+            _ => None,
+        }
     }
 }

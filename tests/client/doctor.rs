@@ -92,7 +92,7 @@ async fn problems_of_nodes_are_reported_with_advice() {
     });
     let other = bank.start_bare("B", |_| {
         let message = "this node speaks 7".to_owned();
-        vec![Act::Send(ReplyBody::Failed(Failure { code: FailureCode::Version, message }))]
+        vec![Act::Send(ReplyBody::Failed(Failure::new(FailureCode::Version, message)))]
     });
     let nodes = format!("{},{},{}", stopped.address, other.address, failing.address);
     let (status, value) = json_of(&["doctor", "--nodes", &nodes]).await;

@@ -161,7 +161,7 @@ async fn control_characters_in_texts_from_a_node_are_escaped() {
     let a = bank.start_bare("A", move |call| match &call.ask {
         CallBody::Hello { .. } => vec![Act::Send(ReplyBody::Welcome(welcome.clone()))],
         CallBody::Status => vec![Act::Send(ReplyBody::Status(status.clone()))],
-        _ => vec![Act::Send(ReplyBody::Failed(Failure { code: FailureCode::BadCall, message: words.to_owned() }))],
+        _ => vec![Act::Send(ReplyBody::Failed(Failure::new(FailureCode::BadCall, words)))],
     });
     for command in [&["status"][..], &["transfer", "A", "B", "1"], &["log", "A"]] {
         let output = paxbank(&[command, &["--nodes", &a.address]].concat()).await;

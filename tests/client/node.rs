@@ -262,7 +262,7 @@ pub fn whole_balance(account: AccountId, spendable: u64, settled: u64) -> WholeB
 }
 
 pub fn failed(code: FailureCode) -> Act {
-    Act::Send(ReplyBody::Failed(Failure { code, message: "as the script wants it".to_owned() }))
+    Act::Send(ReplyBody::Failed(Failure::new(code, "as the script wants it")))
 }
 
 /// Returns the id of another bank.

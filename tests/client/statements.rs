@@ -16,7 +16,7 @@ fn november(call: &Call) -> Vec<Act> {
     let CallBody::Statement(query) = &call.ask else {
         // The account has no holds.
         let (code, message) = (FailureCode::UnknownAccount, String::new());
-        return vec![Act::Send(ReplyBody::Failed(Failure { code, message }))];
+        return vec![Act::Send(ReplyBody::Failed(Failure::new(code, message)))];
     };
     let entry = |number, credit, debit, balance| {
         let mut entry = StatementEntry::new(number);

@@ -67,7 +67,7 @@ async fn the_level_is_not_raised_while_a_node_runs_an_old_version() {
     let mut client = Client::greeted(server.client_address()).await;
     client.until_ready().await;
     client.until(|status| status.peers_up.len() == 2).await;
-    let Failure { code, message } = failure(client.ask(UPGRADE).await);
+    let Failure { code, message, .. } = failure(client.ask(UPGRADE).await);
     assert_eq!(code, FailureCode::Version);
     assert!(message.contains("stays 1: B runs an old version. Upgrade it to paxbank 0.15.0 or later"), "{message}");
     assert_eq!(client.status().await.levels.unwrap().read[&node("B")], 1);

@@ -50,7 +50,7 @@ impl IndexActor {
 
     /// Returns the reason why a question cannot be answered now. `height` is the height that the answer must include.
     fn refusal(&self, seen: Height, height: Height) -> Option<Failure> {
-        let failure = |code, message: String| Some(Failure { code, message });
+        let failure = |code, message: String| Some(Failure::new(code, message));
         if let IndexState::Failed(reason) = &*self.state.borrow() {
             let message =
                 format!("This node has no index now ({reason}). Ask another node, or retry after the repair.");

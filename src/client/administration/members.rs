@@ -83,7 +83,7 @@ impl Client {
 
     /// Returns the error for a node that does not know the state of the bank yet.
     pub(in crate::client) async fn not_ready(&self, node: NodeId) -> ClientError {
-        let failure = Failure { code: FailureCode::NotReady, message: self.not_ready_reason(node).await };
+        let failure = Failure::new(FailureCode::NotReady, self.not_ready_reason(node).await);
         ClientError::NotReady(Arc::new(NodeError::Failed { node, failure }))
     }
 
@@ -310,5 +310,5 @@ impl Client {
 }
 
 pub(super) fn failed(node: NodeId, code: FailureCode, message: String) -> ClientError {
-    ClientError::of(Arc::new(NodeError::Failed { node, failure: Failure { code, message } }))
+    ClientError::of(Arc::new(NodeError::Failed { node, failure: Failure::new(code, message) }))
 }

@@ -40,7 +40,7 @@ impl Client {
                 "The format level stays {level}, because {node} runs an old version. Upgrade it to paxbank {program} \
                  or later."
             );
-            let failure = Failure { code: FailureCode::Version, message };
+            let failure = Failure::new(FailureCode::Version, message);
             return Err(ClientError::of(Arc::new(NodeError::Failed { node, failure })));
         }
         self.wait_for_level(level, without, until).await;

@@ -19,7 +19,7 @@ pub(crate) use crate::ledger::details::keys::reference_for;
 use crate::ledger::details::keys::{OrderKind, short_hash};
 use crate::ledger::{OrderKey, Price};
 use crate::types::{AccountId, Amount, Hasher, NodeId, TransferId};
-use crate::wire::client::{CallBody, Failure, FailureCode, ReplyBody};
+use crate::wire::client::{CallBody, Failure, FailureCode, FailureFact, ReplyBody};
 
 /// Number of legs at the beginning of an order that record its key. One approval among them is enough.
 pub(crate) const RECORDING_LEGS: usize = 16;
@@ -297,7 +297,7 @@ fn is_outage(error: &ClientError) -> bool {
 }
 
 fn is_index_behind(error: &NodeError) -> bool {
-    matches!(error, NodeError::Failed { failure, .. } if failure.says_index_is_behind())
+    matches!(error, NodeError::Failed { failure, .. } if failure.fact() == Some(FailureFact::IndexBehind))
 }
 
 fn use_in(reply: Option<ReplyBody>) -> Option<(TransferId, Amount)> {

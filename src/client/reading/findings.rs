@@ -14,7 +14,7 @@ use crate::client::{Client, Outcome, Payer, Receipt, moment_after};
 use crate::ledger::order_history::{Debit, OrderHistory, PaidEntry, divide_refunds};
 use crate::ledger::{Action, Found, Trace, Verdict};
 use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId, sum};
-use crate::wire::client::{CallBody, PaymentCursor, Referred, ReplyBody};
+use crate::wire::client::{CallBody, FailureFact, PaymentCursor, Referred, ReplyBody};
 
 /// Time limit for the nodes to say whether they remember a hold.
 const REMEMBERED_WITHIN: Duration = Duration::from_secs(1);
@@ -52,7 +52,7 @@ impl<T> Findings<T> {
 impl NodeError {
     /// Returns true if a node has not found an id that its lost store may have approved (R19).
     pub(in crate::client) fn is_lost_store(&self) -> bool {
-        matches!(self, Self::Failed { failure, .. } if failure.says_may_be_lost())
+        matches!(self, Self::Failed { failure, .. } if failure.fact() == Some(FailureFact::MayBeLost))
     }
 }
 

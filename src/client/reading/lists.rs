@@ -224,7 +224,7 @@ impl Client {
             && self.lacks_block(needed, left()).await
         {
             let message = format!("Invalid position: there is no block {needed}. Start the list again without it.");
-            let failure = Failure { code: FailureCode::BadCall, message };
+            let failure = Failure::new(FailureCode::BadCall, message);
             return Err(ClientError::of(Arc::new(NodeError::Failed { node, failure })));
         }
         Ok(())

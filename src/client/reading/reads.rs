@@ -153,7 +153,7 @@ impl Client {
             // Its successor would be drained instead, and its customers could not pay.
             let message =
                 format!("{node} has left the bank, and {successor} serves its customers, so there is nothing to drain");
-            let failure = Failure { code: FailureCode::BadCall, message };
+            let failure = Failure::new(FailureCode::BadCall, message);
             return Err(ClientError::of(Arc::new(NodeError::Failed { node: *successor, failure })));
         }
         let ask = |within| CallBody::Drain { within_ms: millis(within) };

@@ -11,7 +11,7 @@ use crate::ledger::{Order, RepetitionFacts};
 use crate::service::callers::caller::Reads;
 use crate::service::{ClientConnection, Service, bad_call, failure};
 use crate::types::{Height, TransferId};
-use crate::wire::client::{CallBody, Failure, FailureCode};
+use crate::wire::client::{CallBody, Failure, FailureCode, FailureFact};
 use crate::wire::remarks::MAY_BE_LOST;
 
 /// A call that repeats lost approvals.
@@ -90,6 +90,6 @@ impl Service {
         if Some(id) > members.lost_up_to(self.node) || repeated_all_at.is_some() && repeated_all_at >= store_since {
             return Ok(());
         }
-        Err(bad_call(MAY_BE_LOST))
+        Err(bad_call(MAY_BE_LOST).with_fact(FailureFact::MayBeLost))
     }
 }

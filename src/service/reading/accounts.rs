@@ -18,7 +18,7 @@ use crate::service::patience::{PATIENCE, await_reply};
 use crate::service::{Service, failure, stopped};
 use crate::types::{AccountId, Amount, Height, NodeId, unreachable_text};
 use crate::wire::client::{
-    Balance, Failure, FailureCode, HOLDS_TOLD_MAX, Hold, HoldPage, ReadLevel, ReplyBody, Status,
+    Balance, Failure, FailureCode, FailureFact, HOLDS_TOLD_MAX, Hold, HoldPage, ReadLevel, ReplyBody, Status,
 };
 use crate::wire::reach::Budget;
 use crate::wire::remarks::waiting_text;
@@ -175,17 +175,17 @@ impl Service {
             return failure;
         }
 
-        let mut message = format!("Unknown account: {account}.");
-        if let Ok(status) = self.board_status().await {
-            let home = status.heirs.get(&home).copied().unwrap_or(home);
-            if home != self.node && status.waiting_sites().contains(&home) {
-                let reason = waiting_text(&[home].into());
-                message = format!("{message} Its opening may not be settled yet, because {reason}.");
-            } else if status.unlinked_sites().contains(&home) {
-                message = format!("{message} {}. {}", unreachable_text(&[home]), obstacle_text(Obstacle::MayBeNew));
-            }
-        }
-        failure(FailureCode::UnknownAccount, message)
+        let unknown = failure(FailureCode::UnknownAccount, format!("Unknown account: {account}."));
+        let Ok(status) = self.board_status().await else { return unknown };
+        let home = status.heirs.get(&home).copied().unwrap_or(home);
+        let doubt = if home != self.node && status.waiting_sites().contains(&home) {
+            format!("Its opening may not be settled yet, because {}.", waiting_text(&[home].into()))
+        } else if status.unlinked_sites().contains(&home) {
+            format!("{}. {}", unreachable_text(&[home]), obstacle_text(Obstacle::MayBeNew))
+        } else {
+            return unknown;
+        };
+        failure(unknown.code, format!("{unknown} {doubt}")).with_fact(FailureFact::MayBeNew)
     }
 }
 

@@ -77,7 +77,7 @@ impl Scan {
         // A file that was built again has its rows at other positions.
         if position >= index.rows.len() || index.row_at(position)? != seal {
             let message = "the index was rebuilt. Try again".to_owned();
-            return Ok(ControlFlow::Break(ReplyBody::Failed(Failure { code: FailureCode::NotReady, message })));
+            return Ok(ControlFlow::Break(ReplyBody::Failed(Failure::new(FailureCode::NotReady, message))));
         }
         let answer = match &mut self.work {
             Work::Report(scan) => scan.advance(index)?.map(ReplyBody::Report),

@@ -318,7 +318,7 @@ impl Worker {
         let Some(index) = &mut self.index else { return Err(being_opened()) };
         find(index).map_err(|error| {
             self.close_damaged();
-            Failure { code: FailureCode::Store, message: self.describe_error(&error) }
+            Failure::new(FailureCode::Store, self.describe_error(&error))
         })
     }
 
@@ -330,7 +330,7 @@ impl Worker {
         match index.begin_balance(query) {
             None => {
                 let message = format!("Unknown account: {}.", query.account);
-                statement.fail(Failure { code: FailureCode::UnknownAccount, message });
+                statement.fail(Failure::new(FailureCode::UnknownAccount, message));
             }
             Some(scan) if query.before.is_none() => self.scans.push_back((statement, scan)),
             Some(_) => self.reply_with_page(statement, None),
@@ -353,7 +353,7 @@ impl Worker {
 
     fn fail_unreadable(&mut self, statement: Statement, error: &io::Error) {
         self.close_damaged();
-        statement.fail(Failure { code: FailureCode::Store, message: self.describe_error(error) });
+        statement.fail(Failure::new(FailureCode::Store, self.describe_error(error)));
     }
 
     fn reply_with_page(&mut self, statement: Statement, scan: Option<&BalanceScan>) {

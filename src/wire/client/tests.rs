@@ -86,6 +86,21 @@ fn unknown_values_of_a_later_version_decode() {
 }
 
 #[test]
+fn the_fact_of_a_failure_is_read_from_its_field_or_else_from_its_message() {
+    let fact_of = |fields: &[(&str, &str)]| {
+        let mut bytes = Vec::new();
+        codec::encode_into(&mut bytes, &fields.iter().copied().collect::<BTreeMap<_, _>>());
+        codec::decode::<Failure>(&bytes).unwrap().fact()
+    };
+    let code = ("code", "not_ready");
+
+    assert_eq!(fact_of(&[code, ("message", "Wait."), ("fact", "index_behind")]), Some(FailureFact::IndexBehind));
+    assert_eq!(fact_of(&[code, ("message", "The index is being opened.")]), Some(FailureFact::IndexBehind));
+    assert_eq!(fact_of(&[code, ("message", "Wait."), ("fact", "of_a_later_version")]), Some(FailureFact::Unknown));
+    assert_eq!(fact_of(&[code, ("message", "Wait.")]), None);
+}
+
+#[test]
 fn the_side_that_is_too_old_is_the_one_to_upgrade() {
     let check = |version, newest| check_versions("node", "client", version, newest);
 

@@ -370,7 +370,7 @@ fn replies() -> Vec<Example> {
         not_heard: [node("C")].into(),
         state: AccountState::Open,
     };
-    let not_ready = Failure { code: FailureCode::NotReady, message: "ask again".to_owned() };
+    let not_ready = Failure::new(FailureCode::NotReady, "ask again");
     every_variant!(reply, ReplyBody {
         Welcome: "reply.welcome" => ReplyBody::Welcome(welcome),
         Outcomes: "reply.outcomes" => ReplyBody::Outcomes(outcomes),

@@ -8,8 +8,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::{ClientOrder, RequestQueue};
-use crate::client::{ClientError, millis};
-use crate::wire::client::{CallBody, ReplyBody, State};
+use crate::client::{ClientError, NodeError, millis};
+use crate::wire::client::{CallBody, Failure, FailureCode, FailureFact, ReplyBody, State};
 use crate::wire::remarks::id_ahead_message;
 
 /// Time limit for reading the clock of a home.
@@ -74,6 +74,8 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
 
     /// Returns the error for an order whose id is too far ahead. `is_first` is true if the id was never sent before.
     fn clock_error(&self, index: usize, is_first: bool) -> ClientError {
-        self.not_ready(&id_ahead_message(self.orders[index].id(), is_first))
+        let message = id_ahead_message(self.orders[index].id(), is_first);
+        let failure = Failure::new(FailureCode::NotReady, message).with_fact(FailureFact::IdAhead);
+        ClientError::NotReady(NodeError::Failed { node: self.home, failure }.into())
     }
 }

@@ -10,7 +10,7 @@ use crate::client::Outcome;
 use crate::ledger::{Approval, Cause, Reason, SiteError};
 use crate::output::json::ReasonJson;
 use crate::types::{AccountId, Amount, Hasher, Height, NodeId, Seq};
-use crate::wire::client::Failure;
+use crate::wire::client::{Failure, FailureFact};
 use crate::wire::remarks::id_ahead_message;
 
 const CODES_PAGE: &str = include_str!("../../../../docs/reference/codes.md");
@@ -56,7 +56,7 @@ fn other_codes() -> Vec<Code<'static>> {
         NodeError::Broken { node: node(), why: String::new() },
         NodeError::Garbled { node: node(), why: String::new() },
     ];
-    let ahead = Failure { code: NotReady, message: id_ahead_message(7.into(), true) };
+    let ahead = Failure::new(NotReady, id_ahead_message(7.into(), true)).with_fact(FailureFact::IdAhead);
     let order_errors = [
         ClientError::NoNode(node_errors[0].clone().into()).into(),
         ClientError::NotReady(NodeError::Failed { node: node(), failure: ahead }.into()).into(),
@@ -168,11 +168,8 @@ fn a_group_has_the_most_cautious_step_of_the_rows_that_caused_its_result() {
 
 #[test]
 fn r22_a_failure_that_only_quotes_the_message_about_a_future_id_keeps_its_id() {
-    let step = |message| {
-        let failure = Failure { code: FailureCode::NotReady, message };
-        Code::from(&ClientError::NotReady(NodeError::Failed { node: node(), failure }.into())).step()
-    };
+    let step = |failure| Code::from(&ClientError::NotReady(NodeError::Failed { node: node(), failure }.into())).step();
 
-    let ahead = id_ahead_message(7.into(), false);
-    assert_eq!([format!("The node reports: {ahead}"), ahead].map(step), [NextStep::Repeat, NextStep::NewId]);
+    let quote = Failure::new(FailureCode::NotReady, id_ahead_message(7.into(), false));
+    assert_eq!([quote.clone(), quote.with_fact(FailureFact::IdAhead)].map(step), [NextStep::Repeat, NextStep::NewId]);
 }

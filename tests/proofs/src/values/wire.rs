@@ -202,5 +202,5 @@ fn status() -> impl Strategy<Value = Status> {
 fn failure() -> impl Strategy<Value = Failure> {
     use FailureCode::{BadCall, Busy, NotHome, NotReady, Stopped, Store, TimedOut, UnknownAccount, Version};
     let codes = vec![Busy, NotReady, TimedOut, Stopped, BadCall, Version, UnknownAccount, NotHome, Store];
-    (prop::sample::select(codes), "[ -~]{0,60}").prop_map(|(code, message)| Failure { code, message })
+    (prop::sample::select(codes), "[ -~]{0,60}").prop_map(|(code, message)| Failure::new(code, message))
 }
