@@ -71,6 +71,7 @@ interface Concern {
 
 interface Reason {
     code?: string;
+    account?: string;
     message?: string;
     spendable_text?: string;
     payable_text?: string;
@@ -98,9 +99,10 @@ interface AccountCondition { account: string; state?: string; expired?: boolean;
 interface ReceiptAccount extends AccountCondition {
     customer?: boolean;
     incomplete?: boolean;
-    side: 'from' | 'to';
-    amount_text: string;
+    side?: 'from' | 'to';
+    amount_text?: string;
     available_text: string;
+    total_text?: string;
     valid_through?: string;
 }
 
@@ -124,6 +126,7 @@ interface Outcome {
     id: string;
     outcome: string;
     origin?: string;
+    at?: string;
     reference?: string;
     note?: string;
     refund_of?: string;
@@ -161,7 +164,7 @@ interface Outcome {
 }
 
 /** The fields that a listed payment shares with an outcome. */
-type Payment = Pick<Outcome, 'id' | 'from' | 'to' | 'parts' | 'amount_text' | 'reference' | 'note'>;
+type Payment = Pick<Outcome, 'id' | 'from' | 'to' | 'at' | 'parts' | 'amount_text' | 'reference' | 'note'>;
 
 interface ExpiryRule {
     accounts: string;

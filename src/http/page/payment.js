@@ -3,11 +3,11 @@
 import { classify } from './answers.js';
 import { ask, Failed, keepTrying } from './ask.js';
 import { printSlip } from './counter/printer.js';
-import { copyOf } from './counter/receipt.js';
+import { accountsOn, copyOf } from './counter/receipt.js';
 import { accountLink, count, el, isolated, lineUp, moment, put, released, sentence, sum, unbroken } from './dom.js';
 import { isId, timeOf } from './ids.js';
 import { badge } from './list.js';
-import { lookUpPayment } from './lookup.js';
+import { lookUpPayment, readBalance } from './lookup.js';
 import { wholePayments } from './payments.js';
 import { refundActions, refundList, refundsOf } from './refund.js';
 import { metadataOf, refundedOrder, rowOf } from './rows.js';
@@ -76,7 +76,21 @@ function article(one, user, level) {
     showRefunds(one, []);
 
     return el('article', { class: 'payment' }, el('section', { class: 'summary' }, head, actions, said), refundSection,
-        el('section', {}, subheading('Details'), details(one)));
+        el('section', {}, subheading('Details'), details(one), successorRemarks(one, user)));
+}
+
+/** Returns an element that will name the successor of each replaced card to which a refund has gone. */
+function successorRemarks(one, user) {
+    const element = el('div');
+    const payees = one.refund_of && verdictOf(one) === 'paid' ? accountsOn(one, 'to') : [];
+
+    Promise.all(payees.map((payee) => readBalance(payee, user).catch(() => ({})))).then((balances) => {
+        for (const { account, replaced_by: successor } of balances.filter((balance) => balance.replaced_by)) {
+            const words = [accountLink(account), ' was replaced, so its money went to ', accountLink(successor), '.'];
+            element.append(el('p', { class: 'remarks' }, words));
+        }
+    });
+    return element;
 }
 
 /** Returns the button that prints the receipt of a payment again. */

@@ -1,6 +1,7 @@
 // The refunds of a payment, and the form that gives it back, wholly or in part.
 
 import { ask } from './ask.js';
+import { otherDrawerReason } from './counter/takings.js';
 import { CounterView } from './counter/view.js';
 import { nowMs, when } from './days.js';
 import { amountToEdit, el, isolated, sum, wholeOf } from './dom.js';
@@ -43,7 +44,10 @@ export function refundActions(payment, { rights, site: here }, said, done) {
     const left = refundable(payment);
     const from = left > 0n && [payment.to, `${nameAndHome(payment.to)[0]}@${here}`].find((account) => mayDebit(rights, account));
     if (!from) return row();
-    if (till.isLoadedElsewhere(payment)) return row(el('span', { class: 'hint' }, `Only ${nameAndHome(payment.from)[1]} can refund this, because that site took the money.`));
+    // A head office without a drawer corrects the books of any shop.
+    const user = { site: here, rights, prefixes: till.prefixes() };
+    const reason = till.hasDrawer() && otherDrawerReason(payment, user, till.account('cash'));
+    if (reason) return row(el('span', { class: 'hint' }, reason));
     // A search by reference does not report the order of the payers. The payment's own page does.
     if (!payment.outcome) return row(el('a', { class: 'button', href: `#/payments/${payment.id}` }, 'Refund…'));
 

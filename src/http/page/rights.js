@@ -34,10 +34,16 @@ export const mayFreeze = (rights, account) => rights.freeze || (covers(rights.fr
 export const maySchedule = (rights, account) => covers(rights.schedule, account) && !covers(rights.except, account);
 
 /**
+ * Returns true if an account or a pattern has one of the names that `paxbank invite` gives to a shop's own accounts.
+ * @param {string} account
+ */
+export const hasShopName = (account) => ['sales', 'cash', 'float'].includes(nameAndHome(account)[0]);
+
+/**
  * Returns true if some patterns cover more than the accounts of a shop, and so may cover a customer's card.
  * @param {string[]} patterns
  */
-export const coverCards = (patterns) => patterns.some((pattern) => !['sales', 'cash', 'float'].includes(nameAndHome(pattern)[0]));
+export const coverCards = (patterns) => !patterns.every(hasShopName);
 
 /** @param {Rights} rights */
 export const readsAny = (rights) => rights.read.length + rights.debit.length > 0;

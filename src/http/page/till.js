@@ -6,12 +6,13 @@ import { unitName } from './dom.js';
 import { Question } from './failure.js';
 import { accountsNamed, ifOpen } from './lookup.js';
 import { mayDebit, mayOpen, nameAndHome } from './rights.js';
+import { readOwnSite } from './sites.js';
 import { uuidIn } from './uuid.js';
 
 /** @typedef {'sales' | 'cash'} Role `sales` receives payments, and `cash` loads and pays out cards. */
 
-/** @type {{ of?: string, rights?: Rights, site: string, existing: Record<Role, string[]> }} */
-let known = { site: '', existing: { sales: [], cash: [] } };
+/** @type {{ of?: string, rights?: Rights, site: string, existing: Record<Role, string[]>, floats: string[] }} */
+let known = { site: '', existing: { sales: [], cash: [] }, floats: [] };
 
 /**
  * Looks up the accounts with the usual names, once for each set of permissions.
@@ -21,7 +22,9 @@ export async function configureTill(rights, site) {
     if (known.of === JSON.stringify(rights)) return;
     const [sales, cash] = await Promise.all([accountsFor('sales', site), accountsFor('cash', site)]);
     const existing = { sales, cash: cash.filter((account) => mayDebit(rights, account)) };
-    known = { of: JSON.stringify(rights), rights, site, existing };
+    const status = await readOwnSite().then((nodes) => nodes[site], () => undefined);
+    const floats = status?.floats?.map(({ float }) => float) ?? [];
+    known = { of: JSON.stringify(rights), rights, site, existing, floats };
 }
 
 /**
@@ -50,6 +53,9 @@ export const till = {
 
     /** Returns the accounts with the name `sales` that the user may read. */
     usualSalesAccounts: () => known.existing.sales,
+
+    /** Returns the accounts out of which this site lends. */
+    floats: () => known.floats,
 
     /** @type {(role: Role, account: string) => void} */
     remember: (role, account) => localStorage.setItem(storageKey(role), account),
@@ -103,11 +109,6 @@ export const till = {
         return cards[0] ?? account;
     },
 
-    /**
-     * Returns true if another site has taken cash for this payment to a card, which this site's drawer must not pay back.
-     * @param {{ from: string, to: string }} payment
-     */
-    isLoadedElsewhere({ from, to }) {
-        return known.existing.cash.includes(`cash@${known.site}`) && till.isCard(to) && !till.isCard(from) && nameAndHome(from)[1] !== known.site;
-    },
+    /** Returns true if the user may pay out of this site's own cash account. */
+    hasDrawer: () => known.existing.cash.includes(`cash@${known.site}`),
 };

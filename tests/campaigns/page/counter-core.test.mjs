@@ -53,6 +53,8 @@ const RULES = {
         ['a cleared load stays non-cash', '&& { inCash }', '&& {}'],
         ['a task can be chosen after the scan', '!entered?.card ||', 'true ||'],
         ['a second scan keeps the form', 'if (!key) return false;', 'return false;'],
+        ['a corrected card makes a new amount ask', 'if (added && added !== card)', 'if (false)'],
+        ['another customer gets no added card', 'value.startsWith(added) ? value.slice(added.length) : value', 'value'],
         ['Escape keeps an unknown order', " || state.phase === 'unknown') return;", ') return;'],
     ],
     'scanner.js': [
@@ -61,10 +63,17 @@ const RULES = {
     'checks.js': [
         ['a card-like amount asks', 'isCardLike(draft.amount, prefixes)', 'false'],
         ['a card-like order number asks', 'isCardLike(draft.order, prefixes)', 'false'],
+        ['a shop’s account is no card', 'hasShopName(account) ||', ''],
+        ['a float of any name is no card', ', ...floats]', ']'],
         ['a card with an unresolved order asks', 'accounts.includes(card)', 'false'],
     ],
     'tasks.js': [
         ['a new amount after a refusal asks', 'draft.refusedSale?.isRetyped', 'false'],
+        ['a mistyped card keeps the form', 'if (!cards.length) return failure', 'return failure'],
+        ['a mistyped full name keeps the form', "code === 'unknown_account'", 'false'],
+        ['another site’s cash is not refunded', 'if (reason) throw', 'if (false) throw'],
+        ['the scanned card is refunded first', 'if (mayMissCard && isOwn)', 'if (false)'],
+        ['a choice of payments masks their cards', 'maskedCards(cards, form.prefixes)', 'cards'],
         ['an empty refund asks', 'if (!money)', 'if (false)'],
         ['a frozen card is not loaded', "yield* call('isFrozen', to)", 'false'],
         ['a frozen card is not paid out', "yield* call('isFrozen', from)", 'false'],
@@ -80,6 +89,8 @@ const RULES = {
         ['a load says whether to take cash', 'isPaidInCash(body)', 'true'],
         ['its void says whether to hand cash back', '    if (isCash) {', 'if (true) {'],
         ['the balance of a frozen card is not shown', "balance.state === 'frozen'", 'false'],
+        ['a refund names the successor', '= accountsOn(toSuccessors(approval),', '= accountsOn(approval,'],
+        ['a successor is masked', 'known.includes(payee) ||', 'true ||'],
         ['a pay-out of zero is no success', "amount === '0'", 'false'],
     ],
     'delivery.js': [
@@ -88,6 +99,7 @@ const RULES = {
         ['a cancellation is stored', "yield* caught(call('store', givenUp));", ''],
         ['a retry keeps its id', 'renews ? sendWithNewId', 'true ? sendWithNewId'],
         ['a recovered order is only looked up', 'yield* lookUp(order), true', 'yield* sendAgain(order), true'],
+        ['a recovered pay-out reads its card', 'needsCards ? yield*', 'false ? yield*'],
         ['an old order is not sent', "'send' && (yield* isRecent(order))", "'send'"],
         ['an order keeps its ledger', 'own?.ledger === ledger', 'true'],
         ['an order keeps its site', 'own.site === site', 'true'],
@@ -96,6 +108,7 @@ const RULES = {
     'orders.js': [
         ['cancelling voids a paid order', 'delivery.order.isGivenUp && canVoid(delivery)', 'false'],
         ['another card joins the order', 'draftWith(cards)', 'draftWith([])'],
+        ['a void knows the latest refunds', 'return isPaid ?', 'return false ?'],
         ['a void asks', 'script: () => confirmVoid', 'script: () => voidPayment'],
     ],
 };

@@ -270,6 +270,29 @@ test('the void of a partly paid sale names the rest, which may have been cash', 
     assert.doesNotMatch(text, /no cash/);
 });
 
+test('the void of a recovered sale counts its refunds, and takes none of them for cash', () => {
+    const { desk, type, click } = counter();
+    desk.perform('network', 'loses answers');
+    type(`${ANN}\n9\tN-1\n`);
+    desk.perform('network', 'up');
+    desk.perform('elsewhere', { of: 'N-1', amount: '200' });
+    desk.perform('reopen');
+
+    const [{ headline }] = click('Void it').results;
+    assert.equal(headline, 'Voided 7.00 EUR It is back on the card. Hand out no cash.');
+});
+
+test('a shop’s account is not sold as a card, but can be opened without cash', () => {
+    const { desk, type, click } = counter({ floats: ['lend@A'] });
+    click('New card');
+    assert.match(type('lend@A\n25\n').text, /is a shop’s account/);
+
+    click('New card');
+    desk.perform('untick', 'inCash');
+    type('lend@A\n25\n');
+    assert.deepEqual(desk.ledger.movements, ['cash@A lend@A 2500']);
+});
+
 test('a balance can be printed until the next customer, unless its card is frozen', () => {
     const { type, scan, click } = counter();
     click('Check a balance');

@@ -5,7 +5,9 @@ import { after, test } from 'node:test';
 
 import { close, demo, get, newId, open, paxbank, post, says, shoot } from './bank.mjs';
 import { invitedShops, signIn } from './chain.mjs';
-import { audit, chooseMore, fill, PHONE, press, storedOrders, TABLET, timezoneId, until, visit } from './clerk.mjs';
+import {
+    audit, chooseMore, fill, look, PHONE, press, storedOrders, TABLET, timezoneId, until, visit,
+} from './clerk.mjs';
 import { runShift } from './counter/browser.mjs';
 import { cardsFrom, Cashier, euros } from './counter/cashier.mjs';
 
@@ -148,9 +150,9 @@ test('the day of an invited shop', async (test) => {
     let report;
 
     for (const [seed, device, habits, options] of [
-        [1, 'a desktop', ['forgetTheTab', 'scanTwice', 'loseARefusedCustomer']],
-        [2, 'a tablet', ['loadSeveralCards'], TABLET],
-        [3, 'an offline till', ['takeAFrozenCard', 'takeAFrozenCard']],
+        [1, 'a desktop', ['forgetTheTab', 'scanTwice', 'loseARefusedCustomer', 'typeAShopsAccount']],
+        [2, 'a tablet', ['loadSeveralCards', 'mistypeTheSecondCard'], TABLET],
+        [3, 'an offline till', ['takeAFrozenCard', 'takeAFrozenCard', 'refundOneOfTwoCards']],
     ]) {
         await test.test(`a seeded cashier works at ${device}`, async (test) => {
             const cards = cardsFrom(3001 + 10 * seed, 50_000);
@@ -532,5 +534,116 @@ test('cards, receipts and settings', async (test) => {
             await fill(page, { 'Number or name': name });
             await page.getByLabel('Valid through').waitFor({ state });
         }
+    });
+});
+
+test('refunds and second cards', async (test) => {
+    const { at, consoles } = await demo(test, '--retail');
+    const [atA, atB] = [await open(test, `${at}/#/counter`), await open(test, `${consoles.B}/#/counter`)];
+    const total = async (number) => (await get(at, `/v1/accounts/card-${number}@A?read=fresh`)).total;
+    const pay = (body) => post(at, '/v1/transfers?wait=settled', body);
+    const knownAtB = (reference) => until(async () => {
+        return (await get(consoles.B, `/v1/payments?reference=${reference}`)).payments?.length;
+    });
+    const [ANN, BEN, NEW] = ['600471500931', '600471509302', '600471507744'];
+    await pay({ from: 'cash@A', to: `card-${ANN}@A`, amount: 500, open: true });
+    await pay({ from: 'cash@A', to: `card-${BEN}@A`, amount: 5000, open: true });
+
+    await test.test('another site’s top-up is refunded neither at the counter nor on its page', async () => {
+        const { id } = await pay({ from: 'cash@A', to: `card-${BEN}@A`, amount: 2000, note: 'cash', reference: 'L-1' });
+        await knownAtB('L-1');
+        await submit(atB, 'Refund an order', { 'Order number': id, 'Amount': '20' });
+        await shows(atB, /^Not doneOnly A can refund this/);
+        await atB.goto(`${consoles.B}/#/payments/${id}`);
+        await atB.getByText('Only A can refund this').waitFor();
+
+        await submit(atA, 'Refund an order', { 'Order number': id, 'Amount': '20' });
+        await shows(atA, /^Hand back 20\.00/);
+    });
+
+    await test.test('on a phone, the next card has an empty field, also after a wrong number', async (test) => {
+        const phone = await open(test, `${at}/#/counter`, { ...TABLET, viewport: { ...PHONE, height: 640 } });
+        const card = phone.getByLabel('Card', { exact: true });
+        await submit(phone, 'Take a payment', { Card: ANN, Amount: '15' });
+        await tap(phone, 'Add another card');
+        await says(phone.getByRole('status'), 'Added •••• 0931. Scan the next card.');
+        await shoot(phone, 'next-card', false);
+        await audit(phone);
+
+        await card.tap();
+        await tap(phone, ...'6004', 'Enter', 'Charge 15.00');
+        await shows(phone, 'Unknown account: 6004');
+        await shoot(phone, 'next-card-mistyped', false);
+
+        await card.tap();
+        await phone.keyboard.type(`${BEN}7\n`);
+        await card.tap();
+        await phone.keyboard.press('End');
+        await tap(phone, 'Delete', 'Enter');
+        await says(phone.getByRole('status'), 'Added •••• 0931 and •••• 9302.');
+        await look(phone, 'two-cards');
+        await tap(phone, 'More');
+        await fill(phone, { 'Order number': 'Z-1' });
+        await tap(phone, 'Charge 15.00');
+        await shows(phone, /^Paid 15\.00/);
+    });
+
+    await test.test('the scanned card is refunded first, and another shop asks', async () => {
+        await submit(atA, 'Refund an order', { 'Order number': 'Z-1', 'Amount': '1' });
+        await shows(atA, /15\.00\sEUR from •••• \d{4} and •••• \d{4} to sales@A/);
+        await look(atA, 'choice');
+        await submit(atA, 'Refund an order', { 'Order number': 'Z-1', 'Card': ANN, 'Amount': '2' });
+        await shows(atA, /^Refunded 2\.00.*Card •••• 0931 Balance 2\.00/);
+
+        await knownAtB('Z-1');
+        await atB.goto(`${consoles.B}/#/counter`);
+        await submit(atB, 'Refund an order', { 'Order number': 'Z-1', 'Card': ANN, 'Amount': '1' });
+        await shows(atB, 'Refund the last card?');
+        await look(atB, 'last-card');
+        await press(atB, 'Refund 1.00 EUR');
+        await shows(atB, /^Refunded 1\.00.*Card •••• 9302/);
+        assert.deepEqual([await total(ANN), await total(BEN)], [200, 4100]);
+    });
+
+    await test.test('a void leaves out what another site has refunded', async () => {
+        await submit(atA, 'Take a payment', { 'Card': BEN, 'Amount': '9', 'Order number': 'Z-2' });
+        await knownAtB('Z-2');
+        await submit(atB, 'Refund an order', { 'Order number': 'Z-2', 'Card': BEN, 'Amount': '2' });
+        await shows(atB, /^Refunded 2\.00/);
+
+        await press(atA, 'Void this sale');
+        await shows(atA, /2\.00\sEUR of it was already refunded.*The other 7\.00\sEUR will be reversed/);
+        await look(atA, 'void');
+        await press(atA, 'Void it');
+        await shows(atA, /^Voided 7\.00\sEURIt is back on the card\. Hand out no cash/);
+    });
+
+    await test.test('the refund of a replaced card names its successor', async () => {
+        const { id } = await pay({ from: `card-${ANN}@A`, to: 'sales@A', amount: 200, reference: 'Z-3' });
+        await post(at, `/v1/accounts/card-${ANN}@A/state`, { state: 'frozen' });
+        await post(at, '/v1/accounts', { account: `card-${NEW}@A` });
+        await post(at, `/v1/accounts/card-${ANN}@A/replace?wait=settled`, { to: `card-${NEW}@A` });
+
+        await submit(atA, 'Refund an order', { 'Order number': 'Z-3', 'Card': ANN, 'Amount': '0.50' });
+        await shows(atA, /^Refunded 0\.50.*Card •••• 7744.*•••• 0931 was replaced.*refunded to •••• 7744\./);
+        await look(atA, 'replaced');
+
+        await atB.goto(`${consoles.B}/#/payments/${id}`);
+        await submit(atB, 'Refund this payment', { Amount: '0.50' });
+        await shows(atB, `was refunded to card-${NEW}@A`);
+        await atB.getByRole('link', { name: 'Refund, ' }).first().click();
+        await atB.getByText(`so its money went to card-${NEW}@A`).waitFor();
+        await look(atB, 'replaced-page');
+        await audit(atB);
+    });
+
+    await test.test('a recovered pay-out of everything leaves no rest', async () => {
+        await atA.route(TRANSFERS, (route) => route.fetch().then(() => route.abort()));
+        await submit(atA, 'Pay out', { Card: BEN });
+        await shows(atA, 'Result unknown');
+        await atA.unroute(TRANSFERS);
+        await atA.reload();
+        await press(atA, 'Keep it');
+        await shows(atA, /^Hand out 41\.00.*Balance 0\.00\sEURPrint receipt/);
     });
 });

@@ -475,7 +475,7 @@ test('the counter on a phone', async (test) => {
         await shows('yes', /^Paid 10\.00/);
         await submit('Refund an order', { 'Order number': '17' });
         await shows('question', 'Choose the payment');
-        await page.getByRole('button', { name: /from card-8@north/ }).click();
+        await page.getByRole('button', { name: /^5\.00\sEUR from •••• to sales@north/ }).click();
         await press(page, 'Refund all 5.00 EUR');
         await shows('voided', /5\.00\sEUR was refunded to card-8@north/);
         await submit('Refund an order', { 'Order number': '17', 'Card': '7' });
@@ -574,8 +574,8 @@ test('the counter on a phone', async (test) => {
     });
 
     await test.test('a missing permission is left to the manager, and does not lock the form', async () => {
-        await charge('cash@south', '1', 'N-8');
-        await shows('unknown', /^Ask your managerYou may not take money from cash@south\.$/);
+        await charge('hq@hq', '1', 'N-8');
+        await shows('unknown', /^Ask your managerYou may not take money from hq(@hq)?\.$/);
         assert.equal(await page.locator('form[inert]').count(), 0);
     });
 

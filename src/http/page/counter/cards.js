@@ -1,7 +1,7 @@
 // @ts-check
 // How the screen and the roll show a card. Neither has more than half of its number, because that is enough to pay.
 
-import { sum, wholeOf } from '../format.js';
+import { list, sum, wholeOf } from '../format.js';
 import { nameAndHome } from '../rights.js';
 
 /**
@@ -22,6 +22,15 @@ function masked(number) {
 
 /** @type {(card: string, prefixes: string[]) => string} */
 export const maskedCard = (card, prefixes) => masked(numberOf(card, prefixes));
+
+/** @type {(cards: string[], prefixes: string[]) => string} */
+export const maskedCards = (cards, prefixes) => list(cards.map((card) => maskedCard(card, prefixes)));
+
+/**
+ * Returns a text for Card that has these cards, and waits for another.
+ * @param {string[]} cards
+ */
+export const waitingAfter = (cards) => cards.map((card) => `${card}, `).join('');
 
 /**
  * Masks the numbers of some cards in a reference, even if they are written in groups. The rest stays for a refund.

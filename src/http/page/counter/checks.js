@@ -3,6 +3,7 @@
 
 import { Failed, Question } from '../failure.js';
 import { namesIn, smallest, sum, unitName } from '../format.js';
+import { hasShopName } from '../rights.js';
 import { describe } from './results.js';
 import { hasPrefix, isCardLike } from './scanner.js';
 import { call, caught, choose, confirm } from './script.js';
@@ -37,13 +38,33 @@ export function* oneAccount(lookUp) {
 }
 
 /**
- * Returns the cards in the field Card. Those in the unit of the shop's account are preferred.
+ * Fails for an account of the shop, which would otherwise pay or be paid out like a customer's.
+ * @type {(form: Counter.Form, account: string, shop?: string) => void}
+ */
+export function checkIsCard({ draft, prefixes, floats = [] }, account, shop) {
+    const isShops = hasShopName(account) || [shop, draft.sales, draft.cash, ...floats].includes(account);
+    if (isShops && !hasPrefix(account, prefixes)) throw new Failed(400, `${account} is a shop’s account, and no card.`);
+}
+
+/**
+ * Returns the card that a name or a number means. One in the unit of the shop's account is preferred.
+ * @type {(form: Counter.Form, name: string, shop?: string) => Counter.Script<string>}
+ */
+export function* findCard(form, name, shop) {
+    // Each site has its `cash`, so the look-up would first ask which one is meant.
+    checkIsCard(form, name, shop);
+    const card = yield* oneAccount(call('account', name, { prefixes: form.prefixes, unit: shop && unitName(shop) }));
+    checkIsCard(form, card, shop);
+    return card;
+}
+
+/**
+ * Returns the cards in the field Card.
  * @type {(form: Counter.Form, shop?: string) => Counter.Script<string[]>}
  */
-export function* checkCards({ draft, prefixes }, shop) {
-    const unit = shop && unitName(shop);
+export function* checkCards(form, shop) {
     const cards = [];
-    for (const name of namesIn(draft.card)) cards.push(yield* oneAccount(call('account', name, { prefixes, unit })));
+    for (const name of namesIn(form.draft.card)) cards.push(yield* findCard(form, name, shop));
     return cards;
 }
 

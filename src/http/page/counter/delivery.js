@@ -2,10 +2,11 @@
 // Sends an order until its result is certain. The order is stored first, so that a closed tab cannot lose it. All
 // attempts have the same body, and the same id unless the node proves that this id has not paid.
 
-import { classify } from '../answers.js';
+import { classify, isApproximate } from '../answers.js';
 import { Failed } from '../failure.js';
 import { timeOf } from '../ids.js';
 import { cardLines } from './cards.js';
+import { keptOf } from './receipt.js';
 import { cardsOf, describe, describeBriefly } from './results.js';
 import { call, caught, choose } from './script.js';
 
@@ -141,14 +142,30 @@ function* lookUp(order) {
 }
 
 /** @type {(order: Counter.Order) => Counter.Script<Counter.Attempt>} */
-function* readOutcome({ body }) {
+function* readOutcome(order) {
+    const { kind, body } = order;
     // With `of`, the field `from` names the payers of the refunded payment.
     const found = yield* call('lookUp', body.of ? { id: body.id } : body);
     const reading = classify(200, found, true);
     if (reading.verdict === 'open') return stillOpen(body, reading.nextStep, 'The site has no result for it so far.');
 
-    const kept = BigInt(found.amount_text ?? 0) - BigInt(found.refunded_text ?? 0);
-    return { ...reading, outcome: { kept_text: String(kept), ...found } };
+    // A look-up has no balances, but the result must say if a pay-out has left a rest, or a refunded card is replaced.
+    const needsCards = reading.verdict === 'paid' && (kind === 'payOut' || kind === 'refund');
+    const accounts = needsCards ? yield* readCards(cardsOf(order)) : undefined;
+    return { ...reading, outcome: { kept_text: String(keptOf(found)), accounts, ...found } };
+}
+
+/**
+ * Returns the present state of those cards that can be read, as the answer to an order has it.
+ * @type {(cards: string[]) => Counter.Script<ReceiptAccount[]>}
+ */
+function* readCards(cards) {
+    const rows = [];
+    for (const card of cards) {
+        const balance = yield* caught(call('balance', card));
+        if (!(balance instanceof Failed)) rows.push({ ...balance, incomplete: isApproximate(balance) });
+    }
+    return rows;
 }
 
 /**

@@ -48,7 +48,8 @@ export class Driver {
         this.area = area;
         this.slot = new Slot(area);
         const { site, rights } = user;
-        this.state = initialState({ site, rights, prefixes: till.prefixes(), tabs: [], ...setup });
+        const accounts = { prefixes: till.prefixes(), floats: till.floats() };
+        this.state = initialState({ site, rights, ...accounts, tabs: [], ...setup });
         this.#ports = portsOf(user, this.slot, this.#changes);
     }
 

@@ -10,7 +10,7 @@ import { accountField, checkbox, field } from '../forms.js';
 import { till } from '../till.js';
 import { amountInputMode, keypad } from './keypad.js';
 import { isLocked } from './machine.js';
-import { buttonOf, fieldsOf, labelOf, TABS, unitAccount } from './tabs.js';
+import { addedText, buttonOf, fieldsOf, labelOf, TABS, unitAccount } from './tabs.js';
 
 /** @param {HTMLInputElement} input */
 const valueOf = (input) => (input.type === 'checkbox' && !input.checked ? '' : input.value);
@@ -33,6 +33,9 @@ export class TabForm {
 
     #button;
     #wasLocked = false;
+
+    /** The beginning of the draft's Card, which the field does not show. */
+    #added = '';
 
     /** Shows the extra fields until the next order is sent. */
     #more = el('button', {
@@ -137,7 +140,8 @@ export class TabForm {
 
     /** @returns {Partial<Counter.Draft>} */
     values() {
-        return Object.fromEntries([...this.#inputs].map(([name, input]) => [name, valueOf(input)]));
+        const values = Object.fromEntries([...this.#inputs].map(([name, input]) => [name, valueOf(input)]));
+        return this.#added ? { ...values, card: this.#added + values.card } : values;
     }
 
     /** @param {Counter.State} state */
@@ -145,9 +149,13 @@ export class TabForm {
         const { tab, draft } = state;
         this.element.inert = isLocked(state);
 
+        this.#added = addedText(state);
+        const shown = { ...draft, card: draft.card.slice(this.#added.length) };
+        this.#inputs.get('card')?.setAttribute('placeholder', this.#added ? 'Next card' : 'Scan a card');
+
         for (const [name, input] of this.#inputs) {
             if (input.type === 'checkbox') input.checked = Boolean(draft[name]);
-            else if (input.value !== draft[name]) input.value = draft[name];
+            else if (input.value !== shown[name]) input.value = shown[name];
 
             const summary = input.closest('.own')?.querySelector('summary');
             if (summary) setText(summary, `${labelOf(tab, name)} ${draft[name]}`);
@@ -214,7 +222,6 @@ function controlFor(name, label) {
         case 'cash': return accountField(label, 'shop', { required: false });
         case 'to': return accountField(label, name, { required: false });
         // Card gets no suggestions, which would show the numbers of other customers.
-        case 'card': return [field(label, name, { placeholder: 'Scan a card' })];
         default: return [field(label, name)];
     }
 }

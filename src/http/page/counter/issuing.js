@@ -5,7 +5,7 @@ import { endOfDay, ruleFor } from '../expiry.js';
 import { Failed } from '../failure.js';
 import { list, sum, unitName } from '../format.js';
 import { nameAndHome } from '../rights.js';
-import { checkUnresolved, oneAccount } from './checks.js';
+import { checkIsCard, checkUnresolved, oneAccount } from './checks.js';
 import { PAY, place } from './orders.js';
 import { replacementReceipt } from './receipt.js';
 import { frozenResult } from './results.js';
@@ -35,6 +35,8 @@ export function* issueCard(form) {
 
     const load = draft.amount ? yield* checkLoad(form) : undefined;
     const card = yield* oneAccount(call('newAccount', draft.card));
+    // This form also opens a shop's own accounts, but no customer pays cash for those.
+    if (draft.inCash) checkIsCard(form, card);
     const taken = yield* checkNumber(card, form);
     for (const known of [card, ...taken]) if (yield* call('isFrozen', known)) return frozenResult(known, form);
     if (taken.length) return { ...numberInUse(taken), actions: topUpOffers(taken, form) };
@@ -63,6 +65,7 @@ export function* replaceCard(form) {
     if (mayHaveWrongCase(form.draft)) return CAPS_LOCK;
 
     const card = yield* oneAccount(call('newAccount', form.draft.card));
+    checkIsCard(form, card);
     if (card === lost) throw new Failed(400, 'The new card needs another number than the lost one.');
     const taken = yield* checkNumber(card, form);
     if (taken.length) return numberInUse(taken);

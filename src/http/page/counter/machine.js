@@ -10,10 +10,12 @@
 // 6. An edit form starts from the stored values (../schedule.js).
 // 7. A tab that was left open after its result, its question or its card never decides which way money moves.
 
-import { ungrouped } from '../format.js';
+import { namesIn, ungrouped } from '../format.js';
 import { firstKeyOfRescan, isCardLike, isPlusOrDigit, scanIn, SILENCE_MS, typedPlusIn } from './scanner.js';
 import { replay } from './script.js';
-import { BLANK, buttonOf, fieldsOf, mistakeIn, repetitionOf, SALE, TABS, UNDECIDED } from './tabs.js';
+import {
+    addedText, BLANK, buttonOf, fieldsOf, mistakeIn, repetitionOf, SALE, TABS, takesSeveralCards, UNDECIDED,
+} from './tabs.js';
 
 /** @typedef {Counter.State} State */
 
@@ -83,10 +85,10 @@ function onInput(state, field, value, stroke) {
     const startsEdit = state.edited !== field;
     // A second scan does not reopen a task whose question it has dropped.
     const key = stroke && { stroke, startsEdit, draftBefore: state.draft, tabBefore: state.job ? '' : state.tab };
-    if (startsEdit && field === 'card') startCard(state, value);
+    const text = startsEdit && field === 'card' ? startCard(state, value) : value;
     resumeEditing(state);
 
-    state.draft = { ...state.draft, ...doubtsAfterEdit(state, field), [field]: value };
+    state.draft = { ...state.draft, ...doubtsAfterEdit(state, field), [field]: text };
     state.edited = field;
     state.isRejecting = false;
     state.keys = key ? [...startsEdit ? [] : state.keys, key] : [];
@@ -203,19 +205,33 @@ function moveScanToCard(state) {
 }
 
 /**
- * Prepares for a new text in Card. Unless it is the first card or an additional one, this is another customer.
- * @type {(state: State, value: string) => void}
+ * Prepares for a new text in Card, and returns it. Unless it is the first card or an additional one, this is another
+ * customer, who gets none of the added cards.
+ * @type {(state: State, value: string) => string}
  */
 function startCard(state, value) {
-    const { card } = state.draft;
-    const isSameCustomer = !card || value.startsWith(earlierCards(state) || `${card},`);
+    const { tab, draft: { card } } = state;
+    const added = addedText(state);
+    const isSameCustomer = !card || value.startsWith(added || `${card},`);
 
     state.alert = '';
-    if (isSameCustomer && state.phase !== 'question') return;
+    if (isSameCustomer && state.phase !== 'question') {
+        if (added && added !== card) doubtAddedCards(state, added);
+        return value;
+    }
 
-    const { tab } = state;
     abandon(state);
     if (state.tab !== tab) state.focus = { on: 'card', appends: true };
+    return value.startsWith(added) ? value.slice(added.length) : value;
+}
+
+/**
+ * Makes a new amount ask which cards pay, because a correction of the last card looks like the next customer's scan.
+ * @type {(state: State, added: string) => void}
+ */
+function doubtAddedCards(state, added) {
+    const { order, refusedSale } = state.draft;
+    state.draft = { ...state.draft, refusedSale: { order, ...refusedSale, cards: namesIn(ungrouped(added)) } };
 }
 
 /**
@@ -331,7 +347,7 @@ function openTab(state, tab) {
     // The cashier may choose the task after the scan.
     if (!entered?.card || !hasField(state, 'card')) return;
     const values = Object.fromEntries(fieldsOf(state).map((field) => [field, entered[field]]));
-    state.draft = { ...state.draft, ...values, hadCapsLock: entered.hadCapsLock };
+    state.draft = { ...state.draft, ...values, hadCapsLock: entered.hadCapsLock, refusedSale: entered.refusedSale };
     leaveCard(state);
 }
 
@@ -465,7 +481,7 @@ const hasField = (state, field) => fieldsOf(state).includes(field);
  * Returns true if `+` adds a card.
  * @type {(state: State, field?: Counter.Field) => boolean}
  */
-const takesPlus = ({ tab }, field) => (tab === SALE || tab === UNDECIDED) && field !== 'order';
+const takesPlus = ({ tab }, field) => takesSeveralCards(tab) && field !== 'order';
 
 /**
  * Returns the text of Card if it ends with a comma, and so waits for another card.

@@ -6,9 +6,9 @@ import { amountToEdit, moment, namesIn, sum } from '../format.js';
 import { timeOf } from '../ids.js';
 import { payablePart } from '../refusal.js';
 import { mayDebit, nameAndHome } from '../rights.js';
-import { cardLines } from './cards.js';
+import { cardLines, waitingAfter } from './cards.js';
 import { deliver, resolveRecovered } from './delivery.js';
-import { originalOf, receiptOf } from './receipt.js';
+import { accountsOn, keptOf, originalOf, receiptOf } from './receipt.js';
 import { approvedResult, cardsOf, describe, describeBriefly, isEarlier, leftToPay, refusedResult } from './results.js';
 import { call, caught, choose } from './script.js';
 
@@ -60,7 +60,7 @@ export function* recover(order, setup) {
         kind: 'question',
         title: 'An earlier order was paid',
         cards: cardLines(cardsOf(order), setup.prefixes),
-        warning: `${describeBriefly(order, amount)} ${made}`,
+        warning: `${describeBriefly(order, amount)} ${made}${refundedSince(delivery.outcome)}`,
         text: `${describe(order, amount)} has the id ${order.body.id}.`,
     }, { 'Keep it': false, ...(mayVoid(delivery, setup) && { 'Void it': true }) });
     return voids ? yield* voidPayment(delivery, setup) : result;
@@ -114,7 +114,7 @@ function offersToPay({ order, outcome }, setup) {
     const price = amountToEdit(order.price ?? amount, shop);
     /** @param {string[]} kept */
     const draftWith = (kept) => ({
-        card: kept.map((card) => `${card}, `).join(''),
+        card: waitingAfter(kept),
         amount: price,
         order: reference,
         refusedSale: { cards: kept, order: reference },
@@ -178,13 +178,19 @@ function mayVoid(delivery, { rights, site }) {
 
 /** @type {(delivery: Delivery, setup: Counter.Setup) => Script} */
 function* confirmVoid(delivery, setup) {
-    const { order, outcome: { kept_text: kept } } = delivery;
+    const { order } = delivery;
+    const latest = yield* withLatestRefunds(delivery);
+    if (latest.kept_text === '0') return alreadyRefunded(order, setup);
+
+    const { amount_text: amount, kept_text: kept } = latest;
+    const refunded = refundedSince(latest);
     const voids = yield* choose({
         kind: 'question',
         title: `${VOIDS[order.kind]}?`,
         cards: cardLines(cardsOf(order), setup.prefixes),
-        warning: `${describeBriefly(order, kept)} will be reversed.`,
-        text: `${describe(order, kept)} has the id ${order.body.id}.`,
+        warning: `${refunded ? `The other ${sum(kept, latest.to)}` : describeBriefly(order, kept)} will be reversed.`,
+        advice: refunded.trim(),
+        text: `${describe(order, amount)} has the id ${order.body.id}.`,
     }, { 'Void it': true, 'Keep it': false });
     if (voids) return yield* voidPayment(delivery, setup);
 
@@ -192,12 +198,39 @@ function* confirmVoid(delivery, setup) {
 }
 
 /**
+ * Returns the outcome of a paid order with the refunds that any till has made since, as far as they can be read.
+ * @type {(delivery: Delivery) => Counter.Script<Outcome>}
+ */
+function* withLatestRefunds({ order, outcome }) {
+    const from = accountsOn(outcome, 'from');
+    const found = yield* caught(call('lookUp', { id: outcome.id, from, at: order.body.at }));
+    const isPaid = !(found instanceof Failed) && found.outcome === 'approved';
+    return isPaid ? { ...found, kept_text: String(keptOf(found)) } : outcome;
+}
+
+/** @param {Outcome} paid */
+function refundedSince({ refunded_text: refunded = '0', to }) {
+    return refunded === '0' ? '' : ` ${sum(refunded, to)} of it was already refunded.`;
+}
+
+/** @type {(order: Counter.Order, setup: Counter.Setup) => Counter.Message} */
+const alreadyRefunded = (order, { prefixes }) => ({
+    kind: 'earlier',
+    title: 'Already refunded',
+    advice: 'No money was moved now.',
+    cards: cardLines(cardsOf(order), prefixes),
+    text: `${describe(order)} has already been refunded in full.`,
+});
+
+/**
  * Voids a payment by its id, which cannot match another customer's order.
  * @type {(delivery: Delivery, setup: Counter.Setup) => Script}
  */
-function* voidPayment({ order, outcome: paid }, setup) {
+function* voidPayment(delivery, setup) {
+    const { order, outcome: paid } = delivery;
     const { at = setup.site, from, reference, note } = order.body;
-    const due = order.kind === 'sale' ? leftToPay(order, paid) : 0n;
+    // A refunded part was not collected in cash.
+    const due = order.kind === 'sale' ? leftToPay(order, paid) - BigInt(paid.refunded_text ?? 0) : 0n;
     const rest = due > 0n ? String(due) : undefined;
     const original = { ...originalOf({ ...paid, reference, note }, order.kind === 'load'), isVoid: true, rest };
     const body = { id: yield* call('newId'), of: paid.id, from, reference: `refund ${paid.id}`, at, to_at: at };
@@ -206,6 +239,11 @@ function* voidPayment({ order, outcome: paid }, setup) {
     const result = placed instanceof Failed ? placed.asResult() : placed;
     if (result.approval || (placed instanceof Failed && placed.code === 'unknown')) return result;
 
-    const advice = `${describeBriefly(order, paid.kept_text)} was made, and stays booked.`;
+    const latest = yield* withLatestRefunds(delivery);
+    if (latest.kept_text === '0') return alreadyRefunded(order, setup);
+
+    const advice = refundedSince(latest)
+        ? `${sum(latest.kept_text, latest.to)} stays booked. The rest was already refunded.`
+        : `${describeBriefly(order, latest.kept_text)} was made, and stays booked.`;
     return { ...result, kind: 'no', title: 'Not voided', advice, order };
 }

@@ -29,6 +29,22 @@ export function shareOf(payment, side, card) {
 }
 
 /**
+ * Returns the part of a looked-up payment that is not refunded.
+ * @param {Outcome} payment
+ */
+export const keptOf = (payment) => BigInt(payment.amount_text ?? 0) - BigInt(payment.refunded_text ?? 0);
+
+/**
+ * Returns an approval in which each replaced payee has given way to its successor, which gets the money.
+ * @type {(approval: Outcome) => Outcome}
+ */
+export function toSuccessors(approval) {
+    const current = (to = '') => rowOf(approval, to)?.replaced_by ?? to;
+    const parts = approval.parts?.map((part) => ({ ...part, to: current(part.to) }));
+    return { ...approval, to: current(approval.to), parts };
+}
+
+/**
  * Returns true if the customer's card is the payee of a payment.
  * @type {(payment: Pick<Payment, 'from' | 'to'>, prefixes: string[], cash: string) => boolean}
  */
@@ -58,17 +74,19 @@ export const originalOf = (payment, loads) => ({
 });
 
 /**
- * Returns true if a pay-out may have left funds on its card. An outcome that was looked up cannot exclude that.
+ * Returns true if a pay-out has left funds on its card, or an unreachable site may have some.
  * @type {(approval: Outcome, card: string) => boolean}
  */
 export function isPartlyPaidOut(approval, card) {
     const { out_of_reach_text: away, held_text: held, not_heard: absent } = approval;
     const row = rowOf(approval, card);
-    return Boolean(away || held || absent?.length || row?.incomplete || row?.available_text !== '0');
+    const left = row?.total_text ?? row?.available_text ?? '0';
+    return Boolean(away || held || absent?.length || row?.incomplete || left !== '0');
 }
 
-/** @type {(order: Counter.Order, approval: Outcome, prefixes: string[]) => Counter.Slip} */
-export function receiptOf({ kind, body, original }, approval, prefixes) {
+/** @type {(order: Counter.Order, outcome: Outcome, prefixes: string[]) => Counter.Slip} */
+export function receiptOf({ kind, body, original }, outcome, prefixes) {
+    const approval = kind === 'refund' ? toSuccessors(outcome) : outcome;
     const [title, total] = HEADINGS[kind] ?? ['Receipt', 'Paid'];
     const id = approval.paid_before ?? approval.id;
     const side = kind === 'load' || (kind === 'refund' && !original?.isLoad) ? 'to' : 'from';
@@ -106,12 +124,11 @@ export function copyOf(payment, original, prefixes, cash) {
     const loads = isLoad(refunded ? { from: to, to: from } : payment, prefixes, cash);
     const kind = refunded ? 'refund' : loads ? 'load' : note === 'pay-out' ? 'payOut' : 'sale';
     const cards = original && accountsOn(original, loads ? 'to' : 'from');
-    const kept = BigInt(payment.amount_text ?? 0) - BigInt(payment.refunded_text ?? 0);
 
     /** @type {Counter.Order} */
     const order = { kind, path: '', body: { id: '', from, to, reference } };
     if (refunded) order.original = { reference: original?.reference, isLoad: loads, cards };
-    return receiptOf(order, { ...payment, kept_text: String(kept), accounts: undefined }, prefixes);
+    return receiptOf(order, { ...payment, kept_text: String(keptOf(payment)), accounts: undefined }, prefixes);
 }
 
 /**

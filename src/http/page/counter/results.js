@@ -8,8 +8,8 @@ import { packValidity, validityText } from '../expiry.js';
 import { list, moment, sentence, sum } from '../format.js';
 import { timeOf } from '../ids.js';
 import { refusal } from '../refusal.js';
-import { cardLines, isBlocked, maskedCard, rowOf } from './cards.js';
-import { accountsOn, isLoad, isPaidInCash, isPartlyPaidOut, shareOf } from './receipt.js';
+import { cardLines, isBlocked, maskedCard, maskedCards, rowOf } from './cards.js';
+import { accountsOn, isLoad, isPaidInCash, isPartlyPaidOut, shareOf, toSuccessors } from './receipt.js';
 
 /** @typedef {(order: Counter.Order, outcome: Outcome, setup: Counter.Setup) => Counter.Message} Wording */
 
@@ -211,7 +211,8 @@ function loadedResult({ body }, approval, { prefixes }) {
 function paidOutResult({ body }, approval, { prefixes }) {
     const card = String(body.from);
     const amount = approval.kept_text ?? approval.amount_text;
-    const warning = isPartlyPaidOut(approval, card) ? 'The customer keeps the card for the rest.' : undefined;
+    const unread = rowOf(approval, card) ? undefined : 'Check the balance before you keep the card.';
+    const warning = isPartlyPaidOut(approval, card) ? 'The customer keeps the card for the rest.' : unread;
     const summary = summaryOf(approval, [card], prefixes, warning);
 
     if (amount === '0') {
@@ -223,8 +224,10 @@ function paidOutResult({ body }, approval, { prefixes }) {
 }
 
 /** @type {Wording} */
-function refundedResult({ original = {}, price }, approval, { prefixes, presets }) {
-    const payees = accountsOn(approval, 'to');
+function refundedResult(order, approval, setup) {
+    const { original = {}, price } = order;
+    const { prefixes, presets } = setup;
+    const payees = accountsOn(toSuccessors(approval), 'to');
     const amount = sum(approval.amount_text, payees[0]);
     // If the node has searched for the payment, only the accounts of its refund show that it was a load.
     const wasLoad = original.isLoad ?? isLoad({ from: payees[0], to: approval.from }, prefixes, presets?.cash ?? '');
@@ -232,10 +235,24 @@ function refundedResult({ original = {}, price }, approval, { prefixes, presets 
 
     const rest = price && sum(BigInt(price) - BigInt(approval.amount_text ?? 0), payees[0]);
     const others = approval.other_payments?.length ? 'This order number has other payments, too.' : undefined;
-    const summary = summaryOf(approval, cards, prefixes, rest ? `${rest} stays booked as a load.` : others);
-    const text = `${amount} was refunded to ${list(payees)}.${funds(approval, cards)}`;
+    const replaced = maskedCards(accountsOn(approval, 'to').filter((payee) => !payees.includes(payee)), prefixes);
+    const moved = replaced ? `The new card has it, because ${replaced} was replaced.` : undefined;
+    const summary = summaryOf(approval, cards, prefixes, rest ? `${rest} stays booked as a load.` : others ?? moved);
+    const text = `${amount} was refunded to ${payeesText(order, approval, setup)}.${funds(approval, cards)}`;
 
     return { ...cashAfterRefund({ ...original, isLoad: wasLoad }, amount, payees[0]), ...summary, text };
+}
+
+/**
+ * Lists the accounts that get a refund. The holder of a replaced card may be a thief, so the counter masks a successor
+ * unless it was entered. A payment's page masks no account.
+ * @type {(...args: Parameters<Wording>) => string}
+ */
+function payeesText({ body }, approval, { prefixes, refund }) {
+    const known = [...accountsOn(approval, 'to'), body.from, body.to].flat();
+    /** @param {string} payee */
+    const nameOf = (payee) => (known.includes(payee) || refund ? payee : maskedCard(payee, prefixes));
+    return list(accountsOn(toSuccessors(approval), 'to').map(nameOf));
 }
 
 /**

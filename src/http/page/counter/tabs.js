@@ -2,7 +2,8 @@
 // The tabs of the counter: their fields, and the scripts that their buttons run.
 
 import { Failed } from '../failure.js';
-import { digitsOf, isAmount, smallest, sum, typed } from '../format.js';
+import { digitsOf, isAmount, namesIn, smallest, sum, typed, ungrouped } from '../format.js';
+import { maskedCards } from './cards.js';
 import { issueCard, replaceCard } from './issuing.js';
 import {
     cashLabel, checkBalance, hold, payOut, previewPayOut, refundOrder, refundPayment, sell, topUp,
@@ -176,6 +177,29 @@ export function fieldsOf({ tab, setup: { account, omitted = [] } }) {
     const { fields, usesAccount, run } = TABS[tab];
     if (run === issueCard) return fields.filter((field) => !omitted.includes(field));
     return account && usesAccount ? fields.filter((field) => field !== 'card') : fields;
+}
+
+/** @param {string} tab */
+export const takesSeveralCards = (tab) => tab === SALE || tab === UNDECIDED;
+
+/**
+ * Returns the text of Card up to its last comma. The field shows only the rest, so that no tap lands in an added card.
+ * @param {Pick<Counter.State, 'tab' | 'draft'>} state
+ */
+export const addedText = ({ tab, draft }) => (takesSeveralCards(tab) && /^.*, */.exec(draft.card)?.[0]) || '';
+
+/**
+ * Returns the line that names the cards of a sale with several, or ''. A number is left out while it is being typed.
+ * @param {Counter.State} state
+ */
+export function addedLine(state) {
+    const { draft, edited, setup } = state;
+    const added = addedText(state);
+    const isWaiting = added === draft.card || edited === 'card';
+    const cards = added ? namesIn(ungrouped(isWaiting ? added : draft.card)) : [];
+    if (!cards.length) return '';
+
+    return `Added ${maskedCards(cards, setup.prefixes)}.${isWaiting ? ' Scan the next card.' : ''}`;
 }
 
 /**

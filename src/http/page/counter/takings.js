@@ -2,8 +2,8 @@
 // Decides what a payment means to a shop, and adds up a day's payments for the closing report.
 
 import { wholeOf } from '../format.js';
-import { nameAndHome } from '../rights.js';
-import { isPaidInCash } from './receipt.js';
+import { mayDebit, nameAndHome } from '../rights.js';
+import { isLoad, isPaidInCash } from './receipt.js';
 import { hasPrefix } from './scanner.js';
 
 /** @typedef {{ site: string, sales: string, cash: string, prefixes: string[] }} Shop */
@@ -43,9 +43,32 @@ const siteInNote = (note = '') => /^(?:non-)?cash: at site ([\w-]+)/.exec(note)?
 
 /**
  * Returns the site at which a payment was made.
- * @param {WholePayment} payment
+ * @param {Payment} payment
  */
-const siteOf = ({ at, from, note }) => siteInNote(note) ?? at ?? nameAndHome(from)[1];
+const siteOf = ({ at, from = '', note }) => siteInNote(note) ?? at ?? nameAndHome(from)[1];
+
+/**
+ * Returns why this site must not refund a load or a pay-out of another site, or nothing if it may. The cash would move
+ * through this site's drawer, while the books show it in the other one.
+ * @param {Payment} payment
+ * @param {Pick<Counter.Setup, 'site' | 'rights' | 'prefixes'>} user
+ * @param {string} cash
+ */
+export function otherDrawerReason(payment, { site, rights, prefixes }, cash) {
+    const { from = '', to = '', note } = payment;
+    const other = siteOf(payment);
+    /** @param {string} account */
+    const isElsewhere = (account) => other !== site && nameAndHome(account)[1] !== site;
+
+    if (isLoad(payment, prefixes, cash) && isElsewhere(from)) {
+        return `Only ${other} can refund this, because that site took the money.`;
+    }
+    // Without the permission for the other site's account, this site's own one refunds a pay-out.
+    if (note === 'pay-out' && isElsewhere(to) && mayDebit(rights, to)) {
+        return `Only ${other} can refund this, because that site paid it out.`;
+    }
+    return undefined;
+}
 
 /**
  * @typedef {object} Activity

@@ -3,17 +3,22 @@
 
 import { startOf } from '../days.js';
 import { Failed } from '../failure.js';
-import { list, moment, namesIn, smallest, sum, wholeOf } from '../format.js';
+import { moment, namesIn, smallest, sum, wholeOf } from '../format.js';
 import { isId } from '../ids.js';
 import { mayRead, nameAndHome } from '../rights.js';
-import { maskedCard } from './cards.js';
-import { checkAmount, checkCard, checkCards, checkShopAccount, checkUnresolved } from './checks.js';
+import { maskedCards, waitingAfter } from './cards.js';
+import { checkAmount, checkCard, checkCards, checkShopAccount, checkUnresolved, findCard } from './checks.js';
 import { PAY, place, REFUND } from './orders.js';
-import { accountsOn, balanceSlip, isLoad, originalOf } from './receipt.js';
+import { accountsOn, balanceSlip, isLoad, keptOf, originalOf } from './receipt.js';
 import { balanceResult, frozenResult } from './results.js';
+import { hasPrefix } from './scanner.js';
 import { call, caught, choose, confirm } from './script.js';
+import { otherDrawerReason } from './takings.js';
 
 /** @typedef {Counter.Tab['run']} Task */
+
+/** The route of a refund that names its accounts. */
+const REFUND_TO = '/v1/transfers?within_ms=8000';
 
 /** @type {Task} */
 export function* sell(form) {
@@ -22,16 +27,39 @@ export function* sell(form) {
 
     const money = yield* checkAmount(form, 'Charge', draft.sales);
     const to = yield* checkShopAccount(form, 'sales');
-    const from = yield* checkCards(form, to);
+    const from = [];
+    for (const name of namesIn(draft.card)) {
+        const card = yield* caught(findCard(form, name, to));
+        if (card instanceof Failed) return withoutMistypedCard(card.asResult(), draft, from.length);
+        from.push(card);
+    }
     yield* checkUnresolved(from);
 
     const id = yield* call('newId');
     const terms = { at: site, alone: true, reference: draft.order, up_to: Boolean(draft.available) };
-    return yield* place({ kind: 'sale', path: PAY, body: { id, from, to, ...money, ...terms } }, form);
+    const result = yield* place({ kind: 'sale', path: PAY, body: { id, from, to, ...money, ...terms } }, form);
+
+    // Only the node checks a full name.
+    const [outcome] = /** @type {Outcome[]} */ (result.answers ?? []);
+    const { code, account = '' } = outcome?.reason ?? {};
+    const isMistyped = code === 'unknown_account' && from.includes(account);
+    return isMistyped ? withoutMistypedCard(result, draft, from.indexOf(account)) : result;
 }
 
 /**
- * Asks before the cards of a refused sale pay a newly typed amount, because their holder may have left. An answer
+ * Returns a failure that keeps the form of a sale with several cards, except for the card at one position.
+ * @type {(failure: Counter.Message, draft: Counter.Draft, position: number) => Counter.Message}
+ */
+function withoutMistypedCard(failure, draft, position) {
+    const cards = namesIn(draft.card).filter((_, index) => index !== position);
+    if (!cards.length) return failure;
+
+    const kept = { ...draft, card: waitingAfter(cards), refusedSale: { cards, order: draft.order } };
+    return { ...failure, actions: {}, draft: kept };
+}
+
+/**
+ * Asks before the cards of an earlier try pay a newly typed amount, because their holder may have left. An answer
  * starts the sale anew. No answer is a "yes", so Ctrl+Enter gives none.
  * @type {(form: Counter.Form, refused: NonNullable<Counter.Draft['refusedSale']>) => Counter.Script<void>}
  */
@@ -42,7 +70,7 @@ function* askWhichCardsPay({ draft, prefixes }, refused) {
     if (!earlier.length) return;
 
     /** @param {string[]} some */
-    const named = (some) => list(some.map((card) => maskedCard(card, prefixes)));
+    const named = (some) => maskedCards(some, prefixes);
     /** @type {(some: string[], order: string, key: string) => Counter.Action} */
     const charge = (some, order, key) => {
         return { draft: { card: some.join(', '), order, refusedSale: undefined }, submits: true, key };
@@ -55,7 +83,7 @@ function* askWhichCardsPay({ draft, prefixes }, refused) {
         Cancel: { answer: false },
     };
     const amount = sum(smallest(draft.amount, draft.sales), draft.sales);
-    const text = `${named(earlier)} ${earlier.length > 1 ? 'are' : 'is'} from the refused sale.`;
+    const text = `${named(earlier)} ${earlier.length > 1 ? 'are' : 'is'} from the unfinished sale.`;
     yield { prompt: { kind: 'question', title: `Which cards pay ${amount}?`, text, actions } };
     throw new Failed(400, 'Nothing was paid or changed.');
 }
@@ -153,26 +181,55 @@ export function* refundOrder(form) {
     const { draft, site } = form;
     const money = draft.amount ? yield* checkAmount(form, 'Refund', draft.sales) : undefined;
     const cards = yield* checkCards(form, draft.sales);
-    const payment = yield* findPayment(draft.of, cards);
+    const listed = (yield* call('payments', draft.of)).filter((one) => !one.refund_of);
+    const payment = yield* findPayment(form, listed, cards);
 
+    const reason = payment && otherDrawerReason(payment, form, draft.cash);
+    if (reason) throw new Failed(409, reason);
     const original = payment ? originalIn(form, payment) : { reference: draft.of, cards };
     yield* checkUnresolved(original.cards ?? []);
     if (!money) yield* confirmWholeRefund(payment);
 
+    // The node refunds the last payer first. It takes another order only with the refunding account, which the
+    // counter knows for its own site's sales.
+    const mayMissCard = money && cards.length > 0 && (payment ? [payment] : listed).some((one) => isShared(one, cards));
+    const isOwn = payment && nameAndHome(String(payment.to))[1] === site;
+    if (mayMissCard && !isOwn) yield* confirmLastPayerFirst(sum(money.amount, draft.sales));
+
     const id = yield* call('newId');
-    const payers = cards.length > 0 && { from: payment ? accountsOn(payment, 'from') : cards };
-    const terms = { reference: `refund ${id}`, note: draft.reason, at: site, to_at: site };
-    const body = { id, of: payment?.id ?? draft.of, ...payers, ...money, ...terms };
+    const terms = { id, ...money, reference: `refund ${id}`, note: draft.reason, at: site, to_at: site };
+    const payers = payment ? accountsOn(payment, 'from') : cards;
+    if (mayMissCard && isOwn) {
+        const to = payers.sort((one, other) => Number(cards.includes(one)) - Number(cards.includes(other)));
+        const body = { ...terms, from: wholeOf(String(payment.to)), to, refund_of: payment.id, alone: true };
+        return yield* place({ kind: 'refund', path: REFUND_TO, body, original }, form);
+    }
+    const body = { ...terms, of: payment?.id ?? draft.of, ...cards.length > 0 && { from: payers } };
     return yield* place({ kind: 'refund', path: REFUND, body, original }, form);
+}
+
+/**
+ * Returns true if a payment has several payers, and one of them is not among these cards.
+ * @type {(payment: Payment, cards: string[]) => boolean}
+ */
+function isShared(payment, cards) {
+    const payers = accountsOn(payment, 'from');
+    return payers.length > 1 && payers.some((payer) => !cards.includes(payer));
+}
+
+/** @type {(amount: string) => Counter.Script<void>} */
+function confirmLastPayerFirst(amount) {
+    const text = 'Several cards have paid this order. The last one is refunded first, and may not be the scanned card.';
+    return confirm('Refund the last card?', text, `Refund ${amount}`);
 }
 
 /**
  * Returns the payment with an order number or id, or nothing if the node must search for it. A number alone is not
  * enough, because it may also be on another customer's receipt.
- * @type {(of: string, cards: string[]) => Counter.Script<Payment | undefined>}
+ * @type {(form: Counter.Form, listed: WholePayment[], cards: string[]) => Counter.Script<Payment | undefined>}
  */
-function* findPayment(of, cards) {
-    const listed = (yield* call('payments', of)).filter((payment) => !payment.refund_of);
+function* findPayment(form, listed, cards) {
+    const { of } = form.draft;
     /** @type {Payment[]} */
     const payments = !listed.length && isId(of) ? yield* ifApproved({ id: of }) : listed;
 
@@ -187,12 +244,24 @@ function* findPayment(of, cards) {
         throw new Failed(404, `This site knows no order ${of}. Check the number, or enter the card that paid.`);
     }
 
-    const choices = Object.fromEntries(listed.map((one) => {
-        const accounts = `from ${list(accountsOn(one, 'from'))} to ${wholeOf(one.to)}`;
-        return [`${sum(one.amount_text, one.to)} ${accounts}, ${moment(one.time_ms)}`, one];
-    }));
+    const choices = Object.fromEntries(listed.map((one) => [labelOf(form, one), one]));
     const text = 'Choose the payment that is on the customer’s receipt.';
     return yield* choose({ kind: 'question', title: '', text }, choices);
+}
+
+/**
+ * Describes a payment with masked cards. The end of its id tells it from one that looks the same.
+ * @type {(form: Counter.Form, payment: WholePayment) => string}
+ */
+function labelOf(form, payment) {
+    const { id, from, to, amount_text: amount, time_ms } = payment;
+    const { isLoad: loads, cards = [] } = originalIn(form, payment);
+    const other = wholeOf(loads ? from : to);
+
+    const masked = maskedCards(cards, form.prefixes);
+    const shop = hasPrefix(other, form.prefixes) ? maskedCards([other], form.prefixes) : other;
+    const accounts = loads ? `from ${shop} to ${masked}` : `from ${masked} to ${shop}`;
+    return `${sum(amount, to)} ${accounts}, ${moment(time_ms)}, id …${id.slice(-4)}`;
 }
 
 /** @type {(payment: Parameters<Counter.Ports['lookUp']>[0]) => Counter.Script<Outcome[]>} */
@@ -205,7 +274,7 @@ function* ifApproved(payment) {
 function* confirmWholeRefund(payment) {
     // A list may lack the latest refunds of a payment.
     const [latest] = payment ? yield* ifApproved({ ...payment, from: accountsOn(payment, 'from') }) : [];
-    const left = latest && BigInt(latest.amount_text ?? 0) - BigInt(latest.refunded_text ?? 0);
+    const left = latest && keptOf(latest);
     if (left === 0n) throw new Failed(409, 'This order has already been refunded in full.');
 
     const action = `Refund all ${latest ? sum(left, latest.to) : 'that is left'}`;
@@ -228,7 +297,7 @@ export function* refundPayment(form) {
     const id = yield* call('newId');
     const locally = !from.includes('..') && { at: nameAndHome(from)[1], alone: true };
     const body = { id, from, to, ...money, refund_of: payment.id, note: form.draft.reason, ...locally };
-    return yield* place({ kind: 'refund', path: '/v1/transfers?within_ms=8000', body, original }, form);
+    return yield* place({ kind: 'refund', path: REFUND_TO, body, original }, form);
 }
 
 /** @type {(form: Counter.Form, payment: Payment) => Counter.Original} */

@@ -12,7 +12,7 @@ declare namespace Counter {
     interface Draft extends Readonly<Record<Field, string>> {
         /** True if Caps Lock was on while the card was entered. */
         readonly hadCapsLock?: boolean;
-        /** The refused sale that this draft continues. `isRetyped` is true once Amount has been edited. */
+        /** The refused or corrected sale that this draft continues. `isRetyped` is true once Amount has been edited. */
         readonly refusedSale?: { cards: string[]; order: string; isRetyped?: boolean };
     }
 
@@ -25,6 +25,8 @@ declare namespace Counter {
         rights: Rights;
         /** The beginnings of card names, such as `card-`. */
         prefixes: string[];
+        /** The accounts out of which the site lends. */
+        floats?: string[];
         /** The titles of the tabs. The view draws those that are not in `TABS` by itself. */
         tabs: string[];
         /** The values with which each draft starts. */

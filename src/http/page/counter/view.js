@@ -7,7 +7,7 @@ import { till } from '../till.js';
 import { Driver } from './driver.js';
 import { setText, TabForm } from './form.js';
 import { isLocked } from './machine.js';
-import { SALE, TABS } from './tabs.js';
+import { addedLine, SALE, TABS } from './tabs.js';
 
 /**
  * The tabs by their titles: true for a row of `TABS`, a function that draws any other panel, or false to omit the tab.
@@ -32,6 +32,7 @@ export class CounterView {
     #tabs;
     #buttons;
     #alert = el('p', { class: 'input-alert', role: 'alert', hidden: true });
+    #added = el('p', { class: 'added-cards', role: 'status' });
 
     /**
      * @param {import('./driver.js').User} user
@@ -52,7 +53,7 @@ export class CounterView {
             return el('button', { 'aria-expanded': 'false', 'data-tone': TABS[title]?.tone, click }, title);
         });
 
-        this.output = el('div', { class: 'output' }, this.#alert, this.driver.area);
+        this.output = el('div', { class: 'output' }, this.#alert, this.#added, this.driver.area);
         this.panel = el('div', {
             class: 'panel',
             hidden: true,
@@ -147,6 +148,7 @@ export class CounterView {
         if (state.tab !== before.tab) this.#showTab(state);
         this.#form?.render(state);
 
+        setText(this.#added, addedLine(state));
         this.#alert.hidden = !state.alert;
         setText(this.#alert, state.alert);
         if (state.alert !== before.alert) this.#alert.scrollIntoView({ block: 'nearest' });

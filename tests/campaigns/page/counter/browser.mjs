@@ -83,6 +83,10 @@ class Desk {
         return this.page.locator(`.panel [name=${field}]`).click({ clickCount: 3 });
     }
 
+    tap(field) {
+        return this.page.locator(`.panel [name=${field}]`).click();
+    }
+
     async click(name) {
         const button = this.page.getByRole('button', { name, exact: true }).last();
         await (await this.page.evaluate(() => navigator.maxTouchPoints) ? button.tap() : button.click());
@@ -126,7 +130,9 @@ function readScreen() {
     const results = all('.said:not(.past, .question) h2:not([data-read])').map((title) => {
         title.dataset.read = '';
         const headline = `${title.textContent} ${title.parentElement.querySelector('.advice')?.textContent ?? ''}`;
-        return { kind: title.parentElement.classList[1], headline: headline.replaceAll('\u00a0', ' ') };
+        // An offline site cannot rule out that a card has funds elsewhere.
+        const warning = text('.counter > .notice') ? '' : title.parentElement.querySelector('.warning')?.textContent;
+        return { kind: title.parentElement.classList[1], warning, headline: headline.replaceAll('\u00a0', ' ') };
     });
 
     return {
@@ -138,6 +144,9 @@ function readScreen() {
         text: text('.panel .said p'),
         results,
         card: value('[name=card]'),
+        cardField: value('[name=card]'),
+        added: text('.added-cards'),
+        cards: text('.panel .said .card > :first-child'),
         amount: value('[name=amount]'),
         texts: value('input'),
         buttons: all('.panel .said button').map((button) => button.textContent.replaceAll('\u00a0', ' ')),

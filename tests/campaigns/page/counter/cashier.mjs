@@ -15,6 +15,8 @@ const STALL = 250;
 
 export const euros = (cents) => (cents / 100).toFixed(2);
 
+const masked = (card) => `•••• ${card.slice(-Math.min(4, Math.floor(card.length / 2)))}`;
+
 /** Returns the cards of a shift with their funds. Three are rich, and one number is the end of another. */
 export const cardsFrom = (first, rich) => ({
     [first]: rich, [`1${first}`]: rich, [first + 1]: rich, [first + 2]: 900, [first + 3]: 500,
@@ -60,7 +62,10 @@ export class Cashier {
         const tasks = [this.sell, this.sell, this.sell, this.sellToTwoCards, this.topUp, this.payOut, this.refund,
             this.issueCard, this.forgetTheTab, this.loadSeveralCards, this.scanTwice, this.repeatAnOrderNumber,
             this.takeAFrozenCard, this.loseARefusedCustomer, this.loseACustomerMidway, this.correctANonCashLoad,
-            ...this.isModel ? [this.changeHerMind, this.sellWithFullStorage, this.offerATopUp] : []];
+            this.typeAShopsAccount, this.mistypeTheSecondCard, this.refundOneOfTwoCards,
+            ...this.isModel ? [this.changeHerMind, this.sellWithFullStorage, this.offerATopUp] : [],
+            ...this.isModel ? [this.correctTheSecondCard, this.refundAtTheWrongShop] : [],
+            ...this.isModel ? [this.refundAReplacedCard, this.voidAfterAnotherTill] : []];
 
         for (const name of first) {
             yield* this[name]();
@@ -209,6 +214,7 @@ export class Cashier {
         const { order, card, cents } = this.#sales.pop();
         yield* this.open('Refund an order');
         yield* this.type(`${order}\n`);
+        if (this.below(4) === 0) return yield* this.refundWithoutTheCard(card);
         yield* this.scan(card, { isGerman: false });
 
         const part = this.pick([cents, 50]);
@@ -223,8 +229,44 @@ export class Cashier {
         assert.ok((yield* this.checkReceipt(card, part)).includes(`Order ${order} `));
     }
 
+    * refundWithoutTheCard(card) {
+        yield* this.do('select', 'amount');
+        yield* this.type('0.50\n');
+        const [choice] = this.screen.buttons;
+        assert.ok(choice.includes(` from ${masked(card)} to `) && !choice.includes('card-'), choice);
+
+        yield* this.do('click', choice);
+        this.intend('sales', card, 50);
+    }
+
+    /** Refunds a part of an order to the card that has paid first. Whatever exceeds its share goes to the other. */
+    * refundOneOfTwoCards() {
+        const [first, second] = [yield* this.sellACard(300), this.richCard()];
+        const order = this.newOrderNumber();
+        yield* this.open(SALE);
+        yield* this.type(`${first}+${second}\n5.00\t${order}\n`);
+        this.intend(first, 'sales', 300);
+        this.intend(second, 'sales', 200);
+
+        const cents = this.pick([100, 300, 400]);
+        yield* this.open('Refund an order');
+        yield* this.type(`${order}\n${first}\n${euros(cents)}\n`);
+        this.intend('sales', first, Math.min(cents, 300));
+        if (cents > 300) this.intend('sales', second, cents - 300);
+    }
+
+    /** Returns the number of a new card. */
+    * sellACard(cents) {
+        const card = this.newCardNumber();
+        yield* this.open('New card');
+        yield* this.type(`${card}\n${euros(cents)}\n`);
+        this.funds[card] = 0;
+        this.intend('cash', card, cents);
+        return card;
+    }
+
     * issueCard() {
-        const card = String(60_000_000 + this.seed * 1000 + this.gestures);
+        const card = this.newCardNumber();
         yield* this.open('New card');
         yield* this.enterCard(card);
 
@@ -401,7 +443,110 @@ export class Cashier {
         assert.ok(this.screen.text.includes('Ask a manager') && !this.screen.text.includes(successor));
     }
 
+    /** Types the name of one of the shop's own accounts where a card belongs. */
+    * typeAShopsAccount() {
+        const name = this.pick(['cash', 'sales', 'float', ...this.isModel ? ['reserve'] : []]);
+        const tab = this.pick([SALE, 'Top up', 'Pay out']);
+        yield* this.open(tab);
+        yield* this.do('escape');
+        yield* this.open(tab);
+        yield* this.type(`${this.pick([name, this.account(name)])}\n${tab === 'Pay out' ? '' : '2.00\n'}`);
+        assert.match(this.screen.text, /is a shop’s account, and no card/);
+    }
+
+    /** Adds a card to a refused sale by hand, and gets its number wrong at first. */
+    * mistypeTheSecondCard() {
+        const [first, second] = [yield* this.sellACard(300), this.richCard()];
+        yield* this.open(SALE);
+        yield* this.type(`${first}\n5.00\n`);
+        yield* this.do('click', 'Add another card');
+
+        for (const typed of [this.pick(['99099', this.account('99099')]), second]) {
+            const { cardField, amount, added } = this.screen;
+            assert.deepEqual([cardField, amount, added], ['', '5.00', `Added ${masked(first)}. Scan the next card.`]);
+            yield* this.do('tap', 'card');
+            yield* this.type(`${typed}\n`);
+            yield* this.do('click', 'Charge 5.00');
+        }
+        this.intend(first, 'sales', 300);
+        this.intend(second, 'sales', 200);
+    }
+
     // Accidents
+
+    /** Notices a digit too many in the second card. Its customer may leave, also while a question is open. */
+    * correctTheSecondCard() {
+        const [first, second] = [yield* this.sellACard(300), this.richCard()];
+        yield* this.open(SALE);
+        yield* this.type(`${first}+${second}7\n5.00`);
+
+        const way = this.pick(['corrects', 'leaves', 'leaves during a question']);
+        if (way === 'corrects') {
+            yield* this.do('tap', 'card');
+            yield* this.do('backspace');
+            yield* this.do('click', 'Charge 5.00');
+            this.intend(first, 'sales', 300);
+            return this.intend(second, 'sales', 200);
+        }
+        yield* this.do('select', way === 'leaves' ? 'card' : 'amount');
+        if (way !== 'leaves') yield* this.type('1000\n');
+        yield* this.serveWithoutLooking();
+    }
+
+    /** Is asked to undo a top-up or a pay-out of site B, whose drawer has the cash. */
+    * refundAtTheWrongShop() {
+        const card = this.richCard();
+        const reference = this.newOrderNumber();
+        const note = this.pick(['cash', undefined, 'pay-out']);
+        const [from, to] = note === 'pay-out' ? [this.account(card), 'cash@B'] : ['cash@B', this.account(card)];
+        yield* this.do('elsewhere', { from, to, amount: '2000', at: 'B', reference, note });
+        this.intended.push(`${from} ${to} 2000`);
+        this.funds[card] += note === 'pay-out' ? -2000 : 2000;
+
+        yield* this.open('Refund an order');
+        yield* this.type(`${reference}\n${card}\n20\n`);
+        assert.match(this.screen.text, /Only B can refund this/);
+    }
+
+    * refundAReplacedCard() {
+        const lost = yield* this.sellACard(300);
+        const [order, successor] = [this.newOrderNumber(), `9${lost}9`];
+        yield* this.open(SALE);
+        yield* this.type(`${lost}\n3.00\t${order}\n`);
+        this.intend(lost, 'sales', 300);
+        yield* this.do('replaceCard', [lost, successor]);
+        delete this.funds[lost];
+
+        const shown = this.pick([lost, successor]);
+        yield* this.open('Refund an order');
+        yield* this.type(`${order}\n${shown}\n1.00\n`);
+        this.intend('sales', lost, 100);
+        assert.equal(this.screen.cards, `Card ${masked(successor)}`);
+        assert.equal(this.screen.text.includes(successor), shown === successor, 'a thief learns no number');
+
+        yield* this.do('click', 'Print receipt');
+        assert.ok(this.screen.receipt.includes(`Card ${masked(successor)}`));
+    }
+
+    /** Voids a sale of which another till refunds a part or all, before the question or while it is open. */
+    * voidAfterAnotherTill() {
+        const [card, order] = [this.richCard(), this.newOrderNumber()];
+        const [cents, isBefore] = [this.pick([200, 900]), this.pick([true, false])];
+        yield* this.open(SALE);
+        yield* this.type(`${card}\n9.00\t${order}\n`);
+        this.intend(card, 'sales', 900);
+
+        if (!isBefore) yield* this.do('click', 'Void this sale');
+        yield* this.do('elsewhere', { of: order, amount: String(cents) });
+        this.intend('sales', card, cents);
+        this.goods -= cents;
+        if (isBefore) yield* this.do('click', 'Void this sale');
+
+        if (isBefore && cents < 900) assert.match(this.screen.text, /^2\.00 EUR .* refunded\. The other 7\.00 EUR/);
+        if (!isBefore || cents < 900) yield* this.do('click', 'Void it');
+        if (cents < 900) this.intend('sales', card, 700);
+        assert.equal(this.screen.title, cents < 900 ? 'Voided 7.00 EUR' : 'Already refunded');
+    }
 
     /** Clears a sale that is still being checked, and enters another before the first one's reads are answered. */
     * changeHerMind() {
@@ -507,6 +652,7 @@ export class Cashier {
             const choice = this.pick(['Keep it', 'Void it']);
             yield* this.do('click', choice);
             if (choice === 'Void it') this.reverse(...movement);
+            assert.ok(!this.screen.results.some(({ warning }) => /keep/.test(warning)), 'a pay-out has left no rest');
         } else if (this.pick([true, false])) {
             yield* this.do('click', 'Send again');
             this.intend(...movement);
@@ -651,6 +797,14 @@ export class Cashier {
 
     * type(text) {
         yield* this.do('keys', this.keys(text));
+    }
+
+    newCardNumber() {
+        return String(60_000_000 + this.seed * 1000 + this.gestures);
+    }
+
+    newOrderNumber() {
+        return `U${this.seed % 100}-${this.#orders += 1}`;
     }
 
     anyCard() {

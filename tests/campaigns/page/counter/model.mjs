@@ -9,6 +9,7 @@ const SETUP = {
     site: 'A',
     rights: { read: [], debit: ['*@*'], except: [] },
     prefixes: ['card-'],
+    floats: ['reserve@A'],
     tabs: ['Take a payment', 'Refund an order', 'New card', 'Top up', 'Pay out', 'Check a balance', 'Close the day'],
     presets: { sales: 'sales@A', cash: 'cash@A', inCash: 'on' },
 };
@@ -52,26 +53,33 @@ class Ledger {
     movements = [];
     outcomes = new Map();
     packs = new Map();
+    successors = new Map();
     frozen = new Set([FROZEN.stolen, FROZEN.lost].map(fullName));
 
     constructor(cards) {
         const funds = Object.entries(cards).map(([number, cents]) => [`card-${number}@A`, cents]);
         this.funds = new Map([['sales@A', 0], ['cash@A', 1e12], ...[...this.frozen].map((card) => [card, 5000]), ...funds]);
-        this.funds.set(`card-${FOREIGN}@B`, 5000);
+        this.funds.set(`card-${FOREIGN}@B`, 5000).set('cash@B', 1e12).set('sales@B', 0);
+        this.funds.set('float@A', 9000).set('reserve@A', 9000);
     }
 
     decide({ body, isGivenUp }) {
         const { id } = body;
         if (!this.outcomes.has(id)) this.outcomes.set(id, { id, ...isGivenUp ? refused('cancelled') : this.pay(body) });
-        return this.outcomes.get(id);
+
+        const outcome = structuredClone(this.outcomes.get(id));
+        return outcome.kept_text ? { ...outcome, kept_text: String(keptOf(outcome)) } : outcome;
     }
 
     pay(body) {
-        if (body.of) return this.refund(body);
-        const { to, reference, note } = body;
+        if (body.of || body.refund_of) return this.refund(body);
+        const { to, reference, note, at } = body;
         const payers = [body.from].flat();
         if (body.open && !this.funds.has(to)) this.funds.set(to, 0);
         assert.ok(to !== 'cash@A' || body.all, 'a pay-out of a stated amount could borrow from the float');
+
+        const unknown = payers.find((payer) => !this.funds.has(payer));
+        if (unknown) return { outcome: 'refused', reason: { code: 'unknown_account', account: unknown } };
 
         const earlier = reference && [...this.outcomes.values()].find((one) => one.reference === reference && one.from === payers[0]);
         if (earlier) return { ...earlier, paid_before: earlier.id };
@@ -87,15 +95,49 @@ class Ledger {
             left -= cents;
             return [from, to, cents];
         }));
-        return { ...approval, kept_text: approval.amount_text, reference, note };
+        return { ...approval, kept_text: approval.amount_text, reference, note, at };
     }
 
-    refund({ of, amount }) {
-        const { parts, to: payer, amount_text: whole } = this.outcomes.get(of);
-        const available = this.funds.get(payer);
-        if (Number(amount ?? whole) > available) return { ...refused('insufficient_funds', String(available)), amount_text: amount ?? whole };
+    /** Refunds the last of `to` first, which are the payers unless the request names them. */
+    refund({ of, refund_of: id = of, amount, to }) {
+        const payment = this.outcomes.get(id) ?? [...this.outcomes.values()].find((one) => one.reference === of);
+        const parts = to?.map((payer) => payment.parts.find(({ from }) => from === payer)) ?? [...payment.parts];
+        const available = this.funds.get(payment.to);
+        let left = Number(amount ?? keptOf(payment));
+        if (!left || left > keptOf(payment)) return refused('refund_too_large');
+        if (left > available) return { ...refused('insufficient_funds', String(available)), amount_text: String(left) };
 
-        return this.move(parts.map((part) => [payer, part.from, Number(amount ?? part.amount_text)]));
+        const movements = parts.reverse().map((part) => {
+            const cents = Math.min(left, keptOf(part));
+            left -= cents;
+            for (const one of [part, payment]) one.refunded_text = String(Number(one.refunded_text ?? 0) + cents);
+            return [payment.to, part.from, cents];
+        });
+        const approval = this.move(movements.filter(([, , cents]) => cents));
+        for (const { to: payee } of approval.parts) this.forward(payee);
+        return approval;
+    }
+
+    replace(lost, successor) {
+        this.frozen.add(lost);
+        this.funds.set(successor, 0);
+        this.successors.set(lost, successor);
+        this.forward(lost);
+    }
+
+    /** Passes the funds of a replaced card on. */
+    forward(card) {
+        const successor = this.successors.get(card);
+        if (successor) this.funds.set(successor, this.funds.get(successor) + this.funds.get(card)).set(card, 0);
+    }
+
+    /** Returns an outcome as a look-up has it, which lacks the balances. */
+    lookUp(id) {
+        if (!this.outcomes.has(id)) return { id, outcome: 'unknown', next_step: 'repeat' };
+        const found = structuredClone(this.outcomes.get(id));
+        delete found.accounts;
+        delete found.kept_text;
+        return found;
     }
 
     move(movements) {
@@ -112,10 +154,13 @@ class Ledger {
 
     balance(account) {
         const funds = String(this.funds.get(account));
-        const frozen = this.frozen.has(account) && { state: 'frozen', available_text: '0' };
+        const replaced_by = this.successors.get(account);
+        const frozen = this.frozen.has(account) && { state: 'frozen', available_text: '0', replaced_by };
         return { account, available_text: funds, total_text: funds, packs: this.packs.get(account), ...frozen };
     }
 }
+
+const keptOf = (payment) => Number(payment.amount_text) - Number(payment.refunded_text ?? 0);
 
 const refused = (code, spendable_text) => ({ outcome: 'refused', reason: { code, spendable_text } });
 
@@ -158,7 +203,7 @@ export class Desk {
         this.#answerCalls();
 
         const { tab, draft, alert, message = {} } = this.#state;
-        const { kind, title = '', advice = '', warning = '', isPast, actions = {} } = message;
+        const { kind, title = '', advice = '', warning = '', isPast, cards = [], actions = {} } = message;
         return {
             tab, alert, kind, isPast,
             title: plain(title),
@@ -166,6 +211,9 @@ export class Desk {
             results: this.#results.splice(0),
             opening: draft.opening,
             card: draft.card,
+            cardField: this.#textIn('card'),
+            added: this.core.addedLine(this.#state),
+            cards: cards.map(({ number }) => `Card ${number}`).join(' '),
             amount: draft.amount,
             texts: TEXT_FIELDS.map((field) => draft[field]).join(),
             buttons: Object.keys(actions).map(plain),
@@ -221,6 +269,26 @@ export class Desk {
         this.#isSelected = true;
     }
 
+    /** Taps a field behind its text. */
+    tap(field) {
+        this.select(field);
+        this.#isSelected = false;
+    }
+
+    backspace() {
+        this.#dispatch({ type: 'input', field: this.#focus, value: this.#state.draft[this.#focus].slice(0, -1) });
+    }
+
+    /** Makes a payment or a refund at another till. */
+    elsewhere(body) {
+        const outcome = this.ledger.decide({ body: { id: this.#ports.newId(), ...body } });
+        assert.equal(outcome.outcome, 'approved');
+    }
+
+    replaceCard([lost, successor]) {
+        this.ledger.replace(fullName(lost), fullName(successor));
+    }
+
     click(text) {
         if (SETUP.tabs.includes(text)) return this.#dispatch({ type: 'open', tab: text });
         if (text === this.core.buttonOf(this.#state)) return this.#dispatch({ type: 'submit' });
@@ -271,11 +339,17 @@ export class Desk {
 
     // The browser
 
+    /** Returns the text that a field shows. */
+    #textIn(field) {
+        return this.#state.draft[field].slice(field === 'card' ? this.core.addedText(this.#state).length : 0);
+    }
+
     #insert(text, stroke) {
         const field = this.#focus;
         if (![...TEXT_FIELDS, 'opening'].includes(field)) return this.#dispatch({ type: 'stray', stroke });
 
-        const value = (this.#isSelected ? '' : this.#state.draft[field]) + text;
+        const whole = this.#state.draft[field];
+        const value = whole.slice(0, whole.length - (this.#isSelected ? this.#textIn(field).length : 0)) + text;
         this.#isSelected = false;
         this.#dispatch({ type: 'input', field, value, stroke });
     }
@@ -330,14 +404,18 @@ export class Desk {
     }
 
     #ports = {
-        account: (text) => (this.ledger.funds.has(fullName(text)) ? fullName(text) : new this.core.Failed(404)),
+        account: (text) => {
+            if (/^card-\d+@A$/.test(text)) return text;
+            const names = [fullName(text), `${text}@A`];
+            return names.find((name) => this.ledger.funds.has(name)) ?? new this.core.Failed(404);
+        },
         newAccount: (text) => (/[ß"]/.test(text) ? new this.core.Failed(400) : fullName(text)),
         accountsNamed: (name) => [...this.ledger.funds.keys()].filter((account) => account.startsWith(`${name}@`)),
         rules: () => this.rules,
         balance: (account) => this.ledger.balance(account),
         isFrozen: (account) => this.ledger.frozen.has(account),
         payments: (reference) => [...this.ledger.outcomes.values()].filter((one) => one.reference === reference && !one.paid_before),
-        lookUp: ({ id }) => this.ledger.outcomes.get(id) ?? { id, outcome: 'unknown', next_step: 'repeat' },
+        lookUp: ({ id }) => this.ledger.lookUp(id),
         owner: () => this.#owner,
         storedOrders: () => [...this.storage.values()].map((text) => JSON.parse(text)),
         now: () => this.#now,
@@ -376,7 +454,9 @@ export class Desk {
 
 const fullName = (text) => (text.includes('@') ? text : `card-${text}@A`);
 
-const headlineOf = ({ kind, title, advice = '' }) => ({ kind, headline: plain(`${title} ${advice}`) });
+function headlineOf({ kind, title, advice = '', warning }) {
+    return { kind, warning, headline: plain(`${title} ${advice}`) };
+}
 
 const textOf = ({ lines }) => lines.map(([label, value]) => `${label} ${value}`).join(' ');
 
