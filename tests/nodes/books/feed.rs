@@ -249,7 +249,8 @@ async fn a_table_in_postgresql_has_each_payment_once_across_kills_of_either_side
     postgres.query("BEGIN READ WRITE; ALTER DATABASE postgres RESET ALL; COMMIT").await.unwrap();
     until(async || has_rows(&postgres, 602).await).await;
 
-    succeeds(&bank, "supply 3000500 --at C").await;
+    // A double cannot represent this amount, which is 2^53 + 1.
+    succeeds(&bank, "supply 9007199254740993 --at C").await;
     let _load = Script::start(&bank, "Balances in PostgreSQL", directory, &postgres.environment());
     let mut expected = String::new();
     for name in ["A", "B", "C"] {
