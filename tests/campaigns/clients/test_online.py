@@ -1,4 +1,4 @@
-"""Runs web servers against three voters with TLS, as docs/guides/online.md describes."""
+"""Runs web servers against three voters with TLS, as docs/guides/online.md and balance-page.md describe."""
 
 import contextlib
 import re
@@ -22,8 +22,8 @@ from test_packages import ROOT, TSC, blocks, run
 PAGE = "docs/guides/online.md"
 
 
-def samples(language: str) -> list[str]:
-    return re.findall(rf"^```{language}\n(.*?)^```", (ROOT / PAGE).read_text(), re.MULTILINE | re.DOTALL)
+def samples(language: str, page: str = PAGE) -> list[str]:
+    return re.findall(rf"^```{language}\n(.*?)^```", (ROOT / page).read_text(), re.MULTILINE | re.DOTALL)
 
 
 class Voters:
@@ -81,7 +81,7 @@ def test_a_secret_link_shows_the_balance_of_its_card(voters: Voters, monkeypatch
     card, url = "card-600471569954@A", f"https://{voters.http['A']}"
     for name, value in ("URL", url), ("CA", str(voters.ca)), ("TOKEN", voters.reader_token):
         monkeypatch.setenv(f"PAXBANK_{name}", value)
-    Path("balances.py").write_text(samples("python")[1])
+    Path("balances.py").write_text("\n".join(samples("python", "docs/guides/balance-page.md")))
     recipe = runpy.run_path("balances.py")
     browser = httpx.Client(transport=httpx.WSGITransport(recipe["application"]), base_url="https://shop.example")
 
