@@ -55,6 +55,8 @@ pub struct Debts {
     /// The amounts by part and float. None is zero.
     by_part: BTreeMap<(AccountId, AccountId), Amount>,
     by_float: BTreeMap<AccountId, Debtors>,
+    /// The number of open debts in all parts of each account.
+    counts_by_whole: BTreeMap<AccountId, usize>,
 }
 
 /// The parts that owe one float, and the sum of their debts.
@@ -84,12 +86,24 @@ impl Debts {
         if debtors.parts.is_empty() {
             self.by_float.remove(&float);
         }
+
+        let count = self.counts_by_whole.entry(account.whole()).or_default();
+        *count = *count + usize::from(after > Amount::ZERO) - usize::from(before > Amount::ZERO);
+        if *count == 0 {
+            self.counts_by_whole.remove(&account.whole());
+        }
     }
 
     /// Returns true if nobody owes anything.
     #[inline]
     pub fn is_empty(&self) -> bool {
         self.by_part.is_empty()
+    }
+
+    /// Returns true if any part of the account that `part` belongs to has a debt.
+    #[inline]
+    pub(in crate::ledger) fn has_debtor(&self, part: AccountId) -> bool {
+        !self.is_empty() && self.counts_by_whole.contains_key(&part.whole())
     }
 
     /// Returns all debts, ordered by part and float.
@@ -153,6 +167,7 @@ mod tests {
         assert_eq!((debts.owed_by(ann), debts.total_to(float)), (Amount::new(5), (Amount::new(7), 2)));
         assert_eq!(debts.to(float, None).collect::<Vec<_>>(), [debt(ann, float, 4), debt(bob, float, 3)]);
         assert_eq!(debts.to(float, Some(ann)).collect::<Vec<_>>(), [debt(bob, float, 3)]);
+        assert_eq!([ann.whole(), bob, float].map(|account| debts.has_debtor(account)), [true, true, false]);
         for repayment in [debt(ann, float, 4), debt(ann, other, 9), debt(bob, float, 3)] {
             debts.apply(DebtMark::Repayment, repayment);
         }

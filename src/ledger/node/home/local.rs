@@ -157,6 +157,6 @@ impl LocalBank {
     /// Returns the refusal of a request of `account` in the form in which it is sent and stored.
     pub(super) fn grounds(&self, account: AccountId, refusal: Refusal) -> Grounds {
         let other_nodes = self.bank.nodes().filter(|node| *node != self.me);
-        Grounds::new(refusal, self.bank.height(), self.spendable(account).unwrap_or_default(), other_nodes)
+        Grounds::new(refusal, self.bank.height(), self.spendable_after_debts(account), other_nodes)
     }
 }

@@ -163,17 +163,13 @@ pub(super) fn is_low_for(has: Amount, amount: Amount) -> bool {
     has.units() / PAYMENTS_IN_RESERVE < amount.units()
 }
 
-/// Returns true if a client moves money to another part of the same account. That money must not come back.
-fn is_move(local: &LocalBank, paid: &Request) -> bool {
-    local.bank.whole_of(paid.from) == local.bank.whole_of(paid.to)
-}
-
 /// Returns the request of a payer that `has` little left to the richest other site, unless that has much less (S8).
 ///
 /// `paid` has the share of this payer, which may be 0 in a list.
 pub(super) fn reserve_request_after(local: &LocalBank, paid: &Request, has: Amount) -> Option<Lack> {
     let payer = paid.from;
-    if is_move(local, paid) {
+    // Money that a client has moved away must not come back.
+    if local.is_move(paid) {
         return None;
     }
 

@@ -16,6 +16,7 @@ pub(super) mod bill;
 mod cancel;
 mod card_sales;
 pub(super) mod conclude;
+mod debtors;
 pub(super) mod earlier;
 pub(super) mod known_ids;
 pub(super) mod late_orders;

@@ -382,7 +382,8 @@ fn a6_an_account_that_owes_or_is_owed_stays_open_and_can_spend_less() {
     let start = HomeStart { bank: site.home.bank().clone(), ..start() };
     let mut of_ann = Site { home: Home::new(node("B"), 2, HomeLimits::default(), start).unwrap().0, last_id: 0 };
     of_ann.home.set_ready();
-    of_ann.pay("ann@B", "bob@B", 50, Details::default());
+    of_ann.pay("ann@B", ANN, 50, Details::default());
+    assert_eq!(of_ann.home.spendable(account("ann@B")), Some(Amount::ZERO));
     assert!(!of_ann.set("ann@B", AccountState::Closed), "it is empty, and owes 50");
     of_ann.pay("poor@B", "bob@B", 8, Details::default());
     assert!(of_ann.set("poor@B", AccountState::Closed));

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use crate::ledger::chain::accounts::Place;
 use crate::ledger::node::home::LocalBank;
 use crate::ledger::requests::log_search::LogKey;
-use crate::ledger::{Action, Debts, Operation, PartBalance, WholeBalance};
+use crate::ledger::{Action, Debts, Operation, PartBalance, Request, WholeBalance};
 use crate::types::{AccountId, Amount, NodeId, sum};
 
 impl LocalBank {
@@ -44,6 +44,28 @@ impl LocalBank {
             }
         }
         free.saturating_sub(owed)
+    }
+
+    /// Returns the funds of an account at all sites that no hold has reserved, before its debts are subtracted.
+    pub(in crate::ledger::node::home) fn unheld_funds(&self, account: AccountId) -> Amount {
+        sum(self
+            .usable_parts(account)
+            .flat_map(|(part, at)| [self.part_spendable(part, at), self.book.rebalanced(part)]))
+    }
+
+    /// Reduces an amount to the unheld funds of an account at all sites, less its debts (A12).
+    pub(in crate::ledger::node::home) fn within_available(&self, account: AccountId, amount: Amount) -> Amount {
+        if self.may_owe(account) { amount.min(self.whole_spendable(account, &BTreeSet::new())) } else { amount }
+    }
+
+    /// Returns the funds at this site that an account may use for a new payment (A12).
+    pub(in crate::ledger::node::home) fn spendable_after_debts(&self, account: AccountId) -> Amount {
+        self.within_available(account, self.spendable(account).unwrap_or_default())
+    }
+
+    /// Returns true if a request moves money to another part of the same account.
+    pub(in crate::ledger::node::home) fn is_move(&self, request: &Request) -> bool {
+        self.bank.whole_of(request.from) == self.bank.whole_of(request.to)
     }
 
     /// Returns the other sites at which the chain has free money of an account.
@@ -182,6 +204,13 @@ impl LocalBank {
     /// Returns how much a part owes, as far as this node knows.
     pub(in crate::ledger::node::home) fn owed_by(&self, part: AccountId) -> Amount {
         self.debts_at(part).owed_by(part)
+    }
+
+    /// Returns false if no part of an account owes anything. Unlike [`Self::known_debts`], this searches no sites, but it
+    /// also counts a debt whose repayment is still in the log.
+    #[inline]
+    pub(in crate::ledger::node::home) fn may_owe(&self, account: AccountId) -> bool {
+        self.bank.marks().debts().has_debtor(account) || self.own_debts().has_debtor(account)
     }
 
     /// Returns how much all parts of an account owe, as far as this node knows.

@@ -48,7 +48,7 @@ impl SurplusRequests {
         self.funds_by_part.remove(&paid.from);
 
         let giver = part_with_surplus(local, links, paid.from, has)?;
-        if super::is_move(local, paid) || !links.expects_blocks(local) {
+        if local.is_move(paid) || !links.expects_blocks(local) {
             return None;
         }
 

@@ -15,6 +15,7 @@ use std::collections::BTreeMap;
 
 use super::AdmittedOrder;
 use super::attempt::{Attempt, PlannedEntry};
+use super::debtors::Debtors;
 use super::rules::{GroupTrial, Judge, Objection};
 use crate::ledger::node::home::LocalBank;
 use crate::ledger::refusal::Refusal;
@@ -31,6 +32,8 @@ pub(in crate::ledger::node::home) struct BillPart {
     pub(in crate::ledger::node::home) details: Details,
     /// The money of the hold that the entry ends.
     pub(super) held: Amount,
+    /// True if the payer may pay only what its debts leave (A12).
+    pub(super) is_limited_by_debts: bool,
 }
 
 /// The price of a leg, and the accounts that may pay it, in their order.
@@ -66,7 +69,7 @@ impl ZeroTransfers {
 }
 
 /// The amounts that the payers of some bills pay.
-#[derive(Default)]
+#[derive(Clone, Default)]
 pub(in crate::ledger::node::home) struct Division {
     /// For each bill, the amount of each part.
     pub(in crate::ledger::node::home) amounts: Vec<Vec<Amount>>,
@@ -248,7 +251,7 @@ impl Judge<'_> {
         let mut parts = Vec::new();
         let mut passed_over = None;
         for described in requests {
-            let part = bill_part(self.local, leg, described);
+            let part = self.bill_part(leg, described);
             let accounts = self.local.find_accounts(part.request.from, part.request.to);
             match self.check_rules(trial, &part.request, Some(&part.details), accounts) {
                 Ok(()) => {
@@ -288,6 +291,25 @@ impl Judge<'_> {
         Ok(Bill { leg, parts, price, named_by_hold })
     }
 
+    /// Returns one payer's row of a bill. A charge is capped at the amount that this payer holds.
+    fn bill_part(&self, leg: &Leg, Described { request, details, .. }: &Described) -> BillPart {
+        let local = self.local;
+        let mut details = details.clone();
+        let may_empty = leg.allowance.may_empty.contains(&request.from) && !details.begins_hold();
+        if may_empty && local.state_of(request.from) == AccountState::Frozen {
+            details.replaces = Some(Box::new(local.bank.whole_of(request.from)));
+        }
+
+        let held = details.from_hold.and_then(|id| local.open_hold((request.from, id))).map(|held| held.amount);
+        let amount = held.map_or(request.amount, |held| held.min(request.amount));
+        BillPart {
+            request: Request { amount, ..*request },
+            held: held.unwrap_or_default(),
+            is_limited_by_debts: self.is_limited_by_debts(request, Some(&details)),
+            details,
+        }
+    }
+
     /// Returns the payers of a charge with a reference that its hold has named, apart from the `holders`.
     ///
     /// A payer counts as named if the home has the hold's list (Q4), or else remembers that payer's entry (R10).
@@ -307,19 +329,6 @@ impl Judge<'_> {
     }
 }
 
-/// Returns one payer's row of a bill. A charge is capped at the amount that this payer holds.
-fn bill_part(local: &LocalBank, leg: &Leg, Described { request, details, .. }: &Described) -> BillPart {
-    let mut details = details.clone();
-    let may_empty = leg.allowance.may_empty.contains(&request.from) && !details.begins_hold();
-    if may_empty && local.state_of(request.from) == AccountState::Frozen {
-        details.replaces = Some(Box::new(local.bank.whole_of(request.from)));
-    }
-
-    let held = details.from_hold.and_then(|id| local.open_hold((request.from, id))).map(|held| held.amount);
-    let amount = held.map_or(request.amount, |held| held.min(request.amount));
-    BillPart { request: Request { amount, ..*request }, details, held: held.unwrap_or_default() }
-}
-
 /// Adds the name of the closed account to the refusal of a refund to several payers. Other refusals stay as they are.
 pub(in crate::ledger::node::home) fn name_closed_payee(
     local: &LocalBank,
@@ -332,8 +341,8 @@ pub(in crate::ledger::node::home) fn name_closed_payee(
     local.grounds(refund.from, Refusal::Closed { account: Some(refund.to.whole()) })
 }
 
-/// Divides the prices of bills, one after the other. Each payer pays what it `has`, until the price is paid. Later
-/// bills can spend what earlier ones bring.
+/// Divides the prices of bills, one after the other. Each payer pays what it `has` and does not owe, until the price is
+/// paid. Later bills can spend what earlier ones bring.
 pub(in crate::ledger::node::home) fn divide(
     local: &LocalBank,
     bills: &[Bill<'_>],
@@ -341,6 +350,7 @@ pub(in crate::ledger::node::home) fn divide(
 ) -> Division {
     let mut division = Division::default();
     let mut turnover: BTreeMap<AccountId, Turnover> = BTreeMap::new();
+    let mut debtors = Debtors::default();
 
     for (position, bill) in bills.iter().enumerate() {
         let payee = local.bank.whole_of(bill.leg.payment.request.to);
@@ -348,10 +358,12 @@ pub(in crate::ledger::node::home) fn divide(
         let mut left = price;
         let mut amounts = Vec::with_capacity(bill.parts.len());
 
-        for BillPart { request: Request { id, from, to, amount: most, .. }, details, held } in &bill.parts {
+        for part in &bill.parts {
+            let BillPart { request: Request { id, from, to, amount: most, .. }, details, held, .. } = part;
             let payer = division.money_of(*from, *id, &mut has);
             let available = sum([payer.now, *held]);
-            let amount = left.min(*most).min(available);
+            let amount = debtors.limit(local, part, left.min(*most).min(available));
+            debtors.debit(local, part, amount);
             payer.set(available.saturating_sub(amount));
             left = left.saturating_sub(amount);
             amounts.push(amount);
@@ -362,6 +374,7 @@ pub(in crate::ledger::node::home) fn divide(
                     let receiver = division.money_of(*to, *id, &mut has);
                     receiver.set(sum([receiver.now, amount]));
                 }
+                debtors.credit(local, &part.request, amount);
                 let of_payee = turnover.entry(local.bank.whole_of(*to)).or_default();
                 of_payee.credited = sum([of_payee.credited, amount]);
                 let of_payer = turnover.entry(local.bank.whole_of(*from)).or_default();

@@ -344,7 +344,7 @@ impl Home {
             && cause.has_choice_of_payers()
             && let Reason::InsufficientFunds { spendable, .. } = &mut grounds.reason
         {
-            *spendable = sum(usable_payers(&self.local, cause).filter_map(|payer| self.local.spendable(payer)));
+            *spendable = sum(usable_payers(&self.local, cause).map(|payer| self.local.spendable_after_debts(payer)));
         }
 
         let grounds_of = |(at, Leg { payment: Described { request, details, .. }, .. }): (usize, &Leg)| {

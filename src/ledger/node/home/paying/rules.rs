@@ -89,13 +89,31 @@ impl Judge<'_> {
     #[inline]
     pub(super) fn passes_at_once(&self, request: &Request, accounts: TransferAccounts) -> bool {
         let has_funds = || accounts.from.is_some_and(|from| self.local.book.spendable(from) >= request.amount);
-        let passes =
-            self.local.are_plain(accounts) && has_funds() && self.local.has_room() && !self.limited.is_limited();
+        let passes = self.local.are_plain(accounts)
+            && has_funds()
+            && !self.may_owe_elsewhere(request, accounts)
+            && self.local.has_room()
+            && !self.limited.is_limited();
         debug_assert!(
             !passes || matches!(self.judge_request(request, None, accounts), Judgement::Passes),
             "the shortcut lets {request:?} pass, and the rules do not"
         );
         passes
+    }
+
+    /// Returns true if another part of the payer may have a debt. Its own part repays before anything is decided (A6).
+    #[inline]
+    fn may_owe_elsewhere(&self, request: &Request, accounts: TransferAccounts) -> bool {
+        // Only a block marks a part as shared.
+        let may_be_shared = self.local.in_chain(accounts.from).is_none_or(|from| self.local.book.is_shared(from));
+        may_be_shared && self.local.may_owe(request.from)
+    }
+
+    /// Returns true if a request would spend funds that its payer owes at another site (A12).
+    fn spends_owed_funds(&self, request: &Request, details: Option<&Details>, accounts: TransferAccounts) -> bool {
+        self.may_owe_elsewhere(request, accounts)
+            && self.is_limited_by_debts(request, details)
+            && self.local.spendable_after_debts(request.from) < request.amount
     }
 
     /// Judges a request that is the only one of its order, with the money at this site.
@@ -116,7 +134,8 @@ impl Judge<'_> {
         let held = hold.map(|hold| hold.amount).unwrap_or_default();
         match accounts {
             TransferAccounts { from: Some(from), to: Some(_) }
-                if sum([self.local.book.spendable(from), held]) >= request.amount =>
+                if sum([self.local.book.spendable(from), held]) >= request.amount
+                    && !self.spends_owed_funds(request, details, accounts) =>
             {
                 Judgement::Passes
             }

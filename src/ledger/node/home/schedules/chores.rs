@@ -261,9 +261,9 @@ impl ChoreJudge<'_> {
         // If the source has insufficient funds here, its other sites may have the rest.
         let lacks = self.shortfall(account, at, refill);
         let least = if refill.up_to { lacks.min(Amount::new(1)) } else { lacks };
-        let here = local.book.spendable(source_at);
+        let here = local.within_available(source, local.book.spendable(source_at));
         if here < lacks && local.book.is_shared(source_at) {
-            let within_reach = local.whole_spendable(source, self.not_heard);
+            let within_reach = local.within_available(source, local.whole_spendable(source, self.not_heard));
             if within_reach > here && within_reach >= least {
                 // Other refills may have used up what the sites have sent.
                 return match self.has_fetched {

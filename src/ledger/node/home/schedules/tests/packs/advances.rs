@@ -176,3 +176,20 @@ fn l17_a_borrowed_hold_is_not_money_of_the_payee() {
         assert_eq!(net(sites, "plan@A"), 40);
     });
 }
+
+#[test]
+fn a12_a_refill_takes_only_what_the_debts_of_its_source_leave() {
+    for (up_to, refilled_to) in [(false, 10), (true, 15)] {
+        run(|sites| {
+            borrow(sites, NOON, 1, "pool..A@B", 95, Details::default());
+            transfer(sites, NOON, 2, ["pool@A", "gift-2@A"], 100);
+            settle(sites, &NODES);
+
+            let refill = Schedule::Refill(Refill { up_to, ..daily(30) });
+            assert_eq!(set(at(sites, "A", NOON), 3, "plan@A", refill), "approved");
+            settle(sites, &NODES);
+            work(sites, NOON);
+            assert_eq!(total(sites, "plan@A"), refilled_to);
+        });
+    }
+}
