@@ -134,7 +134,7 @@ impl Client {
     }
 
     /// Like [`Client::till`], for a client that has reached a node.
-    pub(in crate::client) fn known_till(&self) -> Option<Till> {
+    pub(crate) fn known_till(&self) -> Option<Till> {
         let granted = self.directory.till().filter(|till| self.till_site.is_none_or(|site| site == till.site));
         granted.or(self.till_site.map(|site| Till::new(site, &[])))
     }

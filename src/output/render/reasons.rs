@@ -57,6 +57,9 @@ impl Explanation<'_> {
     fn statement(&self) -> String {
         match &self.refusal {
             Refusal::InsufficientFunds { spendable, .. } => match self.unreachable() {
+                Some(unreachable) if self.receipt.would_suffice == Some(true) => {
+                    format!("Only {} is available here, because {unreachable}.", self.unit.show(*spendable))
+                }
                 Some(unreachable) => format!("{} {unreachable}, and may have more.", self.insufficient(*spendable)),
                 None => self.insufficient(*spendable),
             },

@@ -94,7 +94,8 @@ pub(in crate::cli::commands) async fn ask(
     let human = match is_for_terminal() {
         true => tables(&heard, &form, &schedule, gaps.is_some()),
         false => {
-            let first_line = text(&heard, read) + &total_text(told, read, &form) + &schedule;
+            let first_line =
+                text(&heard, read, client.known_till().is_some()) + &total_text(told, read, &form) + &schedule;
             std::iter::once(first_line).chain(packs_line(told)).collect::<Vec<_>>().join("\n")
         }
     };
@@ -166,11 +167,16 @@ pub(super) async fn warn_of_unknown(client: &Client, accounts: impl Iterator<Ite
 }
 
 /// Returns the beginning of the answer: `A  can spend 70; settled 80 at height 2 (from node A)`.
-fn text(FromNode { node, told }: &FromNode<WholeBalance>, read: ReadLevel) -> String {
+fn text(FromNode { node, told }: &FromNode<WholeBalance>, read: ReadLevel, is_till: bool) -> String {
     let account = told.parts.first().map_or(told.account, |part| part.account);
     let settled = told.settled();
     let height = told.height;
-    let can_spend = (told.state.is_open() && told.current_parts().next().is_some()).then(|| told.can_spend());
+
+    // A till's site may lend against unreachable funds. The till cannot tell, because it may not be allowed to see floats.
+    let may_borrow_all = is_till && told.can_spend() == Amount::ZERO && told.available() > Amount::ZERO;
+    let is_known = told.state.is_open() && told.current_parts().next().is_some() && !may_borrow_all;
+    let can_spend = is_known.then(|| told.can_spend());
+
     let mut text = match (read, can_spend) {
         // The balance that the user asked for comes first.
         (ReadLevel::Settled, Some(can_spend)) => {

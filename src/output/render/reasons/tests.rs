@@ -34,6 +34,12 @@ fn insufficient_funds_name_the_payer_only_if_there_is_one() {
 }
 
 #[test]
+fn an_account_whose_unreachable_funds_would_suffice_is_not_called_insufficient() {
+    let text = message(None, &["C"], |receipt| receipt.would_suffice = Some(true));
+    assert_eq!(text, "Only 40 is available here, because C is unreachable.");
+}
+
+#[test]
 fn an_outage_is_blamed_only_if_the_account_could_have_paid() {
     let offline = |would_suffice| {
         message(Some(Cause::CutOff(Amount::new(90))), &["east", "hq"], |receipt| {
