@@ -100,7 +100,7 @@ pub struct Receipt {
     /// With [`Refusal::CutOff`], true if the payer's total at all sites would cover the order. A
     /// [`Refusal::InsufficientFunds`] has it too, if the payer is known to have funds at unreachable sites.
     pub would_suffice: Option<bool>,
-    /// With [`Refusal::CutOff`], the most that the payers can pay in a sale at this site now, including advances.
+    /// With [`Refusal::CutOff`], the largest amount for which the site would approve the same order now.
     pub payable: Option<Amount>,
     /// The sum of the refunds of a payment that an earlier attempt made, as far as its site knows them.
     pub refunded: Option<Amount>,

@@ -123,7 +123,7 @@ pub struct Split {
     /// The amount that the named payers can still get back, if a refund is refused as too large.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refund_left: Option<Amount>,
-    /// The most that the payers can pay at an offline site that has refused them, including advances.
+    /// The largest amount that a site would approve instead, if it has refused without hearing all others (A14).
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub payable: Option<Amount>,
     /// With insufficient funds, whether the payers' money at the unreachable sites would have been enough. `None` if

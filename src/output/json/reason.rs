@@ -44,7 +44,7 @@ pub(crate) struct ReasonJson {
     /// unreachable sites.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) enough: Option<bool>,
-    /// With `cut_off`: the most that the payers can pay in a sale at this site now, including advances.
+    /// With `cut_off`: the largest amount for which this site would approve the same order now, including advances.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) payable: Option<Amount>,
     /// `payable` as a text.

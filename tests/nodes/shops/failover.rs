@@ -82,6 +82,22 @@ async fn a11_a_site_fetches_the_funds_within_reach_if_it_can_lend_the_rest() {
     assert_eq!(owed_to(&bank, "float@B").await, 11 + 31);
 }
 
+#[tokio::test]
+async fn a14_a_till_is_not_told_that_a_card_has_too_little_while_its_home_is_down() {
+    let mut bank = bank().await;
+    kill(&mut bank, "A", "B").await;
+    let held = ends(&bank, 0, "hold di@A used 16 --till B").await;
+
+    let line = String::from_utf8(bank.paxbank(&["balance", "di@A", "--till", "B"]).await.stdout).unwrap();
+    assert!(line.contains("owed: 16 at B") && !line.contains("can spend"), "{line}");
+    assert_eq!(ends(&bank, 0, "balance di@A --till B").await["can_spend"], 0);
+
+    let raise = format!("hold di@A used 18 --till B --instead-of {}", held["id"].as_str().unwrap());
+    let reason = ends(&bank, 1, &raise).await["reason"].take();
+    assert_eq!([&reason["total"], &reason["payable"]], [30, 16], "{reason}");
+    assert!(reason["message"].as_str().unwrap().starts_with("Only 16 is available here"), "{reason}");
+}
+
 /// Removes the dead site A, whose accounts go to B. From then on, B needs C for a quorum.
 async fn make_b_the_heir(bank: &Bank) {
     ends(bank, 0, "members remove A --heir B --yes").await;

@@ -37,6 +37,40 @@ impl Advance {
     }
 }
 
+/// The amounts that the payers of an order pay, and the advances that they need for them.
+pub(super) struct Funding {
+    pub(super) division: Division,
+    pub(super) advances: Vec<Advance>,
+}
+
+impl From<Division> for Funding {
+    fn from(division: Division) -> Self {
+        Self { division, advances: Vec::new() }
+    }
+}
+
+/// The funds of a payer at this site: now, or after other sites have sent theirs.
+#[derive(Clone, Copy)]
+pub(super) struct LocalFunds {
+    pub(super) free: Amount,
+    /// The portion of its present debts at this site that it has repaid by then.
+    pub(super) repaid: Amount,
+}
+
+impl LocalFunds {
+    pub(super) fn now(local: &LocalBank, payer: AccountId) -> Self {
+        Self { free: local.spendable(payer).unwrap_or_default(), repaid: Amount::ZERO }
+    }
+}
+
+/// A float that can make advances.
+#[derive(Clone, Copy)]
+struct Lender {
+    float: AccountId,
+    /// The most that one account may owe it.
+    limit: Amount,
+}
+
 /// The reason why a float makes no advances at all.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum FloatFault {
@@ -82,44 +116,92 @@ impl Floats {
         *total = sum([*total, amount]);
     }
 
-    /// Finds the advances that let a sale pass, and the resulting division of its price among the payers. Returns
-    /// `None` if the order is not eligible for an advance, needs none, or lacks money even with advances.
-    pub(super) fn find_advances(&self, local: &LocalBank, bills: &[Bill<'_>]) -> Option<(Division, Vec<Advance>)> {
-        // An order of several legs gets no advance.
-        let [Bill { leg, parts, .. }] = bills else { return None };
-        let (float, limit) = self.lender_for(local, leg, parts.iter().map(|part| part.request.from)).ok()?;
-        let request = &leg.payment.request;
+    /// Lends as much as possible of what the payers of an order lack together. The `funds` of all of them come first,
+    /// because the float risks whatever it lends (A5).
+    ///
+    /// Returns `None` if the order gets no advance. The result may still be too little for its price.
+    pub(super) fn lend_shortfall(
+        &self,
+        local: &LocalBank,
+        bills: &[Bill<'_>],
+        funds: impl Fn(AccountId) -> LocalFunds,
+    ) -> Option<Funding> {
+        let (bill, lender) = self.lender_for_order(local, bills)?;
+        let own = divide(local, bills, |payer| funds(payer).free).total(0);
+        let missing = bill.leg.payment.request.amount.saturating_sub(own);
 
-        // The money here of all payers comes first, because the float risks whatever it lends.
-        let here = |payer| local.spendable(payer).unwrap_or_default();
-        let missing = request.amount.saturating_sub(divide(local, bills, here).total(0));
+        let mut unlent = missing;
+        self.lend(local, bill, lender, &funds, |_, credit| {
+            let loan = credit.min(unlent);
+            unlent = unlent.saturating_sub(loan);
+            loan
+        })
+    }
 
-        // Divide the price as if the payers, in their order, had already borrowed the rest.
-        let mut to_lend = local.spendable(float)?.min(missing);
-        let division = divide(local, bills, |payer| {
-            let credit = self.credit_of(local, payer, float, limit).min(to_lend);
-            to_lend = to_lend.saturating_sub(credit);
-            sum([here(payer), credit])
+    /// Lends each payer of an order up to its `backing`, before the next payer pays anything (A13). The result is like
+    /// that of [`Self::lend_shortfall`].
+    pub(super) fn lend_in_turn(
+        &self,
+        local: &LocalBank,
+        bills: &[Bill<'_>],
+        backing: impl Fn(AccountId) -> Amount,
+    ) -> Option<Funding> {
+        let (bill, lender) = self.lender_for_order(local, bills)?;
+        self.lend(
+            local,
+            bill,
+            lender,
+            |payer| LocalFunds::now(local, payer),
+            |payer, credit| credit.min(backing(payer)),
+        )
+    }
+
+    /// Divides a price as if the payers, in their order, had already borrowed. `choose_loan` gets each payer with the
+    /// most that it may borrow.
+    fn lend(
+        &self,
+        local: &LocalBank,
+        bill: &Bill<'_>,
+        lender: Lender,
+        funds: impl Fn(AccountId) -> LocalFunds,
+        mut choose_loan: impl FnMut(AccountId, Amount) -> Amount,
+    ) -> Option<Funding> {
+        let float = lender.float;
+        let payers = || bill.parts.iter().map(|part| part.request.from);
+        let repaid = sum(payers().map(|payer| funds(payer).repaid.min(local.own_debts().between(payer, float))));
+
+        let mut in_float = sum([local.spendable(float)?, repaid]);
+        let division = divide(local, std::slice::from_ref(bill), |payer| {
+            let own = funds(payer);
+            let loan = choose_loan(payer, self.credit_of(local, payer, lender, own).min(in_float));
+            in_float = in_float.saturating_sub(loan);
+            sum([own.free, loan])
         });
 
-        // Each payer borrows the amount by which its share exceeds its money here.
-        let borrowed = parts.iter().zip(&division.amounts[0]).filter_map(|(part, amount)| {
-            let payer = part.request.from;
-            let amount = amount.checked_sub(here(part.request.from))?;
-            (amount > Amount::ZERO).then_some(Advance { payment: request.id, float, payer, amount })
+        // Each payer borrows the amount by which its share exceeds its own funds.
+        let payment = bill.leg.payment.request.id;
+        let borrowed = payers().zip(&division.amounts[0]).filter_map(|(payer, share)| {
+            let amount = share.saturating_sub(funds(payer).free);
+            (amount > Amount::ZERO).then_some(Advance { payment, float, payer, amount })
         });
         let advances: Vec<_> = borrowed.collect();
 
-        (division.short.is_none() && !advances.is_empty()).then_some((division, advances))
+        (!advances.is_empty()).then_some(Funding { division, advances })
     }
 
-    /// Returns the float that may advance money to these payers of a leg, and its limit.
+    /// Returns the only bill of an order, and the float that may lend to it. An order of several legs gets no advance.
+    fn lender_for_order<'b, 'l>(&self, local: &LocalBank, bills: &'b [Bill<'l>]) -> Option<(&'b Bill<'l>, Lender)> {
+        let [bill] = bills else { return None };
+        Some((bill, self.lender_for(local, bill.leg, bill.parts.iter().map(|part| part.request.from)).ok()?))
+    }
+
+    /// Returns the float that may advance money to these payers of a leg.
     fn lender_for(
         &self,
         local: &LocalBank,
         leg: &Leg,
         payers: impl Iterator<Item = AccountId>,
-    ) -> Result<(AccountId, Amount), Obstacle> {
+    ) -> Result<Lender, Obstacle> {
         let setting = self.float_of(local, leg.payment.request.from).ok_or(Obstacle::NoFloat)?;
         let float = setting.account();
 
@@ -130,7 +212,7 @@ impl Floats {
             return Err(Obstacle::AdvanceRight);
         }
 
-        Ok((float, self.check_float(local, setting).map_err(|_| Obstacle::FloatUnusable)?))
+        Ok(Lender { float, limit: self.check_float(local, setting).map_err(|_| Obstacle::FloatUnusable)? })
     }
 
     /// Returns true if a leg is of a kind that gets advances at this site.
@@ -150,46 +232,17 @@ impl Floats {
         leg.price.is_fixed() && is_wanted_kind && !wholes.any(|whole| Some(whole) == float || whole == payee)
     }
 
-    /// Returns how much a payer may borrow: the funds that back a loan, within the limit.
-    fn credit_of(&self, local: &LocalBank, payer: AccountId, float: AccountId, limit: Amount) -> Amount {
-        self.gain_of(local, payer, float, limit, Amount::ZERO)
-    }
-
-    /// Returns how much a payer can gain from funds that are `incoming` from other sites, and from a loan on top of them.
-    /// Her debt counts only once, because whatever she repays of it she may borrow again.
-    fn gain_of(
-        &self,
-        local: &LocalBank,
-        payer: AccountId,
-        float: AccountId,
-        limit: Amount,
-        incoming: Amount,
-    ) -> Amount {
+    /// Returns how much a payer with these `funds` may borrow: the funds that back a loan, within the limit.
+    fn credit_of(&self, local: &LocalBank, payer: AccountId, lender: Lender, funds: LocalFunds) -> Amount {
         // The credits at other sites may expire during the outage, and valid ones would then repay the advance (P8).
-        let limit = if !self.also.packs && local.has_packs(payer) { Amount::ZERO } else { limit };
+        if !self.also.packs && local.has_packs(payer) {
+            return Amount::ZERO;
+        }
 
         // A node that has taken over another node's accounts can have several parts of one account (R18).
         let parts = local.usable_parts(local.bank.whole_of(payer));
-        let owed = sum(parts.map(|(part, _)| local.own_debts().between(part, float)));
-        backing_of(local, payer).min(sum([incoming, limit]).saturating_sub(owed))
-    }
-
-    /// Returns the most that the payers of a leg can pay without other sites: their money here, and what they may still
-    /// borrow.
-    pub(super) fn payable_alone(&self, local: &LocalBank, leg: &Leg) -> Amount {
-        self.payable_with(local, leg, |_| Amount::ZERO)
-    }
-
-    /// Like `payable_alone`, once each payer has got the funds that are `incoming` from other sites. Those count only
-    /// for a leg that may borrow.
-    pub(super) fn payable_with(&self, local: &LocalBank, leg: &Leg, incoming: impl Fn(AccountId) -> Amount) -> Amount {
-        let payers = || usable_payers(local, leg);
-        let here = sum(payers().filter_map(|payer| local.spendable(payer)));
-        let Ok((float, limit)) = self.lender_for(local, leg, payers()) else { return here };
-
-        let gain = sum(payers().map(|payer| self.gain_of(local, payer, float, limit, incoming(payer))));
-        let at_hand = sum(payers().map(&incoming).chain(local.spendable(float)));
-        sum([here, gain.min(at_hand)])
+        let owed = sum(parts.map(|(part, _)| local.own_debts().between(part, lender.float)));
+        backing_of(local, payer, funds).min(lender.limit.saturating_sub(owed.saturating_sub(funds.repaid)))
     }
 
     /// Returns the float for the unit of an account.
@@ -263,19 +316,20 @@ impl Floats {
 
 /// Returns the funds that back a loan to a payer. For a pack account, these are at most its valid credits, because the
 /// others are about to be swept (P8).
-fn backing_of(local: &LocalBank, payer: AccountId) -> Amount {
-    let elsewhere = funds_elsewhere(local, payer);
-    valid_credits(local, payer).map_or(elsewhere, |valid| elsewhere.min(valid.saturating_sub(local.known_debts(payer))))
+fn backing_of(local: &LocalBank, payer: AccountId, funds: LocalFunds) -> Amount {
+    let elsewhere = funds_elsewhere(local, payer, funds);
+    let debts = || local.known_debts(payer).saturating_sub(funds.repaid);
+    valid_credits(local, payer).map_or(elsewhere, |valid| elsewhere.min(valid.saturating_sub(debts())))
 }
 
-/// Returns what a payer has at other sites by this site's chain, less its debts. An account that is in no block yet has
-/// nothing there.
-fn funds_elsewhere(local: &LocalBank, payer: AccountId) -> Amount {
+/// Returns what a payer has besides its `funds` here, by this site's chain and less its debts. An account that is in no
+/// block yet has nothing elsewhere.
+fn funds_elsewhere(local: &LocalBank, payer: AccountId, funds: LocalFunds) -> Amount {
     let whole = local.bank.whole_of(payer);
     if local.bank.balance(whole).is_none() {
         return Amount::ZERO;
     }
-    local.whole_spendable(whole, &BTreeSet::new()).saturating_sub(local.spendable(payer).unwrap_or_default())
+    local.whole_spendable(whole, &BTreeSet::new()).saturating_sub(funds.free)
 }
 
 /// Returns the payers of a leg that are neither frozen, closed nor expired.

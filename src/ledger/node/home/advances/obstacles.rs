@@ -2,7 +2,7 @@
 //!
 //! A *leg* is one payment, hold, charge, release or refund. A *float* is the account out of which a site lends.
 
-use super::{Floats, backing_of, funds_elsewhere, usable_payers};
+use super::{Floats, LocalFunds, backing_of, funds_elsewhere, usable_payers};
 use crate::ledger::node::home::LocalBank;
 use crate::ledger::{AdvanceAdvice, AdvanceAlso, Leg, Obstacle};
 use crate::types::{Amount, sum};
@@ -18,7 +18,7 @@ impl Floats {
         total: Amount,
     ) -> Option<Obstacle> {
         let payers = || usable_payers(local, leg);
-        let (float, limit) = match self.lender_for(local, leg, payers()) {
+        let lender = match self.lender_for(local, leg, payers()) {
             _ if total < least_of(leg) => return None,
             Ok(_) if is_in_group => return Some(Obstacle::NotASale),
             Ok(lender) => lender,
@@ -26,8 +26,9 @@ impl Floats {
         };
 
         let missing = missing_here(local, leg);
-        if sum(payers().map(|payer| self.credit_of(local, payer, float, limit))) >= missing {
-            return (local.spendable(float) < Some(missing)).then_some(Obstacle::FloatEmpty);
+        let credit = |payer| self.credit_of(local, payer, lender, LocalFunds::now(local, payer));
+        if sum(payers().map(credit)) >= missing {
+            return (local.spendable(lender.float) < Some(missing)).then_some(Obstacle::FloatEmpty);
         }
 
         let has_packs_elsewhere =
@@ -75,7 +76,7 @@ impl Floats {
     fn needs_packs(&self, local: &LocalBank, leg: &Leg, total: Amount) -> bool {
         let backing = |has_packs| {
             let payers = usable_payers(local, leg).filter(|payer| local.has_packs(*payer) == has_packs);
-            sum(payers.map(|payer| backing_of(local, payer)))
+            sum(payers.map(|payer| backing_of(local, payer, LocalFunds::now(local, payer))))
         };
 
         // If the setting must change for a hold anyway, one restart should also serve the customer's later holds.
@@ -94,12 +95,13 @@ fn least_of(leg: &Leg) -> Amount {
 
 /// Returns the smallest amount that the payers of a leg would have to borrow.
 fn missing_here(local: &LocalBank, leg: &Leg) -> Amount {
-    least_of(leg).saturating_sub(sum(usable_payers(local, leg).filter_map(|payer| local.spendable(payer))))
+    least_of(leg).saturating_sub(sum(usable_payers(local, leg).map(|payer| local.spendable_after_debts(payer))))
 }
 
 /// Returns true if the payers' funds at other sites would cover a leg, but too many of them have expired (P8).
 fn lacks_valid_credits(local: &LocalBank, leg: &Leg) -> bool {
     let missing = missing_here(local, leg);
-    let backing = sum(usable_payers(local, leg).map(|payer| backing_of(local, payer)));
-    backing < missing && missing <= sum(usable_payers(local, leg).map(|payer| funds_elsewhere(local, payer)))
+    let payers = || usable_payers(local, leg).map(|payer| (payer, LocalFunds::now(local, payer)));
+    let backing = sum(payers().map(|(payer, funds)| backing_of(local, payer, funds)));
+    backing < missing && missing <= sum(payers().map(|(payer, funds)| funds_elsewhere(local, payer, funds)))
 }

@@ -1,4 +1,5 @@
 mod failover;
+mod payable;
 
 use std::sync::Arc;
 

@@ -14,6 +14,7 @@
 //! a leg lists the accounts that may pay it.
 
 mod failover;
+mod payable;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -21,7 +22,7 @@ use super::bill::{Bill, BillPart, Division, Need, ZeroTransfers, divide};
 use super::patience::Stage;
 use super::rules::{Judge, Judgement, Objection};
 use super::{AdmittedOrder, pay_out};
-use crate::ledger::node::home::advances::Advance;
+use crate::ledger::node::home::advances::{Advance, Funding};
 use crate::ledger::node::home::references::ClaimVerdict;
 use crate::ledger::node::home::{ArrivalNumber, TransferAccounts};
 use crate::ledger::refusal::Refusal;
@@ -236,14 +237,18 @@ impl Judge<'_> {
             return Attempt::Waits(Vec::new());
         }
 
-        // 2. Pay with advances, if the order may be decided alone and other sites do not answer (A2, A5).
+        // 2. Pay with advances, if the order may be decided alone and other sites do not answer (A2, A5, A13).
         let is_cut_off = is_alone && silent.map_or(gives_up, |silent| !silent.is_empty());
-        if is_cut_off
-            && missing.is_none()
-            && let Some((division, advances)) = self.floats.find_advances(self.local, bills)
-            && is_acceptable(&division)
-        {
-            return self.plan(divided, &division, advances, silent);
+        let missed_sites = || silent.cloned().unwrap_or_else(|| self.unresponsive_sites(divided, waited));
+        if is_cut_off && missing.is_none() {
+            let usual = self.lend_now(bills).filter(|funding| funding.division.short.is_none());
+            let usual_division = usual.as_ref().map_or(here, |funding| &funding.division);
+            if let Some(plan) = self.plan_in_turn(divided, usual_division, &missed_sites(), silent) {
+                return Attempt::Approved(plan);
+            }
+            if let Some(Funding { division, advances }) = usual.filter(|funding| is_acceptable(&funding.division)) {
+                return self.plan(divided, &division, advances, silent);
+            }
         }
 
         // 3. Pay with the money that is here, if no more is expected.
@@ -271,10 +276,7 @@ impl Judge<'_> {
         let leg = missing.map(|(leg, _)| leg).or(short.short).unwrap_or_default();
         let refusal = match missing {
             Some((_, account)) => Refusal::UnknownAccount { account: *account },
-            None if is_cut_off => {
-                let not_heard = silent.cloned().unwrap_or_else(|| self.unresponsive_sites(divided, waited));
-                self.cut_off(&bills[leg], short.total(leg), not_heard)
-            }
+            None if is_cut_off => self.cut_off(divided, leg, short.total(leg), missed_sites()),
             None => self.insufficient_funds(divided, short.total(leg), waited.not_heard, silent.is_none()),
         };
         let grounds = self.local.grounds(bills[leg].leg.payment.request.from, refusal);
@@ -452,7 +454,7 @@ impl Judge<'_> {
     /// These are the sites that have sent no PROMISE since the order arrived, or that cannot be heard now. A shop to
     /// which no voter has responded lists all sites.
     fn unresponsive_sites(&self, divided: &DividedOrder<'_>, waited: Waited<'_>) -> BTreeSet<NodeId> {
-        let others = self.local.bank.nodes().filter(|site| *site != self.local.me);
+        let others = self.other_sites();
         let Some(order) = waited.number else { return others.collect() };
         let (responsive, mut silent): (BTreeSet<_>, BTreeSet<_>) =
             others.partition(|site| self.links.has_responded_since(*site, order));
@@ -469,10 +471,39 @@ impl Judge<'_> {
         silent
     }
 
-    /// Returns the refusal by a site that has not heard all others (A2).
-    fn cut_off(&self, bill: &Bill<'_>, spendable: Amount, not_heard: BTreeSet<NodeId>) -> Refusal {
-        let payers: BTreeSet<_> = bill.parts.iter().map(|part| part.request.from).collect();
-        let total = sum(payers.into_iter().map(|payer| self.local.whole_spendable(payer, &BTreeSet::new())));
+    /// Returns the sites that can send no funds now: those that were `not_heard`, and those that cannot be reached.
+    fn unreachable_sites(&self, not_heard: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
+        if self.links.expects_blocks(self.local) {
+            not_heard | self.links.unheard()
+        } else {
+            self.other_sites().collect()
+        }
+    }
+
+    fn other_sites(&self) -> impl Iterator<Item = NodeId> {
+        self.local.bank.nodes().filter(|site| *site != self.local.me)
+    }
+
+    /// Returns the refusal of a leg by a site that has not heard all others (A2).
+    fn cut_off(
+        &self,
+        DividedOrder { bills, anywhere, .. }: &DividedOrder<'_>,
+        leg: usize,
+        spendable: Amount,
+        not_heard: BTreeSet<NodeId>,
+    ) -> Refusal {
+        let payers: BTreeSet<_> = bills[leg].parts.iter().map(|part| part.request.from).collect();
+        let available = payers.iter().map(|payer| self.local.whole_spendable(*payer, &BTreeSet::new()));
+
+        // The earlier legs of a group change that amount. For example, a raised hold gets the funds of the old one.
+        let earlier = bills[..leg].iter().flat_map(|bill| &bill.parts);
+        let own = earlier.filter(|part| payers.contains(&part.request.from));
+        let released = own.map(|part| part.held.saturating_sub(part.request.amount));
+        let total = match anywhere.short {
+            Some(short) if short == leg => anywhere.total(leg),
+            _ => sum(available.chain(released)).max(anywhere.total(leg)),
+        };
+
         Refusal::CutOff { spendable, total, not_heard }
     }
 }

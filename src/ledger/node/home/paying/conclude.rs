@@ -377,7 +377,7 @@ impl Home {
         for waiter in waiters {
             step.actions.reply_refused(waiter.ticket, all_grounds[waiter.leg].clone());
             if waiter.leg == position {
-                let facts = self.facts_of_refused_leg(&legs[position], *waiter, &grounds, facts.clone());
+                let facts = self.facts_of_refused_leg(legs, *waiter, &grounds, facts.clone());
                 step.actions.describe(waiter.ticket, facts);
             }
         }

@@ -190,7 +190,7 @@ impl Home {
             Earlier::Refused(ref grounds) => {
                 let facts = self.judge().obstacle_to(leg, legs.len() > 1, grounds);
                 let came_late = grounds.refusal() == Refusal::TooLate && self.late_orders.is_marked(legs);
-                self.facts_of_refused_leg(leg, waiter, grounds, Split { came_late, ..facts })
+                self.facts_of_refused_leg(legs, waiter, grounds, Split { came_late, ..facts })
             }
             Earlier::Undecided(_) => None,
         };

@@ -9,9 +9,7 @@ use crate::ledger::node::home::Home;
 use crate::ledger::node::home::advances::usable_payers;
 use crate::ledger::refusal::Refusal;
 use crate::ledger::requests::answers::Facts;
-use crate::ledger::{
-    Grounds, Leg, Obstacle, PayerBalance, PaymentPart, Price, ReceiptAccount, Request, Split, WholeBalance,
-};
+use crate::ledger::{Grounds, Leg, PayerBalance, PaymentPart, Price, ReceiptAccount, Request, Split, WholeBalance};
 use crate::types::{AccountId, Amount, Seq, sum};
 
 impl Home {
@@ -87,25 +85,22 @@ impl Home {
         PayerBalance::new(left, is_incomplete)
     }
 
-    /// Returns what a client learns about its refused leg besides the grounds.
+    /// Returns what a client learns about its leg of a refused order besides the grounds.
     pub(super) fn facts_of_refused_leg(
         &self,
-        leg: &Leg,
+        legs: &[Leg],
         waiter: Waiter,
         grounds: &Grounds,
         facts: Split,
     ) -> Option<Facts> {
+        let leg = &legs[waiter.leg];
         let refund_left =
             matches!(grounds.refusal(), Refusal::RefundTooLarge { .. }).then(|| self.refunds().left_for(leg)).flatten();
         let accounts = if waiter.gets_accounts { self.accounts_of(leg, &[]) } else { Vec::new() };
 
-        let is_sale = facts.obstacle != Some(Obstacle::NotASale) && !leg.payment.details.ends_hold();
         let payable = match grounds.refusal() {
-            Refusal::CutOff { spendable, .. } if is_sale => {
-                // A refusal can be repeated after funds have arrived. Tills offer `payable` as a partial payment, so
-                // it must stay below the price.
-                let now = self.floats.payable_alone(&self.local, leg);
-                Some(if now < leg.payment.request.amount { now } else { spendable })
+            Refusal::CutOff { spendable, not_heard, .. } if !leg.payment.details.ends_hold() => {
+                Some(self.judge().payable(legs, waiter.leg, &not_heard).unwrap_or(spendable))
             }
             _ => None,
         };

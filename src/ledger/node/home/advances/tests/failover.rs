@@ -7,20 +7,20 @@ use crate::ledger::{AdvanceAdvice, SiteLimits, Split};
 const HOLDS: AdvanceAlso = AdvanceAlso { holds: true, packs: false };
 
 impl Site {
-    fn lending_to_holds() -> Self {
+    pub(super) fn lending_to_holds() -> Self {
         let mut site = Self::new();
         site.home.set_advance_also(HOLDS);
         site
     }
 
     /// Returns the site while only this peer is down, so that it has a quorum.
-    fn without(mut self, down: &str) -> Self {
+    pub(super) fn without(mut self, down: &str) -> Self {
         drop(["B", "C"].map(|peer| self.home.set_link(node(peer), peer != down)));
         self
     }
 
     /// Returns a site that lends to holds while C is down. Two customers have 100 at C, besides what they have at B.
-    fn beside_dead_funds() -> Self {
+    pub(super) fn beside_dead_funds() -> Self {
         let genesis = genesis_with(&[("ann..B@C", 100), ("poor..B@C", 100)]);
         let mut site = Self::of(&genesis, crate::ledger::LEVEL_WITH_ADVANCES, HomeLimits::default());
         site.home.set_advance_also(HOLDS);
@@ -28,34 +28,34 @@ impl Site {
     }
 
     /// Lends the whole limit to a customer while B is down too.
-    fn owed_by(mut self, debtor: &str) -> Self {
+    pub(super) fn owed_by(mut self, debtor: &str) -> Self {
         drop(self.home.set_link(node("B"), false));
         assert!(self.sells(debtor, 20));
         self.without("C")
     }
 
     /// Ends a collection that has missed C at this time, and returns the answers.
-    fn collect_at(&mut self, now_ms: u64) -> Vec<String> {
+    pub(super) fn collect_at(&mut self, now_ms: u64) -> Vec<String> {
         self.home.set_now(Deadline(now_ms));
         let mut effects = self.home.pass_deadlines();
         effects.extend(self.home.collection_done(u64::MAX - 1, Some(&[node("C")].into())));
         outcomes(&effects)
     }
 
-    fn limited_to(mut self, daily: &str) -> Self {
+    pub(super) fn limited_to(mut self, daily: &str) -> Self {
         let limits = SiteLimits { parts: vec!["*@*".parse().unwrap()], daily: vec![daily.into()], entries: 100 };
         self.home.limit_site(node("A"));
         self.home.set_site_limits(&[(node("A"), limits)].into());
         self
     }
 
-    fn hold(&mut self, from: &str, amount: u64) -> Leg {
+    pub(super) fn hold(&mut self, from: &str, amount: u64) -> Leg {
         let mut hold = self.sale(from, amount);
         hold.payment.details.until_ms = Some(u64::MAX);
         hold
     }
 
-    fn submit(&mut self, legs: &[Leg]) -> Vec<Effect<HomeAction>> {
+    pub(super) fn submit(&mut self, legs: &[Leg]) -> Vec<Effect<HomeAction>> {
         self.home.submit_legs([ticket(0), ticket(1)].into_iter().take(legs.len()), legs, legs.len() > 1)
     }
 
@@ -146,14 +146,50 @@ fn a11_only_a_full_approval_from_unreachable_funds_skips_the_collection() {
     assert!(!is_answered(lender(), 20, |sale| sale.manner.is_alone = false), "not from a till");
 }
 
-#[test]
-fn a11_a_later_payer_pays_at_once_if_the_first_has_its_funds_at_an_unreachable_site() {
-    let mut site = Site::lending_to_holds().without("B");
-    let mut hold = site.hold(ANN, 40);
-    hold.others = vec![described(Request { from: account("A"), ..hold.payment.request }, hold.payment.details.clone())];
+/// Returns what Ann owes and what the second payer has left, after an order that must be approved at once.
+fn owed_and_left_after(mut site: Site, price: u64) -> [u64; 2] {
+    let mut sale = site.sale(ANN, price);
+    sale.others = vec![described(Request { from: account("A"), ..sale.payment.request }, Details::default())];
 
-    assert!(site.approves(&hold));
-    assert_eq!((site.state(), site.home.spendable(account("A"))), ([0, 0, 30], Some(Amount::new(60))));
+    assert!(site.approves(&sale));
+    [site.home.local.owed_by(account(ANN)), site.home.spendable(account("A")).unwrap()].map(Amount::units)
+}
+
+#[test]
+fn a13_the_first_payer_borrows_up_to_the_limit_before_the_second_pays() {
+    for (price, expected) in [(15, [15, 100]), (40, [20, 80])] {
+        assert_eq!(owed_and_left_after(Site::lending_to_holds().without("B"), price), expected);
+        assert_eq!(owed_and_left_after(Site::lending_to_holds(), price), expected, "without a quorum");
+    }
+}
+
+#[test]
+fn a13_only_funds_at_unreachable_sites_back_a_loan_that_is_not_needed() {
+    let genesis = genesis_with(&[("ann..B@C", 3)]);
+    let mut site = Site::of(&genesis, crate::ledger::LEVEL_WITH_ADVANCES, HomeLimits::default()).without("C");
+    site.home.set_advance_also(HOLDS);
+
+    let mut sale = site.sale(ANN, 60);
+    sale.others = vec![described(Request { from: account("A"), ..sale.payment.request }, Details::default())];
+    assert_eq!(answer(&site.submit(&[sale])), None, "her 50 at B come first");
+    site.settle(&[]);
+
+    assert_eq!(outcomes(&site.settle(&[50])), ["approved"]);
+    assert_eq!((site.state(), site.home.spendable(account("A"))), ([0, 3, 27], Some(Amount::new(93))));
+}
+
+#[test]
+fn a13_a_limited_site_and_one_without_the_setting_spend_their_local_funds_first() {
+    assert_eq!(owed_and_left_after(Site::lending_to_holds().limited_to("100").without("B"), 15), [0, 85]);
+    assert_eq!(owed_and_left_after(Site::new(), 15), [0, 85]);
+}
+
+#[test]
+fn a13_the_second_payer_pays_if_the_log_has_no_room_for_a_loan() {
+    let limits = HomeLimits { log_entries_max: 3, ..HomeLimits::default() };
+    let mut site = Site::at_level(crate::ledger::LEVEL_WITH_ADVANCES, limits);
+    site.home.set_advance_also(HOLDS);
+    assert_eq!(owed_and_left_after(site, 15), [0, 85]);
 }
 
 #[test]
@@ -172,7 +208,7 @@ fn a11_an_order_that_will_borrow_the_rest_waits_for_the_funds_of_a_slow_site() {
 
 #[test]
 fn a11_the_wait_for_a_slow_site_is_bounded_and_only_for_orders_that_could_pass() {
-    for (amount, also, refused_ms) in [(70, HOLDS, 7_600), (71, HOLDS, 1_000), (70, AdvanceAlso::default(), 1_000)] {
+    for (amount, also, refused_ms) in [(70, HOLDS, 7_600), (71, HOLDS, 1_000), (70, AdvanceAlso::default(), 7_600)] {
         let mut site = Site::beside_dead_funds();
         site.home.set_advance_also(also);
         let sale = site.sale(ANN, amount);

@@ -1,17 +1,19 @@
-//! Decides how long a till's order waits if its money is at sites that are known to be unreachable (A11). Changes
-//! nothing.
+//! The rules of `--advance-also` for a till's order whose money is at unreachable sites: it does not wait (A11), and its
+//! payers pay in their order (A13). Changes nothing.
 //!
 //! A *collection* gets the unsettled logs of all nodes for the next block. An order that lacks money normally waits for
 //! one, to learn what the other sites have. While a customer's own site is down, each of her orders would wait, and
 //! learn nothing.
 
+use std::collections::BTreeSet;
+
 use super::{Attempt, DividedOrder, Plan, find_over_limit};
 use crate::ledger::Leg;
-use crate::ledger::node::home::advances::Advance;
+use crate::ledger::node::home::advances::Funding;
 use crate::ledger::node::home::paying::AdmittedOrder;
-use crate::ledger::node::home::paying::bill::Bill;
+use crate::ledger::node::home::paying::bill::Division;
 use crate::ledger::node::home::paying::rules::Judge;
-use crate::types::{Amount, sum};
+use crate::types::{AccountId, Amount, NodeId, sum};
 
 impl Judge<'_> {
     /// Returns the entries that pay an order in full, if the connected sites cannot fund it. Refusals and partial
@@ -29,50 +31,57 @@ impl Judge<'_> {
         }
 
         // An order needs no advance if the later payers of its list have the whole price here.
-        let (with_advances, advances) = self.floats.find_advances(self.local, &divided.bills).unzip();
-        let division = with_advances.as_ref().unwrap_or(&divided.here);
-        let advances = advances.unwrap_or_default();
+        let Funding { division, advances } =
+            self.lend_now(&divided.bills).unwrap_or_else(|| divided.here.clone().into());
+        if let Some(plan) = self.plan_in_turn(&divided, &division, unheard, Some(unheard)) {
+            return Some(plan);
+        }
 
-        let is_backed = advances.iter().all(|advance| self.is_backed_by_unreachable_sites(advance));
-        if division.short.is_some() || division.is_partial || !is_backed {
+        let is_backed = advances.iter().all(|advance| advance.amount <= self.backing_at(advance.payer, unheard));
+        if division.is_partial || division.short.is_some() || !is_backed {
+            return None;
+        }
+        self.plan(&divided, &division, advances, Some(unheard)).approved()
+    }
+
+    /// Returns the entries with which the earlier payers of a list borrow before the later ones pay (A13).
+    ///
+    /// Returns `None` unless that pays the whole price, and lets an earlier payer pay more than in the `usual` division.
+    pub(super) fn plan_in_turn(
+        &self,
+        divided: &DividedOrder<'_>,
+        usual: &Division,
+        not_heard: &BTreeSet<NodeId>,
+        silent: Option<&BTreeSet<NodeId>>,
+    ) -> Option<Plan> {
+        // The loans of a limited site use up its daily limit, so it makes as few as possible.
+        let has_choice = divided.bills[0].leg.has_choice_of_payers();
+        if self.floats.also.is_empty() || self.limited.is_limited() || !has_choice {
             return None;
         }
 
-        match self.plan(&divided, division, advances, Some(unheard)) {
-            Attempt::Approved(plan) => Some(plan),
-            _ => None,
+        let unreachable = self.unreachable_sites(not_heard);
+        let backing = |payer| self.backing_at(payer, &unreachable);
+        let Funding { division, advances } = self.floats.lend_in_turn(self.local, &divided.bills, backing)?;
+        if division.is_partial || division.amounts <= usual.amounts {
+            return None;
         }
+        self.plan(divided, &division, advances, silent).approved()
     }
 
-    /// Returns true if the connected sites have a part of an order's price, and advances can cover the rest.
-    pub(super) fn can_borrow_rest_after_fetching(&self, divided: &DividedOrder<'_>) -> bool {
-        let DividedOrder { bills, anywhere, missing, last_not_heard, .. } = divided;
-        let [Bill { leg, .. }] = &bills[..] else { return false };
-        if self.floats.also.is_empty() || missing.is_some() || anywhere.short.is_some() {
-            return false;
-        }
-
-        let price = leg.payment.request.amount;
-
-        // A site that hangs still counts as connected, but has missed the last collection.
-        [Some(self.links.unheard()), *last_not_heard].into_iter().flatten().any(|silent| {
-            let reachable = sum(divided.payers().map(|payer| self.reachable(bills, payer, silent)));
-            let not_asked = silent.iter().copied().chain([self.local.me]).collect();
-            let incoming = |payer| self.local.whole_spendable(payer, &not_asked);
-
-            let has_incoming = divided.payers().any(|payer| incoming(payer) > Amount::ZERO);
-            has_incoming && reachable < price && price <= self.floats.payable_with(self.local, leg, incoming)
-        })
-    }
-
-    /// Returns true if the payer's funds at unreachable sites cover an advance and all her debts. Her funds at connected
-    /// sites do not count, because only a collection would show that she has just spent them.
-    fn is_backed_by_unreachable_sites(&self, advance: &Advance) -> bool {
+    /// Returns the funds of a payer at the `unreachable` sites, less all her debts. Her funds at connected sites do not
+    /// count, because only a collection would show that she has just spent them.
+    fn backing_at(&self, payer: AccountId, unreachable: &BTreeSet<NodeId>) -> Amount {
         let local = self.local;
-        let parts = local.usable_parts(advance.payer);
-        let unreachable = parts.filter(|(part, _)| self.links.unheard().contains(&local.bank.home_of(*part)));
+        let parts = local.usable_parts(payer).filter(|(part, _)| unreachable.contains(&local.bank.home_of(*part)));
 
-        let funds = sum(unreachable.map(|(part, at)| local.part_spendable(part, at)));
-        sum([advance.amount, local.known_debts(advance.payer)]) <= funds
+        let funds = sum(parts.map(|(part, at)| local.part_spendable(part, at)));
+        funds.saturating_sub(local.known_debts(payer))
+    }
+}
+
+impl Attempt {
+    fn approved(self) -> Option<Plan> {
+        if let Self::Approved(plan) = self { Some(plan) } else { None }
     }
 }
