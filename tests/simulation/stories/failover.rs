@@ -4,12 +4,14 @@
 //! - `customers`: random calls, each paid by a daily plan, by packs, or by both.
 //! - `bounds`: what a float may lend under any faults.
 //! - `database`: the comparison with one database, which needs calls that do not overlap.
+//! - `payable`: the amount that a refusal offers.
 //! - `scenes`: scripted schedules with exact results.
 //! - `shop`: a lender that is a limited site.
 
 mod bounds;
 mod customers;
 mod database;
+mod payable;
 mod scenes;
 mod shop;
 
@@ -169,6 +171,13 @@ impl Regions {
         }
         self.context.update_accesses(world);
         sleep(NOTICE).await;
+    }
+
+    /// Starts a site while another one may be down, and leaves it the time to catch up.
+    async fn revive(&mut self, site: NodeId) {
+        self.shops.0.revive(site).await;
+        self.context.update_accesses(&self.shops.0);
+        sleep(WITHIN).await;
     }
 
     /// Ends all failures, and leaves the time for refills, sweeps and the collection of debts.

@@ -18,11 +18,11 @@ fn play(test: &str, scene: impl AsyncFn(&mut Regions) + Sync) {
     scripted(test, || simulate(with_regions(0, roomy_plan(0), &played)));
 }
 
-fn sale(payers: impl Into<AccountList>, site: NodeId, price: u64) -> Order {
+pub fn sale(payers: impl Into<AccountList>, site: NodeId, price: u64) -> Order {
     Order::pay(payers, AccountId::of_node(site), Amount::new(price)).at(site).alone()
 }
 
-fn hold(payers: impl Into<AccountList>, site: NodeId, price: u64) -> Order {
+pub fn hold(payers: impl Into<AccountList>, site: NodeId, price: u64) -> Order {
     sale(payers, site, price).until(now_ms() + 7 * DAY_MS)
 }
 
@@ -46,7 +46,7 @@ impl Regions {
     }
 
     /// Returns the settled money of an account at all sites, and its debts.
-    fn total_and_debts(&self, account: AccountId) -> (u64, u64) {
+    pub fn total_and_debts(&self, account: AccountId) -> (u64, u64) {
         let record = self.shops.0.record.borrow();
         let bank = record.chain.tip();
         let parts = || bank.balances().iter().filter(|(part, _)| part.whole() == account);
@@ -61,7 +61,7 @@ impl Regions {
     }
 
     /// Lets a site fail after all sites have applied the last block.
-    async fn fail_when_settled(&mut self, site: NodeId, failure: Failure) {
+    pub async fn fail_when_settled(&mut self, site: NodeId, failure: Failure) {
         settle_all(&self.shops.0).await;
         self.fail(site, failure).await;
     }
@@ -329,4 +329,39 @@ fn p2_a_float_with_packs_lends_to_a_pack_account() {
         regions.recover().await;
         assert_eq!([ann, float].map(|one| regions.total_and_debts(one)), [(0, 0), (40, 0)]);
     });
+}
+
+#[test]
+fn a12_a_home_that_returns_does_not_sell_what_was_used_on_loan() {
+    play("what_was_used_on_loan", async |regions| {
+        let [a, b, _] = sites();
+        let ann = regions.open("ann", a, 15).await;
+        regions.fail_when_settled(a, Failure::Dies).await;
+        regions.approve(sale(ann, b, 12).settled()).await;
+
+        // B cannot collect, so her 15 stay free at A.
+        regions.fail(b, Failure::Dies).await;
+        regions.revive(a).await;
+        regions.refuse(sale(ann, a, 4)).await;
+        assert_eq!(regions.approve(hold(ann, a, 15).up_to()).await.amount, Some(Amount::new(3)));
+    });
+}
+
+#[test]
+fn a13_a_plan_that_is_out_of_reach_pays_before_the_packs() {
+    for failure in [Failure::Dies, Failure::Hangs, Failure::IsCutOff] {
+        play("pays_before_the_packs", async |regions| {
+            let [a, b, _] = sites();
+            let plan = regions.open("plan", a, 15).await;
+            let packs = regions.open("packs-ann", b, 50).await;
+            let payers = AccountList::new([plan, packs]).unwrap();
+
+            regions.fail_when_settled(a, failure).await;
+            for _ in 0..2 {
+                regions.approve(sale(payers.clone(), b, 10)).await;
+            }
+            regions.recover().await;
+            assert_eq!([plan, packs].map(|payer| regions.total_and_debts(payer)), [(0, 0), (45, 0)], "A13");
+        });
+    }
 }

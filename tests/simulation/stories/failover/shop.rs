@@ -145,3 +145,24 @@ fn t3_a_debtor_cannot_block_the_log_by_replacing_a_large_hold() {
     };
     scripted("replacing_a_large_hold", || simulate(with_regions(0, roomy_plan(0), scene)));
 }
+
+#[test]
+fn a14_a_limited_shop_offers_only_what_its_daily_limit_allows() {
+    let scene = async |mut regions: Regions| {
+        let shop = node(SHOP);
+        let till = regions.add_shop().await;
+        let card = regions.open("card", sites()[0], DAILY - 10).await;
+        regions.fail_when_settled(shop, Failure::IsCutOff).await;
+
+        // The advance counts besides its sale.
+        let sale = |price| Order::pay(card, AccountId::of_node(shop), Amount::new(price));
+        let payable = Amount::new(DAILY / 2);
+        assert_eq!(till.send(&sale(DAILY)).await.unwrap().payable, Some(payable));
+
+        for order in [sale(DAILY / 2 + 1), sale(DAILY).up_to()] {
+            assert_eq!(till.send(&order).await.unwrap().result(), OrderResult::Refused(Refusal::SiteLimit));
+        }
+        assert_eq!(till.send(&sale(DAILY / 2)).await.unwrap().result(), OrderResult::Paid { amount: payable });
+    };
+    scripted("its_daily_limit_allows", || simulate(with_regions(0, roomy_plan(0), scene)));
+}
