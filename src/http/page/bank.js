@@ -1,21 +1,19 @@
 // The state of the bank, as of the last request. Watch reads it again and again.
 
 import { ask } from './ask.js';
-import { sum } from './dom.js';
+import { list, sum } from './dom.js';
+import { Recording } from './rounds.js';
 import { votersOf } from './sites.js';
-
-/** How many messages are kept, of all nodes. */
-const MESSAGES = 4000;
 
 export class Bank {
     nodes = {};
     blocks = [];
-    messages = [];
+    recording = new Recording();
     /** The voters when the chain was last seen shorter. */
     #earlierVoters = null;
     #logs = new Map();
     #balances = {};
-    #heard = new Map();
+    #heights = new Map();
     #isFirst = true;
     #turn = Promise.resolve();
 
@@ -28,15 +26,34 @@ export class Bank {
     }
 
     /** A site that a block makes a voter has had no vote on that block. */
-    get votersOfNewestBlock() {
+    get #votersOfNewestBlock() {
         return votersOf(this.nodes).filter((name) => this.#earlierVoters?.includes(name) ?? true);
     }
 
-    /** What the account of a node's own name can spend, if there is one that the reader may see. */
+    /** The height of a node's chain. Of one that is off, it is what was seen last. */
+    heightOf(name) {
+        return this.#heights.get(name);
+    }
+
+    /** The balance of the account of a ready node's own name, if there is one that the reader may see. */
+    balanceOf(name) {
+        return this.nodes[name]?.state === 'ready' && Object.hasOwn(this.#balances, name) ? this.#balances[name] : undefined;
+    }
+
+    /** Says what that account can spend, and at which sites. */
     canSpend(name) {
-        const balance = this.nodes[name].state === 'ready' && Object.hasOwn(this.#balances, name) && this.#balances[name];
-        if (balance?.state) return `${name} is ${balance.state}. `;
-        return balance ? `${name} can spend ${sum(balance.spendable_text ?? balance.settled_text, name)}. ` : '';
+        const balance = this.balanceOf(name);
+        if (!balance) return '';
+        if (balance.state) return `${name} is ${balance.state}. `;
+
+        const money = (amount) => sum(amount, name);
+        const [held, owed] = [BigInt(balance.held_text), BigInt(balance.owed_text)];
+        const sites = balance.sites.map(({ site, amount_text, held_text }) => ({ site, free: BigInt(amount_text) - BigInt(held_text) }));
+        const isSpread = owed > 0n || sites.some(({ site, free }) => site !== name && free > 0n);
+        const where = isSpread ? `: ${list(sites.map(({ site, free }) => `${money(free)} at ${site}`))}` : '';
+        const debt = owed > 0n ? `, less a debt of ${money(owed)}` : '';
+        const total = BigInt(balance.total_text) - held - owed;
+        return `${name} can spend ${money(total > 0n ? total : 0n)}${where}${debt}. ${held > 0n ? `Another ${money(held)} is held. ` : ''}`;
     }
 
     /** What a node has paid, and no block has. Of one that is off, it is what was seen last. */
@@ -67,20 +84,11 @@ export class Bank {
         for (const [name, log] of Object.entries(now.logs ?? {})) this.#logs.set(name, log);
         this.#balances = now.balances ?? {};
         this.blocks = now.blocks ?? this.blocks;
-        this.#hear(now.messages ?? []);
-    }
+        for (const [name, { height }] of Object.entries(this.nodes)) if (height != null) this.#heights.set(name, height);
 
-    #hear(messages) {
-        // Messages of a recovery before this page was opened are not shown.
-        const isFirst = this.#isFirst;
+        for (const name of standing?.nodes ?? []) if (!standing.running.includes(name)) this.recording.markOff(name);
+        this.recording.add(now.messages ?? [], this.#votersOfNewestBlock);
+        if (this.#isFirst) this.recording.keepNewest();
         this.#isFirst = false;
-        for (const message of messages) {
-            const last = this.#heard.get(message.from) ?? { number: 0, at_ms: 0 };
-            // A restarted node counts its messages from 1 again.
-            if (message.number <= last.number && message.at_ms <= last.at_ms) continue;
-            this.#heard.set(message.from, message);
-            if (!isFirst || !message.name.startsWith('R')) this.messages.push(message);
-        }
-        this.messages.splice(0, this.messages.length - MESSAGES);
     }
 }

@@ -1,96 +1,323 @@
-// Groups the messages between nodes into phases, in their logical order. The order of their times can differ from that,
-// because the nodes have different clocks.
+// @ts-check
+// Sorts the messages that the nodes have sent into rounds of Paxos and recoveries, each of which is one replay.
+//
+// A node lists only its own messages. Those of a proposer, or of a node that catches up, begin and end a replay by their
+// order. The answers of the other nodes join it when it is over, because the nodes are not read at the same moment.
 
-import { count, entryText, list } from './dom.js';
+/**
+ * A message, as `GET /v1/nodes/{node}/messages` lists it. Only the tour knows which ones were `lost`.
+ * @typedef {object} Message
+ * @property {number} number
+ * @property {number} at_ms
+ * @property {string} from
+ * @property {string} to
+ * @property {string} name
+ * @property {string} [ballot]
+ * @property {number} [height]
+ * @property {number} [last]
+ * @property {string} [hash]
+ * @property {number} [seq]
+ * @property {number} [entries]
+ * @property {string} [why]
+ * @property {number} [collection]
+ * @property {string} [promised]
+ * @property {string} [cause]
+ * @property {boolean} [lost]
+ */
 
-const PAXOS = ['PREPARE', 'PROMISE', 'ACCEPT', 'ACCEPTED', 'COMMIT'];
+/**
+ * One round or recovery.
+ * @typedef {object} Replay
+ * @property {'round' | 'recovery'} kind
+ * @property {Message[]} own The messages of the node that has begun it. A repeated message is there once.
+ * @property {Message[]} answers
+ * @property {string[]} voters
+ * @property {string} [retryOf] The ballot with which the proposer has just failed at the same height.
+ * @property {Replay} [rival] Another proposer's round that has taken the height, or has a higher ballot.
+ * @property {boolean} [isRestart] True for the first recovery of a process.
+ * @property {boolean} [isCutShort] True if the node has stopped before the end.
+ * @property {number} [over_ms] When it was first seen to be over.
+ * @property {boolean} [isTaken]
+ */
 
-/** The names that textbooks give to the steps of Paxos. */
-export const TEXTBOOK_STEPS = { PREPARE: 'Paxos phase 1a', PROMISE: 'Paxos phase 1b', ACCEPT: 'Paxos phase 2a', ACCEPTED: 'Paxos phase 2b', COMMIT: 'the decision' };
+/** How long a replay that is over waits for missing answers. Every node is read again within this time. */
+const ANSWERS_WITHIN_MS = 1200;
 
-const RECOVERY = ['RECONCILE_REQUEST', 'R_ACK', 'R_BLOCKS_REQ', 'R_BLOCKS_RESP'];
+/** The longest pause between the requests of one recovery. */
+const REQUESTS_WITHIN_MS = 1000;
 
-const ballotOf = ({ ballot }) => {
-    const [round, ...node] = (ballot ?? '').split('.');
-    return [Number(round), node.join('.')];
+/** The answers of a recovery name no request, so they are matched by time, with some tolerance for the clocks. */
+const [EARLY_MS, LATE_MS] = [100, 5000];
+
+const [REPLAYS_MAX, ANSWERS_MAX] = [200, 4000];
+
+/** @type {(messages: Message[], name: string) => Message[]} */
+export const named = (messages, name) => messages.filter((message) => message.name === name);
+
+/** @type {(replay: Replay, name: string) => boolean} */
+export const has = (replay, name) => replay.own.some((message) => message.name === name);
+
+/** @type {(one: Message, other: Message) => boolean} */
+const isSameSlot = (one, other) => one.ballot === other.ballot && one.height === other.height;
+
+/** @type {(one: Message, other: Message) => boolean} Ignores a collection that a node does not report. */
+const isSameCollection = (one, other) => (one.collection ?? other.collection) === (other.collection ?? one.collection);
+
+/** @type {(one: Message, other: Message) => boolean} */
+const isRepeat = (one, other) => one.name === other.name && one.from === other.from && one.to === other.to
+    && one.height === other.height && one.why === other.why;
+
+/** @type {(message: Message, other: Message) => boolean} */
+function hasHigherBallot({ ballot = '', from }, other) {
+    const difference = Number.parseInt(ballot, 10) - Number.parseInt(other.ballot ?? '', 10);
+    return difference > 0 || (difference === 0 && from > other.from);
+}
+
+/** @param {Replay} round */
+const isClosed = (round) => has(round, 'COMMIT') || has(round, 'IDLE');
+
+/** @param {Message} message */
+export const endsBallot = ({ name, why }) => name === 'NACK' && (why === 'outbid' || why === 'ahead');
+
+/** @type {Record<string, string[]>} */
+const ANSWERS = {
+    PREPARE: ['PROMISE', 'NACK'],
+    ACCEPT: ['ACCEPTED', 'NACK'],
+    RECONCILE_REQUEST: ['R_ACK'],
+    R_BLOCKS_REQ: ['R_BLOCKS_RESP'],
 };
 
-function compare(one, other) {
-    // Messages without a ballot come last: a chosen block is the same for all ballots.
-    if (!one.ballot || !other.ballot) return Boolean(other.ballot) - Boolean(one.ballot);
-    const [round, node] = ballotOf(one);
-    const [otherRound, otherNode] = ballotOf(other);
-    return round - otherRound || node.localeCompare(otherNode) || PAXOS.indexOf(one.name) - PAXOS.indexOf(other.name);
+/**
+ * Returns the requests to voters that have no recorded answer. A node that is behind answers again when it has caught up.
+ * @param {Replay} replay
+ */
+export function unanswered({ own, answers, voters }) {
+    const requests = own.filter(({ name, to, lost }) => name in ANSWERS && voters.includes(to) && !lost);
+    const final = answers.filter(({ why }) => why !== 'behind');
+    return requests.filter(({ name, to }) => !final.some((one) => one.from === to && ANSWERS[name].includes(one.name)));
 }
 
-/** Messages in phases: those of one name, which pass at about the same time. What was sent again is there once. */
-function phases(messages) {
-    const found = [];
-    const seen = new Set();
-    for (const message of messages) {
-        const key = [message.name, message.from, message.to, message.ballot, message.height].join();
-        if (seen.has(key)) continue;
-        seen.add(key);
-        const last = found.at(-1);
-        if (last?.name === message.name && last.messages[0].ballot === message.ballot) last.messages.push(message);
-        else found.push({ name: message.name, messages: [message] });
+/** The messages that were seen so far. */
+export class Recording {
+    /** @type {Replay[]} */
+    #replays = [];
+
+    /** @type {Message[]} The answers that no replay has taken. */
+    #answers = [];
+
+    /** @type {Map<string, Message>} */
+    #lastByNode = new Map();
+
+    /** @type {Map<string, Replay>} The last round of each running proposer. */
+    #roundByNode = new Map();
+
+    /** @type {Map<string, Replay>} */
+    #recoveryByNode = new Map();
+
+    /** @type {Set<string>} */
+    #seenOff = new Set();
+
+    /** @type {Set<string>} The nodes that have restarted, and have not asked for blocks yet. */
+    #restarted = new Set();
+
+    /**
+     * Adds the messages that are new. Those of each sender must be in their order.
+     * @type {(messages: Message[], voters: string[]) => void}
+     */
+    add(messages, voters) {
+        for (const message of messages) {
+            const { from, name, number, at_ms } = message;
+            const last = this.#lastByNode.get(from);
+            // A restarted node counts its messages from 1 again.
+            if (last && number <= last.number && at_ms <= last.at_ms) continue;
+            this.#lastByNode.set(from, message);
+
+            if (number === 1 && (this.#seenOff.delete(from) || last)) {
+                this.#endWork(from);
+                this.#restarted.add(from);
+            }
+            const followsGap = number > 1 && number !== (last?.number ?? 0) + 1;
+            if (followsGap) this.#forget(from);
+
+            if (name === 'PREPARE' || name === 'ACCEPT') this.#addRequest(message, voters, followsGap);
+            else if (name === 'COMMIT' || name === 'IDLE') this.#addEnd(message);
+            else if (name in ANSWERS) this.#addRecovery(message, voters);
+            else this.#answers.push(message);
+        }
+
+        this.#replays.splice(0, this.#replays.length - REPLAYS_MAX);
+        this.#answers.splice(0, this.#answers.length - ANSWERS_MAX);
     }
-    return found;
-}
 
-/** The round of Paxos that made the block of this height. Sites other than the `voters` answer too, but that is no vote. */
-export function paxos(messages, height, voters) {
-    const counts = (one) => one.name !== 'ACCEPTED' || !voters || voters.includes(one.from);
-    return phases(messages.filter((one) => PAXOS.includes(one.name) && one.height === height && counts(one)).sort(compare));
-}
+    /**
+     * Notes that a node is off.
+     * @param {string} node
+     */
+    markOff(node) {
+        this.#seenOff.add(node);
+        this.#endWork(node);
+    }
 
-/** How a node that was away caught up, if one did. */
-export function recovery(messages) {
-    const asked = messages.find((one) => one.name === 'R_BLOCKS_REQ');
-    if (!asked) return [];
-    const isHis = ({ name, from, to }) => (name === 'RECONCILE_REQUEST' || name === 'R_BLOCKS_REQ' ? from : to) === asked.from;
-    const of = messages.filter((one) => RECOVERY.includes(one.name) && isHis(one));
-    return phases(of.sort((one, other) => RECOVERY.indexOf(one.name) - RECOVERY.indexOf(other.name)));
-}
+    /** @param {string} node */
+    #endWork(node) {
+        const round = this.#roundByNode.get(node);
+        if (round) round.isCutShort = true;
+        this.#roundByNode.delete(node);
+        this.#recoveryByNode.delete(node);
+    }
 
-/** What a phase means, for somebody who sees it for the first time. `begin` is the one with which the round began. */
-export function meaning(phase, begin) {
-    const { name, messages } = phase;
-    const [first] = messages;
-    const from = list([...new Set(messages.map((one) => one.from))]);
-    const many = from !== first.from;
-    switch (name) {
-        case 'PREPARE': if (phase !== begin) return `${from} began as well. Its ballot, ${first.ballot}, is higher, and wins.`;
-            return `${from} asks the others to follow its ballot, ${first.ballot}, and to show their logs.`;
-        case 'PROMISE': if (phase === begin) return `${from} ${many ? 'show their logs' : 'shows its log'} to ${first.to}, which led the round before and leads this one.`;
-            return `${from} ${many ? 'promise' : 'promises'} to accept no lower ballot, and ${many ? 'show their logs' : 'shows its log'}.`;
-        case 'PULL': return `${from} needs funds that other sites keep for the same customers.`;
-        case 'ACCEPT': if (phase === begin) return `${from} still leads, so it skips phase 1. It puts the payments into one block, and asks for votes.`;
-            return `${from} puts all logs into one block, and asks for votes.`;
-        case 'ACCEPTED': return `${from} ${many ? 'vote' : 'votes'} for the block.`;
-        case 'COMMIT': return `A majority has voted for the block, so it is final. ${from} tells the others.`;
-        case 'RECONCILE_REQUEST': return `${from} may lack blocks. It asks which ones the others have.`;
-        case 'R_ACK': return `${from} ${many ? 'tell' : 'tells'} how long the chain is.`;
-        case 'R_BLOCKS_REQ': return `${from} asks for the blocks that it lacks.`;
-        case 'R_BLOCKS_RESP': return `${from} sends them, and ${first.to} checks each one.`;
-        default: return '';
+    /**
+     * Returns the replays that have become complete, in the order in which they happened.
+     * @param {number} now_ms
+     */
+    take(now_ms) {
+        const taken = [];
+        for (const replay of inOrder(this.#replays.filter(({ isTaken }) => !isTaken))) {
+            const found = replay.kind === 'round' ? this.#answersInRound(replay) : this.#answersInRecovery(replay);
+            replay.answers = found.filter((one, at) => !found.slice(at + 1).some((later) => isRepeat(one, later)));
+            if (replay.kind === 'round' && !this.#isOver(replay)) continue;
+
+            replay.over_ms ??= now_ms;
+            const hasEnded = replay.kind === 'round' ? isClosed(replay) : has(replay, 'R_BLOCKS_REQ');
+            const isComplete = hasEnded && unanswered(replay).length === 0;
+            if (!isComplete && now_ms < replay.over_ms + ANSWERS_WITHIN_MS) break;
+
+            replay.isTaken = true;
+            this.#answers = this.#answers.filter((answer) => !found.includes(answer));
+            taken.push(replay);
+        }
+        return taken;
+    }
+
+    /** Drops all replays so far except the newest round, and that too if it is so old that its answers are gone. */
+    keepNewest() {
+        const newest = inOrder(this.#replays).filter(({ kind }) => kind === 'round').at(-1);
+        if (newest) newest.answers = this.#answersInRound(newest);
+        const isRecent = (/** @type {Replay} */ round) => !isClosed(round) || round.answers.length > 0;
+        this.#replays = newest && isRecent(newest) ? [newest] : [];
+        this.#recoveryByNode.clear();
+    }
+
+    /**
+     * Drops the unfinished work of a node, because some of its messages were missed.
+     * @param {string} node
+     */
+    #forget(node) {
+        const round = this.#roundByNode.get(node);
+        if (round && !isClosed(round)) round.isTaken = true;
+        this.#endWork(node);
+    }
+
+    /** @type {(message: Message, voters: string[], followsGap: boolean) => void} */
+    #addRequest(message, voters, followsGap) {
+        const last = this.#roundByNode.get(message.from);
+        const isOpen = last && !has(last, 'IDLE') && last.own[0].height === message.height;
+        if (isOpen && isSameSlot(last.own[0], message) && isSameCollection(last.own[0], message)) {
+            return addOnce(last, message);
+        }
+
+        /** @type {Replay} */
+        const round = { kind: 'round', own: [message], answers: [], voters };
+        if (isOpen && last.own[0].ballot !== message.ballot) round.retryOf = last.own[0].ballot;
+        // The beginning of this round may be in the gap.
+        round.isTaken = followsGap && message.name === 'ACCEPT';
+        this.#roundByNode.set(message.from, round);
+        this.#replays.push(round);
+    }
+
+    /** @param {Message} message */
+    #addEnd(message) {
+        // A COMMIT may follow the beginning of the next round. An IDLE outside a round only passes the ballot on.
+        /** @type {(round: Replay) => boolean} */
+        const isEnded = message.name === 'COMMIT'
+            ? ({ own }) => named(own, 'ACCEPT').some(({ from, hash }) => from === message.from && hash === message.hash)
+            : (round) => round === this.#roundByNode.get(message.from) && isSameSlot(round.own[0], message);
+        const round = this.#replays.filter(isEnded).at(-1);
+        if (round) addOnce(round, message);
+    }
+
+    /** @type {(message: Message, voters: string[]) => void} */
+    #addRecovery(message, voters) {
+        const { from, name } = message;
+        let recovery = this.#recoveryByNode.get(from);
+        if (!recovery || recovery.isTaken || !continues(recovery, message)) {
+            recovery = { kind: 'recovery', own: [], answers: [], voters, isRestart: this.#restarted.delete(from) };
+            this.#recoveryByNode.set(from, recovery);
+        }
+        recovery.own = [...recovery.own.filter((earlier) => !isRepeat(earlier, message)), message];
+        delete recovery.over_ms;
+
+        // Links also measure their delay with a RECONCILE_REQUEST, which is worth no replay.
+        const isShown = recovery.isRestart || name === 'R_BLOCKS_REQ';
+        if (isShown && !this.#replays.includes(recovery)) this.#replays.push(recovery);
+    }
+
+    /** @param {Replay} round */
+    #isOver(round) {
+        const [first] = round.own;
+        if (isClosed(round)) return true;
+
+        const rivals = this.#replays.filter(({ kind, own: [other] }) => {
+            return kind === 'round' && other.from !== first.from && other.height === first.height;
+        });
+        const winner = rivals.find((rival) => has(rival, 'COMMIT'));
+        round.rival = winner ?? rivals.find(({ own: [other] }) => hasHigherBallot(other, first));
+        return Boolean(winner) || round.answers.some(endsBallot) || this.#roundByNode.get(first.from) !== round;
+    }
+
+    /** @param {Replay} round */
+    #answersInRound(round) {
+        const [first] = round.own;
+        const inSlot = this.#answers.filter((one) => one.to === first.from && isSameSlot(one, first));
+        const isLastInSlot = this.#replays.filter(({ own }) => isSameSlot(own[0], first)).at(-1) === round;
+
+        return inSlot.filter((answer, at) => {
+            // Without a PREPARE, a PROMISE is a log that its sender has offered.
+            if (answer.name === 'PROMISE') return has(round, 'PREPARE') ? isSameCollection(answer, first) : !answer.collection;
+            // A site without a vote also confirms a block.
+            if (answer.name === 'ACCEPTED') return has(round, 'ACCEPT') && round.voters.includes(answer.from);
+
+            // A NACK names no collection, but a node that was behind answers the same PREPARE later.
+            const promise = inSlot.slice(at).find(({ from, collection }) => from === answer.from && collection);
+            return promise ? promise.collection === first.collection : isLastInSlot;
+        });
+    }
+
+    /** @param {Replay} recovery */
+    #answersInRecovery({ own }) {
+        return own.flatMap((request) => {
+            const delay = (/** @type {Message} */ answer) => answer.at_ms - request.at_ms;
+            return named(this.#answers, ANSWERS[request.name][0])
+                .filter(({ from, to, height }) => from === request.to && to === request.from && height === request.height)
+                .filter((answer) => delay(answer) > -EARLY_MS && delay(answer) < LATE_MS)
+                .sort((one, other) => Math.abs(delay(one)) - Math.abs(delay(other)))
+                .slice(0, 1);
+        });
     }
 }
 
-/** What one message carries. `entries` are those of the block, of which a log shows some. */
-export function contents(message, entries = []) {
-    const parts = [];
-    if (message.ballot) parts.push(`ballot ${message.ballot}`);
-    if (message.height) parts.push(message.last > message.height ? `blocks ${message.height} to ${message.last}` : `block ${message.height}`);
-    else if (message.last != null) parts.push(`chain of ${message.last}`);
-    if (message.hash) parts.push(`hash ${message.hash.slice(0, 8)}`);
-    if (message.name === 'PROMISE') {
-        const last = message.seq + message.entries;
-        const shown = entries.filter((one) => one.origin === message.from && one.seq >= message.seq && one.seq < last);
-        if (!message.entries) parts.push('empty log');
-        else if (shown.length === message.entries && shown.length <= 5) parts.push(`log: ${shown.map(entryText).join(', ')}`);
-        else parts.push(`a log of ${count(message.entries, 'payment')}`);
-    } else if (message.entries) parts.push(count(message.entries, 'payment'));
-    if (message.lost) parts.push('lost on its way');
-    return parts.join(' · ');
+/** @type {(round: Replay, message: Message) => void} */
+function addOnce({ own }, message) {
+    if (!own.some((earlier) => isRepeat(earlier, message))) own.push(message);
+}
+
+/**
+ * Returns true if a request belongs to a recovery. A long download has several requests for the same last block.
+ * @type {(recovery: Replay, request: Message) => boolean}
+ */
+function continues({ own }, request) {
+    const [download] = named(own, 'R_BLOCKS_REQ');
+    if (request.name === 'R_BLOCKS_REQ') return !download || (download.last === request.last && download.to === request.to);
+    return !download && request.at_ms - own[0].at_ms < REQUESTS_WITHIN_MS;
+}
+
+/**
+ * Sorts replays by their beginnings. Those with a block keep the order of the chain, even if the clocks differ.
+ * @param {Replay[]} replays
+ */
+function inOrder(replays) {
+    const byTime = [...replays].sort((one, other) => one.own[0].at_ms - other.own[0].at_ms);
+    const byHeight = byTime.filter((replay) => has(replay, 'COMMIT'))
+        .sort((one, other) => Number(one.own[0].height) - Number(other.own[0].height));
+    return byTime.map((replay) => (has(replay, 'COMMIT') && byHeight.shift()) || replay);
 }

@@ -1,10 +1,12 @@
 // Draws the nodes and their links, the messages between them, the log of each home, and the chain.
 
 import { count, el, entryText, put, sleep, svg } from './dom.js';
-import { contents, meaning, TEXTBOOK_STEPS } from './rounds.js';
+import { range } from './narration.js';
+
+export const IS_PHONE = matchMedia('(max-width: 48rem)').matches;
 
 /** On a phone, all is as large as elsewhere, and nearer to each other. */
-const [WIDTH, HEIGHT] = matchMedia('(max-width: 48rem)').matches ? [380, 300] : [640, 320];
+const [WIDTH, HEIGHT] = IS_PHONE ? [420, 280] : [640, 320];
 const FLIGHT_MS = 1000;
 const REST_MS = 500;
 
@@ -23,47 +25,13 @@ const OUTLINE = [
 
 const isCalm = () => matchMedia('(prefers-reduced-motion: reduce)').matches;
 
-/** Lets a reader stop the play, and go on step by step. */
-export class Pace {
-    #paused = false;
-    #ahead = false;
-    #go = null;
-    /** Ends what is flying. */
-    hurry = () => {};
-
-    async beat(ms) {
-        if (!this.#paused) await sleep(ms);
-        if (this.#paused && !this.#ahead) await new Promise((go) => { this.#go = go; });
-        [this.#ahead, this.#go] = [false, null];
-    }
-
-    #step() {
-        if (this.#go) this.#go();
-        else {
-            this.#ahead = true;
-            this.hurry();
-        }
-    }
-
-    /** Buttons for that. */
-    buttons() {
-        const step = el('button', { hidden: true, click: () => this.#step() }, 'Next step');
-        const pause = el('button', { click: () => {
-            this.#paused = !this.#paused;
-            pause.textContent = this.#paused ? 'Go on' : 'Pause';
-            step.hidden = !this.#paused;
-            if (!this.#paused) this.#go?.();
-        } }, 'Pause');
-        return [pause, step];
-    }
-}
-
-/** Draws a state: `{ nodes: [{ name, up, state, says, log, waiting, actions }], links: [{ ends, up, cut, toggle }], blocks }`,
+/** Draws a state: `{ nodes: [{ name, up, state, height, says, log, waiting, actions }], links: [{ ends, up, cut, toggle }], blocks }`,
  * and among the blocks the `subject` that is being explained. */
 export class Scene {
     #places = new Map();
     #radius = 0;
     #drawn = '';
+    #isExample;
     #drawing = svg('svg', { role: 'group', 'aria-label': 'The nodes and their links' });
     #wires = svg('g');
     #circles = svg('g');
@@ -72,11 +40,13 @@ export class Scene {
     #homes = el('div', { class: 'homes' });
     #chain = el('ol', { class: 'chain', 'aria-label': 'The chain, the newest block first' });
     #round = el('ol', { class: 'round' }, OUTLINE.map(([step, text]) => el('li', {}, el('strong', {}, step), el('div', {}, text))),
-        el('li', { class: 'hint' }, 'After the next payment, the real messages are replayed here.'));
+        el('li', { class: 'hint' }, 'The real messages of each round are replayed here.'));
     #title = el('h2', {}, 'How Paxos makes a block');
     #opened = el('div', { class: 'block', id: 'block', 'aria-live': 'polite' });
 
-    constructor() {
+    /** The payments of an example are in no ledger, so they have no pages. */
+    constructor({ isExample = false } = {}) {
+        this.#isExample = isExample;
         this.#drawing.append(this.#caption, this.#wires, this.#circles, this.#flights);
         this.stage = el('div', { class: 'stage' }, this.#drawing);
         this.talk = el('section', { class: 'talk' }, this.#title, this.#round);
@@ -125,15 +95,17 @@ export class Scene {
         svg('text', { x: (x1 + x2) / 2, y: (y1 + y2) / 2 }, LINK_STATES[state]));
     }
 
-    #node({ name, up, state, waiting }) {
+    #node({ name, up, state, height, waiting }) {
         const [x, y] = this.#places.get(name);
-        const label = svg('text', { class: 'label', dy: waiting ? -4 : 0 }, name);
+        const facts = [height != null && `height ${height}`, waiting > 0 && (waiting > 999 ? '999+' : `${waiting} in log`)]
+            .filter((fact) => fact && fact.length * 2.8 < this.#radius);
+        const label = svg('text', { class: 'label', dy: facts.length * -7 }, name);
         label.style.fontSize = `${Math.min(0.65, 2.4 / name.length) * this.#radius}px`;
         return svg('g', { class: `node ${up ? 'up' : 'off'}`, 'data-node': name, transform: `translate(${x} ${y})` },
             svg('title', {}, `${name}: ${state}`),
             svg('circle', { r: this.#radius }),
             label,
-            waiting ? svg('text', { class: 'waiting', dy: 17 }, waiting > 999 ? '999+' : `${waiting} in log`) : null);
+            facts.map((fact, line) => svg('text', { class: 'fact', dy: 19 - facts.length * 6 + line * 13 }, fact)));
     }
 
     #block(block, isSubject) {
@@ -151,52 +123,53 @@ export class Scene {
             el('h3', {}, `Block ${block.height}`),
             el('p', {}, 'Hash ', el('code', {}, block.hash), ', which covers the block before: ', el('code', {}, block.parent.slice(0, 8)), '.'),
             el('ul', { class: 'entries' }, block.entries.map((one) => el('li', {},
-                el('a', { href: `#/payments/${one.id}`, class: 'entry' }, entryText(one)), ` approved by ${one.origin} as its entry ${one.seq}`))),
+                this.#isExample ? el('span', { class: 'entry' }, entryText(one)) : el('a', { href: `#/payments/${one.id}`, class: 'entry' }, entryText(one)),
+                ` approved by ${one.origin} as its entry ${one.seq}`))),
             more > 0 && el('p', {}, `And ${count(more, 'more', 'more')}.`),
             el('button', { click: () => { put(this.#opened); document.getElementById(`block-${block.height}`)?.focus(); } }, 'Close'));
     }
 
-    /** Plays phases, one after the other, and lists them beside it. */
-    async play(phases, title, pace, entries = []) {
+    /** Plays steps, one after the other, and lists them beside the diagram. `entries` are those of their block. */
+    async play(steps, title, player, entries = []) {
         this.#title.textContent = title;
-        this.#caption.textContent = title.startsWith('Replay') ? 'Replay' : '';
-        pace.hurry = () => this.#flights.getAnimations({ subtree: true }).forEach((flight) => flight.finish());
+        this.#caption.textContent = this.#isExample ? '' : 'Replay';
         put(this.#round);
-        for (const phase of phases) {
-            const line = el('li', { class: 'now' },
-                el('details', {}, el('summary', {}, el('span', { class: 'name' }, phase.name), ' ',
-                    el('small', {}, TEXTBOOK_STEPS[phase.name]), ' ', el('div', {}, meaning(phase, phases[0]))),
-                el('ul', {}, phase.messages.map((one) => el('li', {}, `${one.from} → ${one.to}: ${contents(one, entries)}`)))));
+        for (const { name, textbook, text, messages } of steps) {
+            const words = [el('span', { class: 'name' }, name), ' ', el('small', {}, textbook), ' ', el('div', {}, text)];
+            const details = messages.map((one) => el('li', {}, `${one.from} → ${one.to}: ${contents(one, entries)}`));
+            const line = el('li', { class: 'now' }, details.length ? el('details', {}, el('summary', {}, words), el('ul', {}, details)) : words);
             this.#round.append(line);
-            // Competing ballots make more steps than the list has room for. Only the list scrolls, never the page.
-            this.#round.scrollTop = this.#round.scrollHeight;
-            await Promise.all(phase.messages.map((message) => this.#fly(message)));
-            await pace.beat(REST_MS);
+            // The list may have no room for all steps. Only the list scrolls, never the page.
+            this.#round.scrollTop = line.offsetTop - Math.max(0, this.#round.clientHeight - line.offsetHeight);
+
+            await player.hold(Promise.all([sleep(FLIGHT_MS + REST_MS), ...messages.map((message) => this.#fly(message))]));
+            put(this.#flights);
             line.className = '';
         }
         this.#caption.textContent = '';
     }
 
+    /** Moves a message towards its receiver, where it stays until its step ends. */
     async #fly({ from, to, name, lost }) {
         const ends = [from, to].map((end) => this.#places.get(end));
         if (ends.includes(undefined)) return;
         const [[x1, y1], [x2, y2]] = ends;
         const length = Math.hypot(x2 - x1, y2 - y1);
         const along = (part) => `translate(${x1 + (x2 - x1) * part}px, ${y1 + (y2 - y1) * part}px)`;
-        const [begin, end] = [this.#radius / length, lost ? 0.55 : 1 - (this.#radius + 10) / length];
-        const width = name.length * 8.4 + 14;
+        // The messages for one node stop early enough not to cover each other.
+        const [begin, end] = [this.#radius / length, Math.max(0.62, 1 - (this.#radius + 40) / length)];
+        const width = name.length * 7.2 + 14;
         const flight = svg('g', { class: lost ? 'flight lost' : 'flight' },
             svg('rect', { x: -width / 2, y: -11, width, height: 22, rx: 11 }), svg('text', {}, name));
         this.#flights.append(flight);
-        const way = isCalm() ? [along(0.5), along(0.5)] : [along(begin), along(end)];
+        const way = [along(isCalm() ? end : begin), along(end)];
         await flight.animate({ transform: way }, { duration: FLIGHT_MS, easing: 'ease-in-out', fill: 'forwards' }).finished;
+
         // A node that does not receive its message has failed.
         if (lost) {
             this.#circles.querySelector(`[data-node="${CSS.escape(to)}"]`)?.setAttribute('class', 'node off');
             this.#homes.querySelector(`[data-node="${CSS.escape(to)}"]`)?.classList.add('off');
         }
-        if (lost) await flight.animate({ opacity: [1, 0] }, { duration: FLIGHT_MS / 2 }).finished;
-        flight.remove();
     }
 
     /** Shows the next state; entries that left a log fly into the block that has them. */
@@ -219,14 +192,32 @@ export class Scene {
 }
 
 /** The log of a home, and what else there is to say of it. `moving` are payments on their way into the block that is explained. */
-function home({ name, up, state, says, log, waiting, moving = [], actions = [] }) {
+function home({ name, up, state, height, says, log, waiting, moving = [], actions = [] }) {
     const more = waiting - log.length;
     const entries = (all) => all.map((entry) => el('li', { class: 'entry', 'data-entry': `${entry.origin}:${entry.seq}` }, entryText(entry)));
     return el('article', { class: up ? 'home' : 'home off', 'data-node': name },
-        el('h2', {}, name, ' ', el('small', {}, state)),
+        el('h2', {}, name, ' ', el('small', {}, [state, height != null && `height ${height}`].filter(Boolean).join(', '))),
         el('p', {}, says),
         moving.length > 0 && el('ul', { class: 'log moving' }, el('li', {}, 'Went into the block:'), entries(moving)),
         el('ul', { class: 'log', 'aria-label': `In the log of ${name}, and in no block yet` }, moving.length > 0 && log.length > 0 && el('li', {}, 'Wait for the next:'), entries(log),
             more > 0 && el('li', {}, log.length ? `and ${count(more, 'more', 'more')}` : `${count(more, 'payment')} in its log`)),
         actions.length > 0 && el('p', { class: 'actions' }, actions.map(({ id, text, act }) => el('button', { id, click: act }, text))));
+}
+
+/** What one message carries. `entries` are those of the block, of which a log shows some. */
+function contents(message, entries) {
+    const parts = [];
+    if (message.ballot) parts.push(`ballot ${message.ballot}`);
+    if (message.height) parts.push(range(message.height, message.last));
+    else if (message.last != null) parts.push(`height ${message.last}`);
+    if (message.hash) parts.push(`hash ${message.hash.slice(0, 8)}`);
+    if (message.name === 'PROMISE') {
+        const last = message.seq + message.entries;
+        const shown = entries.filter((one) => one.origin === message.from && one.seq >= message.seq && one.seq < last);
+        if (!message.entries) parts.push('empty log');
+        else if (shown.length === message.entries && shown.length <= 5) parts.push(`log: ${shown.map(entryText).join(', ')}`);
+        else parts.push(`a log of ${count(message.entries, 'entry', 'entries')}`);
+    } else if (message.entries) parts.push(count(message.entries, 'entry', 'entries'));
+    if (message.lost) parts.push('lost on its way');
+    return parts.join(' · ') || 'no contents';
 }

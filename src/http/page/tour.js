@@ -3,8 +3,10 @@
 
 import { ask, keepTrying } from './ask.js';
 import { el, sum } from './dom.js';
-import { paxos, recovery } from './rounds.js';
-import { Pace, Scene } from './scene.js';
+import { narrate } from './narration.js';
+import { Player } from './player.js';
+import { Recording } from './rounds.js';
+import { IS_PHONE, Scene } from './scene.js';
 
 /** Each step shows what was played up to `at`, and plays that moment if it had messages. */
 const STEPS = [
@@ -38,20 +40,21 @@ const STEPS = [
         'A customer of A also shops at B and C. Each site keeps a portion of her funds, its site balance, and approves her payments from that even while it is offline.',
         'If a site balance runs low, the site asks the others for more. What one site has, no other site can spend. So the last ticket is sold once.',
         'An offline site can also advance a small sum to a visitor, out of its own float. It collects the debt when it reconnects.'] },
-    { at: 11, title: 'That is all', quiet: true, text: [
+    { at: 12, title: 'That is all', quiet: true, text: [
+        'One more round has settled what was still in the logs. The three accounts have 300 together, as they had at the start.',
         'A site approves payments locally while its funds last. When it needs more, a majority of the sites agrees on one block of all payments. Nobody spends what is not there, and all end with the same history.'] },
 ];
 
 export function tour(root, { rest, demo }) {
     const number = Math.min(Math.max(Number.parseInt(rest, 10) || 1, 1), STEPS.length);
     const { at, title, text, quiet } = STEPS[number - 1];
-    const [scene, pace] = [new Scene(), new Pace()];
+    const [scene, player] = [new Scene({ isExample: true }), new Player()];
     const to = (other, label, id) => el('a', { class: 'button', id, href: `#/tour/${other}` }, label);
-    const again = el('button', { hidden: true }, 'Play it again');
+    const heading = el('h1', {}, title);
     const words = el('section', { class: 'words', tabindex: -1 },
-        el('p', { class: 'hint' }, `Step ${number} of ${STEPS.length}`), el('h1', {}, title), text.map((one) => el('p', {}, one)),
+        el('p', { class: 'hint' }, `Step ${number} of ${STEPS.length}`), heading, text.map((one) => el('p', {}, one)),
         number === STEPS.length && el('p', {}, el('a', { href: '#/watch' }, demo ? 'Now try it: pay, switch a site off, cut the network.' : 'See how the nodes of this cluster do it.')),
-        el('p', { class: 'actions' }, number > 1 && to(number - 1, 'Back', 'back'), number < STEPS.length && to(number + 1, 'Next', 'next'), again));
+        el('p', { class: 'actions' }, number > 1 && to(number - 1, 'Back', 'back'), number < STEPS.length && to(number + 1, 'Next', 'next')));
     root.append(words);
     let open = true;
     (async () => {
@@ -59,30 +62,47 @@ export function tour(root, { rest, demo }) {
         const steps = await keepTrying(trouble, () => ask('/page/tour.json'));
         if (!open || !steps) return;
         trouble.remove();
-        root.append(el('div', { class: 'watch' }, scene.stage, scene.talk), scene.homes, scene.chain);
+        // On a phone, a replay below the text would play off the screen.
+        const theatre = el('div', { class: 'watch' }, scene.stage, scene.talk);
+        if (IS_PHONE) heading.after(theatre);
+        else root.append(theatre);
+        root.append(scene.homes, scene.chain);
         words.focus({ preventScroll: true });
-        const { messages, blocks } = steps[at];
-        const block = blocks.find((one) => one.height > 0);
-        const phases = quiet ? [] : block ? paxos(messages, block.height) : recovery(messages);
-        const play = async () => {
-            again.hidden = true;
-            // A node that catches up is already running, so show the state after the step.
-            scene.show(state(steps, block ? at - 1 : at));
-            await scene.play(phases, block ? `How block ${block.height} is made` : 'What the nodes say', pace, block?.entries);
-            if (!open) return;
-            scene.settle(state(steps, at), block);
-            again.hidden = false;
-        };
-        if (phases.length) {
-            again.addEventListener('click', play);
-            again.after(...pace.buttons());
-            await play();
-        } else {
+
+        const replay = !quiet && replayOf(steps[at]);
+        if (!replay) {
             scene.talk.hidden = true;
             scene.show(state(steps, at));
+            return;
         }
+
+        const story = narrate(replay);
+        const block = steps[at].blocks.find((one) => one.height === story.height);
+        scene.stage.append(player.buttons);
+        player.add(async () => {
+            // A node that catches up is already running, so show the state after the step.
+            scene.show(state(steps, block ? at - 1 : at));
+            await scene.play(story.steps, story.title.replace(/^how/, 'How'), player, block?.entries);
+            if (open) scene.settle(state(steps, at), block);
+        });
     })();
     return () => { open = false; };
+}
+
+/** Returns the round or recovery of a step of the example, if it has one. Each round is for a payment that lacks funds. */
+function replayOf({ messages, nodes }) {
+    const names = Object.keys(nodes);
+    const recording = new Recording();
+    for (const name of names) {
+        // The only recovery of the example follows a restart.
+        recording.markOff(name);
+        const sent = messages.filter(({ from }) => from === name);
+        recording.add(sent.map((message, at) => ({ ...message, number: at + 1, cause: 'funds' })), names);
+    }
+
+    // The second call ends the wait for answers that never come.
+    const replays = [...recording.take(0), ...recording.take(Infinity)];
+    return replays.findLast(({ own }) => own.some(({ name }) => name === 'COMMIT' || name === 'R_BLOCKS_REQ'));
 }
 
 /** How things stood after a step of the example. */
@@ -92,7 +112,7 @@ function state(steps, at) {
     const is = (name) => nodes[name] !== null;
     return {
         nodes: names.map((name) => ({
-            name, up: is(name), state: is(name) ? '' : 'off',
+            name, up: is(name), state: is(name) ? '' : 'off', height: steps.slice(0, at + 1).findLast((step) => step.nodes[name]).nodes[name].height,
             says: is(name) ? `${name} can spend ${sum(nodes[name].spendable)}.` : 'What it has written is on its disk.',
             log: nodes[name]?.log ?? [], waiting: nodes[name]?.log.length ?? 0,
         })),

@@ -4,14 +4,18 @@ import { ask, Failed } from './ask.js';
 import { Bank } from './bank.js';
 import { consoleOf, FIRST_SITE } from './demo.js';
 import { count, el, list, put, released, sleep } from './dom.js';
+import { narrate } from './narration.js';
 import { outage } from './outage.js';
-import { letThemPay, payForm } from './pay.js';
+import { letThemPay, overspendButton, payForm } from './pay.js';
+import { Player } from './player.js';
 import { isCashier, readsAll } from './rights.js';
-import { paxos, recovery } from './rounds.js';
-import { Pace, Scene, SHOWN_MAX } from './scene.js';
+import { Scene, SHOWN_MAX } from './scene.js';
 import { isCutOff, otherSites, STATES, votersOf } from './sites.js';
 
 const LOOK_MS = 700;
+
+/** A replay that begins this soon after a click is its result, and is brought onto the screen. */
+const RESULT_WITHIN_MS = 6000;
 
 /** What a node does, or waits for. */
 function doing(name, node, nodes) {
@@ -31,10 +35,13 @@ const intro = (demo) => el('p', { class: 'intro' },
 
 /** Opens the page in `root`, and returns what closes it. */
 export function watch(root, { rights, demo, site }) {
-    const [bank, scene, pace] = [new Bank(), new Scene(), new Pace()];
+    const [bank, scene, player] = [new Bank(), new Scene(), new Player()];
+    const theatre = el('div', { class: 'watch' }, scene.stage, scene.talk);
     const others = el('div');
-    // `explained` is the last block that was explained, and `subject` the one that is being explained.
-    let [open, explained, subject, standing] = [true, null, null, null];
+    const finished = [];
+    // `subject` is the block that is being explained.
+    let [open, subject, standing, clicked_ms] = [true, null, null, 0];
+    const noteClick = () => { clicked_ms = Date.now(); };
 
     const look = async () => {
         const answers = await troubled(async () => {
@@ -45,12 +52,16 @@ export function watch(root, { rights, demo, site }) {
         }, demo && 'The demo has ended. Start it again, and open the address that it prints.');
         // Without an answer, the page is outdated and its buttons would do nothing.
         root.inert = !answers;
-        explained ??= bank.height && bank.height - 1;
         await released();
         scene.show(state());
         put(others, otherSites(bank.nodes));
+        // The messages can be newer than the heights, which tell what blocks are read.
+        finished.push(...bank.recording.take(performance.now()));
+        const early = finished.findIndex((replay) => narrate(replay).height > bank.height);
+        player.add(...finished.splice(0, early < 0 ? finished.length : early).map(showOf));
     };
     const order = (path, body = {}) => async () => {
+        noteClick();
         if (await troubled(() => ask(path, body))) await look();
     };
 
@@ -65,7 +76,8 @@ export function watch(root, { rights, demo, site }) {
                 ? { id: `power-${name}`, text: `Kill ${name}`, act: order(`/demo/nodes/${name}/kill`) }
                 : { id: `power-${name}`, text: `Bring ${name} back`, act: order(`/demo/nodes/${name}/revive`) }] : [];
             return {
-                name, up, actions, moving, state: node.state === 'ready' && isCutOff(name, bank.nodes) ? 'offline' : STATES[node.state],
+                name, up, actions, moving, height: bank.heightOf(name),
+                state: node.state === 'ready' && isCutOff(name, bank.nodes) ? 'offline' : STATES[node.state],
                 says: bank.canSpend(name) + doing(name, node, bank.nodes),
                 log: bank.log(name).slice(0, SHOWN_MAX), waiting: node.log ?? 0,
             };
@@ -78,29 +90,34 @@ export function watch(root, { rights, demo, site }) {
         return { ends: [one, other], cut, up: bank.hear(one, other), toggle };
     }));
 
-    const sampled = el('p', { class: 'hint', role: 'status' });
-    /** Plays the newest round that was not played, if there is one. */
-    const explain = async () => {
-        await released();
-        const caughtUp = recovery(bank.messages);
-        if (caughtUp.length) {
-            bank.messages = bank.messages.filter((one) => !caughtUp.some((phase) => phase.messages.includes(one)));
-            sampled.textContent = '';
-            await scene.play(caughtUp, `Replay: how ${caughtUp.at(-1).messages[0].to} caught up`, pace);
-            return;
-        }
-        const { height } = bank;
+    const showOf = (replay) => {
+        const { title, steps, height } = narrate(replay);
+        // The list of blocks may move on before the replay's turn.
         const block = bank.blocks.find((one) => one.height === height);
-        const phases = paxos(bank.messages, height, bank.votersOfNewestBlock);
-        if (height <= explained || (readsAll(rights) && !block) || !phases.length) return;
-        const left = height - explained - 1;
-        sampled.textContent = left > 0 ? `${count(left, 'block')} before this one ${left === 1 ? 'is' : 'are'} not replayed: there were too many.` : '';
-        [explained, subject] = [height, block];
-        scene.show(state());
-        await scene.play(phases, `Replay: how block ${height} was made`, pace, block?.entries);
-        await released();
-        subject = null;
-        scene.settle(state(), block);
+        return async () => {
+            if (!open) return;
+            if (Date.now() < clicked_ms + RESULT_WITHIN_MS) theatre.scrollIntoView({ block: 'nearest' });
+            clicked_ms = 0;
+
+            subject = block;
+            scene.show(state());
+            await scene.play(steps, `Replay: ${title}`, player, block?.entries);
+            await released();
+            subject = null;
+            scene.settle(state(), block);
+        };
+    };
+
+    /** Returns the reason why a payment cannot reach this node, or ''. */
+    const absenceOf = async (name) => {
+        // The node may have been killed at the demo's prompt, or have returned, since the last look.
+        if (demo) {
+            const { nodes = [], running } = await ask('/demo').catch(() => ({}));
+            return nodes.includes(name) && !running.includes(name) ? `${name} is off` : '';
+        }
+        const isUnreachable = () => bank.nodes[name]?.state === 'unreachable';
+        if (isUnreachable()) await look();
+        return isUnreachable() ? `${name} is unreachable` : '';
     };
 
     const again = async (ms, what) => {
@@ -112,16 +129,16 @@ export function watch(root, { rights, demo, site }) {
     (async () => {
         await look();
         if (!open) return;
-        scene.stage.append(el('p', { class: 'actions' }, pace.buttons(), ...(demo ? [letThemPay(bank, again)] : [])), sampled);
-        root.classList.add('first');
         const mayPay = rights.debit.length > 0 && !isCashier(rights);
+        const form = mayPay && payForm(payers(rights, bank.names), bank.names, { rights, site, demo, absenceOf, onPay: noteClick });
+        scene.stage.append(player.buttons);
+        scene.talk.append(player.backlog);
+        root.classList.add('first');
         put(root,
-            el('h1', {}, 'Paxos, live'), intro(demo),
-            mayPay && payForm(payers(rights, bank.names), bank.names, { rights, site, demo }),
-            el('div', { class: 'watch' }, scene.stage, scene.talk),
-            demo && outage(), scene.homes, others, readsAll(rights) && scene.chain);
+            el('h1', {}, 'Paxos, live'), intro(demo), form && form.element, theatre,
+            demo && el('p', { class: 'actions' }, overspendButton(bank, form), letThemPay(bank, again)),
+            scene.homes, demo && outage(), others, readsAll(rights) && scene.chain);
         again(LOOK_MS, look);
-        again(100, explain);
     })();
     return () => { open = false; };
 }

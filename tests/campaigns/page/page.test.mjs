@@ -74,16 +74,18 @@ test('on a laptop the form, the diagram and each step of Paxos are on the screen
     await shoot(page, 'laptop-replay', false);
     await audit(page);
 
-    // The second block gets the steps of two earlier ballots too, which are more than the list has room for.
+    // The next round gets refusals too, which make more steps than the list has room for.
     await page.route('**/page/now.json*', async (route) => {
         const json = await (await route.fetch()).json();
-        const earlier = (one) => ['0.B', '0.C'].map((ballot, place) => ({ ...one, ballot, number: one.number - 0.5 + place / 4 }));
-        const messages = json.messages.flatMap((one) => (one.height === 2 && one.ballot ? [...earlier(one), one] : [one]));
+        const refusals = (one) => ['behind', 'invalid', 'outbid'].map((why, place) => ({ ...one, name: 'NACK', why, number: one.number + (place + 1) / 4 }));
+        const messages = json.messages.flatMap((one) => (one.height === 2 && one.name === 'PROMISE' ? [one, ...refusals(one)] : [one]));
         await route.fulfill({ json: { ...json, messages } });
     });
-    await post(at, '/v1/transfers?wait=settled', { from: 'B', to: 'C', amount: 1 });
+    await post(at, '/v1/transfers', { from: 'B', to: 'C', amount: 1 });
+    await post(at, '/v1/transfers', { from: 'C', to: 'A', amount: 101 });
     await press(page, 'Go on');
-    await page.locator('.round > li:nth-child(9)').waitFor();
+    await says(page.locator('.round .now'), 'block 2 is final');
+    assert.ok(await page.locator('.round').evaluate((list) => list.scrollTop > 0));
     await assertOnScreen(page, [...parts, '.round .now']);
     await page.unrouteAll({ behavior: 'ignoreErrors' });
 });
@@ -438,7 +440,8 @@ test('the tour is taken by keyboard, and a reload or the way back leads to the s
         await page.getByRole('link', { name: 'Next' }).press('Enter');
     }
     assert.equal(new Set(titles).size, 11);
-    assert.equal(await page.locator('.chain li').count(), 5);
+    await page.getByRole('button', { name: /^Block 5/ }).waitFor();
+    assert.equal(await page.locator('.chain li').count(), 6);
     await page.goBack();
     await page.getByText('Step 10 of 11').waitFor();
     const width = await page.evaluate(() => document.documentElement.scrollWidth);

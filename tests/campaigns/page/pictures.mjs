@@ -16,7 +16,7 @@ const FLOATS = { harbour: 500, north: 500, station: 12, west: 500 };
 test('two sites settle a block while the third is offline', async (test) => {
     const { at } = await demo(test, '--retail');
     for (const other of ['A', 'B']) await fetch(`${at}/demo/links/${other}/C/cut`, { method: 'POST' });
-    // The replay of the first block would include ballots from before the partition.
+    // B takes the lead, and the page opens with the replay of this round.
     await post(at, '/v1/transfers?wait=settled', { from: 'B', to: 'A', amount: 1 });
     const page = await open(test, `${at}/#/watch`, { timezoneId: 'UTC', locale: 'en-GB', viewport: { width: 1200, height: 708 } });
     await page.getByRole('button', { name: 'Pause' }).waitFor();
@@ -27,15 +27,9 @@ test('two sites settle a block while the third is offline', async (test) => {
     const [, height] = /settled in block (\d+)/.exec(await page.getByText('It is settled in block').textContent());
     await says(page.locator('.talk'), new RegExp(`block ${height} was made.*ACCEPTED`));
 
-    // The last message stops between its sender and the label of the link.
-    await page.waitForFunction(() => {
-        const flight = document.querySelector('.flight');
-        if (flight?.textContent !== 'COMMIT') return false;
-        const [way] = flight.getAnimations();
-        way.pause();
-        way.currentTime = 200;
-        return true;
-    });
+    await says(page.locator('.round .now'), 'COMMIT');
+    await press(page, 'Pause');
+    await page.evaluate(() => Promise.all(document.getAnimations().map(({ finished }) => finished)));
     await page.mouse.move(0, 0);
     await shoot(page, 'watch', false);
 });

@@ -1,0 +1,238 @@
+// Watch and the tour. SEED=N runs the seeded visitor with another seed.
+
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+
+import { close, demo, get, open, post, says, shoot } from './bank.mjs';
+import { audit, fill, PHONE, press, until } from './clerk.mjs';
+import { Transcript } from './transcript.mjs';
+
+after(close);
+
+const NODES = ['A', 'B', 'C'];
+const LINKS = ['A/B', 'A/C', 'B/C'];
+
+const home = (page, name) => page.locator(`.home[data-node="${name}"]`);
+const step = (page) => page.locator('.round .now');
+
+async function pay(page, From, To, amount) {
+    await fill(page, { From, To, Amount: String(amount) });
+    await press(page, 'Pay');
+}
+
+/** Returns the sum of what the nodes' accounts can spend, as the page shows it. */
+async function shownTotal(page) {
+    const texts = await page.locator('.home').allTextContents();
+    return texts.reduce((total, text) => total + Number(/can spend (\d+)/.exec(text)?.[1]), 0);
+}
+
+/** Clicks through all replays at once. Returns a function that reads those that have ended, with their words. */
+async function skim(page) {
+    await press(page, 'Pause');
+    await page.evaluate(() => {
+        window.replays = [];
+        const title = document.querySelector('.talk h2');
+        new MutationObserver(() => window.replays.push({ title: title.textContent, steps: [] })).observe(title, { childList: true });
+        setInterval(() => {
+            const now = document.querySelector('.round .now');
+            if (!now) return;
+            window.replays.at(-1).steps.push([now.querySelector('.name').textContent, now.querySelector('div').textContent]);
+            document.querySelector('.stage .actions').children[1].click();
+        }, 20);
+    });
+    return () => page.evaluate(() => window.replays.slice(0, document.querySelector('.round .now') ? -1 : undefined));
+}
+
+/** Returns a function that draws a number below its argument. */
+function random(seed) {
+    let state = seed;
+    return (limit) => {
+        state = (Math.imul(state, 1664525) + 1013904223) >>> 0;
+        return Math.floor((state / 2 ** 32) * limit);
+    };
+}
+
+test('the words of each replay agree with the real messages, through refusals, cuts and revivals', async (test) => {
+    const seed = Number(process.env.SEED ?? 1);
+    const draw = random(seed);
+    const { at } = await demo(test);
+    const page = await open(test, at);
+    const readReplays = await skim(page);
+    const transcript = new Transcript();
+
+    const transfer = (from, amount) => {
+        const to = NODES.filter((node) => node !== from)[draw(2)];
+        return post(at, '/v1/transfers?within_ms=2000', { from, to, amount });
+    };
+    const payAndRefuse = async (node) => {
+        await transfer(node, 1 + draw(9));
+        await transfer(node, 1000);
+    };
+    const isAtRest = async () => {
+        const running = Object.entries((await get(at, '/v1/status')).nodes).filter(([, { state }]) => state !== 'unreachable');
+        const heightOf = Object.fromEntries(running.map(([name, { height }]) => [name, height]));
+        const sent = await Promise.all(running.map(([name]) => get(at, `/v1/nodes/${name}/messages`)));
+        transcript.add(sent.flatMap(({ messages }) => messages ?? []));
+        return running.every(([, { log, height, peers_up: peers }]) => peers.every((peer) => !log && heightOf[peer] === height));
+    };
+    // A killed node forgets its messages, so the page and the test must have them first.
+    const rest = async () => {
+        let untold;
+        await until(async () => {
+            const replays = await readReplays();
+            if (!await isAtRest()) return false;
+            untold = transcript.compare(replays);
+            return untold.length === 0;
+        }).catch((error) => assert.fail(`SEED=${seed}: ${error.message}\nNot replayed: ${JSON.stringify(untold)}`));
+    };
+
+    const scenes = {
+        payment: (node) => transfer(node, 1 + draw(9)),
+        refusal: (node) => transfer(node, 1000),
+        race: () => Promise.all(NODES.map(payAndRefuse)),
+        async cut(node) {
+            const links = LINKS.filter((link) => link.includes(node)).slice(draw(4) ? 0 : 1);
+            for (const link of links) await post(at, `/demo/links/${link}/cut`);
+            for (const other of NODES) await (draw(2) ? payAndRefuse(other) : transfer(other, 1000));
+            await rest();
+            for (const link of links) await post(at, `/demo/links/${link}/heal`);
+        },
+        async revival(node) {
+            await post(at, `/demo/nodes/${node}/kill`);
+            await payAndRefuse(NODES.filter((other) => other !== node)[draw(2)]);
+            await rest();
+            await post(at, `/demo/nodes/${node}/revive`);
+            await transfer(node, 1000);
+        },
+    };
+
+    // Each scene comes three times, in a random order.
+    const names = Object.keys(scenes).flatMap((name) => [name, name, name]);
+    while (names.length) {
+        await scenes[names.splice(draw(names.length), 1)[0]](NODES[draw(3)]);
+        await rest();
+    }
+
+    const words = JSON.stringify(await readReplays());
+    for (const part of ['was made', 'found nothing', 'failed', 'caught up', 'refuses, because', 'cannot reach', 'has restarted']) {
+        assert.ok(words.includes(part), `SEED=${seed} has no replay with "${part}"`);
+    }
+});
+
+test('a refusal is a round without a block, and takes no part in the next replay', async (test) => {
+    const { at } = await demo(test);
+    const page = await open(test, at);
+    const readReplays = await skim(page);
+    const replayed = (length) => until(async () => (await readReplays()).length === length);
+
+    await pay(page, 'A', 'B', 60);
+    await replayed(1);
+    await pay(page, 'A', 'B', 60);
+    await replayed(2);
+    await says(page.locator('.way'), 'Insufficient funds');
+    await pay(page, 'B', 'C', 30);
+    await replayed(3);
+
+    const [first, refusal, next] = await readReplays();
+    assert.match(first.steps[0][1], /^A has entries in its log that are due/);
+    assert.equal(refusal.title, 'Replay: how A found nothing to settle');
+    assert.deepEqual(refusal.steps.map(([name]) => name), ['PREPARE', 'PROMISE', 'IDLE']);
+    assert.match(refusal.steps[0][1], /^A payment at A lacked funds/);
+    assert.equal(next.title, 'Replay: how block 2 was made');
+    assert.doesNotMatch(JSON.stringify(next), /A asks|lacked funds|refuses/);
+});
+
+test('a click lets Paxos find the funds that A lacks, and a phone has each step on the screen', async (test) => {
+    const { at } = await demo(test);
+    const page = await open(test, at, { viewport: PHONE });
+    await press(page, 'Pause');
+    await press(page, 'Let Paxos find funds for A');
+    await says(page.locator('.way'), /A → B 110, when A had 100, and 20 more in the log of B.*It is paid/);
+
+    for (const words of ['A payment at A lacked funds', 'B shows 1 entry', 'A proposes block 1', 'vote for the block', 'block 1 is final']) {
+        await says(step(page), words);
+        const hidden = await page.evaluate(() => ['.stage svg', '.stage .actions', '.round .now div'].filter((selector) => {
+            const element = document.querySelector(selector);
+            const { left, width, top, bottom } = element.getBoundingClientRect();
+            return ![top + 2, bottom - 2].every((y) => element.contains(document.elementFromPoint(left + width / 2, y)));
+        }));
+        assert.deepEqual(hidden, [], words);
+        await page.evaluate(() => Promise.all(document.getAnimations().map(({ finished }) => finished)));
+        await shoot(page, `watch-phone-${await step(page).locator('.name').textContent()}`, false);
+        await press(page, 'Next step');
+    }
+    await audit(page);
+});
+
+test('a paused step keeps its messages, a click between replays is forgotten, and a replay is played again', async (test) => {
+    const { at } = await demo(test);
+    const page = await open(test, at);
+    await press(page, 'Pause');
+    await page.getByRole('button', { name: 'Next step' }).click({ force: true });
+    await pay(page, 'A', 'B', 1000);
+    await says(step(page), 'PREPARE');
+
+    // Later rounds wait for their turn, and give the messages time to land.
+    for (const from of ['A', 'B']) await post(at, '/v1/transfers?wait=settled', { from, to: 'C', amount: 1 });
+    await says(page.locator('.backlog'), '2 more replays are waiting.');
+    await page.evaluate(() => Promise.all(document.getAnimations().map(({ finished }) => finished)));
+    await says(step(page), 'PREPARE');
+    assert.deepEqual(await page.locator('.flight').allTextContents(), ['PREPARE', 'PREPARE']);
+    await shoot(page, 'watch-paused');
+    await audit(page);
+
+    const titles = ['found nothing to settle', 'block 1 was made', 'block 2 was made'];
+    await press(page, 'Go on');
+    for (const title of titles) await says(page.locator('.talk h2'), title);
+    await press(page, 'Play it again');
+    for (const title of titles.slice(0, 2)) await says(page.locator('.talk h2'), title);
+});
+
+test('each node shows its height, and the balances add up after a payment at another site', async (test) => {
+    const { at } = await demo(test);
+    const page = await open(test, at);
+    await says(page.locator('.node[data-node=C]'), 'height 0');
+    await page.locator('select[name=at]').selectOption('C');
+    await pay(page, 'A', 'B', 20);
+    await says(home(page, 'B'), 'B can spend 120.');
+    await says(home(page, 'A'), /A can spend 80: \d+ at A and \d+ at C\./);
+    assert.equal(await shownTotal(page), 300);
+
+    await press(page, 'Kill C');
+    const [before] = /height \d+/.exec(await home(page, 'C').filter({ hasText: 'off' }).textContent());
+    const { height } = await post(at, '/v1/transfers?wait=settled', { from: 'B', to: 'A', amount: 1 });
+    await says(page.locator('.node[data-node=B]'), `height ${height}`);
+    await says(page.locator('.node[data-node=C]'), before);
+    await shoot(page, 'watch-heights');
+});
+
+test('a payment at a killed node says that the node is off, and a late refusal leaves a newer result alone', async (test) => {
+    const { at } = await demo(test);
+    const page = await open(test, at);
+    await press(page, 'Kill C');
+    await says(home(page, 'C'), 'off');
+    await pay(page, 'C', 'A', 5);
+    await says(page.locator('.way'), 'Not paid, because the node C is off.');
+
+    const held = new Promise((asked) => { page.route('**/v1/transfers?*', asked, { times: 1 }); });
+    await pay(page, 'A', 'B', 1000);
+    const refusal = await held;
+    await pay(page, 'B', 'A', 7);
+    await says(page.locator('.way'), 'It is paid.');
+    await refusal.continue();
+    await says(page.locator('.progress > .hint'), /^The earlier payment A → B 1\s000: (Insufficient|Only)/);
+    await says(page.locator('.way'), /^B → A 7.*It is settled in block/);
+    assert.equal(await page.getByLabel('Amount').inputValue(), '');
+    await shoot(page, 'watch-late', false);
+});
+
+test('the tour ends with 300, and its payments are no links', async (test) => {
+    const { at } = await demo(test);
+    const page = await open(test, `${at}/#/tour/11`);
+    await page.getByRole('button', { name: /^Block 5/ }).click();
+    await page.locator('.block .entry').first().waitFor();
+    assert.equal(await page.locator('.block a').count(), 0);
+    assert.equal(await shownTotal(page), 300);
+    await shoot(page, 'tour-end');
+    await audit(page);
+});
