@@ -19,7 +19,7 @@ use backups::BackupDeadlines;
 pub(crate) use claims::ChainClaim;
 use claims::Claims;
 use replays::Replays;
-pub(crate) use replays::{REPORT_PROTOCOL, ReplaysKnown, WhenReplaysKnown};
+pub(crate) use replays::{ReplaysKnown, WhenReplaysKnown};
 pub(crate) use room::Room;
 pub(crate) use shops::{BankGrown, Relayed, WhenGrown};
 pub(crate) use status::{LossWarning, Remark};

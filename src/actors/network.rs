@@ -134,7 +134,7 @@ pub struct TcpNetwork {
     configured: BTreeMap<NodeId, String>,
     bank: Option<OwnBank>,
     /// The addresses of nodes that want to join the bank.
-    newcomers: BTreeMap<(NodeId, Incarnation), newcomers::Applicant>,
+    newcomers: BTreeMap<(NodeId, Incarnation), String>,
     /// The links of this node.
     ports: BTreeMap<NodeId, LinkPort>,
     shop_ports: BTreeMap<NodeId, Recipient<IncomingShop>>,
@@ -172,8 +172,6 @@ pub struct TcpNetwork {
     client_listener: Option<Recipient<AcceptedStream>>,
     /// The settings that this voter passes on.
     settings: Arc<VoterSettings>,
-    /// These settings for peers of release 0.6.0.
-    settings_for_older: Arc<VoterSettings>,
     /// The shops that have sales to replay, which this voter passes on with its settings.
     replaying: BTreeSet<NodeId>,
     told: ToldSettings,
@@ -198,10 +196,6 @@ struct LinkConnection {
     queue: SendQueue,
     /// The address of the peer, if this node has dialled.
     dialled: Option<String>,
-    /// The newest version of the protocol that the peer speaks.
-    newest: u32,
-    /// The peer's program knows the frames for shops.
-    knows_shops: bool,
     /// The peer only dials out.
     dials_out: bool,
     has_settings: bool,
@@ -252,7 +246,6 @@ impl TcpNetwork {
             client_listener: None,
 
             settings: Arc::default(),
-            settings_for_older: Arc::default(),
             replaying: BTreeSet::new(),
             told: ToldSettings::default(),
             told_addresses: VoterAddresses::new(),

@@ -24,7 +24,7 @@ use tracing::{debug, error, info};
 
 use super::message::{
     BlocksReader, CloseStore, Durable, Halt, IsHindered, Persist, ROLE_MAILBOX, ReadBlocks, ReadHead, Stop,
-    StoreMissing, StoreView, UseLevelLimit,
+    StoreMissing, StoreView,
 };
 use super::shared::advice::store_error_text;
 use super::shared::counts::{CountWith, Counts};
@@ -237,17 +237,6 @@ impl Handler<Persist> for PersistenceActor {
         if was_idle && expects_more {
             self.gather_more_records(ctx);
         } else {
-            self.start_next_job(ctx);
-        }
-    }
-}
-
-impl Handler<UseLevelLimit> for PersistenceActor {
-    type Result = ();
-
-    fn handle(&mut self, UseLevelLimit(limit): UseLevelLimit, ctx: &mut Context<Self>) {
-        if self.journal.set_level_limit(limit) {
-            self.next_write.waiters += 1;
             self.start_next_job(ctx);
         }
     }

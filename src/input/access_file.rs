@@ -9,7 +9,6 @@
 //! debit = ["sales@*", "till1@South"]
 //! ```
 
-mod older;
 mod settings;
 mod sites;
 
@@ -32,7 +31,6 @@ use crate::types::{Amount, AmountError, ClientName, Unit};
 use crate::wire::access::Rights;
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::access::rights::{GrantedAccounts, Grants};
-use crate::wire::access::served::AccessText;
 
 const KEYS: &[&str] = &["plain-nodes", "withdrawn", "client", "site", SETTINGS, SAME_KEY];
 /// The keys outside the sections of clients.
@@ -101,7 +99,7 @@ pub fn read(path: &Path) -> Result<Rights, AccessFileError> {
 /// All content of a valid access file.
 pub(crate) struct AccessFile {
     pub(crate) rights: Rights,
-    pub(crate) text: AccessText,
+    pub(crate) text: Arc<str>,
 }
 
 /// Like [`read`], for all content of the file.
@@ -192,8 +190,7 @@ pub(crate) fn whole(file: &TomlText<'_>) -> Result<AccessFile, AccessFileError> 
     settings::withdraw_whole_keys(file, &table, &mut rights.withdrawn)?;
     rights.settings = settings::read(file, &table)?;
     rights.sites = sites::read(file, &table)?;
-    let text = AccessText { whole: file.text().into(), for_older: older::text(file, &table).into() };
-    Ok(AccessFile { rights, text })
+    Ok(AccessFile { rights, text: file.text().into() })
 }
 
 fn rights(file: &TomlText<'_>, table: &DeTable<'_>) -> Result<Rights, AccessFileError> {

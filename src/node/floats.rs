@@ -6,6 +6,7 @@ use tracing::info;
 use super::Node;
 use crate::actors::network::AnnounceFloats;
 use crate::actors::shared::task::Task;
+use crate::ledger::LEVEL_WITH_ADVANCES;
 use crate::service::Service;
 
 /// Gives the Ledger its floats now, and the Ledger and the network those after each change of the access file.
@@ -24,7 +25,9 @@ pub(super) fn follow_floats(node: Node, service: Service, network: Recipient<Ann
         let mut preparing = None;
         loop {
             if !in_force.is_empty() {
-                preparing.get_or_insert_with(|| Task::spawn(service.clone().prepare_for_advances()));
+                // An advance needs its level in the chain, which a site that is cut off could not raise (A5).
+                let raise = || Task::spawn(service.clone().allow_level_when_ready(LEVEL_WITH_ADVANCES));
+                preparing.get_or_insert_with(raise);
             }
             let Some(access) = &mut changes else { return std::future::pending().await };
             if access.next().await.is_none() {

@@ -18,7 +18,6 @@ pub mod cluster;
 pub(crate) mod demo;
 mod floats;
 mod index_place;
-mod level_limit;
 mod links;
 #[doc(hidden)]
 pub mod monitor;
@@ -36,7 +35,6 @@ mod wiring;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU8, Ordering};
 use std::time::Duration;
 
 use actix::{Actor, Addr, Context, Handler, Recipient};
@@ -222,9 +220,6 @@ pub struct Node {
     incarnation: Incarnation,
     /// The stores with which peers had connected before this start.
     peer_stores: BTreeMap<NodeId, Incarnation>,
-    /// The format level to which the node raises the chain when a new feature is used. 0 if only an operator may raise
-    /// it.
-    level_limit: Arc<AtomicU8>,
     is_limited: bool,
     epoch: Epoch,
     /// The earlier cluster ids of the bank. `None` until the node has the block that restored it.
@@ -503,8 +498,6 @@ impl Node {
             members: self.ledger.clone().recipient(),
             store: self.incarnation,
             peer_stores: self.peer_stores.clone(),
-            level_limit: self.level_limit.clone(),
-            rises_to: self.level_limit.load(Ordering::Relaxed),
             is_limited: self.is_limited,
             own_client: None,
             allowances: self.ledger.clone().recipient(),

@@ -13,7 +13,6 @@ use actix::{Actor, ActorContext, AsyncContext, Context, Handler, Message as Acti
 use tokio::sync::oneshot;
 use tracing::{error, warn};
 
-use super::level_limit::LimitKeeper;
 use super::links::Links;
 use crate::actors::liaison::ToShopNetwork;
 use crate::actors::message::{Halt, Happened, LinkChanged, NodeEvent, Stop};
@@ -72,7 +71,6 @@ pub(super) struct Root {
     shop_network: Option<Recipient<ToShopNetwork>>,
     /// True if the process goes on after a block that adds a site (V6).
     grows: bool,
-    limit_keeper: Option<LimitKeeper>,
 }
 
 /// A request to be informed when the node has to be started again.
@@ -100,12 +98,7 @@ impl Root {
             restart_timer: None,
             shop_network: None,
             grows: false,
-            limit_keeper: None,
         }
-    }
-
-    pub(super) fn with_limit_keeper(self, limit_keeper: Option<LimitKeeper>) -> Self {
-        Self { limit_keeper, ..self }
     }
 
     pub(super) fn with_shops(self, shop_network: Option<Recipient<ToShopNetwork>>, grows: bool) -> Self {
@@ -300,11 +293,6 @@ impl Handler<ToRoot> for Root {
     type Result = ();
 
     fn handle(&mut self, message: ToRoot, ctx: &mut Context<Self>) {
-        // The keeper comes first, so that a founder knows the limit of the format level when it reports its admission.
-        if let Some(keeper) = &mut self.limit_keeper {
-            keeper.observe(&message, &self.links);
-        }
-
         match message {
             ToRoot::Halt(reason) => self.handle(Halt(reason), ctx),
             ToRoot::Admitted => {
@@ -323,7 +311,6 @@ impl Handler<ToRoot> for Root {
             ToRoot::LinkChanged(link) => self.on_link_changed(link),
             ToRoot::HelloHeard(hello) => self.emit(Happened::Heard(hello)),
             ToRoot::Applied(block) => self.on_applied(block, ctx),
-            ToRoot::LevelLimit { .. } => {}
         }
     }
 }

@@ -32,7 +32,7 @@ use crate::actors::shared::steady::SteadyClock;
 use crate::actors::shared::task::Task;
 use crate::actors::{Board, TcpNetwork};
 use crate::ledger::effect::HaltReason;
-use crate::ledger::{AdvanceAlso, Float, Genesis};
+use crate::ledger::{AdvanceAlso, Float, Genesis, LEVEL_BASELINE};
 use crate::service::listener::{Drain, ListenerActor};
 use crate::service::{ChainSearches, OwnClient, Service};
 use crate::store::redb::beside;
@@ -145,6 +145,7 @@ pub struct Server {
     service: Service,
     _keeping_id_ranges: Task,
     _collecting: Task,
+    _raising_level: Option<Task>,
     _following_floats: Task,
     _following_limits: Option<Task>,
     /// Reports to the voters, if the node is a shop.
@@ -237,6 +238,9 @@ impl Server {
         let statements = index.clone().map(|actor| IndexPort { questions: actor.recipient(), filter });
         let listener = listener.with_statements(statements).with_access(config.access).start();
         let following_floats = follow_floats(node.clone(), service.clone(), network.clone().recipient());
+        // Limited shops never raise the format level, so a voter does that for them (L12).
+        let is_named_voter = node.summary().voters.contains(&id);
+        let raising_level = is_named_voter.then(|| Task::spawn(service.clone().allow_level_when_ready(LEVEL_BASELINE)));
         board.do_send(Serve(listener.clone().recipient()));
         board.do_send(WhenGrown(listener.clone().recipient()));
         board.do_send(WhenReplaysKnown(network.clone().recipient()));
@@ -255,6 +259,7 @@ impl Server {
             _keeping_id_ranges: Task::spawn(service.clone().keep_id_ranges(ids_file)),
             _collecting: Task::spawn(service.clone().collect_regularly()),
             service,
+            _raising_level: raising_level,
             _following_floats: following_floats,
             _following_limits: following_limits,
             reporting: None,

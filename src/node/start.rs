@@ -21,11 +21,9 @@ use crate::actors::{
     AcceptorActor, LearnerActor, LedgerActor, PeerLinkActor, PersistenceActor, ProposerActor, ReconcileActor,
 };
 use crate::ledger::effect::{Effect, Slot};
-use crate::ledger::{Bank, Fork, Home, HomeAction, LEVEL_NEWEST};
+use crate::ledger::{Bank, Fork, Home, HomeAction};
 use crate::paxos::handshake::{Link, NodeIdentity};
-use crate::paxos::level_limit::{LevelLimit, StoredLimit};
 use crate::paxos::liaison::Liaison;
-use crate::paxos::message::level_read_by;
 use crate::paxos::reconcile::Reconcile;
 use crate::paxos::{Acceptor, Learner, Proposer};
 use crate::store::record::Peer;
@@ -40,8 +38,6 @@ pub(crate) struct Start {
     pub(super) config: NodeConfig,
     pub(super) epoch: Epoch,
     pub(super) incarnation: Incarnation,
-    /// `None` at a limited site, which raises no format level (T2).
-    pub(super) level_limit: Option<LevelLimit>,
     /// False for a baby, whose new store was not admitted yet (R11), and for a node that does not belong to the bank.
     admitted: bool,
     promise: Option<Ballot>,
@@ -65,7 +61,7 @@ pub(crate) type NewHome = (Home, Vec<Effect<HomeAction>>);
 impl Start {
     /// Prepares the start of a node from the content of its store.
     pub(crate) fn new(config: NodeConfig, recovered: Recovered) -> Result<(Self, NewHome, Journal), StoreError> {
-        let Recovered { epoch, incarnation, made_for, promise, peers: known_peers, journal, .. } = recovered;
+        let Recovered { epoch, incarnation, promise, peers: known_peers, journal, .. } = recovered;
         let mut home = recovered.home;
         let mut extras = recovered.extras;
         let me = config.id;
@@ -84,24 +80,13 @@ impl Start {
         let mut strangers = config.linked(recovered.admitted);
         strangers.retain(|node| !bank.watermarks().contains_key(node));
 
-        let stored_limit = StoredLimit {
-            limit: journal.level_limit(),
-            made_for,
-            is_admitted: admitted,
-            first_stores: bank.nodes().filter(|node| !bank.members().has_later_store(*node)).collect(),
-            met: known_peers.keys().copied().filter(|peer| config.genesis.nodes().contains(peer)).collect(),
-        };
-        let level_limit = (!config.is_limited).then(|| LevelLimit::new(me, stored_limit));
-        let rises_to = level_limit.as_ref().and_then(LevelLimit::limit).unwrap_or_default();
-
         let damaged = |seq| StoreError::Corrupt {
             key: format!("log entry {seq}"),
             what: "the stored chain does not cover it".to_owned(),
         };
         let (home, effects) = Home::new(me, bank.voters(), config.limits, home).map_err(damaged)?;
         let home = home.with_extras(extras).of_store(incarnation, admitted);
-        let home = home.having_voted_for(slot.as_ref().map(|slot| &*slot.block));
-        let mut home = home.with_levels(rises_to, level_read_by_all(me, &bank, &known_peers));
+        let mut home = home.having_voted_for(slot.as_ref().map(|slot| &*slot.block));
         if config.is_limited {
             home.limit_site(me);
         }
@@ -113,7 +98,6 @@ impl Start {
             config,
             epoch,
             incarnation,
-            level_limit,
             admitted,
             promise,
             slot,
@@ -324,12 +308,6 @@ impl Start {
     }
 }
 
-/// Returns the newest format level that the programs of all nodes could read when they were last connected.
-fn level_read_by_all(me: NodeId, bank: &Bank, known_peers: &BTreeMap<NodeId, Peer>) -> u8 {
-    let read_by = |node| level_read_by(known_peers.get(&node).map_or(0, |peer| peer.newest));
-    bank.nodes().filter(|node| *node != me).map(read_by).fold(LEVEL_NEWEST, Ord::min)
-}
-
 /// Returns the summary of the bank. Its nodes include this one, which may not belong to the bank yet.
 fn summarize(me: NodeId, bank: &Bank, known_peers: &BTreeMap<NodeId, Peer>) -> BankSummary {
     let nodes: BTreeSet<_> = bank.nodes().chain([me]).collect();
@@ -343,9 +321,7 @@ fn summarize(me: NodeId, bank: &Bank, known_peers: &BTreeMap<NodeId, Peer>) -> B
     let heirs = members.heirs().iter().map(|(node, heir)| (*node, heir.node)).collect();
     let money = bank.totals().clone();
 
-    // Release 0.3.0 did not record the versions of its peers.
-    let newest = known_peers.iter().filter(|(_, known)| known.newest > 0);
-    let newest = newest.map(|(peer, known)| (*peer, known.newest)).collect();
+    let newest = known_peers.iter().map(|(peer, known)| (*peer, known.newest)).collect();
 
     // A node that has left is not called. If it starts again, it connects by itself.
     let addresses =

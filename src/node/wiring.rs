@@ -2,11 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU8;
 
 use actix::{Actor, Addr, AsyncContext, Context, Handler, Message, Recipient};
 
-use super::level_limit::LimitKeeper;
 use super::links::{Links, port_of};
 use super::root::Root;
 use super::start::Start;
@@ -85,12 +83,7 @@ pub(super) fn wire(config: NodeConfig, recovered: Recovered, seams: Seams) -> Re
     let informed = (addresses.root.clone().recipient(), addresses.ledger.clone().recipient());
     start.run_persistence(contexts.persistence, informed, store, journal);
 
-    let level_limit = Arc::<AtomicU8>::default();
-    let limit_users = [addresses.persistence.clone().recipient(), addresses.ledger.clone().recipient()];
-    let limit_keeper = start.level_limit.take().map(|core| LimitKeeper::new(core, level_limit.clone(), limit_users));
-
     let root = Root::new(start.me, addresses.roles(), addresses.links.clone(), events)
-        .with_limit_keeper(limit_keeper)
         .with_shops(start.shop_network.clone(), start.grows());
     contexts.root.run(root.asking_strangers(!start.strangers.is_empty()).telling_links(root_tells_links));
 
@@ -98,7 +91,6 @@ pub(super) fn wire(config: NodeConfig, recovered: Recovered, seams: Seams) -> Re
         id: start.me,
         incarnation: start.incarnation,
         peer_stores: start.peer_stores(),
-        level_limit,
         is_limited: start.config.is_limited,
         epoch: start.epoch,
         earlier: start.earlier().map(Arc::from),

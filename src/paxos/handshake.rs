@@ -19,7 +19,7 @@ use crate::ledger::members::ENDED_STORE;
 use crate::ledger::voters::FIFTH_LEVEL_SITES_MAX;
 use crate::ledger::{Block, Change, LEVEL_FIRST, Lack, Members, Replacement};
 use crate::paxos::liaison::ShopMessage;
-use crate::paxos::message::{Clocks, PROTOCOL_NEWEST, PROTOCOL_VERSION, protocol_for};
+use crate::paxos::message::{Clocks, HELLO_VERSION, PROTOCOL_NEWEST, PROTOCOL_VERSION, protocol_for};
 use crate::paxos::{Hello, KnownOfYou, Message};
 use crate::types::text::is_address;
 use crate::types::{Epoch, Hash, Height, Incarnation, NodeId, Seq};
@@ -355,8 +355,10 @@ impl Link {
 
     fn refusal_for(&self, hello: &Hello) -> Option<LinkRefusal> {
         let peer = self.peer;
-        if hello.version > PROTOCOL_NEWEST || hello.newest < PROTOCOL_VERSION {
-            Some(LinkRefusal::Version { peer, theirs: hello.version, ours: PROTOCOL_VERSION })
+        if hello.version > PROTOCOL_NEWEST {
+            Some(LinkRefusal::Version { peer, theirs: hello.version, ours: PROTOCOL_NEWEST })
+        } else if hello.newest < PROTOCOL_VERSION {
+            Some(LinkRefusal::TooOld { peer })
         } else if hello.newest < protocol_for(self.level) {
             Some(LinkRefusal::Level { peer, level: self.level })
         } else if hello.cluster != self.own.cluster {
@@ -433,7 +435,7 @@ impl Link {
         self.known.height = self.known.height.max(hello.height);
         self.peer_members_height = hello.members;
         self.newest = newest;
-        self.version = newest.clamp(PROTOCOL_VERSION, PROTOCOL_NEWEST);
+        self.version = newest.min(PROTOCOL_NEWEST);
 
         needs_record.then_some(Record::Peer { node: self.peer, incarnation, newest })
     }
@@ -496,7 +498,7 @@ impl Link {
         // waits to return after a restore would stop another one that is catching up (B4).
         let incarnation = self.known.incarnation.filter(|store| self.votes || *store != ENDED_STORE);
         Hello {
-            version: PROTOCOL_VERSION,
+            version: HELLO_VERSION,
             newest: PROTOCOL_NEWEST,
             cluster: self.own.cluster,
             node: self.own.node,

@@ -14,7 +14,7 @@ mod shop;
 mod view;
 mod voter;
 
-pub use message::{Pull, Roster, SHOP_PROTOCOL, Serial, Settle, Settled, ShopMessage, SiteState};
+pub use message::{Pull, Roster, Serial, Settle, Settled, ShopMessage, SiteState};
 use shop::ShopSide;
 pub use view::RelayedSite;
 use voter::VoterSide;

@@ -13,35 +13,29 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::ledger::effect::Slot;
 use crate::ledger::level::versions_of;
-use crate::ledger::{Block, BlockBytesError, EntryFault, LEVEL_FIRST, LEVEL_NEWEST, Lack, LogOffer};
+use crate::ledger::{Block, BlockBytesError, EntryFault, LEVEL_BASELINE, LEVEL_NEWEST, Lack, LogOffer};
 use crate::types::{Ballot, CollectionNumber, Epoch, Hash, Height, Incarnation, NodeId, Seq};
 
 /// The lowest version of the peer protocol that this program speaks. A node rejects peers with a lower one.
-pub const PROTOCOL_VERSION: u32 = 2;
+pub const PROTOCOL_VERSION: u32 = 14;
 
 /// The highest version of the peer protocol. Two nodes use the highest version that both know.
-///
-/// - 2: the first version.
-/// - 3: ACCEPTED also goes to the homes whose entries are in the block, and not only to the proposer.
-/// - 4: logs and blocks of format level 2.
-/// - 5: logs and blocks of format level 3.
-/// - 6: chains of format level 4.
-/// - 7: chains of format level 5.
-/// - 8: chains of format level 6, and the messages between shops and voters.
-/// - 9: the messages of release 0.7.0.
-/// - 12: chains of format level 8. A level has the same version in both protocols, and only clients have 10 and 11.
-/// - 13: chains of format level 9, and LEVEL_LIMIT.
-/// - 14: chains of format level 10.
 pub const PROTOCOL_NEWEST: u32 = 14;
+
+/// The `version` that a HELLO claims to need. It is below [`PROTOCOL_VERSION`], so that a node that is too old leaves
+/// the refusal to this one. The logs of both then say which node to upgrade, whichever has dialled.
+pub const HELLO_VERSION: u32 = 2;
 
 /// Returns the lowest protocol version that a node needs for a chain of this format level.
 pub const fn protocol_for(level: u8) -> u32 {
     versions_of(level).protocol
 }
 
-/// Returns the newest known format level that a program with this protocol version can read.
+/// Returns the newest known format level that a peer reads, which has last connected with this protocol version.
+///
+/// The result is at least the baseline, because an older peer must be upgraded before it can connect again.
 pub fn level_read_by(protocol: u32) -> u8 {
-    (LEVEL_FIRST..=LEVEL_NEWEST).rev().find(|level| protocol_for(*level) <= protocol).unwrap_or(LEVEL_FIRST)
+    (LEVEL_BASELINE..=LEVEL_NEWEST).rev().find(|level| protocol_for(*level) <= protocol).unwrap_or(LEVEL_BASELINE)
 }
 
 /// PREPARE: asks for a promise and for the unsettled log, for one height.
@@ -285,10 +279,10 @@ pub struct KnownOfYou {
 /// HELLO: the first message on a connection in both directions. It is repeated regularly.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Hello {
-    /// [`PROTOCOL_VERSION`] of the sender.
+    /// [`HELLO_VERSION`] of the sender.
     pub version: u32,
-    /// [`PROTOCOL_NEWEST`] of the sender. Nodes that do not send this field only speak the first version.
-    #[serde(default = "first_version")]
+    /// [`PROTOCOL_NEWEST`] of the sender. Without this field, the sender is refused as too old.
+    #[serde(default)]
     pub newest: u32,
     /// The cluster id.
     pub cluster: Hash,
@@ -319,10 +313,6 @@ pub type Clocks = BTreeMap<NodeId, u64>;
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks with a reference")]
 fn is_genesis(height: &Height) -> bool {
     *height == Height(0)
-}
-
-fn first_version() -> u32 {
-    2
 }
 
 /// REFUSED: the sender rejects the receiver's HELLO. This is the last message on a connection.

@@ -16,7 +16,6 @@ pub mod acceptor;
 pub mod handshake;
 #[doc(hidden)]
 pub mod learner;
-pub(crate) mod level_limit;
 #[doc(hidden)]
 pub mod liaison;
 pub mod message;

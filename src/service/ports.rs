@@ -2,7 +2,6 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-use std::sync::atomic::AtomicU8;
 
 use actix::Recipient;
 
@@ -70,10 +69,6 @@ pub struct ClientPorts {
     pub store: Incarnation,
     /// The stores with which peers had connected before this start.
     pub(crate) peer_stores: BTreeMap<NodeId, Incarnation>,
-    /// Format level up to which the node raises the chain by itself; 0 if only an operator raises it.
-    pub(crate) level_limit: Arc<AtomicU8>,
-    /// The value of that level when these ports were made. The node may learn another one later.
-    pub rises_to: u8,
     pub(crate) floats: FloatSources,
     pub(crate) peer_floats: Option<Recipient<ReadPeerFloats>>,
     pub(crate) site_news: Option<Recipient<ReadSiteNews>>,

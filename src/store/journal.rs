@@ -25,7 +25,7 @@ use super::{Append, Stream, Write, field};
 use crate::ledger::effect::{Record, Slot};
 use crate::ledger::level;
 use crate::ledger::members::watermark_after;
-use crate::ledger::{Block, Change, Checkpoint, Extras, Genesis, Operation, RefusedRequest};
+use crate::ledger::{Block, Change, Checkpoint, Extras, Genesis, LEVEL_BASELINE, Operation, RefusedRequest};
 use crate::types::{AccountId, Ballot, Epoch, Hash, Height, NodeId, Seq};
 use unwritten::Unwritten;
 
@@ -152,10 +152,6 @@ pub struct Journal {
     peers: BTreeMap<NodeId, Peer>,
     horizons: Horizons,
     unwritten: Unwritten,
-    /// See [`StoredPeer::level_limit`].
-    level_limit: Option<u8>,
-    /// True if the records of the peers lack `level_limit`.
-    has_new_level_limit: bool,
 }
 
 #[derive(Default)]
@@ -208,33 +204,7 @@ impl Journal {
         horizons: Horizons,
     ) -> Self {
         let head_bytes = record::head(&head);
-        Self {
-            me,
-            epoch,
-            head,
-            head_bytes,
-            peers,
-            horizons,
-            unwritten: Unwritten::default(),
-            level_limit: None,
-            has_new_level_limit: false,
-        }
-    }
-
-    /// Sets the limit of the format level that the store has.
-    pub(super) fn with_level_limit(self, level_limit: Option<u8>) -> Self {
-        Self { level_limit, ..self }
-    }
-
-    pub(crate) fn level_limit(&self) -> Option<u8> {
-        self.level_limit
-    }
-
-    /// Adds the limit of the format level to the next write, and returns true if that write is needed. A founder that
-    /// has met no peer stores no limit, because each start finds it again.
-    pub(crate) fn set_level_limit(&mut self, limit: u8) -> bool {
-        self.has_new_level_limit |= self.level_limit.replace(limit) != Some(limit) && !self.peers.is_empty();
-        self.has_new_level_limit
+        Self { me, epoch, head, head_bytes, peers, horizons, unwritten: Unwritten::default() }
     }
 
     /// Returns true if a checkpoint is not completely written. Each write contains one piece of it, even if there are
@@ -268,12 +238,6 @@ impl Journal {
     pub fn plan(&mut self, records: Vec<Record>) -> Plan {
         let before = self.head.clone();
         let mut draft = WriteDraft::default();
-        if std::mem::take(&mut self.has_new_level_limit) {
-            for (node, peer) in &self.peers {
-                self.add_peer_field(*node, *peer, &mut draft);
-            }
-        }
-
         for record in records {
             self.add_record(record, &mut draft);
         }
@@ -319,21 +283,17 @@ impl Journal {
             }
 
             Record::Peer { node, incarnation, newest } => {
-                let peer = Peer { incarnation, newest };
-                self.add_peer_field(node, peer, draft);
-                self.peers.insert(node, peer);
+                let name = peer_field(node);
+                let stored = StoredPeer { incarnation, newest, level_limit: LEVEL_BASELINE };
+                let bytes = record::encode(&name, Kind::Peer, &stored);
+                draft.fields.insert(name, Some(Payload::Encoded(bytes)));
+
+                self.peers.insert(node, Peer { incarnation, newest });
                 self.head.peers = self.peers.len() as u64;
             }
             Record::Admitted => self.head.admitted = true,
             Record::Checkpoint { parts, complete } => self.unwritten.add(parts, complete, self.head.state_last + 1),
         }
-    }
-
-    fn add_peer_field(&self, node: NodeId, Peer { incarnation, newest }: Peer, draft: &mut WriteDraft) {
-        let name = peer_field(node);
-        let stored = StoredPeer { incarnation, newest, level_limit: self.level_limit };
-        let bytes = record::encode(&name, Kind::Peer, &stored);
-        draft.fields.insert(name, Some(Payload::Encoded(bytes)));
     }
 
     fn add_log(&mut self, first: Seq, operations: Vec<Operation>, draft: &mut WriteDraft) {

@@ -118,8 +118,7 @@ pub struct StoreIdentity {
     pub node: NodeId,
     /// A random number from the store's creation.
     pub incarnation: Incarnation,
-    /// The newest format level of the program that created the store, or 0 for releases up to 0.2.0. Operators of an
-    /// old bank may want to return to the old program.
+    /// The newest format level of the program that created the store, or 0 for releases up to 0.2.0.
     #[serde(default, skip_serializing_if = "is_zero")]
     pub made_for: u8,
 }
@@ -139,16 +138,14 @@ pub struct Peer {
     pub newest: u32,
 }
 
-/// The stored form of a [`Peer`].
-#[derive(Serialize, Deserialize)]
+/// The form in which a [`Peer`] is written.
+#[derive(Serialize)]
 pub(super) struct StoredPeer {
     pub(super) incarnation: Incarnation,
     #[serde(default, skip_serializing_if = "is_unknown")]
     pub(super) newest: u32,
-    /// The format level up to which the chain may rise by itself (L12). It is kept here because older programs skip an
-    /// unknown key in this record, whereas they reject a further record, and compare identity and head bytewise.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub(super) level_limit: Option<u8>,
+    /// Only releases 0.15.0 and 0.16.0 read this. Without it, they raise no format level after a rollback (L12).
+    pub(super) level_limit: u8,
 }
 
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks with a reference")]

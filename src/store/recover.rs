@@ -11,7 +11,7 @@ use std::sync::Arc;
 
 use super::horizons::Horizons;
 use super::journal::{Head, Journal, StoredVote, creation_write};
-use super::record::{self, Kind, LogBatch, Peer, RefusedBatch, StoreIdentity, StoredPeer};
+use super::record::{self, Kind, LogBatch, Peer, RefusedBatch, StoreIdentity};
 use super::replay::{ChainReplay, Replayed};
 use super::{Store, StoreError, Stream, field};
 use crate::ledger::effect::{Record, Slot};
@@ -46,8 +46,6 @@ pub struct Recovered {
     pub epoch: Epoch,
     /// The incarnation of the store.
     pub incarnation: Incarnation,
-    /// See [`StoreIdentity::made_for`].
-    pub made_for: u8,
     /// True if the node may vote and approve (R11).
     pub admitted: bool,
     /// The highest promise (R3).
@@ -82,8 +80,7 @@ pub fn recover(store: &mut dyn Store, start: &RecoverOptions) -> Result<Recovere
         store.write(&creation_write(&identity, &start.genesis, epoch))?;
         stored = store.fields()?;
     }
-    let StoredFields { identity, head, slot, peers, level_limit, horizons } =
-        StoredFields::load_with(&stored, horizons)?;
+    let StoredFields { identity, head, slot, peers, horizons } = StoredFields::load_with(&stored, horizons)?;
 
     let mut memory = horizons.to_memory(start.ids_remembered_max);
     let mut raised = BTreeMap::new();
@@ -92,7 +89,7 @@ pub fn recover(store: &mut dyn Store, start: &RecoverOptions) -> Result<Recovere
     load_refused(store, &head, &bank, &mut memory)?;
     let (log, extras) = load_log(store, &head)?;
 
-    let mut journal = Journal::resume(start.me, epoch, head, peers.clone(), horizons).with_level_limit(level_limit);
+    let mut journal = Journal::resume(start.me, epoch, head, peers.clone(), horizons);
     if !raised.is_empty() {
         // A smaller memory than before forgets more ids. Their horizons must be durable before any client sees them
         // (R10).
@@ -104,7 +101,6 @@ pub fn recover(store: &mut dyn Store, start: &RecoverOptions) -> Result<Recovere
         fresh,
         epoch,
         incarnation: identity.incarnation,
-        made_for: identity.made_for,
         admitted: head.admitted,
         promise: head.promise,
         slot: slot.filter(|slot| slot.block.height() > head.height),
@@ -259,7 +255,6 @@ pub(super) struct StoredFields {
     pub(super) slot: Option<Slot>,
     peers: BTreeMap<NodeId, Peer>,
     pub(super) horizons: Horizons,
-    level_limit: Option<u8>,
 }
 
 impl StoredFields {
@@ -274,7 +269,7 @@ impl StoredFields {
         let head: Head = record::decode(field::HEAD, Kind::Head, get(field::HEAD)?)?;
         // A node has already checked the epoch when it took the store. An audit takes no epoch, so check it here.
         record::decode::<Epoch>(field::EPOCH, Kind::Epoch, get(field::EPOCH)?)?;
-        let mut fields = Self { identity, head, slot: None, peers: BTreeMap::new(), level_limit: None, horizons };
+        let mut fields = Self { identity, head, slot: None, peers: BTreeMap::new(), horizons };
         for (name, bytes) in stored {
             fields.decode_field(name, bytes)?;
         }
@@ -290,9 +285,7 @@ impl StoredFields {
             _ => {
                 if let Some(text) = name.strip_prefix(field::PEER) {
                     let node = text.parse().map_err(|_| unknown())?;
-                    let StoredPeer { incarnation, newest, level_limit } = record::decode(name, Kind::Peer, bytes)?;
-                    self.peers.insert(node, Peer { incarnation, newest });
-                    self.level_limit = self.level_limit.or(level_limit);
+                    self.peers.insert(node, record::decode(name, Kind::Peer, bytes)?);
                 } else if !self.horizons.decode_field(name, bytes)? {
                     return Err(unknown());
                 }

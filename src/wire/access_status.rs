@@ -27,9 +27,6 @@ pub struct AccessStatus {
     /// Fingerprint of the access file.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "text::deserialize_option")]
     pub file: Option<String>,
-    /// Fingerprint of that file as shops of release 0.6.0 get it, if it has keys that they do not know.
-    #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "text::deserialize_option")]
-    pub file_for_older: Option<String>,
     /// Address at which an added node, or a named voter, accepts its peers.
     #[serde(default, skip_serializing_if = "Option::is_none", deserialize_with = "text::deserialize_option")]
     pub peers_at: Option<String>,

@@ -190,7 +190,7 @@ pub struct Levels {
     /// The format level of the chain.
     pub chain: u8,
     /// The newest format level that this node and each peer can read. For a peer that is not connected, the level that
-    /// it reported last.
+    /// it reported last, and at least the baseline.
     pub read: BTreeMap<NodeId, u8>,
     /// Level up to which the node raises the chain by itself; 0 if only an operator raises it.
     #[serde(default, skip_serializing_if = "is_zero")]

@@ -124,13 +124,12 @@ async fn nodes_of_different_versions_and_clocks_that_are_apart_are_warned_of() {
     };
     let mut bank = Bank::new().await;
     let nodes = [start(&mut bank, "A", reporting("0.1.0", 0)), start(&mut bank, "B", reporting("0.1.0", 0))];
-    // An older program reports neither its version nor its clock. Only the version causes a warning.
-    let old = start(&mut bank, "C", |_| {});
+    let old = start(&mut bank, "C", reporting("0.0.9", 0));
     let (status, value) = json_of(&["doctor", "--nodes", &nodes[0].address]).await;
     assert_eq!((status, &value["warnings"]), (0, &json!(1)), "{value}");
     let of_bank = findings(&value, "bank");
     assert!(of_bank[1].0 == "warning", "{of_bank:?}");
-    assert!(of_bank[1].1.contains("A, B: 0.1.0; C: an older version that does not report its number"), "{of_bank:?}");
+    assert!(of_bank[1].1.contains("C: 0.0.9; A, B: 0.1.0"), "{of_bank:?}");
     assert!(of_bank[1].1.contains("restarting the older nodes with the new version, one at a time"), "{of_bank:?}");
     assert!(of_bank[2].0 == "ok" && of_bank[2].1.contains("clocks"), "{of_bank:?}");
     drop((nodes, old));

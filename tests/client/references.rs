@@ -15,11 +15,11 @@ use crate::node::{Act, Bank, Node, approved, client, node, status};
 
 const PAID: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
 
-/// Starts A, whose chain has this format level.
-fn home(bank: &mut Bank, level: u8, mut script: impl FnMut(&Call) -> Vec<Act> + Send + 'static) -> Node {
+/// Starts A.
+fn home(bank: &mut Bank, mut script: impl FnMut(&Call) -> Vec<Act> + Send + 'static) -> Node {
     let welcome = bank.welcome("A");
     let mut status = status(node("A"), &welcome);
-    status.levels = Some(Levels::new(level, BTreeMap::new()));
+    status.levels = Some(Levels::new(paxos_banking::ledger::LEVEL_BASELINE, BTreeMap::new()));
     bank.start_bare("A", move |call| match &call.ask {
         CallBody::Hello { .. } => vec![Act::Send(ReplyBody::Welcome(welcome.clone()))],
         CallBody::Status => vec![Act::Send(ReplyBody::Status(status.clone()))],
@@ -55,7 +55,7 @@ fn referred(amount: u64, refunded: Option<u64>) -> Referred {
 /// Runs a file with this first line, after A has paid 1000 to B for the reference w-1.
 async fn corrected(first: &str, refunded: Option<u64>) -> (i32, Value) {
     let mut bank = Bank::new().await;
-    let home = home(&mut bank, 2, move |call| {
+    let home = home(&mut bank, move |call| {
         let approval = Approval { origin: node("A"), seq: Seq(1), height: Some(Height(1)) };
         vec![Act::Send(match &call.ask {
             CallBody::Pay { transfers, details, .. } => {
@@ -108,15 +108,13 @@ async fn a_corrected_line_names_the_amount_to_take_back_and_all_others_are_paid(
 
 #[tokio::test]
 async fn a_file_that_would_be_paid_twice_or_in_part_is_not_begun() {
-    let level_1 = "line 2: it has the reference R-1, which this bank's format level does not support yet";
     let cases = [
-        (1, "A,B,5,R-1\n", level_1),
-        (2, "A,B,5,R-1\nA,C,5,R-1\n", "line 3: A already pays the reference R-1 in line 2"),
-        (2, "A,B,5,1.23457E+15\n", "line 2: a spreadsheet shortened the reference \"1.23457E+15\""),
+        ("A,B,5,R-1\nA,C,5,R-1\n", "line 3: A already pays the reference R-1 in line 2"),
+        ("A,B,5,1.23457E+15\n", "line 2: a spreadsheet shortened the reference \"1.23457E+15\""),
     ];
-    for (level, lines, expected) in cases {
+    for (lines, expected) in cases {
         let mut bank = Bank::new().await;
-        let home = home(&mut bank, level, |call| panic!("{call:?}"));
+        let home = home(&mut bank, |call| panic!("{call:?}"));
         let directory = tempfile::tempdir().unwrap();
         let (file, history) = (directory.path().join("pay.csv"), directory.path().join("history"));
         std::fs::write(&file, format!("from,to,amount,reference\n{lines}")).unwrap();
@@ -131,7 +129,7 @@ async fn a_file_that_would_be_paid_twice_or_in_part_is_not_begun() {
 #[tokio::test]
 async fn a_retry_whose_search_for_refunds_is_cut_short_is_unknown_and_not_paid() {
     let mut bank = Bank::new().await;
-    let home = home(&mut bank, 2, |call| match call.ask {
+    let home = home(&mut bank, |call| match call.ask {
         CallBody::Order { .. } => {
             let cause = Cause::PaidBefore(PAID.parse().unwrap());
             let outcome = TransferOutcome::with_cause(0, approved("A", 1, Some(1)), Some(&cause));

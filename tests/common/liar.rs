@@ -11,8 +11,8 @@ use paxos_banking::ledger::{
 use paxos_banking::paxos::handshake::ROUND_MAX;
 use paxos_banking::paxos::liaison::{Pull, Roster, Serial, Settle, Settled, ShopMessage};
 use paxos_banking::paxos::message::{
-    Accept, Accepted, BlocksRequest, BlocksResponse, Commit, EntryFailed, Hello, Idle, KnownOfYou, Message, Nack,
-    NackKind, PROTOCOL_NEWEST, PROTOCOL_VERSION, Prepare, Promise, ReconcileAck, ReconcileRequest, SentBlock,
+    Accept, Accepted, BlocksRequest, BlocksResponse, Commit, EntryFailed, HELLO_VERSION, Hello, Idle, KnownOfYou,
+    Message, Nack, NackKind, PROTOCOL_NEWEST, Prepare, Promise, ReconcileAck, ReconcileRequest, SentBlock,
 };
 use paxos_banking::types::{
     AccountId, Amount, Ballot, CollectionNumber, Epoch, Hash, Height, Incarnation, NodeId, Seq,
@@ -51,7 +51,7 @@ impl Liar {
             _ => known.promised = Some(Ballot { round: ROUND_MAX, node: to }),
         }
         Message::from(Hello {
-            version: PROTOCOL_VERSION,
+            version: HELLO_VERSION,
             newest: PROTOCOL_NEWEST,
             cluster: self.cluster,
             node: self.site,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use paxos_banking::ledger::{Genesis, Wait};
-use paxos_banking::paxos::message::{PROTOCOL_NEWEST, PROTOCOL_VERSION};
+use paxos_banking::paxos::message::{HELLO_VERSION, PROTOCOL_NEWEST};
 use paxos_banking::paxos::{Hello, KnownOfYou, Message};
 use paxos_banking::types::{Amount, Epoch, Hash, Height, Incarnation};
 use paxos_banking::wire::frame::frame_of;
@@ -20,7 +20,7 @@ const OPENING: u64 = 1_000_000;
 /// `incarnation` is the identity of the store that the sender claims to have.
 fn hello(incarnation: u64, cluster: Hash) -> Message {
     Message::from(Hello {
-        version: PROTOCOL_VERSION,
+        version: HELLO_VERSION,
         newest: PROTOCOL_NEWEST,
         cluster,
         node: node("A"),

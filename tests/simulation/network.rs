@@ -10,11 +10,9 @@ use paxos_banking::actors::distance::Arriving;
 use paxos_banking::actors::liaison::{AddedLink, IncomingShop, ToShopNetwork};
 use paxos_banking::actors::message::{Connected, Incoming, Outgoing};
 use paxos_banking::entropy::Entropy;
-use paxos_banking::ledger::{LEVEL_FIRST, LEVEL_WITH_EXTRAS};
 use paxos_banking::node::{LinkPort, Node};
 use paxos_banking::paxos::Message;
 use paxos_banking::paxos::liaison::ShopMessage;
-use paxos_banking::paxos::message::protocol_for;
 use paxos_banking::types::{Epoch, Height, NodeId};
 use tokio::time::Instant;
 
@@ -78,8 +76,6 @@ pub struct SimNetwork {
     /// Nodes that exchange only HELLOs, reconciliation messages, and blocks up to this height. This keeps a node out of
     /// Paxos while it runs on an older copy of its store.
     no_rounds: BTreeMap<NodeId, Height>,
-    /// Nodes with an older program. They cannot read newer messages, and announce an older protocol version.
-    old: BTreeSet<NodeId>,
     lines: Lines,
     thief: Option<Box<Liar>>,
     entropy: Entropy,
@@ -119,8 +115,6 @@ pub enum Set {
     Clogged(BTreeSet<Direction>),
     /// Replaces the set of nodes that exchange only HELLOs, reconciliation messages, and blocks up to this height.
     NoRounds(BTreeMap<NodeId, Height>),
-    /// Replaces the set of nodes whose program knows only the first format level.
-    Old(BTreeSet<NodeId>),
     /// Sets the links between distant sites. They replace the general delays and error rates.
     Lines(Lines),
     /// Connects a thief in place of a limited site that is off.
@@ -150,7 +144,6 @@ impl SimNetwork {
             clogged: BTreeSet::new(),
             held: Vec::new(),
             no_rounds: BTreeMap::new(),
-            old: BTreeSet::new(),
             lines: Lines::default(),
             thief: None,
             entropy,
@@ -189,15 +182,13 @@ impl SimNetwork {
     }
 
     /// Predicts whether the receiver will accept a message, so that the record counts only those. It will not if the
-    /// link is down by now, if the message is a HELLO of a replaced process, or if the sender's program is too old.
+    /// link is down by now, or if the message is a HELLO of a replaced process.
     fn is_accepted(&self, from: NodeId, to: NodeId, message: &Message) -> bool {
         let older = match message {
             Message::Hello(hello) => self.process(from, to).is_none_or(|process| process.epoch != hello.epoch),
             _ => false,
         };
-        // A node with a higher format level ignores programs that cannot read it.
-        let is_raised = || self.record.borrow().heads.get(&to).is_some_and(|head| head.level > LEVEL_FIRST);
-        self.is_connected(from, to) && !older && !(self.old.contains(&from) && is_raised())
+        self.is_connected(from, to) && !older
     }
 
     /// Notifies both ends of a link that it is up or down.
@@ -385,21 +376,6 @@ impl SimNetwork {
     }
 }
 
-/// Returns true if a program that knows only the first format level can read the message.
-fn is_plain(message: &Message) -> bool {
-    let block = match message {
-        Message::Accept(accept) => Some(&accept.block),
-        Message::Commit(commit) => commit.block.as_ref(),
-        Message::Promise(promise) if !promise.log.extras.is_blank() => return false,
-        Message::Promise(promise) => promise.accepted.as_ref().map(|slot| &slot.block),
-        Message::BlocksResponse(response) => {
-            return response.blocks.iter().all(|block| block.block().unwrap().is_plain());
-        }
-        _ => None,
-    };
-    block.is_none_or(|block| block.is_plain())
-}
-
 impl Actor for SimNetwork {
     type Context = Context<Self>;
 
@@ -480,7 +456,6 @@ impl Handler<Set> for SimNetwork {
                 }
             }
             Set::NoRounds(nodes) => self.no_rounds = nodes,
-            Set::Old(nodes) => self.old = nodes,
             Set::Thief(thief) => {
                 for node in self.attached.keys() {
                     self.notify_link_state(*node, thief.site, true);
@@ -509,17 +484,8 @@ impl Handler<CarryBytes> for SimNetwork {
 impl Handler<Outgoing> for SimNetwork {
     type Result = ();
 
-    fn handle(&mut self, mut outgoing: Outgoing, ctx: &mut Context<Self>) {
+    fn handle(&mut self, outgoing: Outgoing, ctx: &mut Context<Self>) {
         let way = (outgoing.from, outgoing.to);
-        if let Message::Hello(hello) = &mut outgoing.message
-            && self.old.contains(&way.0)
-        {
-            hello.newest = protocol_for(LEVEL_WITH_EXTRAS) - 1;
-        }
-        if self.old.contains(&way.1) && !is_plain(&outgoing.message) {
-            let what = format!("{} says to {}, whose program is older: {}", way.0, way.1, outgoing.message.name());
-            self.record.borrow_mut().report(Err(what));
-        }
         if !self.is_allowed(&outgoing) {
             return;
         }

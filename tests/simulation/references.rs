@@ -1,5 +1,4 @@
-//! Payments with references, and refunds, while an operator raises the format level, homes crash, and one node runs an
-//! older program.
+//! Payments with references, and refunds, while an operator raises the format level and homes crash.
 //!
 //! An account must pay each reference only once, and refunds must not exceed their payment.
 
@@ -106,13 +105,6 @@ async fn heal(world: &mut World) {
     }
 }
 
-/// Restarts a node with another version of the program. `old` are the nodes that run an older version from then on.
-async fn replace_program(world: &mut World, node: NodeId, old: BTreeSet<NodeId>) {
-    world.kill(node).await;
-    world.set(Set::Old(old)).await;
-    world.revive(node).await;
-}
-
 /// May disconnect or crash a node, and may then end all faults. `any` returns a random number below its argument.
 async fn inject_fault(world: &mut World, nodes: &[NodeId], any: &mut impl FnMut(usize) -> usize) {
     match any(12) {
@@ -182,11 +174,6 @@ async fn run(seed: u64) -> RunStats {
         World::start(Setup { seed, size: 3, opening: 400, more_accounts: &[], network_quality, timing, limits }).await;
     world.wait_until_ready(Duration::from_secs(30)).await;
     let (nodes, mut random) = (world.nodes(), Entropy::from_seed(!seed));
-    let is_behind = random.below(2) == 0;
-    if is_behind {
-        replace_program(&mut world, nodes[2], [nodes[2]].into()).await;
-        world.wait_until_ready(Duration::from_secs(30)).await;
-    }
     let raised = world.node(nodes[0]).unwrap().raise(LEVEL_NEWEST, Duration::from_secs(20)).await;
     if raised.is_err() {
         world.fail("the format level was not raised");
@@ -194,9 +181,6 @@ async fn run(seed: u64) -> RunStats {
     let repeated = Rc::new(std::cell::Cell::new(0));
     for number in 0..80_u64 {
         let mut any = |of: usize| usize::try_from(random.below(of as u64)).unwrap();
-        if is_behind && number == 30 {
-            replace_program(&mut world, nodes[2], BTreeSet::new()).await;
-        }
         inject_fault(&mut world, &nodes, &mut any).await;
         let (from, reference) = (any(3), any(30));
         let Some(home) = world.node(nodes[from]) else { continue };

@@ -9,8 +9,6 @@ mod bank;
 mod certificates;
 mod clients;
 mod embedded;
-mod levels;
-mod mixed;
 mod peers;
 mod runs;
 mod searches;

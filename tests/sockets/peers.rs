@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use paxos_banking::ledger::{Genesis, Wait};
-use paxos_banking::paxos::liaison::ShopMessage;
-use paxos_banking::paxos::message::{PROTOCOL_NEWEST, PROTOCOL_VERSION};
+use paxos_banking::paxos::message::{HELLO_VERSION, PROTOCOL_NEWEST};
 use paxos_banking::paxos::{Hello, KnownOfYou, Message, ReconcileRequest};
 use paxos_banking::types::codec;
 use paxos_banking::types::{Amount, Epoch, Hash, Height, Incarnation};
@@ -29,16 +28,13 @@ impl Stranger {
         drop(self.0.write_all(&frame_of(message)).await);
     }
 
-    /// Returns the next message. Leaves a question for the limit of the format level unanswered (L12).
+    /// Returns the next message.
     pub async fn receive(&mut self) -> Option<Message> {
         let limits = FrameLimits { bytes_max: 32 << 20, idle: PATIENCE, finish: PATIENCE };
-        loop {
-            match read_frame(&mut self.0, &limits).await {
-                Ok(frame) if matches!(codec::decode(&frame), Ok(ShopMessage::LevelLimit { .. })) => {}
-                Ok(frame) => return Some(codec::decode(&frame).unwrap()),
-                Err(FrameError::Closed | FrameError::Io(_)) => return None,
-                Err(error) => panic!("{error}"),
-            }
+        match read_frame(&mut self.0, &limits).await {
+            Ok(frame) => Some(codec::decode(&frame).unwrap()),
+            Err(FrameError::Closed | FrameError::Io(_)) => None,
+            Err(error) => panic!("{error}"),
         }
     }
 
@@ -61,7 +57,7 @@ pub fn cluster() -> Hash {
 
 pub fn hello(from: &str, to: &str, incarnation: u64, epoch: u64) -> Hello {
     Hello {
-        version: PROTOCOL_VERSION,
+        version: HELLO_VERSION,
         newest: PROTOCOL_NEWEST,
         cluster: cluster(),
         node: node(from),
@@ -91,6 +87,8 @@ async fn an_invalid_first_message_of_a_peer_is_refused_with_the_reason() {
     let refused = [
         (Hello { cluster: Hash::ZERO, ..good.clone() }, "belongs to bank"),
         (Hello { version: 77, ..good.clone() }, "uses protocol version 77"),
+        (Hello { newest: 13, ..good.clone() }, "Stop A, and start paxbank 0.15.0 or later"),
+        (Hello { newest: 13, node: node("Z"), ..good.clone() }, "Stop Z, and start paxbank 0.15.0 or later"),
         (Hello { node: node("Z"), ..good.clone() }, "the bank has no node Z. To add it, run paxbank members add Z"),
         (Hello { to: node("C"), ..good.clone() }, "A expects C at the address of B"),
     ];
@@ -115,9 +113,9 @@ async fn a_version_mismatch_is_reported_even_if_the_rest_of_the_hello_is_unreada
     }
     let (_server, address) = start_b().await;
     let mut stranger = Stranger::at(&address).await;
-    stranger.0.write_all(&frame_of(&Later::Hello { version: 3, zone: "eu" })).await.unwrap();
+    stranger.0.write_all(&frame_of(&Later::Hello { version: 15, zone: "eu" })).await.unwrap();
     let reason = stranger.refusal().await.unwrap();
-    assert!(reason.contains("it uses protocol version 3, but this node uses 2"), "{reason}");
+    assert!(reason.contains("it uses protocol version 15, but this node uses 14"), "{reason}");
 }
 
 #[actix_rt::test]

@@ -10,9 +10,6 @@ use actix::{Context, Handler, Message as ActixMessage, Recipient};
 use super::{Board, Remark};
 use crate::types::NodeId;
 
-/// The lowest version of the peer protocol that has REPORT.
-pub(crate) const REPORT_PROTOCOL: u32 = 9;
-
 /// The shops that have sales to replay, as far as a voter knows.
 #[derive(ActixMessage)]
 #[rtype(result = "()")]
@@ -61,9 +58,7 @@ impl Board {
     }
 
     fn reported_replays(&self) -> BTreeSet<NodeId> {
-        // A shop that sends no reports would be listed for ever.
-        let will_report = |shop: &NodeId| self.peer_versions.get(shop).is_some_and(|newest| *newest >= REPORT_PROTOCOL);
-        let unreported = self.replays.unreported.iter().copied().filter(will_report);
+        let unreported = self.replays.unreported.iter().copied();
         unreported.chain(self.absences.iter().flat_map(|absences| absences.replaying_shops())).collect()
     }
 }

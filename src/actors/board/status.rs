@@ -94,7 +94,8 @@ impl Board {
     /// Returns the format level that each node can read. `Levels` also carries the voters, the totals of money,
     /// and the times up to which the logs are settled.
     fn format_levels(&self) -> Levels {
-        let readable_levels = self.peer_versions.iter().map(|(peer, newest)| (*peer, level_read_by(*newest)));
+        let read_by = |node| level_read_by(self.peer_versions.get(node).copied().unwrap_or_default());
+        let readable_levels = self.status.homes.keys().map(|node| (*node, read_by(node)));
         // `LEVEL_FIRST` is a placeholder for the level of the chain, which the store knows and the Board does not.
         let mut levels = Levels::new(LEVEL_FIRST, readable_levels.chain([(self.status.node, LEVEL_NEWEST)]).collect());
         levels.voters.clone_from(&self.voters);

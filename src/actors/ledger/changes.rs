@@ -9,7 +9,7 @@ use actix::{AsyncContext as _, Context, Handler, Message as ActixMessage, Messag
 use tokio::sync::oneshot;
 
 use super::LedgerActor;
-use crate::actors::message::{AdminCommand, ChangeBank, Collected, UseLevelLimit};
+use crate::actors::message::{AdminCommand, ChangeBank, Collected};
 use crate::ledger::bank::schedules::ExpiryRuleError;
 use crate::ledger::effect::Effect;
 use crate::ledger::{Change, DueWork, ExpiryRule, Home, HomeAction, Ticket};
@@ -93,14 +93,6 @@ impl Handler<UseLevel> for LedgerActor {
         let effects = self.core.raise_level(level);
         self.enqueue(effects, ctx);
         is_new
-    }
-}
-
-impl Handler<UseLevelLimit> for LedgerActor {
-    type Result = ();
-
-    fn handle(&mut self, UseLevelLimit(limit): UseLevelLimit, _: &mut Context<Self>) {
-        self.core.set_level_limit(limit);
     }
 }
 

@@ -18,6 +18,7 @@ use crate::actors::message::Introduced;
 use crate::actors::shared::accept::{LogLimiter, accept};
 use crate::actors::shared::advice::link_refusal_text;
 use crate::actors::shared::links::LinkPort;
+use crate::paxos::handshake::LinkRefusal;
 use crate::paxos::{Hello, Message};
 use crate::types::shell::paxbank;
 use crate::types::text::brief;
@@ -48,6 +49,7 @@ pub(super) enum NoLink {
     /// This bank was restored from that of the node, which gets this refusal.
     LostBank(String),
     OtherBank,
+    TooOld,
     /// The node is a limited site, and would count for a majority at the height of this node (T2).
     WouldVote,
 }
@@ -189,6 +191,7 @@ fn no_link_text(no_link: NoLink, peer: NodeId, me: NodeId) -> String {
         }
         NoLink::Behind => format!("{me} does not know {peer} yet, because the store of {me} is new or lacks blocks"),
         NoLink::LostBank(reason) => reason,
+        NoLink::TooOld => LinkRefusal::TooOld { peer }.to_string(),
         NoLink::WouldVote => {
             format!("{peer} is a limited site, but no voters have been chosen in this node's chain yet")
         }

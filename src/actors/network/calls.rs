@@ -41,7 +41,7 @@ impl Handler<CallShop> for TcpNetwork {
     fn handle(&mut self, CallShop { shop, client }: CallShop, _: &mut Context<Self>) -> Self::Result {
         let is_own_shop = self.is_voter(self.me) && !self.is_voter(shop);
         let connection = self.connections.get_mut(&shop)?;
-        if !is_own_shop || !connection.knows_shops || connection.dialled.is_some() {
+        if !is_own_shop || connection.dialled.is_some() {
             return None;
         }
         let ticket = [getrandom::u64().ok()?, getrandom::u64().ok()?];

@@ -19,7 +19,6 @@ use tokio::net::TcpStream;
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
-pub(super) use self::repeats::EMPTY_FRAMES;
 use self::traffic::{receive, transmit, write_frame};
 use super::newcomers::{Application, address_in};
 use super::{Closed, ConnectionReport, NetworkTiming, OpenLink, Opened, PEER_FRAME_BYTES_MAX, QUEUE_MAX, TcpNetwork};

@@ -40,8 +40,7 @@ type Greeted = (Connection, Hello);
 pub(super) enum Turn {
     /// The peer waits for this node.
     First,
-    /// The peer is a shop. One of an earlier release waits for this voter. A newer one also dials, so the voter dials
-    /// only while there is no link.
+    /// The peer is a shop, which also dials, so the voter dials only while there is no link.
     FirstUnlessLinked,
     /// The peer is a voter that should dial this shop, and may not reach it (D2).
     Second,

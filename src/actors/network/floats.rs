@@ -6,7 +6,6 @@ use super::TcpNetwork;
 use super::frames::{Frame, Notice};
 use crate::actors::board::FloatsHeard;
 use crate::ledger::Float;
-use crate::paxos::liaison::SHOP_PROTOCOL;
 use crate::types::NodeId;
 
 /// Bounds for the floats of a peer, which has one for each unit.
@@ -46,10 +45,8 @@ impl TcpNetwork {
 
     /// Tells a peer the floats of this node on a new connection.
     pub(super) fn begin_float_exchange(&mut self, peer: NodeId) {
-        // A node without floats is silent. Releases before 0.6.0 always are, so their floats stay unknown.
-        if self.connections.get(&peer).is_some_and(|connection| connection.newest >= SHOP_PROTOCOL) {
-            self.on_floats(peer, Vec::new());
-        }
+        // A node without floats is silent.
+        self.on_floats(peer, Vec::new());
         if self.floats.as_ref().is_some_and(|floats| !floats.own.is_empty()) {
             self.announce_floats(peer);
         }
@@ -57,7 +54,7 @@ impl TcpNetwork {
 
     fn announce_floats(&mut self, peer: NodeId) {
         if let Some(FloatExchange { own, .. }) = &self.floats
-            && let Some(connection) = self.connections.get_mut(&peer).filter(|connection| connection.knows_shops)
+            && let Some(connection) = self.connections.get_mut(&peer)
         {
             connection.queue.push(Frame::Notice(Notice::Floats(own.clone())));
         }

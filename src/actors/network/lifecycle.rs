@@ -5,13 +5,12 @@ use tokio::sync::{mpsc, watch};
 use tracing::{debug, info, warn};
 
 use super::queue::{Queued, SendQueue};
-use super::{LinkConnection, TcpNetwork, connection};
+use super::{LinkConnection, TcpNetwork};
 use crate::actors::board::{PeerTrouble, StoreShown};
 use crate::actors::liaison::IncomingShop;
 use crate::actors::message::{Connected, Incoming};
 use crate::actors::shared::advice::is_about_new_store;
 use crate::actors::shared::links::LinkPort;
-use crate::paxos::liaison::SHOP_PROTOCOL;
 use crate::paxos::{Hello, Message};
 use crate::types::NodeId;
 use crate::wire::connect::is_dial_out;
@@ -35,7 +34,7 @@ pub(super) struct OpenLink {
     pub(super) number: u64,
     /// The link's receiver of messages between shops and voters.
     pub(super) shop_port: Option<Recipient<IncomingShop>>,
-    /// True if the link joins a shop with a voter, and the peer reads empty frames (D8).
+    /// True if the link joins a shop with a voter (D8).
     pub(super) saves_traffic: bool,
 }
 
@@ -49,7 +48,7 @@ impl Handler<Opened> for TcpNetwork {
     ) -> Self::Result {
         self.opened += 1;
         let number = self.opened;
-        let saves_traffic = hello.newest >= connection::EMPTY_FRAMES && self.is_voter(self.me) != self.is_voter(peer);
+        let saves_traffic = self.is_voter(self.me) != self.is_voter(peer);
         let connection = LinkConnection {
             number,
             store: hello.incarnation,
@@ -58,8 +57,6 @@ impl Handler<Opened> for TcpNetwork {
             secured,
             queue: SendQueue::new(peer, queue),
             dialled,
-            newest: hello.newest,
-            knows_shops: hello.newest >= SHOP_PROTOCOL,
             dials_out: hello.client_address.as_deref().is_some_and(is_dial_out),
             has_settings: false,
             link_alive: watch::Sender::new(()),

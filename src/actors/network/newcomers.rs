@@ -1,6 +1,6 @@
 //! The addresses of *newcomers*: nodes that want to join the bank (V6).
 //!
-//! A newcomer adds its address to the first HELLO of a connection. The network remembers it as an [`Applicant`], by the
+//! A newcomer adds its address to the first HELLO of a connection. The network remembers it by the
 //! node's name and the id (incarnation) of its store. When an operator adds the node, the block gets that address.
 
 use actix::{Context, Handler, Message as ActixMessage};
@@ -34,32 +34,24 @@ pub(super) fn address_in(frame: &[u8]) -> Option<String> {
     is_address(&peer_address).then_some(peer_address)
 }
 
-/// The facts about a node that wants to join.
-#[derive(Clone)]
-pub(crate) struct Applicant {
-    pub(crate) address: String,
-    /// The newest version of the peer protocol that it speaks.
-    pub(crate) newest: u32,
-}
-
 impl TcpNetwork {
     /// Records the address at which a newcomer accepts peers.
-    pub(super) fn record_newcomer(&mut self, newcomer: (NodeId, Incarnation), address: String, newest: u32) {
+    pub(super) fn record_newcomer(&mut self, newcomer: (NodeId, Incarnation), address: String) {
         // The map is bounded, because anybody can connect under any name. Nodes that still wait connect again.
         if self.newcomers.len() > 2 * SITES_MAX {
             self.newcomers.clear();
         }
-        self.newcomers.insert(newcomer, Applicant { address, newest });
+        self.newcomers.insert(newcomer, address);
     }
 }
 
 /// Asks for the address of a node that has connected with this store.
 #[derive(ActixMessage)]
-#[rtype(result = "Option<Applicant>")]
+#[rtype(result = "Option<String>")]
 pub(crate) struct ReadNewcomer(pub(crate) (NodeId, Incarnation));
 
 impl Handler<ReadNewcomer> for TcpNetwork {
-    type Result = Option<Applicant>;
+    type Result = Option<String>;
 
     fn handle(&mut self, ReadNewcomer(newcomer): ReadNewcomer, _: &mut Context<Self>) -> Self::Result {
         self.newcomers.get(&newcomer).cloned()

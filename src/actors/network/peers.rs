@@ -15,6 +15,7 @@ use crate::actors::shared::links::LinkPort;
 use crate::actors::shared::task::Task;
 use crate::ledger::{Genesis, Voters};
 use crate::paxos::Hello;
+use crate::paxos::message::PROTOCOL_VERSION;
 use crate::types::{Height, Incarnation, NodeId};
 use crate::wire::access::Access;
 use crate::wire::connect::{dial_out_address, is_dial_out};
@@ -200,6 +201,11 @@ impl Handler<FindLink> for TcpNetwork {
             }
             return Ok(port.clone());
         }
+
+        // Otherwise an operator could add a node that its link would then refuse.
+        if hello.newest < PROTOCOL_VERSION {
+            return Err(NoLink::TooOld);
+        }
         let bank =
             self.bank.as_ref().filter(|bank| bank.genesis.cluster() == hello.cluster).ok_or(NoLink::OtherBank)?;
         // The peer may have been added before this node lost its store, or while this node was away. A node with a
@@ -214,7 +220,7 @@ impl Handler<FindLink> for TcpNetwork {
         }
 
         if let Some(address) = is_limited.then(|| dial_out_address(peer)).or(address) {
-            self.record_newcomer((peer, incarnation), address, hello.newest);
+            self.record_newcomer((peer, incarnation), address);
         }
         self.show(StoreShown { peer, incarnation, let_in: false, secured: false });
         Err(NoLink::Newcomer)

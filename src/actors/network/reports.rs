@@ -9,7 +9,7 @@ use serde::de::IgnoredAny;
 use super::connection::{Connection, Ended};
 use super::frames::{Errand, Frame, Notice, StopReport};
 use super::{NetworkTiming, TcpNetwork};
-use crate::actors::board::{REPORT_PROTOCOL, SiteEvent};
+use crate::actors::board::SiteEvent;
 use crate::actors::shared::task::Task;
 use crate::paxos::Hello;
 use crate::types::{Epoch, NodeId};
@@ -31,8 +31,7 @@ impl Handler<SendReport> for TcpNetwork {
     fn handle(&mut self, SendReport { report, epoch, is_due }: SendReport, _: &mut Context<Self>) {
         let Some(voters) = self.bank.as_ref().map(|bank| &bank.voters) else { return };
         if report.state != State::Stopped {
-            let links = self.connections.iter_mut();
-            for (_, link) in links.filter(|(peer, link)| voters.contains(peer) && link.newest >= REPORT_PROTOCOL) {
+            for (_, link) in self.connections.iter_mut().filter(|(peer, _)| voters.contains(peer)) {
                 if is_due || !link.has_report {
                     link.has_report = link.queue.push(Frame::Notice(Notice::Report(report.clone().into())));
                 }

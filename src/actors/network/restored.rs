@@ -205,7 +205,7 @@ impl Handler<ReturnRequest> for TcpNetwork {
         let port = self.ports.get(&node).cloned();
         // The lost bank may have added the shop above the fork.
         if bank.is_some() && port.is_none() && is_address(&peer_address) {
-            self.record_newcomer((node, store), peer_address, crate::paxos::liaison::SHOP_PROTOCOL);
+            self.record_newcomer((node, store), peer_address);
         }
         Box::pin(async move {
             let (restored, board) = bank?;

@@ -20,9 +20,6 @@ use crate::types::text::is_address;
 /// Interval at which a voter looks for peers that lack its present settings.
 pub(super) const SETTINGS_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The first version of the peer protocol whose nodes read more keys in an access file than release 0.6.0.
-pub(crate) const SETTINGS_PROTOCOL: u32 = 9;
-
 /// The addresses at which each voter may accept peers. Voters can know each other under different ones.
 pub(crate) type VoterAddresses = BTreeMap<NodeId, BTreeSet<String>>;
 
@@ -84,14 +81,12 @@ impl TcpNetwork {
 
         let replaying = self.replaying.clone();
         let mut settings = VoterSettings { voters: self.voter_addresses(), replaying, ..VoterSettings::default() };
-        let mut for_older = None;
         if let Some(credentials) = self.access.as_ref().map(|access| access.now()) {
-            (settings.access, for_older) = credentials.access_text().map(|text| (text.whole, text.for_older)).unzip();
+            settings.access = credentials.access_text();
             settings.withdrawn = credentials.withdrawn().iter().map(ToString::to_string).collect();
         }
 
         if settings != *self.settings {
-            self.settings_for_older = Arc::new(VoterSettings { access: for_older, ..settings.clone() });
             self.settings = Arc::new(settings);
             for connection in self.connections.values_mut() {
                 connection.has_settings = false;
@@ -100,10 +95,8 @@ impl TcpNetwork {
 
         for (peer, connection) in &mut self.connections {
             let is_trusted = || bank.nodes.contains(peer) && (connection.secured || self.access.is_none());
-            if !connection.has_settings && connection.knows_shops && is_trusted() {
-                let is_older = connection.newest < SETTINGS_PROTOCOL;
-                let settings = if is_older { &self.settings_for_older } else { &self.settings };
-                connection.has_settings = connection.queue.push(Frame::Notice(Notice::Settings(settings.clone())));
+            if !connection.has_settings && is_trusted() {
+                connection.has_settings = connection.queue.push(Frame::Notice(Notice::Settings(self.settings.clone())));
             }
         }
     }

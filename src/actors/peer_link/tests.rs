@@ -1,7 +1,7 @@
 use super::*;
 use crate::ledger::effect::Record;
 use crate::node::testing::{Recorder, Role, Sent, TestNode, ballot, chain, genesis, node, prepare};
-use crate::paxos::message::{PROTOCOL_NEWEST, PROTOCOL_VERSION};
+use crate::paxos::message::{HELLO_VERSION, PROTOCOL_NEWEST};
 use crate::paxos::roles::RoleMessage::{Applied, Delivered, Transmit, Witness};
 use crate::paxos::{Accepted, KnownOfYou, Message, ReconcileAck, ReconcileRequest};
 use crate::types::{Hash, Height, Incarnation};
@@ -20,7 +20,7 @@ fn link(recorder: &Recorder) -> Role<PeerLinkActor> {
 /// Returns A's HELLO to B if A has this knowledge of B.
 fn own_hello(known: KnownOfYou) -> Hello {
     Hello {
-        version: PROTOCOL_VERSION,
+        version: HELLO_VERSION,
         newest: PROTOCOL_NEWEST,
         cluster: genesis().id(),
         node: node("A"),

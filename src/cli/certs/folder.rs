@@ -59,8 +59,6 @@ pub(in crate::cli) struct WantedIdentity {
     pub(in crate::cli) node: NodeId,
     pub(in crate::cli) is_limited: bool,
     pub(in crate::cli) hosts: Vec<String>,
-    /// True if the access file can take a certificate with further hosts to the node.
-    pub(in crate::cli) may_keep_key: bool,
 }
 
 /// A new identity file.
@@ -299,7 +297,7 @@ impl Folder {
     /// Returns the text of a node's identity file. Issues it, unless the folder has one that is valid for this role and
     /// these hosts.
     pub(super) fn node_identity(&mut self, wanted: &WantedIdentity) -> Result<String, String> {
-        let WantedIdentity { node, is_limited, ref hosts, may_keep_key } = *wanted;
+        let WantedIdentity { node, is_limited, ref hosts } = *wanted;
         let party = Party::Node(node);
         let file = self.file(node.as_str());
         // The hosts of the existing file, if there is one.
@@ -312,7 +310,7 @@ impl Folder {
         let has_role = known.is_some() && self.is_limited(party) == is_limited;
         match known {
             Some(known) if has_role && known == all => {}
-            _ if has_role && may_keep_key => drop(self.renew_with_same_keys(&[(party, all)].into())?),
+            _ if has_role => drop(self.renew_with_same_keys(&[(party, all)].into())?),
             _ => drop(self.issue_as(party, is_limited, &all)?),
         }
         Ok(read(&file)?.unwrap_or_default())

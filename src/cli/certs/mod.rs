@@ -271,8 +271,7 @@ impl Renew {
         }
         let made = folder.renew_with_same_keys(&parties)?;
         let next = format!(
-            "Copy {} to the voters, which must have paxbank 0.7.0 or later: each node takes its certificate from it. \
-             Only clients, and shops with an earlier release, need their new files",
+            "Copy {} to the voters: each node takes its certificate from it. Only clients need their new files",
             folder.access().display()
         );
         Ok(report(&made, &next))

@@ -21,7 +21,7 @@ use crate::input::access_file::{self, AccessFile, AccessFileError};
 use crate::input::toml_file::TomlText;
 use crate::types::NodeId;
 use crate::wire::access::identity::{Fingerprint, day};
-use crate::wire::access::served::{AccessText, SecuredPeers};
+use crate::wire::access::served::SecuredPeers;
 use crate::wire::access::{Access, Credentials, Identity, Rights};
 use crate::wire::access_status::NodeWarning;
 
@@ -125,7 +125,7 @@ impl CredentialFiles {
     }
 
     /// Returns the rights, and the text of a valid file.
-    fn rights(&self) -> (Result<Rights, AccessFileError>, Option<AccessText>) {
+    fn rights(&self) -> (Result<Rights, AccessFileError>, Option<Arc<str>>) {
         let read = match self.kept.as_ref().and_then(KeptSettings::whole_access) {
             Some(text) => access_file::whole(&TomlText::new(&self.access, &text)),
             None => access_file::read_whole(&self.access),

@@ -53,12 +53,11 @@ struct KeptVoters {
     aliases: VoterAddresses,
     /// The certificates that any voter has withdrawn.
     withdrawn: BTreeSet<String>,
-    /// The access file, if it has keys that release 0.6.0 rejects. The copy beside this file lacks them, so that the shop
-    /// can go back to that release.
+    /// The whole access file, if a release up to 0.16.0 has left only a part of it in the copy beside this file.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     whole_access: Option<String>,
     /// Rises with each change of the access file or the withdrawn certificates. It is at least the time of that change,
-    /// so that it also orders the changes at two machines. Releases up to 0.8.0 ignore it.
+    /// so that it also orders the changes at two machines.
     #[serde(default)]
     revision: u64,
 }
@@ -169,10 +168,11 @@ impl KeptSettings {
         let mut has_new_access = false;
         if let (Some(file), Some(text)) = (&self.access, told.agreed_access()) {
             match access_file::whole(&TomlText::new(file, text)) {
-                Ok(read) => {
-                    has_new_access = !has_text(file, &read.text.for_older);
-                    update(file, &read.text.for_older)?;
-                    kept.whole_access = (*read.text.for_older != *text).then(|| text.to_owned());
+                Ok(_) => {
+                    has_new_access = !has_text(file, text);
+                    update(file, text)?;
+                    // The older text would otherwise stay in force.
+                    kept.whole_access = None;
                     // Only a majority takes a withdrawal back.
                     kept.withdrawn.clear();
                 }

@@ -12,7 +12,6 @@ use crate::client::connections::directory::unknown_node;
 use crate::client::error::{ClientError, NodeError};
 use crate::client::reading::asking::{Missed, MoreAnswers, Retry};
 use crate::client::reading::reads::FromNode;
-use crate::client::sites::survey::Ability;
 use crate::client::{Client, millis, moment_after};
 use crate::ledger::level::program_for;
 use crate::ledger::{ExpiryRule, LEVEL_NEWEST};
@@ -32,8 +31,21 @@ impl Client {
         deadline: Duration,
     ) -> Result<FromNode<(u8, Height)>, ClientError> {
         let until = moment_after(Instant::now(), deadline);
-        let newest = self.nodes_by_level(without).await?.last().copied();
-        let FromNode { node, told: (level, height) } = self.upgrade_at(newest, without, deadline).await?;
+        let connection = self.directory.connection(self.able_node(deadline).await, until).await;
+        let connection = connection.map_err(|missing| ClientError::of(missing.error))?;
+        let homes = self.directory.homes();
+        if let Some(stranger) = without.iter().find(|node| !homes.contains_key(node)) {
+            return Err(ClientError::of(unknown_node(*stranger, &homes).error));
+        }
+
+        let ask = |within| CallBody::Upgrade { without: without.clone(), within_ms: millis(within) };
+        let (node, response) =
+            self.ask_with_attempt_limit(Some(connection.node()), false, deadline, deadline, ask).await?;
+        let ReplyBody::Upgraded { level, height } = response else {
+            return Err(self.unexpected_response(node, "a format level"));
+        };
+        self.record_height(height);
+
         if level < LEVEL_NEWEST {
             let program = program_for(LEVEL_NEWEST);
             let message = format!(
@@ -47,48 +59,12 @@ impl Client {
         Ok(FromNode { node, told: (level, height) })
     }
 
-    /// Asks a node to raise the chain to the newest level that it reads. Returns that level with the height.
-    async fn upgrade_at(
-        &self,
-        wanted: Option<NodeId>,
-        without: &BTreeSet<NodeId>,
-        deadline: Duration,
-    ) -> Result<FromNode<(u8, Height)>, ClientError> {
-        let until = moment_after(Instant::now(), deadline);
-        let ask = |within| CallBody::Upgrade { without: without.clone(), within_ms: millis(within) };
-        let connection =
-            self.directory.connection(wanted, until).await.map_err(|missing| ClientError::of(missing.error))?;
-        let homes = self.directory.homes();
-        if let Some(stranger) = without.iter().find(|node| !homes.contains_key(node)) {
-            return Err(ClientError::of(unknown_node(*stranger, &homes).error));
-        }
-        let (node, response) =
-            self.ask_with_attempt_limit(Some(connection.node()), false, deadline, deadline, ask).await?;
-        let ReplyBody::Upgraded { level, height } = response else {
-            return Err(self.unexpected_response(node, "a format level"));
-        };
-        self.record_height(height);
-        Ok(FromNode { node, told: (level, height) })
-    }
-
     /// Waits until all reachable nodes have this level, except for those in `without`.
     async fn wait_for_level(&self, level: u8, without: &BTreeSet<NodeId>, until: Instant) {
         let nodes = self.directory.homes().into_keys().filter(|node| !without.contains(node));
         let has_level = |levels: &Levels| levels.chain >= level;
         self.ask_each(nodes, until, |node| self.check_levels(node, until, has_level), |_, ()| Ok(MoreAnswers::Needed))
             .await;
-    }
-
-    /// Returns the nodes that can decide now, except for those in `without`, by the newest level that they read.
-    async fn nodes_by_level(&self, without: &BTreeSet<NodeId>) -> Result<Vec<NodeId>, ClientError> {
-        let report = self.status().await?;
-        let survey = self.survey_all(Duration::MAX).await;
-        let is_serving =
-            |status: &&Status| survey.can_decide(status.node, Ability::Log) && !without.contains(&status.node);
-        let mut serving: Vec<_> = report.believed().filter(is_serving).collect();
-        serving.sort_by_key(|status| status.is_shop(status.node));
-        serving.sort_by_key(|status| status.levels.as_ref().and_then(|levels| levels.read.get(&status.node).copied()));
-        Ok(serving.into_iter().map(|status| status.node).collect())
     }
 
     /// Returns the bank's main unit, such as its currency. The client caches the unit once the bank has one.

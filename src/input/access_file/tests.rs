@@ -198,22 +198,6 @@ fn a_file_that_was_cut_off_gives_nobody_a_right() {
 }
 
 #[test]
-fn d4_a_shop_of_an_earlier_release_gets_the_same_rights_without_the_later_keys() {
-    let read = |text: &str| whole(&TomlText::new(Path::new("access.toml"), text)).unwrap();
-    let old = format!("{EXAMPLE}[site.\"a.b\"]\nparts = [\n  'card-*@*', # cards\n]\ndaily = 12.50\n");
-    assert_eq!(*read(&old).text.for_older, *old);
-    let new = read(&format!("{old}[settings.\"a.b\"]\nadvance = ['float@a.b=5']\n"));
-    let older = read(&new.text.for_older);
-    assert!(older.rights.settings.is_empty() && !new.rights.settings.is_empty());
-    assert_eq!((older.rights.clients, older.rights.withdrawn), (new.rights.clients, new.rights.withdrawn));
-    assert_eq!(older.rights.sites, new.rights.sites);
-
-    let later = "client.till = { at = 'a', later = true, may = ['later', 'advance'] }\n";
-    let later = TomlText::new(Path::new("access.toml"), later);
-    assert_eq!(older::text(&later, &later.parse().unwrap()), "\n[client.\"till\"]\nat = 'a'\nmay = [\"advance\"]\n");
-}
-
-#[test]
 fn d5_settings_with_a_mistake_make_the_file_invalid() {
     for (text, expected) in [
         ("[settings.north]\nadvance = ['float@south=5']", "an account of this node"),

@@ -281,12 +281,6 @@ impl Members {
         self.nodes.get(&node).map_or(Height(0), |member| member.joined)
     }
 
-    /// Returns true if a block has introduced the present store of a node: by adding the node, by replacing its store,
-    /// or by restoring the bank. Such a store must ask its peers with which program the bank began (L12).
-    pub(crate) fn has_later_store(&self, node: NodeId) -> bool {
-        self.nodes.get(&node).is_some_and(|member| member.since > Height(0))
-    }
-
     /// Returns the nodes that are not founders.
     pub fn added(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.nodes.iter().filter(|(_, member)| member.joined > Height(0)).map(|(node, _)| *node)

@@ -1,10 +1,17 @@
 //! The format level of a chain defines what its blocks may contain (R14).
 //!
-//! The level rises only if all nodes can read the next one, so updating some nodes never locks the others out. The
-//! first use of a feature that needs a higher level raises it. In a bank that began with an older program, an operator
-//! raises it. Code names a level by the feature that it needs, so several names have the same number.
+//! A new chain has the lowest level that its genesis needs, which keeps its cluster id and its first blocks the same in
+//! every release. The first feature that needs more raises it straight to [`LEVEL_BASELINE`] (L12). A level above that
+//! comes only from an operator, once all nodes read it.
+//!
+//! Code names a level by the feature that it needs, so several names have the same number. Stored chains have every
+//! level, and a limited site sells at the level that it has. So these keep their branches for the lower levels:
+//!
+//! - the hashes of the genesis, of blocks and of states, and `Bank::check`;
+//! - the versions of the records in `store/record.rs`, and the formats of exports;
+//! - a home's choice of the details that its entries may have.
 
-/// The lowest level, which release 0.1.0 reads.
+/// The lowest level.
 pub const LEVEL_FIRST: u8 = 1;
 
 /// Adds times, references and notes of entries, and changes of the bank's nodes and stores.
@@ -63,6 +70,9 @@ pub const LEVEL_WITH_RENEWALS: u8 = 9;
 
 /// Adds expiry rules with packs, pack accounts, and the dates of their loads (P1, P2).
 pub const LEVEL_WITH_PACKS: u8 = 10;
+
+/// The level that the lowest version of the peer protocol carries, so that every node that can connect reads it.
+pub const LEVEL_BASELINE: u8 = 10;
 
 /// The highest level that this program can read.
 pub const LEVEL_NEWEST: u8 = LEVELS.len() as u8;

@@ -15,7 +15,7 @@
 //!
 //! | module | concern | types |
 //! |---|---|---|
-//! | `holds` | holds; frozen and closed accounts | `Holds`, `Freezes` |
+//! | `holds` | holds; frozen and closed accounts | `Holds` |
 //! | `advances` | advances out of floats, and their repayment | `Floats`, `Repayments`, `DebtCover` |
 //! | `successors` | replaced accounts, whose money and debts follow | `ForwardQueue`, `Succession` |
 //! | `schedules` | ends and refills of accounts | `Agenda`, `ChoreJudge` |
@@ -101,7 +101,7 @@ pub(crate) use clock::HORIZON_AHEAD;
 #[cfg(feature = "node")]
 pub(crate) use clock::SavedTime;
 pub use clock::{IDS_AHEAD_MAX, Untimely};
-use holds::{Freezes, Holds};
+use holds::Holds;
 use limited::LimitedSites;
 pub use limits::{BLOCKS_AHEAD_MAX, HomeLimits};
 use links::Links;
@@ -171,7 +171,6 @@ pub struct Home {
     memory: Memory,
     repetitions: Repetitions,
     holds: Holds,
-    freezes: Freezes,
     floats: Floats,
     repayments: Repayments,
     forwarding: ForwardQueue,
@@ -216,7 +215,6 @@ impl Home {
             memory,
             repetitions: Repetitions::default(),
             holds: Holds::default(),
-            freezes: Freezes::default(),
             floats: Floats::default(),
             repayments: Repayments::default(),
             forwarding: ForwardQueue::default(),

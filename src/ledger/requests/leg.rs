@@ -92,8 +92,6 @@ pub struct Leg {
     pub key_questions: Vec<Described>,
     /// Present if the payment sells its payee as a new card (Q5).
     pub sale: Option<Box<CardSale>>,
-    /// True if a hold's entries of 0 get no reference, because a node of the bank may take it for a payment's (L15).
-    pub omits_references_of_zeros: bool,
     /// The time from which the budget of a till's request counts, if that has reached the node earlier (A10).
     pub arrived: Option<Deadline>,
 }
@@ -114,7 +112,6 @@ impl From<Described> for Leg {
             is_record: false,
             key_questions: Vec::new(),
             sale: None,
-            omits_references_of_zeros: false,
             arrived: None,
         }
     }

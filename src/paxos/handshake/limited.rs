@@ -5,7 +5,7 @@
 //! that has left gets the chain only up to the block that removed it.
 
 use super::{Effects, Link, LinkAction, LinkRefusal, act};
-use crate::paxos::liaison::{Pull, SHOP_PROTOCOL, ShopMessage};
+use crate::paxos::liaison::{Pull, ShopMessage};
 use crate::paxos::message::PROTOCOL_NEWEST;
 use crate::paxos::{BlocksRequest, Hello, KnownOfYou, Message, Promise};
 use crate::types::Height;
@@ -73,7 +73,7 @@ impl Link {
         }
         let epoch = hello.known.epoch.filter(|epoch| *epoch == self.own.epoch);
         Hello {
-            newest: hello.newest.clamp(SHOP_PROTOCOL, PROTOCOL_NEWEST),
+            newest: hello.newest.min(PROTOCOL_NEWEST),
             height: hello.height.min(self.height),
             members: hello.members.min(self.members.changed()),
             client_address: None,

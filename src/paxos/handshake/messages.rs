@@ -7,9 +7,6 @@ use crate::paxos::message::protocol_for;
 use crate::paxos::{Accept, Accepted, Commit, Idle, Message, Nack, NackKind, Prepare, Promise};
 use crate::types::{Ballot, Height, NodeId, Seq};
 
-/// The first protocol version in which ACCEPTED also goes to other nodes than the proposer.
-const VOTES_TO_HOMES_PROTOCOL: u32 = 3;
-
 /// The largest accepted round. A message with a greater one is refused, so that no arithmetic can overflow.
 pub const ROUND_MAX: u64 = 1 << 62;
 
@@ -22,7 +19,6 @@ impl Link {
     /// Returns true if the peer's protocol version has this message.
     pub(super) fn is_known_to_peer(&self, message: &Message) -> bool {
         match message {
-            Message::Accepted(accepted) => accepted.ballot.node == self.peer || self.version >= VOTES_TO_HOMES_PROTOCOL,
             // A peer that cannot read a block of a newer format stays connected until that block is applied.
             Message::Accept(accept) => self.version >= protocol_of(&accept.block),
             Message::Commit(Commit { block: Some(block), .. }) => self.version >= protocol_of(block),
@@ -32,6 +28,7 @@ impl Link {
             | Message::Hello(_)
             | Message::Refused(_)
             | Message::Prepare(_)
+            | Message::Accepted(_)
             | Message::Nack(_)
             | Message::Idle(_)
             | Message::EntryFailed(_)

@@ -1,12 +1,12 @@
 //! The reasons why a link refuses a peer, in words for the operators of both nodes.
 
-use crate::ledger::level::program_for;
+use crate::ledger::level::{LEVEL_BASELINE, program_for};
 use crate::types::{Hash, Incarnation, NodeId};
 
 /// The reason why a peer or its message is refused. Both sides log it.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum LinkRefusal {
-    /// The peer speaks another version of the protocol.
+    /// The peer needs a later version of the protocol.
     #[error("{peer} uses protocol version {theirs}, but this node uses {ours}. Run the same release on all nodes")]
     Version {
         /// The peer.
@@ -15,6 +15,16 @@ pub enum LinkRefusal {
         theirs: u32,
         /// This node's.
         ours: u32,
+    },
+    /// The peer speaks only versions of the protocol that this program has dropped.
+    #[error(
+        "{peer} runs a version of paxbank that is too old for this bank. Stop {peer}, and start paxbank {} or later \
+         on its store",
+        program_for(LEVEL_BASELINE)
+    )]
+    TooOld {
+        /// The peer.
+        peer: NodeId,
     },
     /// The peer's program cannot read the chain.
     #[error(

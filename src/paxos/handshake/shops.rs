@@ -2,10 +2,9 @@
 //! a shop, and learns of sites that are added while the process runs.
 
 use super::{Effects, Link, LinkAction, act};
-use crate::ledger::Addition;
+use crate::ledger::{Addition, LEVEL_BASELINE};
 use crate::paxos::KnownOfYou;
-use crate::paxos::level_limit::LEVEL_LIMIT_PROTOCOL;
-use crate::paxos::liaison::{SHOP_PROTOCOL, ShopMessage};
+use crate::paxos::liaison::ShopMessage;
 use crate::types::{Height, NodeId};
 
 impl Link {
@@ -14,15 +13,9 @@ impl Link {
         self.members.voters().is_some_and(|voters| !voters.contains(&self.own.node) || !voters.contains(&self.peer))
     }
 
-    /// Like [`Link::send`]. A peer of an earlier release only gets PULL, the request for money, and gets it inside a
-    /// HELLO.
+    /// Like [`Link::send`].
     pub(crate) fn send_shop(&self, message: ShopMessage) -> Effects {
-        match message {
-            ShopMessage::LevelLimit { .. } if self.is_limited || self.version < LEVEL_LIMIT_PROTOCOL => Vec::new(),
-            message if self.is_up() && self.version >= SHOP_PROTOCOL => vec![act(LinkAction::SendShop(message))],
-            ShopMessage::Pull(pull) if pull.giver == self.peer => self.pull(pull.lacks),
-            _ => Vec::new(),
-        }
+        if self.is_up() { vec![act(LinkAction::SendShop(message))] } else { Vec::new() }
     }
 
     /// Like [`Link::receive`]. Drops a SETTLE or ROSTER of an earlier process of the peer, because its numbers no
@@ -40,10 +33,16 @@ impl Link {
             | ShopMessage::Allowance(_) => true,
         };
         let mut effects = self.on_bytes();
-        match is_current {
-            true if self.is_limited => effects.extend(self.handle_limited_shop(message)),
-            true => effects.push(act(LinkAction::DeliverShop(message))),
-            false => {}
+        match message {
+            _ if !is_current => {}
+            _ if self.is_limited => effects.extend(self.handle_limited_shop(message)),
+            // The peer repeats its question until it hears its own limit, and raises nothing while it has none (L12).
+            ShopMessage::LevelLimit { limit, is_answer: false } => {
+                let limit = limit.or(Some(LEVEL_BASELINE));
+                effects.extend(self.send_shop(ShopMessage::LevelLimit { limit, is_answer: true }));
+            }
+            ShopMessage::LevelLimit { is_answer: true, .. } => {}
+            _ => effects.push(act(LinkAction::DeliverShop(message))),
         }
         effects
     }

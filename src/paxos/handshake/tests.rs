@@ -103,63 +103,40 @@ fn r13_what_a_peer_has_seen_of_another_incarnation_is_ignored() {
 }
 
 #[test]
-fn a_peer_gets_votes_for_other_proposers_if_its_version_supports_them() {
+fn a_peer_gets_votes_for_other_proposers() {
     let (mut a, mut b) = (link("A", "B", 1), link("B", "A", 1));
-    let (_, hello) = (a.on_connection(true), hello_of(&b.on_connection(true)));
-    let own = accepted(Ballot { round: 1, node: node("B") });
-    let of_another = accepted(Ballot { round: 1, node: node("C") });
-    for (newest, told) in [(2, false), (3, true), (u32::MAX, true)] {
-        let mut a = a.clone();
-        let _ = a.receive(Message::from(Hello { newest, ..hello.clone() }));
-        assert_eq!(a.send(own.clone()), [act(LinkAction::Send(own.clone()))]);
-        assert_eq!(!a.send(of_another.clone()).is_empty(), told, "{newest}");
-        assert_eq!(a.receive(of_another.clone()), [act(LinkAction::Deliver(of_another.clone()))]);
+    let _ = a.on_connection(true);
+    let _ = a.receive(Message::from(hello_of(&b.on_connection(true))));
+
+    let vote = accepted(Ballot { round: 1, node: node("C") });
+    assert_eq!(a.send(vote.clone()), [act(LinkAction::Send(vote.clone()))]);
+    assert_eq!(a.receive(vote.clone()), [act(LinkAction::Deliver(vote))]);
+}
+
+#[test]
+fn a_peer_below_the_lowest_version_is_refused_even_if_it_is_a_limited_site() {
+    let hello = hello_of(&link("B", "A", 1).on_connection(true));
+    for is_limited in [false, true] {
+        let a = Link { is_limited, ..link("A", "B", 1) };
+        let judge = |newest| a.judge(&Hello { newest, ..hello.clone() });
+
+        assert_eq!(judge(PROTOCOL_VERSION - 1), Err(LinkRefusal::TooOld { peer: node("B") }));
+        assert_eq!([PROTOCOL_VERSION, u32::MAX].map(judge), [Ok(()), Ok(())]);
     }
 }
 
 #[test]
-fn a_peer_that_cannot_read_the_chain_any_more_is_cut_off_and_refused_from_then_on() {
+fn l12_a_question_for_the_level_limit_is_answered_with_that_of_the_peer_or_else_the_baseline() {
     let (mut a, mut b) = (link("A", "B", 1), link("B", "A", 1));
-    let (_, hello) = (a.on_connection(true), hello_of(&b.on_connection(true)));
-    for (newest, stays) in [(2, false), (3, false), (4, true), (u32::MAX, true)] {
-        let (mut a, hello) = (a.clone(), Message::from(Hello { newest, ..hello.clone() }));
-        let _ = a.receive(hello.clone());
-        assert!(a.is_up());
-        assert_eq!(a.set_level(2), if stays { vec![] } else { vec![act(LinkAction::Down)] }, "{newest}");
-        assert_eq!(a.is_up(), stays);
-        assert_eq!(a.set_level(2), [], "said once");
-        let refusal = act(LinkAction::Refused(LinkRefusal::Level { peer: node("B"), level: 2 }));
-        assert_eq!(a.receive(hello).contains(&refusal), !stays);
-    }
-}
+    let _ = a.on_connection(true);
+    let _ = a.receive(Message::from(hello_of(&b.on_connection(true))));
 
-#[test]
-fn a_hello_of_the_first_version_names_no_newest_one() {
-    #[derive(serde::Serialize, serde::Deserialize)]
-    struct First {
-        version: u32,
-        cluster: Hash,
-        node: NodeId,
-        to: NodeId,
-        incarnation: Incarnation,
-        epoch: Epoch,
-        votes: bool,
-        height: Height,
-        client_address: Option<String>,
-        known: KnownOfYou,
+    for (limit, answered) in [(Some(7), 7), (None, crate::ledger::LEVEL_BASELINE)] {
+        let answer = ShopMessage::LevelLimit { limit: Some(answered), is_answer: true };
+        let effects = a.receive_shop(ShopMessage::LevelLimit { limit, is_answer: false });
+        assert_eq!(effects, [act(LinkAction::SendShop(answer.clone()))]);
+        assert_eq!(a.receive_shop(answer), [], "an answer is not answered");
     }
-    let Hello { version, cluster, node, to, incarnation, epoch, votes, height, client_address, known, .. } =
-        hello_of(&link("B", "A", 1).on_connection(true));
-    let first = First { version, cluster, node, to, incarnation, epoch, votes, height, client_address, known };
-    let mut bytes = Vec::new();
-    crate::types::codec::encode_into(&mut bytes, &first);
-    let read: Hello = crate::types::codec::decode(&bytes).unwrap();
-    assert_eq!((read.version, read.newest, read.node), (2, 2, first.node));
-    // And the first version reads what a later one says.
-    let mut bytes = Vec::new();
-    crate::types::codec::encode_into(&mut bytes, &read);
-    let back: First = crate::types::codec::decode(&bytes).unwrap();
-    assert_eq!((back.version, back.known), (2, first.known));
 }
 
 #[test]

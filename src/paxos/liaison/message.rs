@@ -11,9 +11,6 @@ use serde::{Deserialize, Serialize};
 use crate::ledger::{AllowanceNotice, Lack};
 use crate::types::{Epoch, Height, NodeId, text};
 
-/// The first version of the peer protocol that has these messages.
-pub const SHOP_PROTOCOL: u32 = 8;
-
 /// A message between a shop and a voter.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
@@ -33,7 +30,8 @@ pub enum ShopMessage {
     Roster(Roster),
     /// From a voter: the state of the limits that it enforces on this shop.
     Allowance(AllowanceNotice),
-    /// Between any two nodes: the format level up to which the chain may rise by itself, if the sender knows it (L12).
+    /// From a node of release 0.15.0 or 0.16.0: the format level up to which it raises the chain by itself, if it knows
+    /// one. The link answers it (L12).
     LevelLimit { limit: Option<u8>, is_answer: bool },
 }
 
@@ -81,7 +79,7 @@ pub struct Roster {
     pub since: u64,
     /// True if the sender and the voters to which it has links are a majority.
     pub has_majority: bool,
-    /// True if the sender takes ROUTINE, which releases up to 0.7.0 do not.
+    /// True if the sender takes ROUTINE.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_beat: bool,
     pub sites: BTreeMap<NodeId, SiteState>,

@@ -132,7 +132,6 @@ impl ShopSide {
 
             // A roster may have named the site before the ledger knew it.
             ToLiaison::SiteAdded(site) => steps = self.view.report([site]),
-            ToLiaison::HelloHeard(hello) => self.view.on_hello(hello.peer, hello.newest),
             ToLiaison::LinkChanged(link) => {
                 // The proposer may have restarted.
                 self.takes_offers &= link.up || self.promised.is_none_or(|ballot| ballot.node != link.peer);
@@ -149,11 +148,6 @@ impl ShopSide {
     fn on_demand(&mut self, demand: Demand) -> Steps {
         if self.phase != ShopPhase::Quiet {
             return Vec::new();
-        }
-
-        // Voters of earlier releases do not know SETTLE, so this shop's own proposer settles.
-        if self.view.has_only_old_voters() && demand != Demand::Routine {
-            return vec![RoleStep::Send(RoleMessage::Settle(demand.last()))];
         }
 
         match demand {
@@ -287,7 +281,6 @@ impl ShopSide {
         let takes_offers = self.ballot_for_offers().is_some();
         match &mut self.phase {
             ShopPhase::Offered if !takes_offers => self.ask(None),
-            ShopPhase::Asking(_) if self.view.has_only_old_voters() => self.end(no_result()),
             ShopPhase::Asking(open) if !open.voter.is_some_and(|voter| self.view.serves(voter)) => {
                 open.voter = contact;
                 open.silences = 0;

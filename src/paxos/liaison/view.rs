@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{LiaisonTimer, Roster, SHOP_PROTOCOL, ShopMessage, SiteState, Steps, send};
+use super::{LiaisonTimer, Roster, ShopMessage, SiteState, Steps, send};
 use crate::ledger::voters::NODES_EVER_MAX;
 use crate::paxos::roles::{RoleMessage, RoleStep};
 use crate::types::NodeId;
@@ -24,8 +24,6 @@ pub(super) struct ShopView {
     voters: BTreeSet<NodeId>,
     /// The peers with a link.
     linked: BTreeSet<NodeId>,
-    /// The peers whose programs know no SETTLE.
-    without_settle: BTreeSet<NodeId>,
     /// The complete rosters of voters with a link.
     rosters: BTreeMap<NodeId, Roster>,
     /// The voters that hold back entries of this shop, because these exceed its limits. The shop then sells as if it
@@ -35,14 +33,7 @@ pub(super) struct ShopView {
 
 impl ShopView {
     pub(super) fn new(me: NodeId, voters: BTreeSet<NodeId>) -> Self {
-        Self {
-            me,
-            voters,
-            linked: BTreeSet::new(),
-            without_settle: BTreeSet::new(),
-            rosters: BTreeMap::new(),
-            held_by: BTreeSet::new(),
-        }
+        Self { me, voters, linked: BTreeSet::new(), rosters: BTreeMap::new(), held_by: BTreeSet::new() }
     }
 
     /// Returns the voters that can be asked for a settlement, in a circle that begins at `first`.
@@ -51,17 +42,11 @@ impl ShopView {
     }
 
     pub(super) fn serves(&self, voter: NodeId) -> bool {
-        self.has_useful_link(voter) && !self.without_settle.contains(&voter) && self.held_by.is_empty()
+        self.has_useful_link(voter) && self.held_by.is_empty()
     }
 
     pub(super) fn has_beat(&self, voter: NodeId) -> bool {
         self.rosters.get(&voter).is_some_and(|roster| roster.has_beat)
-    }
-
-    /// Returns true if only voters of earlier releases are left, with which a shop must propose by itself.
-    pub(super) fn has_only_old_voters(&self) -> bool {
-        self.serving_voters(self.me).next().is_none()
-            && self.voters.intersection(&self.without_settle).any(|voter| self.linked.contains(voter))
     }
 
     /// Returns the voter that passes a message on to a site: `contact` if it can. `None` for the shop's own link.
@@ -71,13 +56,6 @@ impl ShopView {
             false if self.linked.contains(&site) => None,
             _ => self.serving_voters(contact).find(reaches).or(Some(contact)),
         }
-    }
-
-    pub(super) fn on_hello(&mut self, peer: NodeId, newest: u32) {
-        match newest < SHOP_PROTOCOL {
-            true => self.without_settle.insert(peer),
-            false => self.without_settle.remove(&peer),
-        };
     }
 
     pub(super) fn on_link(&mut self, peer: NodeId, is_up: bool) -> Steps {

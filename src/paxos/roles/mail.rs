@@ -168,7 +168,6 @@ pub enum ToLink {
 pub enum ToRoot {
     Halt(HaltReason),
     Relayed(Vec<RelayedSite>),
-    LevelLimit { peer: NodeId, limit: Option<u8>, is_answer: bool },
     Admitted,
     Ready,
     LinkChanged(LinkChanged),

@@ -123,7 +123,6 @@ fn route_from_shop_link(me: NodeId, from: NodeId, message: ShopMessage, mut post
             post(Ledger(ToLedger::Allowance(notice.clone())));
             post(Liaison(ToLiaison::Delivered(from, message)));
         }
-        ShopMessage::LevelLimit { limit, is_answer } => post(Root(ToRoot::LevelLimit { peer: from, limit, is_answer })),
         message => post(Liaison(ToLiaison::Delivered(from, message))),
     }
 }

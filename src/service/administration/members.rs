@@ -16,8 +16,7 @@ use crate::actors::message::{AdminCommand, ChangeBank, Collected, ReadMembers};
 use crate::actors::network::ReadNewcomer;
 use crate::ledger::members::{MemberObjection, View};
 use crate::ledger::voters::{NODES_EVER_MAX, NODES_MAX, SITES_MAX};
-use crate::ledger::{Addition, Change, Election, LEVEL_WITH_MANY_SITES, Members};
-use crate::paxos::message::protocol_for;
+use crate::ledger::{Addition, Change, Election, LEVEL_WITH_EXTRAS, LEVEL_WITH_MANY_SITES, LEVEL_WITH_VOTERS, Members};
 use crate::service::patience::{PATIENCE, POLL_INTERVAL, await_reply};
 use crate::service::{Service, failure, stopped};
 use crate::types::shell::paxbank;
@@ -25,7 +24,6 @@ use crate::types::{Height, Incarnation, NodeId, nodes_text};
 use crate::wire::client::{Failure, FailureCode, MemberStatus, ReplyBody, Status};
 use crate::wire::connect::is_dial_out;
 use crate::wire::members::{entries_wait, how_to_return, name_is_used_up};
-use crate::wire::version::CLIENT_PROTOCOL_VERSION;
 
 /// The reason why a store enters the bank.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -89,11 +87,8 @@ impl Service {
         node: NodeId,
         store: Incarnation,
         within: Duration,
-        client_version: u32,
     ) -> Result<ReplyBody, Failure> {
-        Ok(ReplyBody::Added {
-            height: self.admit_store(node, store, within, client_version, Admission::NewNode).await?,
-        })
+        Ok(ReplyBody::Added { height: self.admit_store(node, store, within, Admission::NewNode).await? })
     }
 
     /// Gives a node this new store in place of its lost one, if that is possible.
@@ -102,9 +97,8 @@ impl Service {
         node: NodeId,
         store: Incarnation,
         within: Duration,
-        client_version: u32,
     ) -> Result<ReplyBody, Failure> {
-        let height = self.admit_store(node, store, within, client_version, Admission::Replacement).await?;
+        let height = self.admit_store(node, store, within, Admission::Replacement).await?;
         Ok(ReplyBody::Replaced { height })
     }
 
@@ -114,7 +108,6 @@ impl Service {
         node: NodeId,
         incarnation: Incarnation,
         within: Duration,
-        client_version: u32,
         admission: Admission,
     ) -> Result<Height, Failure> {
         let replaces = admission == Admission::Replacement;
@@ -129,12 +122,12 @@ impl Service {
         let known = self.known_stores(&status);
         let allowed = if replaces { view.may_replace(node, incarnation) } else { view.may_add(node, incarnation) };
         allowed.map_err(|objection| refusal(&view, node, objection))?;
-        self.make_room_for_members(&[node].into(), within, client_version).await?;
+        self.ensure_level(LEVEL_WITH_EXTRAS, within).await?;
         let left = until.saturating_duration_since(Instant::now());
         let height = if replaces {
             self.change(AdminCommand::Store { node, incarnation, known }, left).await?
         } else {
-            let addition = self.prepare_addition(Addition::new(node, incarnation, known), &view).await?;
+            let addition = self.prepare_addition(Addition::new(node, incarnation, known), &view, left).await?;
             self.propose(Change::Add(addition), left).await?.height
         };
         match self.read_members().await?.store_of(node) == Some(incarnation) {
@@ -143,27 +136,27 @@ impl Service {
         }
     }
 
-    /// Completes an addition for a bank with named voters (V6), and raises the format level for a large one (V9).
-    async fn prepare_addition(&self, mut addition: Addition, view: &View<'_>) -> Result<Addition, Failure> {
+    /// Completes an addition for a bank with named voters (V6).
+    async fn prepare_addition(
+        &self,
+        mut addition: Addition,
+        view: &View<'_>,
+        within: Duration,
+    ) -> Result<Addition, Failure> {
         let Addition { node, incarnation, .. } = addition;
-        let applicant = match &self.ports.newcomers {
+        let address = match &self.ports.newcomers {
             Some(network) => network.send(ReadNewcomer((node, incarnation))).await.map_err(|_| stopped())?,
             None => None,
         };
-        let (address, newest) = applicant.map(|applicant| (applicant.address, applicant.newest)).unzip();
         if view.members.voters().is_none() {
             return match address.as_deref().is_some_and(is_dial_out) {
                 true => Err(refusal(view, node, MemberObjection::DialsOut(node))),
                 false => Ok(addition),
             };
         }
-        if !view.members.has_room(view.nodes.len(), LEVEL_WITH_MANY_SITES - 1) {
-            self.ensure_level(LEVEL_WITH_MANY_SITES, "further sites").await?;
-        } else if newest >= Some(protocol_for(LEVEL_WITH_MANY_SITES)) && self.can_rise_to(LEVEL_WITH_MANY_SITES).await?
-        {
-            // A shop raises no level, and needs this one for lost cards, also while it is cut off (C8).
-            self.ensure_level(LEVEL_WITH_MANY_SITES, "shops").await?;
-        }
+
+        // A shop raises no level, and needs this one for lost cards, also while it is cut off (C8).
+        self.ensure_level(LEVEL_WITH_MANY_SITES, within).await?;
         addition.known.retain(|known, _| view.members.store_of(*known).is_none());
         Ok(addition.at(address))
     }
@@ -184,7 +177,7 @@ impl Service {
         let view = self.view(&members, &status).await;
         let election = Election::new(voters, self.known_stores(&status));
         view.may_elect(&election).map_err(|objection| refusal(&view, self.node, objection))?;
-        self.upgrade(&BTreeSet::new(), within, CLIENT_PROTOCOL_VERSION).await?;
+        self.ensure_level(LEVEL_WITH_VOTERS, within).await?;
         let left = until.saturating_duration_since(Instant::now());
         let Collected { height, not_heard } = self.propose(Change::Voters(election.clone()), left).await?;
         if self.read_members().await?.voters() == Some(&election.voters) {
@@ -207,7 +200,6 @@ impl Service {
         node: NodeId,
         heir: NodeId,
         within: Duration,
-        client_version: u32,
     ) -> Result<ReplyBody, Failure> {
         self.check_ready().await?;
         let members = self.read_members().await?;
@@ -219,7 +211,7 @@ impl Service {
         view.may_remove(node, heir).map_err(|objection| refusal(&view, node, objection))?;
         let until = Instant::now() + within;
         let known = self.known_stores(&status);
-        self.make_room_for_members(&[node].into(), within, client_version).await?;
+        self.ensure_level(LEVEL_WITH_EXTRAS, within).await?;
         loop {
             let left = until.saturating_duration_since(Instant::now());
             let height = self.change(AdminCommand::Leave { node, heir, known: known.clone() }, left).await?;

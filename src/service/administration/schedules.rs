@@ -39,12 +39,7 @@ impl Service {
         let checked = self.ports.check_expiry_rule.send(CheckExpiryRule(rule.clone())).await;
         checked.map_err(|_| stopped())?.map_err(|error| bad_call(error.to_string()))?;
 
-        let what = match rule {
-            ExpiryRule { packs: true, .. } => "packs",
-            ExpiryRule { renew: true, .. } => "cards that a top-up renews",
-            _ => "accounts that expire",
-        };
-        self.ensure_level(rule.level(), what).await?;
+        self.ensure_level(rule.level(), until.saturating_duration_since(Instant::now())).await?;
 
         // Another client may have requested another change, and only one is made at a time.
         loop {

@@ -1,11 +1,9 @@
 //! Calls about the bank as a whole: its format level, its units, and the total of each.
 //!
-//! The format level is raised by an operator, or by the first use of a new feature. `what` names that feature for error
-//! messages. In [`Levels`], `chain` is the present level, `read` has the newest level that each node can read, and
-//! `rises_to` is the highest one that the chain may reach without an operator.
+//! The first use of a feature raises the format level to the baseline, which all nodes read. Only an operator raises it
+//! further (L12).
 
 use std::collections::BTreeSet;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use tokio::sync::oneshot;
@@ -16,10 +14,9 @@ use crate::actors::message::{AccountView, AdminCommand, Collected};
 use crate::ledger::block::level_of;
 use crate::ledger::level::program_for;
 use crate::ledger::{
-    AccountState, LEVEL_FIRST, LEVEL_NEWEST, LEVEL_WITH_EXTENDED_UNITS, LEVEL_WITH_EXTRAS, LEVEL_WITH_FURTHER_UNITS,
-    LEVEL_WITH_REFERENCES_ELSEWHERE, LEVEL_WITH_UNIT, Run,
+    AccountState, LEVEL_BASELINE, LEVEL_NEWEST, LEVEL_WITH_EXTENDED_UNITS, LEVEL_WITH_FURTHER_UNITS, LEVEL_WITH_UNIT,
+    Run,
 };
-use crate::service::callers::caller::level_of_client;
 use crate::service::callers::units::CallerUnits;
 use crate::service::patience::{POLL_INTERVAL, await_reply};
 use crate::service::{Service, failure, stopped};
@@ -29,26 +26,20 @@ use crate::wire::client::{
     CallBody, Failure, FailureCode, Levels, LogEntry, ReadLevel, ReplyBody, State, Status, client_protocol_for,
 };
 
-/// Time limit for raising the format level before the first change of the bank that needs it.
-const RAISED_WITHIN: Duration = Duration::from_secs(5);
-
 /// Time for which the first order that needs a higher level waits for its block, if a majority is connected.
 const ORDER_WAITS_FOR_LEVEL: Duration = Duration::from_millis(500);
 
-/// Time for which the first use waits for nodes that are just starting. Clients repeat a call after three seconds.
-const LEVELS_REPORTED_WITHIN: Duration = Duration::from_secs(2);
+/// Pause between two tries to raise the format level while the node is not ready.
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 impl Service {
-    /// Raises the chain to the newest format level that this node and the client can read.
-    ///
-    /// All nodes must be able to read that level, except for those in `without`.
+    /// Raises the chain to the newest format level. All nodes must read that level, except for those in `without`.
     pub(in crate::service) async fn upgrade(
         &self,
         without: &BTreeSet<NodeId>,
         within: Duration,
-        client_version: u32,
     ) -> Result<ReplyBody, Failure> {
-        self.raise(level_of_client(client_version), without, within).await
+        self.raise(LEVEL_NEWEST, without, within).await
     }
 
     async fn raise(&self, level: u8, without: &BTreeSet<NodeId>, within: Duration) -> Result<ReplyBody, Failure> {
@@ -60,11 +51,7 @@ impl Service {
         }
 
         let nodes = self.nodes(&self.read_members().await?);
-        self.check_nodes_read(level, &nodes, levels, without).map_err(|(code, why)| {
-            let advice =
-                if code == FailureCode::NotReady { ", or name it in --without if it is permanently down" } else { "" };
-            failure(code, format!("the format level stays {}: {why}{advice}", levels.chain))
-        })?;
+        check_nodes_read(level, nodes.difference(without), levels)?;
 
         let until = Instant::now() + within;
         loop {
@@ -88,24 +75,26 @@ impl Service {
         }
     }
 
-    /// Returns the level up to which this node raises the chain by itself, or 0 if only an operator raises it (L12).
+    /// Returns the level to which this node raises the chain by itself, or 0 at a limited site, which never does (T2).
     pub(in crate::service) fn rises_to(&self) -> u8 {
-        self.ports.level_limit.load(Ordering::Relaxed)
+        if self.ports.is_limited { 0 } else { LEVEL_BASELINE }
     }
 
-    /// Raises the chain to a level for the first use of `what`, which is a change of the bank.
-    pub(in crate::service) async fn ensure_level(&self, level: u8, what: &str) -> Result<(), Failure> {
-        let Some(level) = self.level_for_first_use(level, what).await? else { return Ok(()) };
-        self.raise(level, &BTreeSet::new(), RAISED_WITHIN).await.map(drop)
+    /// Raises the chain, unless it has the level that a change of the bank needs.
+    pub(in crate::service) async fn ensure_level(&self, needed: u8, within: Duration) -> Result<(), Failure> {
+        if self.must_rise_for(needed).await? {
+            self.raise(LEVEL_BASELINE, &BTreeSet::new(), within).await?;
+        }
+        Ok(())
     }
 
-    /// Lets the home use a level for the first use of `what`, which is an order. That needs no other node (L12).
-    pub(in crate::service) async fn allow_level(&self, level: u8, what: &str) -> Result<(), Failure> {
-        if self.ports.facts().level() >= level {
+    /// Lets the home use the level that an order needs. That needs no other node (L12).
+    pub(in crate::service) async fn allow_level(&self, needed: u8) -> Result<(), Failure> {
+        if self.ports.facts().level() >= needed || !self.must_rise_for(needed).await? {
             return Ok(());
         }
-        let Some(level) = self.level_for_first_use(level, what).await? else { return Ok(()) };
-        let is_first = self.ports.use_level.send(UseLevel(level)).await.map_err(|_| stopped())?;
+
+        let is_first = self.ports.use_level.send(UseLevel(LEVEL_BASELINE)).await.map_err(|_| stopped())?;
         let status = self.board_status().await?;
         if is_first && status.are_a_majority(status.peers_up.iter().chain([&self.node])) {
             // Other nodes cannot settle a log that is ahead of the chain, so the block comes first if it comes soon.
@@ -114,115 +103,60 @@ impl Service {
         Ok(())
     }
 
-    /// Like [`Service::allow_level`], for an order that also works without the level. Leaves the level as it is unless
-    /// it can rise at once. Returns true if the home may use the level.
-    pub(in crate::service) async fn allow_level_if_possible(&self, level: u8, what: &str) -> Result<bool, Failure> {
-        if self.ports.facts().level() >= level || self.rises_to() < level {
-            return Ok(self.ports.facts().level() >= level);
+    /// Like [`Service::allow_level`], for an order that a limited site also decides without the level. Returns true if
+    /// the home may use the level.
+    pub(in crate::service) async fn allow_level_if_possible(&self, needed: u8) -> Result<bool, Failure> {
+        if self.rises_to() < needed {
+            return Ok(self.ports.facts().level() >= needed);
         }
-        if self.can_rise_to(level).await? { self.allow_level(level, what).await.map(|()| true) } else { Ok(false) }
+        self.allow_level(needed).await.map(|()| true)
     }
 
-    /// Returns true if the chain may rise to a level by itself, and all nodes read that level.
-    pub(super) async fn can_rise_to(&self, level: u8) -> Result<bool, Failure> {
-        let nodes = self.nodes(&self.read_members().await?);
-        let status = self.status().await?;
-        Ok(self.rises_to() >= level && self.check_nodes_read(level, &nodes, levels(&status)?, &[].into()).is_ok())
+    /// Like [`Service::allow_level`], but waits until the node is ready.
+    pub(crate) async fn allow_level_when_ready(self, needed: u8) {
+        while self.allow_level(needed).await.is_err() {
+            sleep(RETRY_DELAY).await;
+        }
     }
 
-    /// Raises the chain to the level that a change of the bank's nodes needs. The nodes in `without` need not read it.
-    pub(super) async fn make_room_for_members(
-        &self,
-        without: &BTreeSet<NodeId>,
-        within: Duration,
-        client_version: u32,
-    ) -> Result<(), Failure> {
-        let status = self.status().await?;
-        if levels(&status)?.chain >= LEVEL_WITH_EXTRAS {
-            return Ok(());
+    /// Returns true if the chain lacks the needed level. Fails if this node may not raise the chain that far.
+    pub(in crate::service) async fn must_rise_for(&self, needed: u8) -> Result<bool, Failure> {
+        if levels(&self.status().await?)?.chain >= needed {
+            return Ok(false);
         }
-        let level = self.level_to_rise_to(LEVEL_WITH_EXTRAS, level_of_client(client_version)).await?;
-        self.raise(level, without, within).await.map(drop)
-    }
 
-    /// Returns the level to which the chain must rise for `what`, or `None` if it has the needed one.
-    ///
-    /// Fails unless the bank began with programs that know the level. In any other bank only an operator raises it,
-    /// because the operator may want to go back to an older program.
-    pub(in crate::service) async fn level_for_first_use(&self, needed: u8, what: &str) -> Result<Option<u8>, Failure> {
-        let status = self.status().await?;
-        let levels = levels(&status)?;
-        if levels.chain >= needed {
-            return Ok(None);
-        }
         // The level may have been raised by a block that this node lacks.
         self.check_ready().await?;
-        if self.rises_to() >= needed {
-            self.wait_until_nodes_read(needed, what).await?;
-            return self.level_to_rise_to(needed, LEVEL_NEWEST).await.map(Some);
+        if self.rises_to() < needed {
+            let node = self.node;
+            let message = format!(
+                "This bank's format level does not support this request yet. Run `paxbank upgrade`, and let {node} \
+                 catch up."
+            );
+            return Err(failure(FailureCode::Version, message));
         }
-        let program = program_for(needed);
-        let message = format!(
-            "This bank's format level does not support {what} yet. Once all nodes run paxbank {program} or later, run \
-             `paxbank upgrade`."
-        );
-        Err(failure(FailureCode::Version, message))
-    }
-
-    /// Returns the needed level, or a higher one up to `most` that the bank began with and that all nodes read.
-    ///
-    /// Limited sites never raise the level for an order, so the levels up to 4 come together. A higher one comes only
-    /// if it is needed, because clients of release 0.4.0 cannot read it.
-    async fn level_to_rise_to(&self, needed: u8, most: u8) -> Result<u8, Failure> {
-        let nodes = self.nodes(&self.read_members().await?);
-        let status = self.status().await?;
-        let levels = levels(&status)?;
-        let read_by_all = nodes.iter().map(|node| levels.read.get(node).copied().unwrap_or(LEVEL_FIRST));
-        let possible = read_by_all.chain([most, levels.rises_to]).fold(LEVEL_WITH_REFERENCES_ELSEWHERE, Ord::min);
-        Ok(possible.max(needed))
-    }
-
-    /// Waits until all nodes have reported the levels that they read. If one is missing, the failure names it and is
-    /// final.
-    async fn wait_until_nodes_read(&self, level: u8, what: &str) -> Result<(), Failure> {
-        let nodes = self.nodes(&self.read_members().await?);
-        let until = Instant::now() + LEVELS_REPORTED_WITHIN;
-        loop {
-            let status = self.status().await?;
-            match self.check_nodes_read(level, &nodes, levels(&status)?, &BTreeSet::new()) {
-                Ok(()) => return Ok(()),
-                Err((FailureCode::NotReady, _)) if Instant::now() < until => sleep(POLL_INTERVAL).await,
-                Err((_, why)) => {
-                    let message = format!(
-                        "this bank's chain can be upgraded for {what} only when all nodes have reported their \
-                         versions: {why}"
-                    );
-                    return Err(failure(FailureCode::Version, message));
-                }
-            }
-        }
+        Ok(true)
     }
 
     /// Raises the format level for a unit with more than two decimals (U8).
-    async fn ensure_room_for_decimals(&self, unit: Unit) -> Result<(), Failure> {
-        if unit.is_extended() {
-            self.ensure_level(LEVEL_WITH_EXTENDED_UNITS, "more than two decimals").await
-        } else {
-            Ok(())
-        }
+    async fn ensure_room_for_decimals(&self, unit: Unit, within: Duration) -> Result<(), Failure> {
+        if unit.is_extended() { self.ensure_level(LEVEL_WITH_EXTENDED_UNITS, within).await } else { Ok(()) }
     }
 
     /// Names the unit of the bank.
     pub(in crate::service) async fn name_unit(&self, unit: Unit, within: Duration) -> Result<ReplyBody, Failure> {
         self.check_ready().await?;
+        let until = Instant::now() + within;
+
         // A bank that has a unit keeps it, and so needs no higher level.
         let units = levels(&self.status().await?)?.units();
         if units.own().is_none() {
             units.with_own(unit).map_err(|error| impossible_unit(&error))?;
-            self.ensure_room_for_decimals(unit).await?;
+            self.ensure_room_for_decimals(unit, within).await?;
         }
-        self.ensure_level(LEVEL_WITH_UNIT, "a unit").await?;
+        self.ensure_level(LEVEL_WITH_UNIT, within).await?;
 
+        let within = until.saturating_duration_since(Instant::now());
         let Collected { height, not_heard } = self.change_or_drain(AdminCommand::Unit(unit), within).await?;
         let units = self.levels_at(height).await?.units();
         match units.own() {
@@ -264,8 +198,8 @@ impl Service {
             let existing = self.ports.account_of_unit.send(FindAccountOf(further)).await;
             check_prefix_is_unused(existing.map_err(|_| stopped())?)?;
 
-            self.ensure_room_for_decimals(further.unit).await?;
-            self.ensure_level(LEVEL_WITH_FURTHER_UNITS, "further units").await?;
+            self.ensure_room_for_decimals(further.unit, within).await?;
+            self.ensure_level(LEVEL_WITH_FURTHER_UNITS, within).await?;
 
             let within = until.saturating_duration_since(Instant::now());
             if within.is_zero() {
@@ -310,7 +244,7 @@ impl Service {
         // The unit of an account is certain only when the account exists (U5).
         known_units.check(&self.ports.facts().units(), to)?;
 
-        self.ensure_level(LEVEL_WITH_UNIT, "more money").await?;
+        self.ensure_level(LEVEL_WITH_UNIT, within).await?;
         let Collected { height, not_heard } = self.change_or_drain(AdminCommand::Supply(to, total), within).await?;
         let levels = self.levels_at(height).await?;
         match levels.total_for(to) {
@@ -340,32 +274,6 @@ impl Service {
         }
     }
 
-    /// Checks that all `nodes`, except for those in `without`, can read this format level.
-    fn check_nodes_read(
-        &self,
-        level: u8,
-        nodes: &BTreeSet<NodeId>,
-        levels: &Levels,
-        without: &BTreeSet<NodeId>,
-    ) -> Result<(), (FailureCode, String)> {
-        let needed = |node: &&NodeId| !without.contains(*node);
-        let mut old = nodes.iter().filter(needed).filter(|node| levels.read.get(node) < Some(&level));
-        let Some(node) = old.next() else { return Ok(()) };
-        Err(match levels.read.get(node) {
-            Some(_) => {
-                let program = program_for(level);
-                (FailureCode::Version, format!("{node} runs an old version. Upgrade it to paxbank {program} or later"))
-            }
-            None => {
-                let why = format!(
-                    "{} is not connected to {node}, so the format levels that it supports are unknown. Start it",
-                    self.node
-                );
-                (FailureCode::NotReady, why)
-            }
-        })
-    }
-
     /// Answers a call for the genesis, the chain or the log, if the client can read all their entries. An older program
     /// would take what it does not know for damage.
     pub(in crate::service) async fn answer_if_readable(
@@ -387,6 +295,24 @@ impl Service {
         }
         Ok(reply)
     }
+}
+
+/// Checks that all these nodes read a format level.
+fn check_nodes_read<'a>(
+    level: u8,
+    mut nodes: impl Iterator<Item = &'a NodeId>,
+    levels: &Levels,
+) -> Result<(), Failure> {
+    let is_too_old = |node: &&NodeId| levels.read.get(*node).copied().unwrap_or(LEVEL_BASELINE) < level;
+    let Some(node) = nodes.find(is_too_old) else { return Ok(()) };
+
+    let message = format!(
+        "The format level stays {}, because {node} has not connected with paxbank {} or later. Upgrade and start it, \
+         or name it in --without if it is permanently down.",
+        levels.chain,
+        program_for(level)
+    );
+    Err(failure(FailureCode::Version, message))
 }
 
 fn check_client_reads(what: &str, level: u8, client_version: u32) -> Result<(), Failure> {

@@ -47,19 +47,11 @@ impl Service {
         }
     }
 
-    /// Raises the format level for the keys of these legs. If it cannot rise, removes the keys that a leg can do
-    /// without: all but the reference of a hold (K5). A leg with metadata keeps all its details.
+    /// Raises the format level for the keys of these legs. A limited site below that level removes the keys that a leg can
+    /// do without: all but the reference of a hold (K5). A leg with metadata keeps all its details.
     pub(super) async fn allow_keys(&self, legs: &mut [Leg]) -> Result<(), Failure> {
-        // The index of release 0.6.0 takes the reference of any transfer for that of a payment. No node runs that release
-        // if the chain has the next level, or if the bank began with programs that know it.
-        if self.ports.facts().level().max(self.rises_to()) <= LEVEL_WITH_KEYS {
-            for leg in legs.iter_mut() {
-                leg.omits_references_of_zeros = true;
-            }
-        }
-
         let has_keys = legs.iter().any(|leg| leg.level() >= LEVEL_WITH_KEYS);
-        if has_keys && !self.allow_level_if_possible(LEVEL_WITH_KEYS, "keys of orders").await? {
+        if has_keys && !self.allow_level_if_possible(LEVEL_WITH_KEYS).await? {
             for details in legs.iter_mut().flat_map(Leg::parts_mut).map(|part| &mut part.details) {
                 if details.reference_kind != ReferenceKind::Hold && details.level() < LEVEL_WITH_METADATA {
                     details.leave_out_above(LEVEL_WITH_KEYS - 1);
@@ -71,7 +63,7 @@ impl Service {
 
     /// Looks up the reference of an opening or a change of state, or removes it if it cannot count (K5).
     pub(super) async fn prepare_reference(&self, index: &Statements, order: &mut AccountOrder) -> Result<(), Failure> {
-        if index.is_err() || !self.allow_level_if_possible(LEVEL_WITH_KEYS, "references of accounts").await? {
+        if index.is_err() || !self.allow_level_if_possible(LEVEL_WITH_KEYS).await? {
             order.details.reference = None;
             order.details.reference_kind = ReferenceKind::Payment;
         } else if let Ok(Ok(past)) = timeout(LOOKUP_WITHIN, self.past_of(index, order.account(), &order.details)).await

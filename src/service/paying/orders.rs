@@ -131,7 +131,6 @@ fn read_legs(legs: Vec<CallLeg>, wait: Wait, until: Deadline, tells_balance: boo
             is_record,
             key_questions: Vec::new(),
             sale: sale.map(|kind| CardSale::new(kind).into()),
-            omits_references_of_zeros: false,
             arrived: None,
         })
     };
@@ -239,10 +238,10 @@ impl ClientConnection {
         ctx: &mut Context<Self>,
     ) {
         match self.check_announced(legs) {
-            Ok((level, _)) if level <= self.service.ports.facts().level() => self.take_order(slot, Ok(opening), ctx),
-            Ok((level, what)) => {
+            Ok(level) if level <= self.service.ports.facts().level() => self.take_order(slot, Ok(opening), ctx),
+            Ok(level) => {
                 let service = self.service.clone();
-                let checked = async move { service.level_for_first_use(level, what).await.map(|_| opening) };
+                let checked = async move { service.must_rise_for(level).await.map(|_| opening) };
                 ctx.spawn(
                     checked.into_actor(self).map(move |opening, actor, ctx| actor.take_order(slot, opening, ctx)),
                 );
@@ -251,8 +250,8 @@ impl ClientConnection {
         }
     }
 
-    /// Checks the client's permissions for a payment or a group. Returns the format level that it needs, and for what.
-    fn check_announced(&self, legs: &[CallLeg]) -> Result<(u8, &'static str), Failure> {
+    /// Checks the client's permissions for a payment or a group. Returns the format level that it needs.
+    fn check_announced(&self, legs: &[CallLeg]) -> Result<u8, Failure> {
         let together = legs.len() > 1;
         let wait = Wait::Local;
         let call = CallBody::Order { wait, within_ms: 0, until_ms: 0, legs: legs.to_vec(), together, balance: false };

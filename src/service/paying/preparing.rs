@@ -5,7 +5,6 @@
 //! 3. Some orders wait for a settlement, because the log of another site may matter.
 //!
 //! A *leg* is one payment, hold, charge, release or refund, and has a *request* for each of its payers (`parts`).
-//! `what` names a feature for error messages.
 
 use std::time::Duration;
 
@@ -15,9 +14,9 @@ use crate::actors::index::{ReadPast, Statements};
 use crate::actors::ledger::TurnsAway;
 use crate::ledger::home::{PATIENCE_MS, waiting_ms_max};
 use crate::ledger::{
-    AccountState, Deadline, Described, Details, LEVEL_FIRST, LEVEL_WITH_EXTENDED_NAMES, LEVEL_WITH_EXTRAS,
-    LEVEL_WITH_KEYS, LEVEL_WITH_METADATA, LEVEL_WITH_PAYMENTS_OF_NOTHING, LEVEL_WITH_REFERENCES_ELSEWHERE,
-    LEVEL_WITH_SCHEDULES, LEVEL_WITH_SUCCESSORS, LEVEL_WITH_UNIT, Leg, Order, Past, Schedule,
+    AccountState, Deadline, Described, Details, LEVEL_FIRST, LEVEL_WITH_EXTENDED_NAMES, LEVEL_WITH_PAYMENTS_OF_NOTHING,
+    LEVEL_WITH_REFERENCES_ELSEWHERE, LEVEL_WITH_SCHEDULES, LEVEL_WITH_SUCCESSORS, LEVEL_WITH_UNIT, Leg, Order, Past,
+    Schedule,
 };
 use crate::service::patience::await_reply;
 use crate::service::{Service, bad_call, stopped};
@@ -32,11 +31,6 @@ const INDEX_WITHIN: Duration = Duration::from_secs(10);
 
 /// Time limit for a settlement that an order without a deadline waits for.
 pub(in crate::service) const SETTLED_WITHIN: Duration = Duration::from_secs(5);
-
-/// The names that need format level 5, for the message of a bank that lacks it.
-const EXTENDED_NAMES: &str = "names with a colon or of more than 32 bytes (at other sites, with their node, 30)";
-
-const SEVERAL_PAYERS: &str = "payments with several payers";
 
 /// An order after its look-ups.
 pub(in crate::service) enum Prepared {
@@ -86,29 +80,25 @@ impl Service {
         }
 
         if !self.has_room_for_names(&order) {
-            self.allow_level(LEVEL_WITH_EXTENDED_NAMES, EXTENDED_NAMES).await?;
+            self.allow_level(LEVEL_WITH_EXTENDED_NAMES).await?;
         }
         if let Order::Account(order) = &mut order {
             if order.successor().is_some() {
-                self.allow_level(LEVEL_WITH_SUCCESSORS, "replaced accounts").await?;
+                self.allow_level(LEVEL_WITH_SUCCESSORS).await?;
             }
             // An end needs a rule, which has raised the level.
             if order.schedule().and_then(Schedule::refill).is_some() {
-                self.allow_level(LEVEL_WITH_SCHEDULES, "refills").await?;
+                self.allow_level(LEVEL_WITH_SCHEDULES).await?;
             }
             self.prepare_reference(index, order).await?;
         }
         let settlement = match (order.new_state(), &mut order) {
             (_, Order::Legs { legs, together }) => {
-                // The highest level comes first, so that a rejected order raises no lower one.
-                if legs.iter().any(|leg| !leg.payment.details.metadata.is_empty()) {
-                    Box::pin(self.allow_level(LEVEL_WITH_METADATA, "metadata")).await?;
-                }
                 for leg in legs.iter_mut() {
                     self.ask_about_key(leg);
                 }
                 self.allow_keys(legs).await?;
-                self.allow_levels_for(legs, *together).await?;
+                self.allow_level(needed_level(legs, *together)).await?;
                 self.look_up(index, legs).await?;
 
                 // The histories come first. If a card's first block arrives after this decision against a settlement,
@@ -120,7 +110,7 @@ impl Service {
             (_, Order::Account(order)) if order.successor().is_some() => self.short_settlement().await?,
             (_, Order::Account(order)) if order.schedule().is_some() => self.settlement_for_schedule(order).await?,
             (Some(state), _) => {
-                self.allow_level(LEVEL_WITH_UNIT, "frozen and closed accounts").await?;
+                self.allow_level(LEVEL_WITH_UNIT).await?;
                 // Payments from other homes must arrive before the account is closed.
                 let settlement = AwaitedSettlement { within: SETTLED_WITHIN, optional_from: Deadline::NEVER };
                 (state == AccountState::Closed).then_some(settlement)
@@ -197,41 +187,7 @@ impl Service {
     /// Returns true if the names in an order need no higher format level (N2).
     fn has_room_for_names(&self, order: &Order) -> bool {
         // Clients cancel and reopen at all sites, also for accounts that use nothing new. The level stays for that.
-        let needs_no_block = order.is_withdrawal() && self.rises_to() >= LEVEL_WITH_EXTENDED_NAMES;
-        self.ports.facts().level() >= LEVEL_WITH_EXTENDED_NAMES || needs_no_block || !order.is_extended()
-    }
-
-    /// Raises the format level to what the entries of these legs need.
-    async fn allow_levels_for(&self, legs: &[Leg], together: bool) -> Result<(), Failure> {
-        // Below that level, only the payers that pay have entries (L15).
-        if legs.iter().any(|leg| leg.payers().nth(1).is_some()) {
-            self.allow_level_if_possible(LEVEL_WITH_PAYMENTS_OF_NOTHING, SEVERAL_PAYERS).await?;
-        }
-        if !together {
-            self.allow_standing_in(legs).await?;
-        }
-        let (level, what) = needed_level(legs, together);
-        self.allow_level(level, what).await
-    }
-
-    /// Raises the format level if this site is to decide about a reference in place of the account's home (S10).
-    async fn allow_standing_in(&self, legs: &[Leg]) -> Result<(), Failure> {
-        if self.ports.facts().level() >= LEVEL_WITH_REFERENCES_ELSEWHERE {
-            return Ok(());
-        }
-
-        let parts = legs.iter().flat_map(Leg::parts);
-        for Described { request, .. } in
-            parts.filter(|one| one.details.is_invoice() && one.request.from.is_remote_part())
-        {
-            // Otherwise the payer is an ordinary account with the name of a remote part (S1).
-            if self.account(request.from.whole()).await?.settled.is_some() {
-                return self
-                    .allow_level(LEVEL_WITH_REFERENCES_ELSEWHERE, "references at other sites than the account's home")
-                    .await;
-            }
-        }
-        Ok(())
+        self.ports.facts().level() >= LEVEL_WITH_EXTENDED_NAMES || order.is_withdrawal() || !order.is_extended()
     }
 
     /// Adds what the index knows of earlier payments.
@@ -313,18 +269,21 @@ impl Service {
     }
 }
 
-/// Returns the format level that the entries of these legs need, and the name of the feature that needs it.
-pub(super) fn needed_level(legs: &[Leg], together: bool) -> (u8, &'static str) {
-    let Some(leg) = legs.iter().max_by_key(|leg| leg.level()) else { return (LEVEL_FIRST, "payments") };
-    let level = if together { leg.level().max(LEVEL_WITH_UNIT) } else { leg.level() };
-    let what = match level {
-        LEVEL_FIRST | LEVEL_WITH_EXTRAS => "references, notes and refunds",
-        LEVEL_WITH_UNIT if leg.others.is_empty() => "holds, and payments that are made together",
-        LEVEL_WITH_UNIT => SEVERAL_PAYERS,
-        LEVEL_WITH_METADATA => "metadata",
-        LEVEL_WITH_KEYS => "references of holds",
-        _ if leg.is_record => "references without a payment",
-        _ => "payments that fill an account, or empty one",
+/// Returns the format level that the entries of these legs need.
+pub(super) fn needed_level(legs: &[Leg], together: bool) -> u8 {
+    let lowest = if together { LEVEL_WITH_UNIT } else { LEVEL_FIRST };
+    legs.iter().map(level_for_leg).fold(lowest, Ord::max)
+}
+
+fn level_for_leg(leg: &Leg) -> u8 {
+    let stands_in_for_home = |part: &Described| part.details.is_invoice() && part.request.from.is_remote_part();
+    let level_of_payers = if leg.payers().nth(1).is_some() {
+        // A payer that pays nothing gets an entry of 0 (L15).
+        LEVEL_WITH_PAYMENTS_OF_NOTHING
+    } else if leg.parts().any(stands_in_for_home) {
+        LEVEL_WITH_REFERENCES_ELSEWHERE
+    } else {
+        LEVEL_FIRST
     };
-    (level, what)
+    leg.level().max(level_of_payers)
 }

@@ -44,7 +44,7 @@ impl Service {
             }
             assign_payers(leg, &payers);
             if leg.parts().any(|part| part.details.is_for_other_shop()) {
-                self.allow_level_if_possible(LEVEL_WITH_REFUNDS_ELSEWHERE, "refunds at other shops").await?;
+                self.allow_level_if_possible(LEVEL_WITH_REFUNDS_ELSEWHERE).await?;
             }
         }
         Ok(())

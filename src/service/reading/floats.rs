@@ -1,28 +1,16 @@
-//! Answers a client's questions about advances: the debts to a float, and the limits of the sites that lend. Also
-//! raises the format level of the chain to the one that advances need (A5).
-
-use std::time::Duration;
+//! Answers a client's questions about advances: the debts to a float, and the limits of the sites that lend.
 
 use tokio::sync::oneshot;
-use tokio::time::sleep;
-use tracing::warn;
 
 use super::accounts::check_height;
 use crate::actors::board::ReadPeerFloats;
 use crate::actors::ledger::ReadDebts;
-use crate::ledger::UNKNOWN_LIMIT;
-use crate::ledger::{Float, LEVEL_WITH_ADVANCES};
+use crate::ledger::{Float, UNKNOWN_LIMIT};
 use crate::service::patience::{PATIENCE, await_reply};
 use crate::service::{Service, stopped};
 use crate::types::{AccountId, Height};
-use crate::wire::client::{Failure, FailureCode, LIST_PAGE_MAX, ReplyBody};
+use crate::wire::client::{Failure, LIST_PAGE_MAX, ReplyBody};
 use crate::wire::reach::Budget;
-
-/// Pause between two tries to raise the format level while the bank starts.
-const RETRY_SOON: Duration = Duration::from_millis(100);
-
-/// Pause after a try has failed for a reason that lasts.
-const RETRY_LATER: Duration = Duration::from_secs(2);
 
 impl Service {
     /// Returns a page of the debts to an account.
@@ -63,18 +51,5 @@ impl Service {
         };
         let lender = |(site, floats): (_, Option<_>)| (site, floats.map_or(UNKNOWN_LIMIT, |all| limit_of(site, all)));
         Ok(ReplyBody::Lenders(peers.into_iter().map(lender).collect()))
-    }
-
-    /// Raises the chain to the format level of advances, and tries until it has that level. A site that is cut off could
-    /// not raise it at the first advance.
-    pub(crate) async fn prepare_for_advances(self) {
-        let mut logged = String::new();
-        while let Err(Failure { code, message, .. }) = self.ensure_level(LEVEL_WITH_ADVANCES, "advances").await {
-            if code == FailureCode::Version && message != logged {
-                warn!("--advance has no effect yet: {message}");
-                logged = message;
-            }
-            sleep(if code == FailureCode::NotReady { RETRY_SOON } else { RETRY_LATER }).await;
-        }
     }
 }

@@ -246,7 +246,7 @@ impl Service {
         self.answer_client(ask, CLIENT_PROTOCOL_NEWEST).await
     }
 
-    /// Answers a question. No change of the bank raises the format level beyond what the client reads.
+    /// Answers a question.
     async fn answer_client(&self, ask: CallBody, client_version: u32) -> Result<ReplyBody, Failure> {
         match ask {
             CallBody::Hello { .. } => self.welcome().await,
@@ -295,7 +295,7 @@ impl Service {
                 Ok(ReplyBody::Settled { height, not_heard })
             }
 
-            CallBody::Upgrade { without, within_ms } => self.upgrade(&without, within(within_ms), client_version).await,
+            CallBody::Upgrade { without, within_ms } => self.upgrade(&without, within(within_ms)).await,
             CallBody::Unit { unit, within_ms } => self.name_unit(unit, within(within_ms)).await,
             CallBody::FurtherUnit { further, within_ms } => self.add_unit(further, within(within_ms)).await,
             CallBody::Supply { to, total, within_ms } => {
@@ -308,15 +308,11 @@ impl Service {
                 Some(network) => network.send(ReadSent { after }).await.map(ReplyBody::Sent).map_err(|_| stopped()),
                 None => Ok(ReplyBody::Sent(Vec::new())),
             },
-            CallBody::Replace { node, store, within_ms } => {
-                self.replace(node, store, within(within_ms), client_version).await
-            }
+            CallBody::Replace { node, store, within_ms } => self.replace(node, store, within(within_ms)).await,
             CallBody::Voters { voters, within_ms } => self.name_voters(voters, within(within_ms)).await,
-            CallBody::Add { node, store, within_ms } => self.add(node, store, within(within_ms), client_version).await,
+            CallBody::Add { node, store, within_ms } => self.add(node, store, within(within_ms)).await,
             CallBody::ShutOut { node, heir, within_ms } => self.shut_out(node, heir, within(within_ms)).await,
-            CallBody::Remove { node, heir, within_ms } => {
-                self.remove(node, heir, within(within_ms), client_version).await
-            }
+            CallBody::Remove { node, heir, within_ms } => self.remove(node, heir, within(within_ms)).await,
             CallBody::Lenders { account } => self.lenders(account).await,
 
             CallBody::Statement(_)

@@ -36,14 +36,6 @@ use crate::wire::wall_clock_ms;
 /// The first byte of a TLS connection. A frame begins with the length of its message, which is never that long.
 const HANDSHAKE: u8 = 0x16;
 
-/// The text of an access file, in the two forms in which a voter passes it on (D4).
-#[derive(Clone)]
-pub(crate) struct AccessText {
-    pub(crate) whole: Arc<str>,
-    /// The text without the keys that release 0.6.0 rejects.
-    pub(crate) for_older: Arc<str>,
-}
-
 /// The identity and the rights that are in force.
 #[derive(Clone)]
 pub struct Credentials {
@@ -56,7 +48,7 @@ pub struct Credentials {
     /// Certificates that are rejected.
     withdrawn: BTreeSet<Fingerprint>,
     /// The file that `rights` were read from.
-    access_text: Option<AccessText>,
+    access_text: Option<Arc<str>>,
     /// Other problems of the files for the operator, such as a new version with a mistake.
     trouble: Option<String>,
     warnings: BTreeSet<NodeWarning>,
@@ -101,11 +93,11 @@ impl Credentials {
     }
 
     /// Sets the text of the access file, which a voter passes on to shops.
-    pub(crate) fn with_access_text(self, access_text: Option<AccessText>) -> Self {
+    pub(crate) fn with_access_text(self, access_text: Option<Arc<str>>) -> Self {
         Self { access_text, ..self }
     }
 
-    pub(crate) fn access_text(&self) -> Option<AccessText> {
+    pub(crate) fn access_text(&self) -> Option<Arc<str>> {
         self.access_text.clone()
     }
 
@@ -179,8 +171,6 @@ impl Credentials {
             status.lacks_borrowers = !rights.has_borrower(self.node);
             status.cards = rights.card_patterns();
             status.file = rights.file.map(|file| file.to_string());
-            let differing = self.access_text.as_ref().filter(|text| text.for_older != text.whole);
-            status.file_for_older = differing.map(|text| Fingerprint::of(text.for_older.as_bytes()).to_string());
         }
         status
     }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use paxos_banking::effect::Slot;
 use paxos_banking::ledger::{EntryFault, Lack, LogOffer};
-use paxos_banking::paxos::message::{PROTOCOL_NEWEST, PROTOCOL_VERSION};
+use paxos_banking::paxos::message::{HELLO_VERSION, PROTOCOL_NEWEST};
 use paxos_banking::paxos::{
     Accept, Accepted, BlocksRequest, BlocksResponse, Commit, EntryFailed, Hello, Idle, KnownOfYou, Message, Nack,
     NackKind, Prepare, Promise, ReconcileAck, ReconcileRequest, Refused, SentBlock,
@@ -45,7 +45,7 @@ fn hello() -> Hello {
         lacks: vec![funds_request()],
     };
     Hello {
-        version: PROTOCOL_VERSION,
+        version: HELLO_VERSION,
         newest: PROTOCOL_NEWEST,
         cluster: genesis().id(),
         node: node("A"),

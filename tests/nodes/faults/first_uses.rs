@@ -1,6 +1,7 @@
 //! Tests of a new bank in which a site that is cut off is the first to use something that needs a higher format level
 //! (L12).
 
+use paxos_banking::ledger::LEVEL_BASELINE;
 use paxos_banking::types::TransferId;
 use serde_json::json;
 
@@ -35,7 +36,7 @@ async fn l12_the_first_freeze_stops_a_card_at_a_site_that_has_not_noticed_its_cu
     assert_eq!(level_at(&bank, "A").await, 1);
     heal(&bank).await;
     assert_eq!(ends(&bank, 1, "transfer card@A B 3").await["reason"]["code"], "frozen");
-    assert_eq!(level_at(&bank, "A").await, 4, "clients of 0.4.0 still read the chain");
+    assert_eq!(level_at(&bank, "A").await, LEVEL_BASELINE);
 }
 
 #[tokio::test]
@@ -49,7 +50,7 @@ async fn l12_the_first_hold_at_a_cut_off_site_outlasts_a_restart() {
     assert_eq!(bank.json(&["check", "--store", &store]).await.0, 0);
     bank.run("C").await;
     heal(&bank).await;
-    assert_eq!(level_at(&bank, "A").await, 4, "nodes that join later could not raise it");
+    assert_eq!(level_at(&bank, "A").await, LEVEL_BASELINE);
     assert_eq!(ends(&bank, 0, "balance C").await["held"], 60);
     ends(&bank, 0, &format!("transfer C B 45 --from-hold {} --wait settled", hold["id"].as_str().unwrap())).await;
     assert_eq!(ends(&bank, 0, "balance C").await["settled"], 45);
@@ -72,30 +73,26 @@ async fn l12_the_first_reference_at_a_cut_off_site_is_paid_once_while_the_others
 }
 
 #[tokio::test]
-async fn l12_the_first_long_name_at_a_cut_off_site_raises_a_chain_that_has_risen_before() {
+async fn l12_the_first_long_name_at_a_cut_off_site_raises_the_chain() {
     let bank = Bank::start(Stores::Redb, 100).await;
-    ends(&bank, 0, "transfer A B 1 --note hello --wait settled").await;
-    bank.settled().await;
     bank.set_around("C", Way::Cut);
     let customer = "customer:919108f7-52d1-4320-9bac-f847db4148a9@C";
     ends(&bank, 0, &format!("open {customer} --wait local")).await;
     heal(&bank).await;
     ends(&bank, 0, &format!("transfer A {customer} 5 --wait settled")).await;
-    assert_eq!(level_at(&bank, "A").await, 5);
+    assert_eq!(level_at(&bank, "A").await, LEVEL_BASELINE);
 }
 
 #[tokio::test]
-async fn n2_a_short_account_with_long_shares_is_cancelled_and_reopened_without_the_fifth_level() {
+async fn n2_a_short_account_with_long_shares_is_cancelled_without_a_higher_level() {
     let mut bank = Bank::start(Stores::Redb, 100).await;
     let card = "a-card-with-a-name-of-32-letters@A";
     ends(&bank, 0, &format!("open {card}")).await;
     let loaded = ends(&bank, 0, &format!("transfer A {card} 9 --wait settled")).await;
     let id = TransferId::from_parts(loaded["id"].as_str().unwrap().parse::<TransferId>().unwrap().unix_ms(), 7);
-    for command in [format!("cancel {id} {card}"), format!("freeze {card}"), format!("reopen {card}")] {
-        ends(&bank, 0, &command).await;
-    }
+    ends(&bank, 0, &format!("cancel {id} {card}")).await;
     bank.settled().await;
-    assert_eq!(level_at(&bank, "A").await, 4, "clients of 0.4.0 still read the chain");
+    assert_eq!(level_at(&bank, "A").await, 1);
 
     bank.kill("B").await;
     bank.run("B").await;

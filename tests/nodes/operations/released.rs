@@ -13,22 +13,27 @@
 //! ```
 //!
 //! From 0.2.0 on, `paxbank upgrade` came first. `paxbank export chain.jsonl` came before the last payment.
+//!
+//! `level-N.tar.xz` has the stores of three nodes at each format level, from a release that read no higher one.
+//! `tests/campaigns/upgrades/stopped.py` wrote them.
 
 use std::path::Path;
 use std::process::Command;
 
 use paxos_banking::client::{Client, ClientOptions, Order, Outcome, ReadLevel, State, Transfer};
-use paxos_banking::ledger::Wait;
+use paxos_banking::ledger::{
+    Change, LEVEL_BASELINE, LEVEL_FIRST, LEVEL_NEWEST, LEVEL_WITH_EXTRAS, LEVEL_WITH_VOTERS, Wait,
+};
 use paxos_banking::types::Amount;
 
-use crate::common::bank::{Bank, Stores, account};
-use crate::common::commands::{ends, succeeds};
+use crate::common::bank::{Bank, NAMES, Stores, account};
+use crate::common::commands::succeeds;
 use crate::common::process::{NodeProcess, PATIENCE};
 use crate::common::redis::RedisServer;
 
 fn unpack(name: &str, to: &Path) {
-    let archive = format!("{}/tests/nodes/operations/released/{name}.tar.gz", env!("CARGO_MANIFEST_DIR"));
-    let unpacked = Command::new("tar").arg("-xzf").arg(&archive).arg("-C").arg(to).status().unwrap();
+    let archive = format!("{}/tests/nodes/operations/released/{name}", env!("CARGO_MANIFEST_DIR"));
+    let unpacked = Command::new("tar").arg("-xf").arg(&archive).arg("-C").arg(to).status().unwrap();
     assert!(unpacked.success(), "{archive}");
 }
 
@@ -85,7 +90,7 @@ async fn assert_intact(store: &[&str]) {
 #[tokio::test]
 async fn an_embedded_store_of_0_1_0_opens_whole() {
     let directory = tempfile::tempdir().unwrap();
-    unpack("0.1.0-embedded", directory.path());
+    unpack("0.1.0-embedded.tar.gz", directory.path());
     let store = format!("redb:{}", directory.path().display());
     assert_continued(directory.path(), &[&store]).await;
     assert_intact(&["--store", &store]).await;
@@ -116,7 +121,7 @@ async fn assert_continued(directory: &Path, source: &[&str]) {
 async fn b1_the_export_and_the_store_of_each_release_are_continued() {
     let continued = async |release: &str| {
         let directory = tempfile::tempdir().unwrap();
-        unpack(&format!("{release}-embedded"), directory.path());
+        unpack(&format!("{release}-embedded.tar.gz"), directory.path());
         assert_continued(directory.path(), &["chain.jsonl", "redb:."]).await;
     };
     futures_util::future::join_all(["0.2.0", "0.3.0", "0.4.0"].map(continued)).await;
@@ -126,26 +131,9 @@ async fn b1_the_export_and_the_store_of_each_release_are_continued() {
 }
 
 #[tokio::test]
-async fn a_row_with_a_colon_keeps_its_account_in_a_bank_that_began_with_an_earlier_release() {
-    let directory = tempfile::tempdir().unwrap();
-    unpack("0.1.0-embedded", directory.path());
-    let (node, client) = start(&["--store", &format!("redb:{}", directory.path().display())]).await;
-    let paxbank = async |command: &str| {
-        let mut paxbank = tokio::process::Command::new(env!("CARGO_BIN_EXE_paxbank"));
-        paxbank.args(command.split(' ')).args(["--nodes", &node.client_address]).current_dir(directory.path());
-        let output = paxbank.output().await.unwrap();
-        assert!(output.status.success(), "{command}: {output:?}");
-    };
-    // Loads have a reference, for which this chain has no room yet.
-    std::fs::write(directory.path().join("cards.csv"), "card,balance\nshop:18,0\n").unwrap();
-    paxbank("open ./cards.csv --home A").await;
-    assert_balances(&client, [("A", 880), ("bob@A", 344), ("shop-18@A", 0)]).await;
-}
-
-#[tokio::test]
 async fn a_redis_with_an_archive_of_0_1_0_opens_whole() {
     let (server, directory) = (RedisServer::start(), tempfile::tempdir().unwrap());
-    unpack("0.1.0-redis", directory.path());
+    unpack("0.1.0-redis.tar.gz", directory.path());
     server.kill();
     let log = server.log_directory();
     std::fs::remove_dir_all(&log).unwrap();
@@ -157,51 +145,12 @@ async fn a_redis_with_an_archive_of_0_1_0_opens_whole() {
     assert_intact(&["--store", &server.address_tcp(), "--archive", archive.to_str().unwrap()]).await;
 }
 
-#[tokio::test]
-async fn k5_an_older_bank_takes_requests_without_their_keys_until_it_is_upgraded() {
-    let directory = tempfile::tempdir().unwrap();
-    unpack("0.1.0-embedded", directory.path());
-    let (_node, client) = start(&["--store", &format!("redb:{}", directory.path().display())]).await;
-    let opening = |name| Order::open(account(name)).reference("sign-up").settled();
-    let hold = Order::hold(account("A"), account("bob@A"), Amount::new(5)).reference("order-1");
-    assert_eq!(client.send(&opening("eve@A")).await.unwrap().code(), None);
-    assert_eq!(client.send(&opening("eve@A")).await.unwrap().code(), Some("account_exists"));
-    let error = client.send(&hold).await.unwrap_err().to_string();
-    assert!(error.contains("does not support references of holds") && error.contains("paxbank upgrade"), "{error}");
-
-    client.upgrade(&[].into(), PATIENCE).await.unwrap();
-    let first = [client.send(&opening("fay@A")).await.unwrap().id, client.send(&hold).await.unwrap().id];
-    assert!(first.iter().all(Option::is_some), "{first:?}");
-    assert_eq!([client.send(&opening("fay@A")).await.unwrap().id, client.send(&hold).await.unwrap().id], first);
-}
-
-#[tokio::test]
-async fn r21_an_older_bank_rejects_metadata_until_it_is_upgraded() {
-    let directory = tempfile::tempdir().unwrap();
-    unpack("0.1.0-embedded", directory.path());
-    let (_node, client) = start(&["--store", &format!("redb:{}", directory.path().display())]).await;
-    let sale = Order::pay(account("A"), account("bob@A"), Amount::new(5)).metadata("model", "large").within(PATIENCE);
-
-    let error = client.send(&sale).await.unwrap_err().to_string();
-    assert!(error.contains("does not support metadata") && error.contains("paxbank upgrade"), "{error}");
-    let card = Order::pay(account("A"), account("card@A"), Amount::new(5)).open_payee().metadata("model", "large");
-    assert_eq!(client.send(&card.within(PATIENCE)).await.unwrap_err().code(), "version");
-    let opened = client.whole_balance(account("card@A"), paxos_banking::client::ReadLevel::Local, PATIENCE).await;
-    assert_eq!(opened.unwrap_err().code(), "unknown_account", "a rejected sale opens no card");
-    let given_up = client.send(&sale.clone().id(client.new_id()).give_up()).await.unwrap();
-    assert_eq!(given_up.code(), Some("too_late"), "giving up still gets a final answer");
-
-    client.upgrade(&[].into(), PATIENCE).await.unwrap();
-    assert_eq!(client.send(&sale.settled()).await.unwrap().code(), None);
-    assert_balances(&client, [("A", 875), ("bob@A", 349), ("dora@A", 26)]).await;
-}
-
 /// In this store, `bob@A,A` have paid 300 to `dora@A`, and got a refund of 80.
 #[tokio::test]
 async fn the_index_of_0_5_0_is_kept_with_its_references_and_refunds() {
     const ORDER: &str = "919108f7-52d1-4320-9bac-f847db4148a8";
     let directory = tempfile::tempdir().unwrap();
-    unpack("0.5.0-indexed", directory.path());
+    unpack("0.5.0-indexed.tar.gz", directory.path());
     let index = || std::fs::read(directory.path().join("A.redb.index")).unwrap();
     let (before, store) = (index(), format!("redb:{}", directory.path().display()));
     let (_node, client) = start(&["--store", &store]).await;
@@ -226,7 +175,7 @@ async fn the_index_of_0_5_0_is_kept_with_its_references_and_refunds() {
 #[tokio::test]
 async fn a_hold_of_0_8_0_is_refunded_by_its_reference_while_an_unrelated_site_is_off() {
     let mut bank = Bank::prepared(Stores::Redb, 100).await;
-    unpack("0.8.0-hold", &bank.store_directory(""));
+    unpack("0.8.0-hold.tar.gz", &bank.store_directory(""));
     bank.run("A").await;
     bank.run("B").await;
     for name in ["A", "B"] {
@@ -237,26 +186,51 @@ async fn a_hold_of_0_8_0_is_refunded_by_its_reference_while_an_unrelated_site_is
     assert_eq!(refund["amount"], 20, "{refund}");
 }
 
-#[tokio::test]
-async fn l12_a_new_store_in_an_older_bank_rises_as_far_as_its_founders_and_renewals_need_an_upgrade() {
-    let mut bank = Bank::prepared(Stores::Redb, 100).await;
-    unpack("0.8.0-hold", &bank.store_directory(""));
-    for name in ["A", "B"] {
+/// Starts all nodes on the stores of a format level.
+async fn bank_at(level: u8) -> Bank {
+    let mut bank = Bank::prepared(Stores::Redb, 1_000_000).await;
+    unpack(&format!("level-{level}.tar.xz"), &bank.store_directory(""));
+    for name in NAMES {
         bank.run(name).await;
     }
-    std::fs::remove_dir_all(bank.store_directory("C")).unwrap();
-    bank.run("C").await;
-    succeeds(&bank, "members replace C --yes --deadline 50s").await;
     bank.all_ready().await;
-    for name in ["A", "B", "C"] {
-        bank.until(name, |status| status.levels.as_ref().is_some_and(|levels| levels.rises_to == 7)).await;
+    bank
+}
+
+async fn wait_for_level(bank: &Bank, level: u8) {
+    for name in NAMES {
+        bank.until(name, |status| status.levels.as_ref().is_some_and(|levels| levels.chain == level)).await;
     }
+}
 
-    let rule = "expiry --for gift-* --rest-to B --after 5y";
-    succeeds(&bank, rule).await;
-    let rejected = ends(&bank, 2, &format!("{rule} --renew")).await;
-    assert!(rejected.to_string().contains("paxbank upgrade"), "{rejected}");
+#[tokio::test]
+async fn l12_the_stopped_nodes_of_each_format_level_go_on_and_get_the_newest_features() {
+    for level in LEVEL_FIRST..=LEVEL_NEWEST {
+        let bank = bank_at(level).await;
+        succeeds(&bank, &format!("import {} --compare", bank.store_directory("old.jsonl").display())).await;
+        let takings = succeeds(&bank, "balance takings@C --read fresh").await;
+        assert_eq!(takings["settled"], 9, "the payment that was unsettled at level {level}");
+        wait_for_level(&bank, level).await;
 
-    succeeds(&bank, "upgrade").await;
-    assert_eq!(succeeds(&bank, &format!("{rule} --renew")).await["rules"][0]["renew"], true);
+        let again = succeeds(&bank, "transfer ann@A bob@B 7 --reference order-1 --note thanks").await;
+        assert_eq!(again.get("paid_before").is_some(), level >= LEVEL_WITH_EXTRAS, "level {level}: {again}");
+
+        succeeds(&bank, "expiry --for new-* --rest-to A --after 1y --packs").await;
+        succeeds(&bank, "transfer A new-1@A 10 --open --reference load-1 --metadata till=7 --wait settled").await;
+        wait_for_level(&bank, LEVEL_BASELINE.max(level)).await;
+        succeeds(&bank, "verify").await;
+
+        let raises = bank.chain("A").await.into_iter().filter(|block| matches!(block.change(), Some(Change::Level(_))));
+        let expected = usize::from(level > LEVEL_FIRST) + usize::from(level < LEVEL_BASELINE);
+        assert_eq!(raises.count(), expected, "the chain of level {level} rises in one step");
+    }
+}
+
+#[tokio::test]
+async fn l12_named_voters_raise_the_level_unasked_because_their_shops_cannot() {
+    let bank = bank_at(LEVEL_WITH_VOTERS).await;
+
+    succeeds(&bank, "members voters A").await;
+
+    wait_for_level(&bank, LEVEL_BASELINE).await;
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use paxos_banking::client::{Metadata, Order, PaymentsQuery};
-use paxos_banking::ledger::{LEVEL_WITH_METADATA, Wait};
+use paxos_banking::ledger::Wait;
 use paxos_banking::types::Amount;
 use paxos_banking::wire::client::{CallBody, CallLeg, ReplyBody, Transfer};
 use serde_json::{Value, json};
@@ -147,7 +147,7 @@ async fn r21_the_largest_metadata_reads_back_offline_after_settling_and_from_a_r
 }
 
 #[tokio::test]
-async fn r21_a_request_that_cannot_keep_its_metadata_pays_nothing_and_raises_no_level() {
+async fn r21_a_request_that_cannot_keep_its_metadata_pays_nothing() {
     let bank = bank(1_000, &["A"]).await;
     let http = Http::of(&bank, "A").await;
     let hold = succeeds(&bank, "hold A B 5").await["id"].as_str().unwrap().to_owned();
@@ -194,7 +194,6 @@ async fn r21_a_request_that_cannot_keep_its_metadata_pays_nothing_and_raises_no_
     assert_eq!(http.post("/v1/transfers", &empty).await.0, 200);
     bank.settled().await;
     assert_eq!(column(&succeeds(&bank, "payments").await["payments"], "amount"), json!([7]));
-    assert!(bank.until("A", |_| true).await.levels.unwrap().chain < LEVEL_WITH_METADATA);
 }
 
 #[tokio::test]
@@ -233,7 +232,6 @@ async fn r21_a_charge_of_0_releases_its_hold_at_every_entrance_and_stores_no_met
     bank.settled().await;
     let (_, balance) = http.get("/v1/accounts/A").await;
     assert_eq!((&balance["held"], &balance["spendable"]), (&json!(0), &json!(1_000)), "{balance}");
-    assert!(bank.until("A", |_| true).await.levels.unwrap().chain < LEVEL_WITH_METADATA);
 }
 
 #[tokio::test]

@@ -168,7 +168,6 @@ async fn the_first_reference_raises_the_format_level_while_a_node_is_down() {
     let mut bank = Bank::start(Stores::Redb, 100).await;
     let (status, reply) = bank.json(&["upgrade", "--without", "X"]).await;
     assert_eq!((status, &reply["error"]["code"]), (2, &json!("unknown_node")), "{reply}");
-    // A and B know from their stores which level C can read, even after a restart.
     for name in ["A", "B", "C"] {
         bank.kill(name).await;
     }
@@ -177,13 +176,13 @@ async fn the_first_reference_raises_the_format_level_while_a_node_is_down() {
     }
     let (status, reply) = bank.json(&["transfer", "A", "B", "1", "--reference", "R-1"]).await;
     assert_eq!((status, &reply["outcome"]), (0, &json!("approved")), "{reply}");
-    bank.until("A", |status| status.levels.as_ref().is_some_and(|levels| levels.chain == 4)).await;
+    bank.until("A", |status| status.levels.as_ref().is_some_and(|levels| levels.chain == 10)).await;
     bank.run("C").await;
-    bank.until("C", |status| status.levels.as_ref().is_some_and(|levels| levels.chain == 4)).await;
+    bank.until("C", |status| status.levels.as_ref().is_some_and(|levels| levels.chain == 10)).await;
     bank.all_ready().await;
     assert_eq!(bank.settled().await, Height(2), "the level is raised once");
     let (status, reply) = bank.json(&["upgrade"]).await;
-    assert_eq!((status, &reply["level"]), (0, &json!(10)), "an operator raises it further: {reply}");
+    assert_eq!((status, &reply["level"], &reply["height"]), (0, &json!(10), &json!(2)), "{reply}");
     tokio::time::timeout(Duration::from_secs(60), bank.json(&["verify"])).await.unwrap();
 }
 

@@ -13,12 +13,21 @@ use crate::http::requests::Http;
 
 const PAYERS: [&str; 3] = ["promo@A", "ann@A", "line@A"];
 const LIST: &str = "promo@A,ann@A,line@A";
+const SHOP: [(&str, u64); 5] = [("promo@A", 0), ("ann@A", 30), ("line@A", 100), ("shop@B", 0), ("till@A", 0)];
 
 /// Returns a bank with these opening balances, whose node A serves HTTP. B has `flags` besides.
 async fn bank_with(accounts: &[(&str, u64)], flags: &[&str]) -> (Bank, Http) {
+    bank_with_genesis("", accounts, flags).await
+}
+
+/// Like [`bank_with`], with further settings at the top of the genesis file.
+async fn bank_with_genesis(settings: &str, accounts: &[(&str, u64)], flags: &[&str]) -> (Bank, Http) {
     let mut bank = Bank::prepared(Stores::Redb, 0).await;
-    for name in NAMES {
-        let mut arguments = bank.arguments_with(name, accounts);
+    let all_arguments = NAMES.map(|name| bank.arguments_with(name, accounts));
+    let genesis = bank.store_directory("genesis.toml");
+    std::fs::write(&genesis, format!("{settings}\n{}", std::fs::read_to_string(&genesis).unwrap())).unwrap();
+
+    for (name, mut arguments) in NAMES.into_iter().zip(all_arguments) {
         let more: &[&str] = match name {
             "A" => &["--http-listen", "127.0.0.1:0"],
             "B" => flags,
@@ -33,7 +42,7 @@ async fn bank_with(accounts: &[(&str, u64)], flags: &[&str]) -> (Bank, Http) {
 }
 
 async fn shop() -> (Bank, Http) {
-    bank_with(&[("promo@A", 0), ("ann@A", 30), ("line@A", 100), ("shop@B", 0), ("till@A", 0)], &[]).await
+    bank_with(&SHOP, &[]).await
 }
 
 fn id(answer: &Value) -> TransferId {
@@ -136,8 +145,9 @@ async fn l15_l16_a_payment_and_its_refund_are_found_whole_before_and_after_their
 
 #[tokio::test]
 async fn l15_below_level_5_a_payer_that_paid_nothing_does_not_make_the_list_refused() {
-    let (bank, http) = shop().await;
-    // A list would raise the level. This group has the entries that a list has below level 5.
+    let (bank, http) = bank_with_genesis("unit = 'PTS:0'", &SHOP, &[]).await;
+    // The unit gives the chain level 3, which a list would raise. This group has the entries that a list has below
+    // level 5.
     let paid = bank.client().new_id();
     let body = json!({ "together": true, "transfers": [
         { "id": paid, "from": "ann@A", "to": "shop@B", "amount": 30 },

@@ -1,10 +1,9 @@
 //! Tests of stores that are lost, go back, or are taken over by another process (R11, R13).
 
-use paxos_banking::client::{State, Status};
-use paxos_banking::ledger::{LEVEL_NEWEST, LEVEL_WITH_METADATA, Wait};
+use paxos_banking::client::State;
+use paxos_banking::ledger::Wait;
 
 use crate::common::bank::{Bank, Stores, node};
-use crate::common::commands::succeeds;
 use crate::common::orders::send_request;
 use crate::common::process::NodeProcess;
 use crate::common::proxy::Way;
@@ -238,26 +237,4 @@ async fn a_node_continues_with_a_new_store_and_lost_approvals_can_be_paid_again(
     bank.all_ready().await;
     let chains = [bank.chain("A").await, bank.chain("C").await];
     assert!(chains[0] == chains[1] && chains[0].iter().any(|block| block.change().is_some()));
-}
-
-#[tokio::test]
-async fn l12_a_replaced_store_learns_how_far_the_format_level_may_rise_and_keeps_that() {
-    let mut bank = Bank::start(Stores::Redb, 100).await;
-    succeeds(&bank, "transfer C A 1 --reference R-1 --wait settled").await;
-    bank.kill("C").await;
-    std::fs::remove_dir_all(bank.store_directory("C")).unwrap();
-    bank.run("C").await;
-    bank.until("C", |status| status.state == State::Stopped).await;
-    succeeds(&bank, "members replace C --yes --deadline 50s").await;
-    bank.all_ready().await;
-
-    let knows_limit = |status: &Status| status.levels.as_ref().is_some_and(|levels| levels.rises_to == LEVEL_NEWEST);
-    bank.until("C", knows_limit).await;
-    succeeds(&bank, "transfer C A 1 --reference R-2 --metadata model=large --wait settled").await;
-    assert_eq!(succeeds(&bank, "status").await["nodes"]["C"]["level"], LEVEL_WITH_METADATA);
-
-    bank.kill("C").await;
-    bank.set_around("C", Way::Cut);
-    bank.run("C").await;
-    bank.until("C", knows_limit).await;
 }

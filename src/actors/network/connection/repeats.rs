@@ -11,9 +11,6 @@ use crate::paxos::liaison::ShopMessage;
 use crate::paxos::{Hello, Message};
 use crate::types::codec::DecodeError;
 
-/// The first version of the peer protocol that has empty frames.
-pub(in crate::actors::network) const EMPTY_FRAMES: u32 = 9;
-
 /// The number of unchanged HELLOs for which one empty frame stands: half as many as the peer waits for.
 const HELLOS_PER_EMPTY_FRAME: u32 = 4;
 
@@ -118,7 +115,7 @@ mod tests {
         let node: NodeId = "north".parse().unwrap();
         Hello {
             version: 2,
-            newest: EMPTY_FRAMES,
+            newest: crate::paxos::message::PROTOCOL_NEWEST,
             cluster: Hash::ZERO,
             node,
             to: "A".parse().unwrap(),

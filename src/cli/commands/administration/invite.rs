@@ -122,7 +122,7 @@ impl Invite {
     fn plans(&self, bank: &InvitingBank) -> Result<Vec<ShopPlan>, String> {
         let path = self.folder.join(certs::ACCESS);
         let access = access_file::read_even_if_empty(&path).map_err(|error| error.to_string())?;
-        let text = TomlText::new(&path, &access.text.whole);
+        let text = TomlText::new(&path, &access.text);
         let access_table = &text.parse().map_err(|error| error.to_string())?;
         let planner = Planner { flags: self, bank, access: &access, access_table };
 
@@ -163,12 +163,6 @@ impl Invite {
 
         let written = plans.iter().zip(identities).map(|(plan, identity)| self.write_invitation(bank, plan, identity));
         let written = written.collect::<Result<Vec<_>, _>>()?;
-        if !bank.takes_new_keys() {
-            let older = nodes_text(&bank.older_readers);
-            remark(format_args!(
-                "Until {older} runs this release, shops receive only limits and permissions from the voters."
-            ));
-        }
 
         if self.new_token {
             certs::remind_of_safe_copy(&self.folder);
@@ -229,18 +223,16 @@ impl Invite {
         let file = invitation.path.display();
 
         let is_new = !self.all && !bank.members.contains(&name);
-        let takes_settings = bank.takes_new_keys() && !bank.older.contains(&name);
-        let names_setting = !(self.advance.is_empty() && self.peers.is_empty());
         // The voters cannot announce an address to a shop that has lost them.
         let needs_addresses = bank.missing.contains(&name) && !self.peers.is_empty();
-        let mut must_be_carried = is_new || needs_addresses || names_setting && !takes_settings;
+        let mut must_be_carried = is_new || needs_addresses;
 
         if let Some(identity) = identity {
             let has_new_key = !invitation.has_key_of(&identity);
             if has_new_key && invitation.value("bank") != Some(&bank.cluster.to_string()) {
                 keep_earlier(&invitation.path, "the key of a shop of another bank")?;
             }
-            let needs_file = !takes_settings || plan.listens_elsewhere || needs_addresses || has_new_key;
+            let needs_file = plan.listens_elsewhere || needs_addresses || has_new_key;
             let has_changed = invitation.write(&plan.text, &identity, !self.all || needs_file)?;
             must_be_carried |= has_changed && needs_file;
         }

@@ -16,13 +16,9 @@ const EXAMPLES: &str = "Examples:
   paxbank upgrade --without C          node C is permanently down";
 
 const NOTES: &str = "\
-The format level determines what blocks may contain. A bank raises it automatically only up to the level of the
-release that created it. After you have updated all nodes, run this command to enable the new features.
-docs/operations/upgrading.md lists the levels.
-
-An upgrade cannot be undone. All nodes must support the new level, and older releases can no longer open their stores.
-Older clients can still pay and read balances, but cannot read the chain. Update the machines that run backups,
-webhooks and feeds first, because an older export --follow or follow exits when the level rises.
+The format level determines what blocks may contain. A bank raises it automatically when it first needs to, so you
+need this command only if a message or the upgrade guide (docs/operations/upgrading.md) asks for it. An upgrade cannot
+be undone, and all nodes must support the new level.
 
 Exit status: 0 the level is in effect; 2 usage error, or a node is too old; 3 timed out or a node is unreachable (safe
 to repeat); 130 interrupted.";

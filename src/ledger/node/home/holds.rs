@@ -22,7 +22,7 @@ use crate::ledger::refusal::Refusal;
 use crate::ledger::{AccountState, Deadline, Details, Held, HoldId, Request};
 use crate::types::{AccountId, Amount};
 pub(super) use lists::HoldLists;
-pub(super) use states::{Freezes, grounds_against_state};
+pub(super) use states::grounds_against_state;
 
 /// The largest number of open holds at one home.
 pub(super) const HOLDS_MAX: usize = 100_000;

@@ -64,19 +64,6 @@ impl Home {
         self.drain.set_kept_names(names);
     }
 
-    /// Sets the highest format level to which the first use of a feature may raise the chain, and the highest level
-    /// that all nodes can read.
-    #[must_use]
-    pub(crate) fn with_levels(mut self, may_rise_to: u8, read_by_all: u8) -> Self {
-        self.local.set_levels(may_rise_to, read_by_all);
-        self
-    }
-
-    /// Sets the first level of [`Self::with_levels`], when the node learns it.
-    pub(crate) fn set_level_limit(&mut self, may_rise_to: u8) {
-        self.local.set_level_limit(may_rise_to);
-    }
-
     /// Sets the limits of the access file.
     pub(crate) fn set_site_limits(&mut self, by_site: &BTreeMap<NodeId, SiteLimits>) {
         self.limited.set_site_limits(&self.local, by_site);

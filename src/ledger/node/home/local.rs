@@ -27,7 +27,6 @@ use crate::ledger::ignored_in_eq::IgnoredInEq;
 use crate::ledger::refusal::Refusal;
 use crate::ledger::{Bank, Details, Encumbrances, Entry, Extras, Grounds, Operation, Voters};
 use crate::types::{AccountId, NodeId, Seq};
-use level::LevelRaise;
 pub(super) use places::TransferAccounts;
 use search::LogTables;
 
@@ -48,7 +47,8 @@ pub(super) struct LocalBank {
     /// The time of this node, by which accounts expire here (E3).
     pub(super) wall_ms: u64,
     log_entries_max: usize,
-    raise: LevelRaise,
+    /// The format level to which this home raises the chain (L12).
+    target_level: Option<u8>,
     tables: IgnoredInEq<LogTables>,
 }
 
@@ -65,7 +65,7 @@ impl LocalBank {
             unsettled_schedules: Schedules::default(),
             wall_ms: 0,
             log_entries_max,
-            raise: LevelRaise::default(),
+            target_level: None,
             tables: IgnoredInEq::default(),
         };
         local.mark_all_parts_shared();

@@ -64,7 +64,6 @@ impl Home {
         self.set_ready();
         let mut step = Step { settle: self.local.missing_level().is_some(), ..Step::default() };
         self.repay_debts(&mut step);
-        self.repeat_freezes(&mut step);
         self.finish(step)
     }
 

@@ -109,7 +109,7 @@ impl Home {
     fn has_level_for(&self, order: &AccountOrder) -> bool {
         let account = order.account();
         match order.operation.action {
-            Action::Set { state, .. } if state.is_open() => self.local.can_cancel_or_reopen(&account),
+            Action::Set { state, .. } if state.is_open() => true,
             _ if order.successor().is_some() || order.schedule().and_then(Schedule::refill).is_some() => {
                 order.details.level() <= self.local.level()
             }

@@ -19,7 +19,7 @@ use crate::ledger::node::effect::Effect;
 use crate::ledger::{AccountOrder, Deadline, Details, Operation};
 use crate::types::{AccountId, Amount};
 
-/// Holds and freezes.
+/// Holds.
 impl Home {
     /// Repays debts and ends holds whose time is over, before anything else is decided. If there are too many holds,
     /// the rest ends in the next step.
@@ -44,16 +44,6 @@ impl Home {
     pub(super) fn next_hold_end(&self) -> Option<Deadline> {
         let may_end = self.is_deciding() && holds::has_room_for_ends(&self.local);
         may_end.then(|| self.holds.next_end(&self.clock)).flatten()
-    }
-
-    /// Appends the freezes that nodes of release 0.3.0 have forgotten (L9).
-    pub(super) fn repeat_freezes(&mut self, step: &mut Step) {
-        while self.is_deciding()
-            && let Some(freeze) = self.freezes.next_repetition(&self.local)
-        {
-            self.append_own(step, freeze);
-            step.settle = true;
-        }
     }
 }
 

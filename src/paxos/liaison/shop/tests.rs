@@ -1,15 +1,14 @@
 use super::*;
 use crate::node::testing::node;
-use crate::paxos::liaison::{Roster, SHOP_PROTOCOL, SiteState};
+use crate::paxos::liaison::{Roster, SiteState};
 use crate::paxos::roles::LinkChanged;
 
 const EPOCH: Epoch = Epoch { number: 1, token: 7 };
 
-/// Returns the shop S, with links to the voters A and B, which speak this version.
-fn shop(version: u32) -> ShopSide {
+/// Returns the shop S, with links to the voters A and B.
+fn shop() -> ShopSide {
     let mut shop = ShopSide::new(node("S"), EPOCH, &["A", "B", "C"].map(node).into(), Height(4), None);
     for peer in ["A", "B"].map(node) {
-        shop.view.on_hello(peer, version);
         shop.handle(ToLiaison::LinkChanged(LinkChanged { peer, up: true, votes: true }));
     }
     shop
@@ -37,7 +36,7 @@ fn roster(since: u64, count: u64, has_majority: bool) -> ToLiaison {
 
 #[test]
 fn d1_an_answer_covers_no_request_that_came_after_its_settle() {
-    let mut shop = shop(SHOP_PROTOCOL);
+    let mut shop = shop();
     assert_eq!(sent(shop.handle(ToLiaison::Delegate(Demand::AllLogs(3)))), [settle("A", 1, None)]);
     assert_eq!(sent(shop.handle(ToLiaison::Delegate(Demand::AllLogs(5)))), []);
     let outcome = CollectionOutcome { began: 3, not_heard: Some([node("T")].into()) };
@@ -46,7 +45,7 @@ fn d1_an_answer_covers_no_request_that_came_after_its_settle() {
 
 #[test]
 fn d1_a_shop_that_was_not_heard_refuses_nothing() {
-    let mut shop = shop(SHOP_PROTOCOL);
+    let mut shop = shop();
     shop.handle(ToLiaison::Delegate(Demand::AllLogs(3)));
     let outcome = CollectionOutcome { began: 3, not_heard: None };
     assert_eq!(sent(shop.handle(settled(1, "S"))), [RoleMessage::DelegationDone(outcome)]);
@@ -54,7 +53,7 @@ fn d1_a_shop_that_was_not_heard_refuses_nothing() {
 
 #[test]
 fn d1_an_order_whose_money_does_not_come_gets_a_collection_of_all_logs() {
-    let mut shop = shop(SHOP_PROTOCOL);
+    let mut shop = shop();
     for count in 1..=4 {
         let asked = sent(shop.handle(ToLiaison::Delegate(Demand::Money { oldest: 1, last: count })));
         assert_eq!(asked, [settle("A", count, (count < 4).then(BTreeSet::new))]);
@@ -63,14 +62,8 @@ fn d1_an_order_whose_money_does_not_come_gets_a_collection_of_all_logs() {
 }
 
 #[test]
-fn d1_a_shop_proposes_by_itself_among_voters_of_an_earlier_release() {
-    let steps = shop(SHOP_PROTOCOL - 1).handle(ToLiaison::Delegate(Demand::AllLogs(3)));
-    assert_eq!(sent(steps), [RoleMessage::Settle(Some(3))]);
-}
-
-#[test]
 fn d2_a_voter_without_a_majority_is_left_at_once_and_brings_no_money() {
-    let mut shop = shop(SHOP_PROTOCOL);
+    let mut shop = shop();
     shop.handle(ToLiaison::Delegate(Demand::AllLogs(3)));
     let messages = sent(shop.handle(roster(0, 1, false)));
     assert_eq!(messages[0], RoleMessage::Reachable(vec![(node("A"), false), (node("T"), false)]));
@@ -79,7 +72,7 @@ fn d2_a_voter_without_a_majority_is_left_at_once_and_brings_no_money() {
 
 #[test]
 fn d2_a_roster_that_is_late_or_follows_a_lost_one_changes_nothing() {
-    let mut shop = shop(SHOP_PROTOCOL);
+    let mut shop = shop();
     shop.handle(roster(0, 2, true));
     assert_eq!(sent(shop.handle(roster(0, 1, false))), []);
     assert_eq!(sent(shop.handle(roster(3, 4, false))), []);
@@ -89,8 +82,7 @@ fn d2_a_roster_that_is_late_or_follows_a_lost_one_changes_nothing() {
 
 #[test]
 fn d9_routine_goes_only_to_a_voter_with_a_beat_and_delays_no_urgent_demand() {
-    assert_eq!(sent(shop(SHOP_PROTOCOL - 1).handle(ToLiaison::Delegate(Demand::Routine))), []);
-    let mut shop = shop(SHOP_PROTOCOL);
+    let mut shop = shop();
     shop.handle(roster(0, 1, true));
     assert_eq!(sent(shop.handle(ToLiaison::Delegate(Demand::Routine))), []);
     shop.handle(roster(0, 2, true));

@@ -100,7 +100,7 @@ async fn b8_a_chain_comes_through_a_fire_at_head_office() {
         office.until_settled(&format!("later-{shop}")).await;
     }
     office.until("paxbank balance A --output json | jq -e '.total == 1000 - 30 + 5' && paxbank verify").await;
-    office.until("paxbank doctor | grep 'format level 6.*no account can expire'").await;
+    office.until("paxbank doctor | grep '^ok.*format level 10'").await;
 }
 
 #[tokio::test]

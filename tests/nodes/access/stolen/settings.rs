@@ -4,7 +4,6 @@ use paxos_banking::access::Identity;
 use paxos_banking::access::identity::Fingerprint;
 use paxos_banking::client::{Client, ClientOptions};
 use paxos_banking::entropy::Entropy;
-use paxos_banking::paxos::Message;
 use paxos_banking::types::NodeId;
 use paxos_banking::types::codec::decode;
 use paxos_banking::wire::client::CALL_LIMITS;
@@ -52,13 +51,11 @@ impl Office {
     }
 
     /// Links with a voter as the north, in this version of the protocol. Sends the lies, and returns the voter's SETTINGS.
-    async fn settings_for(&self, liar: &mut Liar, voter: &str, newest: u32, lies: &[serde_json::Value]) -> Notice {
+    async fn settings_for(&self, liar: &mut Liar, voter: &str, lies: &[serde_json::Value]) -> Notice {
         let stream = TcpStream::connect(&self.nodes[voter].peer_address).await.unwrap();
         let connector = connector(&self.directory.path().join("keys/north.pem"));
         let mut link = connector.connect("127.0.0.1".try_into().unwrap(), stream).await.unwrap();
-        let Message::Hello(mut hello) = liar.hello(voter.parse().unwrap()) else { unreachable!() };
-        hello.newest = newest;
-        write_frame(&mut link, &Message::Hello(hello)).await.unwrap();
+        write_frame(&mut link, &liar.hello(voter.parse().unwrap())).await.unwrap();
         for lie in lies {
             write_frame(&mut link, lie).await.unwrap();
         }
@@ -119,7 +116,7 @@ async fn d5_a_second_invitation_changes_only_what_its_flags_name() {
     office.fails("paxbank invite keys --all --advance '5 GEMS'", "--advance").await;
     assert_eq!(office.text("keys/access.toml"), access);
 
-    // Release 0.6.0 has kept no copy of an invitation.
+    // The folder may lack the copy of an invitation.
     office.run("west", "--config west.toml --client-listen 127.0.0.1:0").await;
     office.ok("paxbank members add west --deadline 50s; mv west.toml in-the-shop; rm keys/west.invitation").await;
     let key = office.text("keys/west.pem");
@@ -210,17 +207,10 @@ async fn t2_a_stolen_box_sets_nothing_and_hides_no_advance() {
         json!({ "FLOATS": ["float@north=1"] }),
     ];
     for voter in VOTERS {
-        office.settings_for(&mut liar, voter, 9, &lies).await;
+        office.settings_for(&mut liar, voter, &lies).await;
     }
     office.ok(&can_pay(2, 10)).await;
-    let Notice::Settings { voters, access, withdrawn } = office.settings_for(&mut liar, "A", 9, &[]).await;
+    let Notice::Settings { voters, access, withdrawn } = office.settings_for(&mut liar, "A", &[]).await;
     assert!(voters["A"] == office.nodes["A"].peer_address && voters["north"].is_null() && withdrawn.is_empty());
     assert_eq!(access, office.text("keys/access.toml"));
-
-    // A box of release 0.6.0 gets the rights and limits, and no key that it would reject.
-    let Notice::Settings { access, .. } = office.settings_for(&mut liar, "A", 8, &[]).await;
-    let known = ["withdrawn", "parts", "daily", "entries", "at", "tokens", "read", "debit", "open", "freeze", "may"];
-    let mut keys = access.lines().filter_map(|line| line.split_once(" = ")).map(|(key, _)| key);
-    assert!(keys.all(|key| known.contains(&key)) && access.contains("till-north"), "{access}");
-    assert!(!access.contains("[settings") && !access.contains("[same-key"), "{access}");
 }

@@ -1,7 +1,6 @@
 //! Tests that the metadata of lost approvals survives a restore.
 
 use super::{back_up, cut_off, list, restore, run_list_twice};
-use crate::common::commands::succeeds;
 use crate::http::requests::bank;
 use crate::payments::metadata::{assert_all_readers_agree, open_accounts, pay_in_every_way};
 
@@ -15,7 +14,6 @@ async fn r21_metadata_survives_a_restore_to_a_lower_level() {
 
     restore(&mut bank).await;
     let listed = list(&bank).await;
-    succeeds(&bank, "upgrade").await;
     run_list_twice(&bank, &listed).await;
 
     bank.settled().await;

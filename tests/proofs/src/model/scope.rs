@@ -38,7 +38,7 @@ pub struct Scope {
     pub timers: u8,
     /// The highest round of a ballot.
     pub rounds: u64,
-    /// The number of SETTLEs of each process that can arrive. With 0, shops propose by themselves, as in release 0.5.0.
+    /// The number of SETTLEs of each process that can arrive. With 0, shops propose by themselves.
     pub settles: u64,
     /// The nodes with slow disks. Other events can happen between their writes and the flushes.
     pub slow: &'static [&'static str],

@@ -2,11 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::actors::network::settings::SETTINGS_PROTOCOL;
 use crate::cli::CommandFailure;
 use crate::client::{Client, ClientError, MemberStatus, STATUS_WITHIN};
 use crate::ledger::members::ENDED_STORE;
-use crate::paxos::message::level_read_by;
 use crate::types::{Hash, NodeId, UnitTable};
 use crate::wire::connect::is_dial_out;
 
@@ -22,10 +20,6 @@ pub(super) struct InvitingBank {
     pub(super) left: BTreeSet<NodeId>,
     /// The members that have not found the voters since the bank was restored.
     pub(super) missing: BTreeSet<NodeId>,
-    /// The members with a release that knows no `[settings.NAME]`.
-    pub(super) older: BTreeSet<NodeId>,
-    /// The older members that get the access file as a copy, and would reject it with a key that they do not know.
-    pub(super) older_readers: BTreeSet<NodeId>,
 }
 
 impl InvitingBank {
@@ -50,15 +44,8 @@ impl InvitingBank {
         let homes = || report.believed().flat_map(|status| &status.homes).filter(|(node, _)| !left.contains(node));
         let members: BTreeSet<_> = homes().map(|(node, _)| *node).collect();
 
-        let level_of = |node| report.believed().filter_map(|status| status.levels.as_ref()?.read.get(node)).max();
-        let is_older = |node| level_of(node).is_some_and(|level| *level < level_read_by(SETTINGS_PROTOCOL));
-        let older: BTreeSet<_> = members.iter().filter(|node| is_older(*node)).copied().collect();
-
         let dialling_out = homes().filter(|(_, at)| at.as_deref().is_some_and(is_dial_out)).map(|(node, _)| *node);
         let dialling_out = dialling_out.collect();
-        let listening = homes().filter(|(_, at)| at.as_deref().is_some_and(|at| !is_dial_out(at)));
-        let readers = listening.map(|(node, _)| *node).chain(voters.iter().copied());
-        let older_readers = readers.filter(|node| older.contains(node)).collect();
 
         Ok(Self {
             missing: missing_since_restore(client).await?,
@@ -69,14 +56,7 @@ impl InvitingBank {
             members,
             dialling_out,
             left,
-            older,
-            older_readers,
         })
-    }
-
-    /// Returns true if the access file may have keys that release 0.6.0 rejects.
-    pub(super) fn takes_new_keys(&self) -> bool {
-        self.older_readers.is_empty()
     }
 }
 

@@ -126,11 +126,11 @@ pub(super) struct Till {
 
 impl Till {
     /// Returns the permissions of a till: to sell, top up, refund, open and freeze cards, and to read its shop's report.
-    pub(super) fn new_section(&self, token: Fingerprint, with_new_keys: bool) -> Vec<NewValue> {
+    pub(super) fn new_section(&self, token: Fingerprint) -> Vec<NewValue> {
         let shop = self.shop;
         let grants = [
             ("at", json!(shop)),
-            ("till", json!(with_new_keys.then_some(true))),
+            ("till", json!(true)),
             ("tokens", json!([token.to_string()])),
             ("read", json!([format!("*@{shop}")])),
             ("debit", json!(with_all(self.cards.clone(), vec![format!("sales@{shop}"), format!("cash@{shop}")]))),

@@ -121,7 +121,7 @@ impl Planner<'_> {
         let keeps_role = self.identity_of(shop).is_some_and(|own| own.is_limited() == is_limited);
         let keeps_certificate = keeps_hosts && keeps_role && !self.is_withdrawn(shop);
         let hosts = certificate_hosts(hosts, http_listen.map(String::as_str).into_iter().chain([client_listen]));
-        let identity = WantedIdentity { node: shop, is_limited, hosts, may_keep_key: bank.takes_new_keys() };
+        let identity = WantedIdentity { node: shop, is_limited, hosts };
 
         let values = self.settings_values(shop, exists, &settings, &named_floats);
         let similar = if exists { None } else { self.similar_site(shop) };
@@ -183,11 +183,6 @@ impl Planner<'_> {
         named_floats: &[Float],
     ) -> Vec<NewValue> {
         let mut values = Vec::new();
-        // Release 0.6.0 rejects these settings, so add none while it may read the file. Floats that the file already
-        // has must still be updated, because they override those of the invitation.
-        if !self.bank.takes_new_keys() && before.floats.is_empty() {
-            return values;
-        }
         let section = [SETTINGS, shop.as_str()];
         if named_floats.iter().any(|float| !before.floats.contains(float)) {
             values.push(NewValue::new(&section, "advance", json!(float_texts(&before.floats, named_floats))));
@@ -216,7 +211,7 @@ impl Planner<'_> {
             let token =
                 plan.token.insert(TillToken { secret: new_token()?, file: token_file(shop), overwrites: false });
             let fingerprint = Fingerprint::of(token.secret.as_bytes());
-            plan.values.extend(till(usual_till_name(shop)).new_section(fingerprint, self.bank.takes_new_keys()));
+            plan.values.extend(till(usual_till_name(shop)).new_section(fingerprint));
         }
         if let Some(before) = before {
             plan.values.extend(tills.into_iter().flat_map(|name| till(name).changed_lists(self.access_table, before)));

@@ -20,7 +20,7 @@ List all voters at once: 1, 3, 5 or 7 nodes that are always online. Settlement n
 All other nodes, including those added later, do everything except vote, and the bank can then have up to 64 nodes.
 You can change the voters at any time.
 
-This command raises the format level to 5, which earlier releases cannot read. All nodes restart automatically.
+All nodes restart automatically.
 
 Exit status: 0 these nodes vote, 2 usage error, 3 timed out (safe to repeat), 130 interrupted.";
 

@@ -83,7 +83,7 @@ impl TableOpener {
     /// Opens and loads the accounts of a table.
     pub(super) async fn run(&self, table: &GenesisTable) -> Finished {
         let bar = progress(table.accounts().len() as u64, "accounts");
-        let rows = iter(cards(table)).map(|card| self.open_row(card));
+        let rows = iter(cards(table)).map(|card| async move { self.open_and_load(&card).await });
         let rows: Vec<RowResult> = rows.buffered(ACCOUNTS_IN_FLIGHT).inspect(|_| bar.inc(1)).collect().await;
         bar.finish_and_clear();
         if self.has_unread_accounts.get() {
@@ -201,18 +201,6 @@ impl TableOpener {
                  one --from for each unit"
             ),
         }))
-    }
-
-    /// Opens and loads a row. If the bank's format level allows no colon in a name, uses the row's former account.
-    async fn open_row(&self, card: Card<'_>) -> RowResult {
-        let row = self.open_and_load(&card).await;
-        let lacks_level = row.opened.is_none() && row.failure.as_ref().is_some_and(|failure| failure.code == "version");
-        match former_account(card.account).filter(|former| lacks_level && !former.is_extended()) {
-            Some(account) => {
-                self.open_and_load(&Card { account, spelling: Spelling::new(account, card.name), ..card }).await
-            }
-            None => row,
-        }
     }
 
     async fn open_and_load(&self, card: &Card<'_>) -> RowResult {

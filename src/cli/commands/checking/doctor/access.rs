@@ -57,10 +57,7 @@ pub(super) fn check_all(statuses: &[&Status], findings: &mut CheckResults) {
         }
 
         if let Some(file) = &access.file {
-            // A shop of release 0.6.0 has only a part of the voters' file.
-            let mut all = statuses.iter().filter(|status| !status.is_limited()).flat_map(|status| &status.access);
-            let whole = all.find(|other| other.file_for_older.as_ref() == Some(file));
-            files.entry(whole.and_then(|whole| whole.file.as_ref()).unwrap_or(file)).or_default().push(status.node);
+            files.entry(file).or_default().push(status.node);
         }
     }
 

@@ -7,7 +7,6 @@ mod due;
 mod lending;
 mod lost_blocks;
 mod nodes;
-mod shop_versions;
 mod stores;
 
 use std::fmt;

@@ -4,14 +4,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{CheckResults, Subject, access, due, lending, lost_blocks, shop_versions};
+use super::{CheckResults, Subject, access, due, lending, lost_blocks};
 use crate::cli::commands::shared::clocks::{SKEW_MAX_MS, local_clock_error, seconds};
 use crate::client::{Client, Concern, Fault, LastHeard, NodeError, STATUS_WITHIN, State, Status, StatusReport};
+use crate::ledger::LEVEL_NEWEST;
 use crate::ledger::members::ENDED_STORE;
-use crate::ledger::{
-    LEVEL_NEWEST, LEVEL_WITH_EXTENDED_NAMES, LEVEL_WITH_METADATA, LEVEL_WITH_RENEWALS, LEVEL_WITH_SCHEDULES,
-    LEVEL_WITH_SUCCESSORS, LEVEL_WITH_UNIT,
-};
 use crate::types::shell::paxbank;
 use crate::types::{Height, NodeId, nodes_text};
 use crate::wire::remarks;
@@ -94,7 +91,7 @@ fn check_bank(report: &StatusReport, findings: &mut CheckResults) {
     check_tips(&statuses, findings);
     check_duplicates(&statuses, findings);
     check_versions(&statuses, findings);
-    check_level(report, &statuses, findings);
+    check_level(&statuses, findings);
     check_clocks(report, findings);
     access::check_all(&statuses, findings);
     access::check_backups(report, findings);
@@ -319,17 +316,16 @@ fn check_tips(statuses: &[&Status], findings: &mut CheckResults) {
     }
 }
 
-/// Checks that all nodes run the same version. If not, an update was begun and not finished. Old programs do not report
-/// their version.
+/// Checks that all nodes run the same version. If not, an update was begun and not finished.
 fn check_versions(statuses: &[&Status], findings: &mut CheckResults) {
     let mut nodes: BTreeMap<&str, Vec<NodeId>> = BTreeMap::new();
     for status in statuses {
-        let program = status.program.as_deref().unwrap_or("an older version that does not report its number");
-        nodes.entry(program).or_default().push(status.node);
+        if let Some(program) = &status.program {
+            nodes.entry(program).or_default().push(status.node);
+        }
     }
-    let has_versions = statuses.iter().any(|status| status.program.is_some());
     match nodes.len() {
-        _ if !has_versions => {}
+        0 => {}
         1 => findings.ok("bank", "all responding nodes run the same version"),
         _ => {
             let each = |(program, nodes): (&&str, &Vec<NodeId>)| format!("{}: {program}", nodes_text(nodes));
@@ -343,59 +339,18 @@ fn check_versions(statuses: &[&Status], findings: &mut CheckResults) {
     }
 }
 
-/// Checks the format level of the chain. In a bank that began with an older program, only an operator raises it.
-fn check_level(report: &StatusReport, statuses: &[&Status], findings: &mut CheckResults) {
+/// Checks that the chain has the newest format level, or gets it without an operator.
+fn check_level(statuses: &[&Status], findings: &mut CheckResults) {
     let levels = || statuses.iter().filter_map(|status| status.levels.as_ref());
     let Some(level) = levels().map(|levels| levels.chain).max() else { return };
-    let needs_upgrade = level < LEVEL_NEWEST && levels().all(|levels| levels.rises_to < LEVEL_NEWEST);
-    shop_versions::check(report, level, needs_upgrade.then_some(LEVEL_NEWEST), findings);
 
     let message = format!("its chain has the format level {level}");
-    if needs_upgrade {
-        let advice = match level {
-            _ if levels().any(|levels| levels.may_hold(LEVEL_WITH_RENEWALS)) => {
-                "Run paxbank upgrade once all nodes run this version and you will not roll back. Until then, paxbank \
-                 expiry --packs is rejected."
-            }
-            _ if levels().any(|levels| levels.may_hold(LEVEL_WITH_METADATA)) => {
-                "Run paxbank upgrade once all nodes run this version and you will not roll back. Until then, paxbank \
-                 expiry --renew is rejected."
-            }
-            _ if levels().any(|levels| levels.may_hold(LEVEL_WITH_SCHEDULES)) => {
-                "Run paxbank upgrade once all nodes run this version and you will not roll back. Until then, payments \
-                 with metadata are rejected."
-            }
-            ..LEVEL_WITH_UNIT => {
-                "Run paxbank upgrade once all nodes run this version and you will not roll back. Until then, freezes \
-                 and holds are unavailable."
-            }
-            LEVEL_WITH_UNIT => {
-                "Run paxbank upgrade once all nodes run this version and you will not roll back. Until then, payments \
-                 with a reference need the account's home site."
-            }
-            LEVEL_WITH_SUCCESSORS.. => {
-                "Run paxbank upgrade once all nodes run this version and you will not roll back. Until then, no \
-                 account can expire or be refilled."
-            }
-            LEVEL_WITH_EXTENDED_NAMES => {
-                "Run paxbank upgrade once all nodes run this version and you will not roll back. Until then, paxbank \
-                 replace cannot move the money of a lost card."
-            }
-            _ => {
-                "Run paxbank upgrade once all nodes run this version and you will not roll back. Until then, names \
-                 have at most 32 bytes and no colon."
-            }
-        };
-        return findings.warning(Fault::UpgradeUnfinished, "bank", message, advice);
+    if levels().any(|levels| levels.may_hold(LEVEL_NEWEST)) {
+        findings.ok("bank", message);
+    } else {
+        let advice = "To use all features, run paxbank upgrade once all nodes run this version.";
+        findings.warning(Fault::UpgradeUnfinished, "bank", message, advice);
     }
-
-    // Limited shops never raise the level, nor do nodes that lack its limit. That matters only to users of metadata.
-    let has_shops = statuses.iter().any(|status| status.homes.keys().any(|node| status.is_shop(*node)));
-    if level < LEVEL_WITH_METADATA && (has_shops || levels().any(|levels| levels.rises_to < LEVEL_WITH_METADATA)) {
-        let advice = "Before tills send metadata, run paxbank upgrade, and let every shop catch up.";
-        return findings.ok("bank", format!("{message}. {advice}"));
-    }
-    findings.ok("bank", message);
 }
 
 const CLOCK_ADVICE: &str = "Synchronize the clocks (NTP), because a site rejects ids that are more than a minute \

@@ -23,9 +23,8 @@ use crate::client::payments::Payment;
 use crate::client::{CheckedLeg, Client, Transfer};
 use crate::input::table::{ColumnUses, RoundNumber, SkippedRows, TableOptions};
 use crate::input::triplets::{Reader, Triplet, TripletError, TripletFault};
-use crate::ledger::level::program_for;
 use crate::ledger::voters::NODES_EVER_MAX;
-use crate::ledger::{Details, DetailsError, LEVEL_WITH_EXTRAS};
+use crate::ledger::{Details, DetailsError};
 use crate::types::text::printable;
 use crate::types::{AccountId, NodeId, TransferId, nodes_text};
 use crate::wire::client::Referred;
@@ -44,8 +43,6 @@ pub(super) struct Checked {
     homes: BTreeMap<NodeId, (u64, AccountId)>,
     /// First line with details that cannot be recorded, and the reason.
     invalid_details: Option<(u64, DetailsError)>,
-    /// First line that refunds a payment.
-    refund: Option<u64>,
     references: LineReferences,
     has_order_at_site: bool,
     pub(super) with_metadata: LinesWithMetadata,
@@ -68,8 +65,6 @@ pub(super) struct TransferLines {
     pub(super) ids: Ids,
     /// True if a line with a reference names a site.
     pub(super) has_order_at_site: bool,
-    /// True if the chain has room for references and notes.
-    records_details: bool,
     flags: LineFlags,
 }
 
@@ -120,7 +115,6 @@ impl Checked {
             repeats: Repeats::new(),
             homes: BTreeMap::new(),
             invalid_details: None,
-            refund: None,
             references: LineReferences::default(),
             has_order_at_site: false,
             with_metadata: LinesWithMetadata::default(),
@@ -189,41 +183,17 @@ impl Checked {
             }
         }
         self.count += 1;
-        if details.is_refund() {
-            self.refund.get_or_insert(number);
-        }
         self.has_order_at_site |= details.reference.is_some() && from.is_remote_part();
         self.repeats.add(content(triplet), LineLabel::new(details, others))?;
-        self.references.add(number, *from, details)?;
+        self.references.add(*from, details)?;
         self.with_metadata.add(number, *from, details);
         rmp_serde::encode::write(&mut self.spool, &(number, from, to, amount, details, others))
             .map_err(io::Error::other)
     }
 
-    /// Fails if the chain cannot record the details of all lines.
-    ///
-    /// `records_details` is true if the chain has room for references and notes. Error messages call the file `shown`.
-    pub(super) fn check_recordable(&mut self, records_details: bool, shown: &str) -> Result<(), CommandFailure> {
-        let fault = if records_details {
-            self.first_invalid_details().map_err(|error| temp_file_error(&error))?
-        } else {
-            // Without its details, a refund or a payment with a reference would become an ordinary payment.
-            let program = program_for(LEVEL_WITH_EXTRAS);
-            let advice = format!("once all nodes run paxbank {program} or later, run paxbank upgrade");
-            let refund = self.refund.map(|number| (number, "it is a refund".to_owned()));
-            let reference = self.references.first.as_ref();
-            let reference = reference.map(|(number, reference)| (*number, format!("it has the reference {reference}")));
-            let advice = match refund {
-                None => {
-                    format!("{advice}; or rename the column to comment, but then each run of the file pays it again")
-                }
-                Some(_) => advice,
-            };
-            let fault = refund.or(reference);
-            fault.map(|(number, what)| {
-                (number, format!("{what}, which this bank's format level does not support yet: {advice}"))
-            })
-        };
+    /// Fails if the chain cannot record the details of all lines. Error messages call the file `shown`.
+    pub(super) fn check_recordable(&mut self, shown: &str) -> Result<(), CommandFailure> {
+        let fault = self.first_invalid_details().map_err(|error| temp_file_error(&error))?;
         let Some((number, why)) = fault else { return Ok(()) };
         let line = usize::try_from(number).unwrap_or(usize::MAX);
         let error = TripletError { line, fault: TripletFault::Form(why) };
@@ -308,7 +278,7 @@ impl Checked {
         Err(TripletError { line, fault: TripletFault::UnknownAccount { account, known } })
     }
 
-    pub(super) fn into_lines(self, ids: Ids, records_details: bool) -> Result<TransferLines, CommandFailure> {
+    pub(super) fn into_lines(self, ids: Ids) -> Result<TransferLines, CommandFailure> {
         let lines = || {
             let mut spool = self.spool.into_inner().map_err(io::IntoInnerError::into_error)?;
             spool.rewind()?;
@@ -319,7 +289,6 @@ impl Checked {
                 numbers: self.repeats.count()?,
                 ids,
                 has_order_at_site: self.has_order_at_site,
-                records_details,
                 flags: self.flags,
             })
         };
@@ -361,11 +330,9 @@ impl TransferLines {
     }
 
     fn read(&mut self) -> io::Result<TransferLine> {
-        let (number, triplet, stored_details, others) = read_spooled_line(&mut self.spool)?;
+        let (number, triplet, details, others) = read_spooled_line(&mut self.spool)?;
         let place = self.numbers.next(content(&triplet))?;
-        // The details are not part of the id, because the level of the chain may be raised between two runs.
         let key = self.ids.line(&triplet, place.number);
-        let details = if self.records_details { stored_details } else { Details::default() };
         let balancing = self.flags.balancing(triplet, &details, others);
         Ok(TransferLine { number, place, triplet, details, key, balancing })
     }

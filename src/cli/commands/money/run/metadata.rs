@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use crate::cli::CommandFailure;
 use crate::client::{Client, Status, StatusReport};
-use crate::ledger::level::program_for;
 use crate::ledger::voters::NODES_EVER_MAX;
 use crate::ledger::{Details, LEVEL_WITH_METADATA};
 use crate::types::{AccountId, NodeId};
@@ -45,10 +44,9 @@ impl LinesWithMetadata {
         for (site, line) in &self.by_site {
             let site = heirs.get(site).unwrap_or(site);
             if report.nodes.get(site).and_then(Option::as_ref).is_some_and(rejects_metadata) {
-                let program = program_for(LEVEL_WITH_METADATA);
                 return Err(CommandFailure::usage(format!(
-                    "{shown}, line {line}: the format level of {site} does not support metadata yet. Once all nodes \
-                     run paxbank {program} or later, run paxbank upgrade. Nothing was sent."
+                    "{shown}, line {line}: the format level of {site} does not support metadata yet. Run paxbank \
+                     upgrade, and let {site} catch up. Nothing was sent."
                 )));
             }
         }
@@ -58,7 +56,5 @@ impl LinesWithMetadata {
 
 /// Returns true if a node lacks the format level for metadata, and would not raise it at the first use.
 fn rejects_metadata(status: &Status) -> bool {
-    let Some(levels) = status.levels.as_ref().filter(|levels| levels.chain < LEVEL_WITH_METADATA) else { return false };
-    let mut members = status.homes.keys().filter(|node| !status.heirs.contains_key(*node));
-    !levels.may_hold(LEVEL_WITH_METADATA) || members.any(|node| levels.read.get(node) < Some(&LEVEL_WITH_METADATA))
+    status.levels.as_ref().is_some_and(|levels| !levels.may_hold(LEVEL_WITH_METADATA))
 }

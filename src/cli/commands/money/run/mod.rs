@@ -61,10 +61,9 @@ use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::consent::Consent;
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, Output, count, remark};
-use crate::client::{Client, ClientOptions, ClockLead, State, Status, StatusReport};
+use crate::client::{Client, ClientOptions, ClockLead, StatusReport};
 use crate::input::approvals;
 use crate::input::table::{TableOptions, as_text};
-use crate::ledger::LEVEL_WITH_EXTRAS;
 use crate::types::{Height, NodeId, TransferId};
 use balancing::LineFlags;
 use book::HistoryWriter;
@@ -119,7 +118,7 @@ person at a terminal, it sends nothing and exits with status 2, unless you pass 
 
 In a CSV file or spreadsheet, the columns reference, note and for work like the flags of paxbank transfer. An account
 can use a reference only once, so a file with a reference in every line is safe to repeat with the same flags, even
-without --run-id. A bank that was created by an older release may need paxbank upgrade before it accepts references.
+without --run-id.
 
 A column such as metadata.model gives each payment that metadata key. A line with metadata needs a reference.
 
@@ -354,7 +353,7 @@ impl RunFile {
         checked.check_homes(&nodes).map_err(|error| invalid_line(&error, shown))?;
         let report = client.status().await?;
         checked.with_metadata.check(client, &report, shown)?;
-        checked.check_recordable(may_hold_details(&report), shown)?;
+        checked.check_recordable(shown)?;
 
         // A spreadsheet rounds long numbers. With a rounded reference, an earlier payment would be made again.
         checked.check_round_numbers(client, within, shown).await?;
@@ -380,7 +379,7 @@ impl RunFile {
             None => (new_id(&client, report), client.seen()),
         };
 
-        let mut lines = checked.into_lines(Ids::new(run), may_hold_details(report))?;
+        let mut lines = checked.into_lines(Ids::new(run))?;
         if self.run_id.is_none() {
             lines.ids = Ids::new(self.marked_id(run, &lines));
         }
@@ -390,17 +389,6 @@ impl RunFile {
         let forgotten = ForgottenPayments::new(&client, ids, within, height_before_run);
         Ok((Homes { client, within, ids, forgotten, is_new_run: self.run_id.is_none() }, lines))
     }
-}
-
-/// Returns false if the nodes report that the chain has no room for references and notes, and will not get it when the
-/// first is used.
-fn may_hold_details(report: &StatusReport) -> bool {
-    let statuses = || report.nodes.values().flatten();
-    let has_room = |status: &Status| status.levels.as_ref().is_some_and(|levels| levels.may_hold(LEVEL_WITH_EXTRAS));
-
-    // A node that is not ready may lack the block that raised the level. In doubt the details are sent, because a site
-    // rejects those that it cannot record, whereas a line without its reference could be paid twice.
-    statuses().any(has_room) || statuses().all(|status| status.state != State::Ready)
 }
 
 /// Largest difference between clocks without a warning, in milliseconds. Homes accept ids that are this far ahead.

@@ -6,7 +6,6 @@ use super::equal_rows::LineLabel;
 use super::ids::bits;
 use super::repeats::Repeats;
 use crate::ledger::Details;
-use crate::types::text::printable;
 use crate::types::{AccountId, Hasher};
 
 /// References of the lines that were read.
@@ -14,17 +13,14 @@ use crate::types::{AccountId, Hasher};
 pub(super) struct LineReferences {
     /// Number of lines with a reference.
     pub(super) count: u64,
-    /// First line with a reference, and the reference.
-    pub(super) first: Option<(u64, String)>,
     /// Hashes of the payers with their references, to find repetitions.
     pub(super) uses: Option<Repeats>,
 }
 
 impl LineReferences {
-    pub(super) fn add(&mut self, line: u64, payer: AccountId, details: &Details) -> io::Result<()> {
-        let (Some(used), Some(reference)) = (use_of(payer, details), &details.reference) else { return Ok(()) };
+    pub(super) fn add(&mut self, payer: AccountId, details: &Details) -> io::Result<()> {
+        let Some(used) = use_of(payer, details) else { return Ok(()) };
         self.count += 1;
-        self.first.get_or_insert_with(|| (line, printable(reference)));
         self.uses.get_or_insert_with(Repeats::new).add(used, LineLabel::default())
     }
 }

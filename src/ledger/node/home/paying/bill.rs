@@ -185,11 +185,7 @@ impl Bill<'_> {
     fn entry_that_names(&self, Described { request, details, .. }: &Described, position: usize) -> PlannedEntry {
         let has_reference = match details {
             // Without its kind, the reference of a hold is only a text (K2), but would be a payment's on a transfer.
-            // The index of release 0.6.0 makes that mistake even with the kind. So the leg omits the reference if the
-            // chain is below level 7, and the bank began with a program that does not know that level.
-            Details { until_ms: Some(_), reference_kind, .. } => {
-                !reference_kind.is_payment() && !self.leg.omits_references_of_zeros
-            }
+            Details { until_ms: Some(_), reference_kind, .. } => !reference_kind.is_payment(),
             // The payee can charge a hold, and must not use up the references of other accounts.
             Details { from_hold: Some(_), .. } => self.named_by_hold.contains(&request.from),
             _ => true,

@@ -25,8 +25,7 @@ impl Home {
         if !self.local.is_home_of(account) {
             return step.actions.reply(ticket, self.not_home(account));
         }
-        // A refusal stores the account's name, which may need a higher format level.
-        if !self.is_ready() || !self.local.can_cancel_or_reopen(&account) {
+        if !self.is_ready() {
             return step.actions.reply(ticket, Answer::NotReady);
         }
 

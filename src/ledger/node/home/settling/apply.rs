@@ -134,10 +134,6 @@ impl Home {
         self.forwarding.note_replaced_debtors(&self.local, block);
         self.forward_due(&mut step);
 
-        // Nodes of release 0.3.0 lose a freeze when another site opens or reopens its part of the account (L9).
-        self.freezes.note_lost_freezes(&self.local, block);
-        self.repeat_freezes(&mut step);
-
         // A new unit changes the meaning of pending amounts in its accounts, so these orders must not be
         // tried again (U5).
         if let Some(Change::FurtherUnit(further)) = block.change() {

@@ -60,7 +60,7 @@ fn u8_blocks_and_a_genesis_with_more_than_two_decimals_need_the_fifth_level() {
 }
 
 #[test]
-fn n2_a_home_records_nothing_about_an_extended_name_below_the_fifth_level() {
+fn n2_a_home_approves_nothing_with_an_extended_name_below_the_fifth_level() {
     let (id, account, wait) = (1.into(), account("c:1@A"), Wait::Local);
     let request = Request { id, from: "A".parse().unwrap(), to: account, amount: Amount::new(1), wait };
     let member = |id: u128| Described {
@@ -74,7 +74,6 @@ fn n2_a_home_records_nothing_about_an_extended_name_below_the_fifth_level() {
         Order::Transfers(vec![request], Deadline::NEVER),
         Order::Legs { legs: vec![member(1).into(), member(2).into()], together: true },
         Order::Set { id, account, state: AccountState::Frozen, wait },
-        Order::Cancel { id, account },
     ] {
         let writes = |level| {
             let (mut home, _) =

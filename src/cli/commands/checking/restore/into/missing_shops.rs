@@ -73,7 +73,7 @@ fn needs_limits(shop: NodeId, folder: &Path, access: &AccessFile, ending: &Endin
 
     // Without its certificate, only the name beside a revoked fingerprint and the shop's address are left. The history
     // does not say whether a shop is limited, but a limited one always dials out.
-    let is_revoked = access.text.whole.contains(&format!("\"{shop} sha256:"));
+    let is_revoked = access.text.contains(&format!("\"{shop} sha256:"));
     let address = ending.bank.members().nodes().get(&shop).and_then(|member| member.address.as_deref());
     !is_revoked && address.is_some_and(is_dial_out)
 }

@@ -43,12 +43,9 @@ fn k2_entries_of_0_lack_a_reference_that_could_be_taken_for_a_payments() {
     Sites::run(&BALANCES, |sites| {
         sites.change("A", Change::Level(LEVEL_WITH_KEYS));
         let as_text = leg(1, &["promo@A", "pack@A"], 1, &call().held_until(1_000_000));
-        let beside_older_nodes = Leg { omits_references_of_zeros: true, ..leg(2, &["promo@A", "pack@A"], 1, &hold()) };
-        for hold in [as_text, beside_older_nodes] {
-            let home = sites.at("A");
-            assert_eq!(submit(home, hold), "approved");
-            assert_eq!(home.local.time_and_details_of(home.last_seq()).1.unwrap().reference, None);
-        }
+        let home = sites.at("A");
+        assert_eq!(submit(home, as_text), "approved");
+        assert_eq!(home.local.time_and_details_of(home.last_seq()).1.unwrap().reference, None);
     });
 }
 

@@ -1,7 +1,7 @@
 use crate::ledger::AccountState::{self, Closed, Frozen, Open};
 use crate::ledger::node::home::tests::sites::{Sites, account, outcomes, payment};
 use crate::ledger::node::home::tests::{node, ticket};
-use crate::ledger::{Action, Change, Details, LEVEL_WITH_FURTHER_UNITS, Lack, LogOffer, Operation, Removal, Wait};
+use crate::ledger::{Action, Change, Details, Lack, LogOffer, Operation, Removal, Wait};
 use crate::types::{Amount, Seq};
 
 const SPREAD: &[(&str, u64)] = &[("card@A", 30), ("card..A@B", 30), ("card..A@C", 30)];
@@ -121,50 +121,18 @@ fn l9_a_closed_account_stays_closed_whatever_other_sites_do() {
     });
 }
 
-/// Settles an entry with which `site` acts as a node of release 0.3.0 would. Returns the log of B afterwards.
-fn log_of_b_after(sites: &mut Sites, site: &str, action: Action) -> Vec<Action> {
-    let log = LogOffer { first: Seq(1), operations: vec![Operation { id: 9.into(), action }], ..LogOffer::default() };
-    sites.at("B");
-    sites.settle_offers("B", [(node(site), log)]);
-    sites.at("B").log().map(|operation| operation.action).collect()
-}
-
-/// Runs a test in a bank in which B has frozen a card of A, and C has no remote part of it.
-fn with_card_that_b_froze(test: impl Fn(&mut Sites)) {
+#[test]
+fn l9_a_site_that_has_missed_a_freeze_gets_no_money() {
     Sites::run(&[("card@A", 30)], |sites| {
         assert_eq!(set(sites, "B", (1, "card..A@B", Frozen)), "approved");
         sites.settle(&["B"]);
-        test(sites);
-    });
-}
 
-#[test]
-fn l9_a_site_that_has_missed_a_freeze_gets_no_money() {
-    with_card_that_b_froze(|sites| {
         let (from, to) = (account("card@A"), account("card..A@C"));
-        log_of_b_after(sites, "C", Action::Open { account: to });
+        let operations = vec![Operation { id: 9.into(), action: Action::Open { account: to } }];
+        sites.at("B");
+        sites.settle_offers("B", [(node("C"), LogOffer { first: Seq(1), operations, ..LogOffer::default() })]);
         sites.catch_up("A");
         let lack = Lack { to, from, has: Amount::ZERO, lacks: Amount::new(30), id: 5.into() };
         assert_eq!(sites.at("A").pulled(node("C"), &[lack]), []);
     });
-}
-
-#[test]
-fn l9_a_site_repeats_its_freeze_after_each_entry_with_which_0_3_0_forgets_it() {
-    let opening = ("C", Action::Open { account: account("card..A@C") });
-    let reopening = ("A", Action::Set { account: account("card@A"), state: Open });
-    for (site, action) in [opening, reopening] {
-        with_card_that_b_froze(|sites| {
-            let freeze = Action::Set { account: account("card..A@B"), state: Frozen };
-            assert_eq!(log_of_b_after(sites, site, action), [freeze]);
-        });
-        with_card_that_b_froze(|sites| {
-            sites.change("B", Change::Level(LEVEL_WITH_FURTHER_UNITS));
-            assert_eq!(log_of_b_after(sites, site, action), [], "no such node reads this chain");
-        });
-        with_card_that_b_froze(|sites| {
-            assert_eq!(set(sites, "B", (2, "card..A@B", Open)), "approved");
-            assert_eq!(log_of_b_after(sites, site, action).len(), 1, "a freeze that has ended is not repeated");
-        });
-    }
 }

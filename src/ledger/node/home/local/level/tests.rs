@@ -6,8 +6,7 @@ use crate::ledger::node::effect::Effect;
 use crate::ledger::node::home::tests::{answer, approved, home, node, request, start, submit, ticket};
 use crate::ledger::node::home::{Home, HomeAction};
 use crate::ledger::{
-    AccountState, Answer, Block, Candidate, Change, HomeLimits, HomeStart, LEVEL_WITH_FURTHER_UNITS, LogOffer, Logs,
-    Value, Wait,
+    AccountState, Answer, Block, Candidate, Change, HomeLimits, HomeStart, LogOffer, Logs, Value, Wait,
 };
 
 const SETTLE_ALL: Effect<HomeAction> = Effect::Act(HomeAction::Settle(Some(0)));
@@ -22,7 +21,7 @@ fn home_that_is_ahead() -> Home {
     home.keep_time(1_800_000_000_000);
     submit(&mut home, request(1, "B", 10));
     assert_eq!(freeze(&mut home), Some(Answer::NotReady));
-    assert_eq!(home.raise_level(LEVEL_WITH_FURTHER_UNITS), [SETTLE_ALL]);
+    assert_eq!(home.raise_level(LEVEL_BASELINE), [SETTLE_ALL]);
     assert_eq!(freeze(&mut home), Some(approved(2, None)));
     home
 }
@@ -49,7 +48,7 @@ fn r14_a_log_that_is_ahead_of_the_chain_is_in_no_offer_and_in_no_block() {
 #[test]
 fn l12_a_home_settles_the_raise_and_then_the_entries_that_waited_for_it() {
     let mut home = home_that_is_ahead();
-    assert_eq!(settle(&mut home).change(), Some(&Change::Level(LEVEL_WITH_FURTHER_UNITS)));
+    assert_eq!(settle(&mut home).change(), Some(&Change::Level(LEVEL_BASELINE)));
     assert_eq!(home.collection_done(0, None), [Effect::Act(HomeAction::Settle(None))]);
     assert_eq!(settle(&mut home).entry_count(), 2);
     assert_eq!(home.collection_done(0, None), []);
@@ -66,31 +65,31 @@ fn l12_another_proposer_raises_the_level_for_a_home_that_reaches_no_majority() {
         let Value::Built(block) = other.compose(&logs).value else { panic!("the log of A is never settled") };
         drop((ahead.apply(&block), other.apply(&block)));
         changes.push(block.change().cloned());
-        assert!(changes.len() <= 4, "{changes:?}");
+        assert!(changes.len() <= 2, "{changes:?}");
     }
-    assert_eq!(changes, [Some(2), Some(3), Some(LEVEL_WITH_FURTHER_UNITS), None].map(|level| level.map(Change::Level)));
+    assert_eq!(changes, [Some(Change::Level(LEVEL_BASELINE)), None]);
 }
 
 #[test]
-fn l12_a_restarted_home_raises_the_chain_to_the_level_of_its_log() {
+fn l12_a_restarted_home_raises_the_chain_for_its_log() {
     let before = home_that_is_ahead();
     let stored = HomeStart { log: before.log().copied().collect(), ..start() };
     let (home, _) = Home::new(node("A"), 2, HomeLimits::default(), stored).unwrap();
     let mut home = home.with_extras(before.extras_from(before.log_first(), usize::MAX));
     assert_eq!(home.begin_serving(), [SETTLE_ALL]);
-    assert_eq!(settle(&mut home).change(), Some(&Change::Level(LEVEL_WITH_UNIT)));
+    assert_eq!(settle(&mut home).change(), Some(&Change::Level(LEVEL_BASELINE)));
     assert_eq!(settle(&mut home).entry_count(), 2);
 }
 
 #[test]
 fn l12_a_raise_goes_before_the_change_of_an_operator_without_ending_it() {
     let mut home = home();
-    drop(home.raise_level(LEVEL_WITH_FURTHER_UNITS));
+    drop(home.raise_level(LEVEL_BASELINE));
     let unit = Change::Unit("kWh:0".parse().unwrap());
     drop(home.change(ticket(0), unit.clone()));
     let empty = |name| (node(name), Arc::new(Candidate { accepted: None, log: LogOffer::default() }));
     let composition = home.compose(&Logs::Collected(["A", "B"].map(empty).into()));
     assert_eq!(composition.left_out, [node("A")].into(), "so the collection is not complete");
-    assert_eq!(settle(&mut home).change(), Some(&Change::Level(LEVEL_WITH_FURTHER_UNITS)));
+    assert_eq!(settle(&mut home).change(), Some(&Change::Level(LEVEL_BASELINE)));
     assert_eq!(settle(&mut home).change(), Some(&unit));
 }
