@@ -4,9 +4,9 @@
 #   tests/campaigns.sh [simulation] [planted] [page] [clients] [orders] [languages] [kubernetes] [package]     all eight without a name
 #   tests/campaigns.sh examples     the credits service and the gift cards in examples/, over two simulated years
 #   tests/campaigns.sh install      the wheel and the npm package with the binary, installed without Rust
-#   tests/campaigns.sh released     a chain of shops with a box of 0.6.0, which it builds from the history; needs root
+#   tests/campaigns.sh released     a chain of shops with a box of the last release, built from the history; needs root
 #   tests/campaigns.sh second-year  twenty seeded years of a retail chain's operator, with the manual's commands; needs root
-#   tests/campaigns.sh upgrades     rolling upgrades from the releases in RELEASES, or else from two of them
+#   tests/campaigns.sh upgrades     upgrades from the releases in RELEASES, or else from two of them
 #   tests/campaigns.sh tables       random spreadsheets, also read by 0.8.0 and 0.9.0, which it builds from the history
 #   tests/campaigns.sh training     a short deploy/train with the program of the tests
 #   tests/campaigns.sh trained      the suite nodes with the program of deploy/build
@@ -69,7 +69,7 @@ for part; do
             tests/campaigns/kubernetes/run "${CARGO_TARGET_DIR:-target}/debug/paxbank"
             ;;
         released)
-            release=$(tests/scripts/released-program 0.6.0)
+            release=$(tests/scripts/released-program)
             PAXBANK_RELEASED=$release tests/all.sh nodes nat::remote
             ;;
         second-year) SECOND_YEAR_SEEDS=${SECOND_YEAR_SEEDS:-20} tests/all.sh nodes nat::second_year ;;
@@ -79,7 +79,7 @@ for part; do
             cargo test "${packages[@]}" --test nodes --no-run
             read -ra versions <<< "${RELEASES:-}"
             tests/campaigns/upgrades/run "${CARGO_TARGET_DIR:-target}/debug/paxbank" "${versions[@]}"
-            release=$(tests/scripts/released-program 0.9.0)
+            release=$(tests/scripts/released-program)
             python3 -B tests/campaigns/orders/upgrade.py "${CARGO_TARGET_DIR:-target}/debug/paxbank" "$release"
             ;;
         tables)

@@ -1,8 +1,8 @@
-"""Takes a retail chain from release 0.9.0 to metadata: a rolling upgrade, a shop that stays behind, and a restore.
+"""Upgrades a retail chain node by node, takes a voter back, and restores a backup from before the upgrade.
 
-    python3 tests/campaigns/orders/upgrade.py PROGRAM OLD     both are a paxbank with HTTP, and OLD is release 0.9.0
+    python3 tests/campaigns/orders/upgrade.py PROGRAM OLD     both are a paxbank with HTTP, and OLD is the last release
 
-At each stage, a sale with metadata is either stored with it, or rejected without being paid (rule R21).
+Nobody runs `paxbank upgrade`, so the voters must raise the format level for the shop's metadata by themselves (L12).
 """
 
 import asyncio
@@ -32,47 +32,29 @@ class Upgrade:
 
     async def run(self) -> None:
         await self.cluster.start()
+        await self.cluster.run_until_done("export before.jsonl")
         self.cluster.program = self.new
-        for stage in (self.update_voters, self.keep_old_shop, self.enable_metadata, self.restore):
+        for stage in (self.update_voters, self.take_voter_back, self.update_shop, self.restore):
             await stage()
             await self.check_ledger()
             print(f"upgrade: {stage.__name__} passed, with {len(self.paid)} sales so far", flush=True)
 
     async def update_voters(self) -> None:
         for voter in VOTERS:
-            await self.expect_only_plain_sales()
             await self.restart(voter)
+            await self.wait_for_level()
+            await self.sell_everywhere()
 
-    async def keep_old_shop(self) -> None:
-        await self.expect_failure("upgrade", f"{SHOP} runs an old version")
-        await self.expect_only_plain_sales()
+    async def take_voter_back(self) -> None:
+        for program in (self.old, self.new):
+            self.cluster.program = program
+            await self.restart("west")
+            await self.sell_everywhere()
 
-        file = "from,to,amount,reference,metadata.a\ncash@hq,sales@hq,1,F-1,\ncash@hq,sales@hq,1,F-2,b\n"
-        (self.cluster.folder / "sales.csv").write_text(file)
-        await self.expect_failure("run sales.csv", "Nothing was sent")
-
-        # A voter can still go back, because no store has anything new.
-        self.cluster.program = self.old
-        await self.restart("west")
-        self.cluster.program = self.new
-        await self.restart("west")
-
-    async def enable_metadata(self) -> None:
+    async def update_shop(self) -> None:
         await self.restart(SHOP)
-        await self.expect_only_plain_sales()
+        await self.sell_everywhere()
         await self.cluster.settle()
-        await self.cluster.run_until_done("export before.jsonl")
-
-        assert (await self.cluster.run_until_done("upgrade"))["level"] == 10
-        await self.cluster.settle()
-        assert await self.sell(SHOP, SHOP, {"cashier": "7"}) == 200
-        await self.cluster.settle()
-
-        self.cluster.program = self.old
-        listed = await self.cluster.run_until_done("payments --limit 1")
-        assert listed["payments"][0]["reference"] == list(self.paid)[-1] and "cashier" not in str(listed), listed
-        await self.expect_failure("chain", "use paxbank 0.15.0 or later")
-        self.cluster.program = self.new
 
     async def restore(self) -> None:
         """Loses all voters, while the shop sells on. Their only backup is older than the upgrade."""
@@ -84,7 +66,6 @@ class Upgrade:
         for voter in VOTERS:
             self.cluster.flags[voter] += f" --restored restored.jsonl --store redb:restored-{voter}"
             self.cluster.spawn(voter)
-        await self.cluster.run_until_done(f"upgrade --without {SHOP}")
         await self.cluster.run_until_done(f"members replace {SHOP} --yes --deadline 60s")
 
         # The shop serves its tills again once it has replayed its sales.
@@ -96,19 +77,15 @@ class Upgrade:
         self.cluster.spawn(site)
         await self.cluster.settle()
 
-    async def expect_only_plain_sales(self) -> None:
+    async def wait_for_level(self) -> None:
+        async with asyncio.timeout(PATIENCE):
+            while any(node["level"] != 10 for node in (await self.cluster.run_until_done("status"))["nodes"].values()):
+                await asyncio.sleep(0.2)
+
+    async def sell_everywhere(self) -> None:
         """Sells at each site. Head office also passes a sale on to its home, which may run the other release."""
         for site, home in [*zip(SITES, SITES, strict=True), (HEAD_OFFICE, "west")]:
-            assert await self.sell(site, home, {}) == 200, (site, home)
-            assert await self.sell(site, home, {"cashier": "7"}) in (400, 403), (site, home)
-
-    async def expect_failure(self, command: str, reason: str) -> None:
-        try:
-            result = await self.cluster.run(command)
-        except ChildProcessError as error:
-            assert reason in str(error), error
-        else:
-            raise AssertionError(f"paxbank {command}: {result}")
+            assert await self.sell(site, home, {"cashier": "7"}) == 200, (site, home)
 
     async def sell(self, site: str, home: str, metadata: Json) -> int:
         """Repeats a sale until a site has decided or rejected it, and returns the HTTP status."""

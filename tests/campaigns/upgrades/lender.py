@@ -10,7 +10,6 @@ from load import new_id
 from nodes import NAMES, Json, Nodes
 from releases import Release
 
-LEVEL_WITH_PACKS = 10
 LENDING = "--advance float@C=30 --advance-also holds,packs"
 PLAN, PACKS = "plan@A", "packs-ann@A"
 SETUP = [

@@ -84,5 +84,10 @@ class Nodes:
 
         self.wait_until("all nodes had caught up", lambda: all(map(is_current, self.statuses(program))))
 
+    def run_in_order(self, program: Path, commands: list[str]) -> None:
+        for command in commands:
+            self.run(program, command)
+            self.settle(program)
+
     def statuses(self, program: Path) -> list[Json]:
         return list(self.attempt(program, "status")[1]["nodes"].values())

@@ -7,6 +7,9 @@ from typing import NamedTuple
 
 ROOT = Path(__file__).resolve().parents[3]
 
+LEVEL_BASELINE = 10
+"""Nodes that read this format level can run beside those of this release."""
+
 FEATURES = {
     1: ["open ann@A", "open bob@B", "transfer A ann@A 500 --wait settled", "transfer B bob@B 500 --wait settled"],
     2: ["transfer ann@A bob@B 7 --reference order-1 --note thanks", "transfer bob@B ann@A 3 --reference order-2"],
@@ -24,6 +27,10 @@ FEATURES = {
     10: ["expiry --for packs-* --rest-to A --after 1y --packs", "open packs-1@A", "transfer B packs-1@A 10"],
 }
 """The commands for each level, which build on those of the lower levels. The first of each needs that level."""
+
+
+def commands_for(levels: range) -> list[str]:
+    return [command for level in levels for command in FEATURES[level]]
 
 
 class Release(NamedTuple):

@@ -1,9 +1,9 @@
 """Lets a release write its stores, and then upgrades its nodes one by one under load.
 
-Three nodes of the release, on the embedded store and on Redis, first use features of each format level that they have.
-While old and new clients keep paying, the nodes are killed and upgraded, and two also roll back once. The level must
-not rise before all nodes are new and `paxbank upgrade` has run. In the end, the old blocks and balances must be
-unchanged, and the chain must have each approved payment once.
+Three nodes of the release, on the embedded store and on Redis, first use the features up to some format level. While
+old and new clients keep paying, the nodes are killed and upgraded, and two also roll back. The remaining features are
+first used beside old nodes. In the end, the old blocks and balances must be unchanged, and the chain must have each
+approved payment once. A release that cannot run beside this one is upgraded as in `stopped.py`.
 """
 
 import argparse
@@ -11,25 +11,27 @@ import contextlib
 import json
 import shutil
 import tempfile
+from collections.abc import Iterator
 from pathlib import Path
 
-from lender import LEVEL_WITH_PACKS, NewLender
+from lender import NewLender
 from load import PAYEE, Load
 from nodes import NAMES, Json, Nodes
-from releases import FEATURES, Release, all_releases, releases_of_the_week
+from releases import FEATURES, LEVEL_BASELINE, Release, all_releases, commands_for, releases_of_the_week
+from stopped import upgrade_stopped
 
 BALANCE_FIELDS = ("settled", "spendable", "total", "held", "state", "expires_ms")
 
 
 class RollingUpgrade:
-    def __init__(self, nodes: Nodes, release: Release, new: Path) -> None:
+    def __init__(self, nodes: Nodes, release: Release, new: Path, level: int) -> None:
         self.nodes = nodes
-        self.level = release.level
+        self.level = level
         self.old = release.program()
         self.new = new
         self.load = Load(nodes, [self.old, new])
-        self.old_commands = [command for level in FEATURES if level <= self.level for command in FEATURES[level]]
-        self.new_commands = [command for level in FEATURES if level > self.level for command in FEATURES[level]]
+        self.old_commands = commands_for(range(1, level + 1))
+        self.new_commands = commands_for(range(level + 1, max(FEATURES) + 1))
 
     def run(self) -> None:
         self.write_old_stores()
@@ -37,10 +39,15 @@ class RollingUpgrade:
         old_balances = self.read_balances()
 
         with self.load.running():
-            self.replace_programs()
+            for program in [self.new, self.old, self.new]:
+                self.restart("A", program)
             self.repeat_old_orders()
             assert self.read_balances() == old_balances, (self.read_balances(), old_balances)
-            self.enable_new_features()
+
+            self.restart("B", self.new)
+            self.use_new_features()
+            for name, program in [("B", self.old), ("B", self.new), ("C", self.new)]:
+                self.restart(name, program)
             self.use_packs_with_old_client()
 
         self.check_ledger(old_blocks)
@@ -52,23 +59,8 @@ class RollingUpgrade:
         for name in NAMES:
             self.nodes.start(name, self.old)
         self.nodes.settle(self.old)
-        if self.level > 1:
-            self.nodes.run(self.old, "upgrade")
-        self.run_in_order(self.old, [*self.old_commands, f"open {PAYEE}"])
-
-    def replace_programs(self) -> None:
-        # Each kind of store also goes back once, which must work as long as the format level has not risen. Only the
-        # first release cannot open a store that a later one has used.
-        programs = [self.new, self.old, self.new] if self.level > 1 else [self.new]
-        for name in "AB":
-            for program in programs:
-                self.restart(name, program)
-            self.nodes.attempt(self.new, "upgrade")
-            self.expect_old_level()
-
-        # Even without an old node, only the operator may end the chance to roll back.
-        self.restart("C", self.new)
-        self.expect_old_level()
+        self.nodes.run_in_order(self.old, [*self.old_commands, f"open {PAYEE}"])
+        self.expect_level(self.level)
 
     def restart(self, name: str, program: Path) -> None:
         """Kills a node while it approves payments, so that the next program finds an unsettled log."""
@@ -77,26 +69,21 @@ class RollingUpgrade:
         self.nodes.start(name, program)
         self.nodes.settle(self.new)
 
-    def expect_old_level(self) -> None:
-        for command in self.new_commands[:1]:
-            status, result = self.nodes.attempt(self.new, command)
-            assert status == 2, f"{command} must wait for the upgrade: {result}"
-        levels = [node.get("level") or 1 for node in self.nodes.statuses(self.new)]
-        assert max(levels) == self.level, f"the nodes have the format levels {levels}"
+    def expect_level(self, level: int) -> None:
+        levels = [node["level"] for node in self.nodes.statuses(self.new)]
+        assert set(levels) == {level}, f"the nodes have the format levels {levels}"
 
     def repeat_old_orders(self) -> None:
         """Sends the orders with references again, which must change no balance."""
-        self.run_in_order(self.new, [command for command in self.old_commands if "--reference" in command])
+        self.nodes.run_in_order(self.new, [command for command in self.old_commands if "--reference" in command])
 
-    def enable_new_features(self) -> None:
-        level = self.nodes.run(self.new, "upgrade")["level"]
-        assert level == max(FEATURES), f"add the commands of level {level} to FEATURES"
-        self.nodes.settle(self.new)
-        self.run_in_order(self.new, self.new_commands)
+    def use_new_features(self) -> None:
+        self.nodes.run_in_order(self.new, self.new_commands)
+        self.expect_level(max(FEATURES))
         self.load.expect_progress()
 
     def use_packs_with_old_client(self) -> None:
-        self.run_in_order(self.old, ["transfer B packs-1@A 5", "transfer packs-1@A B 3"])
+        self.nodes.run_in_order(self.old, ["transfer B packs-1@A 5", "transfer packs-1@A B 3"])
         assert self.nodes.run(self.old, "balance packs-1@A --read fresh")["settled"] == 12
         assert sum(pack["left"] for pack in self.nodes.run(self.new, "balance packs-1@A")["packs"]) == 12
 
@@ -111,11 +98,6 @@ class RollingUpgrade:
         approved = [id for ids in self.load.approved.values() for id in ids]
         assert sorted(paid) == sorted(approved), f"{len(approved)} payments were approved, and {len(paid)} are settled"
 
-    def run_in_order(self, program: Path, commands: list[str]) -> None:
-        for command in commands:
-            self.nodes.run(program, command)
-            self.nodes.settle(program)
-
     def read_balances(self) -> dict[str, Json]:
         """Returns what the old client reports about the accounts that it has opened."""
         accounts = [command.split()[1] for command in self.old_commands if command.startswith("open ")]
@@ -125,6 +107,28 @@ class RollingUpgrade:
     def export(self, program: Path, file: str) -> list[Json]:
         self.nodes.run(program, f"export {file}")
         return [json.loads(line) for line in (self.nodes.folder / file).read_text().splitlines()[1:]]
+
+
+@contextlib.contextmanager
+def new_nodes(scenario: str) -> Iterator[Nodes]:
+    folder = Path(tempfile.mkdtemp(prefix="paxbank-upgrades-"))
+    print(f"upgrades: {scenario}; failures leave logs in {folder}", flush=True)
+    with contextlib.ExitStack() as cleanup:
+        yield Nodes(folder, cleanup)
+    shutil.rmtree(folder)
+
+
+def upgrade(release: Release, new: Path) -> None:
+    if release.level < LEVEL_BASELINE:
+        with new_nodes(f"{release.version}, all nodes at once") as nodes:
+            upgrade_stopped(nodes, release.program(), new, release.level)
+        return
+
+    for level in (1, 4, 6, release.level):
+        with new_nodes(f"{release.version}, node by node from level {level}") as nodes:
+            RollingUpgrade(nodes, release, new, level).run()
+    with new_nodes(f"{release.version}, with a new lender") as nodes:
+        NewLender(nodes, release, new).run()
 
 
 def main() -> None:
@@ -138,16 +142,7 @@ def main() -> None:
         parser.error(f"the releases are {', '.join(by_version)}")
 
     for release in [by_version[version] for version in versions] or releases_of_the_week():
-        scenarios: list[type[RollingUpgrade | NewLender]] = [RollingUpgrade]
-        if release.level >= LEVEL_WITH_PACKS:
-            scenarios.append(NewLender)
-
-        for scenario in scenarios:
-            folder = Path(tempfile.mkdtemp(prefix="paxbank-upgrades-"))
-            print(f"upgrades: {scenario.__name__} with {release.version}; failures leave logs in {folder}", flush=True)
-            with contextlib.ExitStack() as cleanup:
-                scenario(Nodes(folder, cleanup), release, arguments.program.resolve()).run()
-            shutil.rmtree(folder)
+        upgrade(release, arguments.program.resolve())
 
 
 if __name__ == "__main__":
