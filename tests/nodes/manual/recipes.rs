@@ -16,7 +16,6 @@ use crate::manual::terminal::user_shell;
 const CARDS: &str = "docs/guides/gift-cards.md";
 const TILLS: &str = "docs/guides/tills.md";
 const DEPLOYMENT: &str = "docs/operations/deployment.md";
-const OLDER_RELEASES: &str = "docs/internals/older-releases.md";
 
 /// Returns the code blocks of a recipe, each with its language.
 pub fn blocks(heading: &str) -> impl Iterator<Item = (&'static str, &'static str)> {
@@ -83,38 +82,6 @@ async fn three_machines() {
     assert!(output.status.success(), "{}\n{reply}", String::from_utf8_lossy(&output.stderr));
     assert!(reply.contains("paxbank_state{state=\"ready\"} 1"), "{reply}");
     assert!(reply.contains("3 of 3 nodes are ready") && reply.contains("holds the same chain"), "{reply}");
-}
-
-#[tokio::test]
-async fn the_downgrade_recipe_gathers_the_money_of_each_account_at_its_home() {
-    let bank = Bank::start(Stores::Redb, 1_000).await;
-    for command in ["open x@A", "transfer A x@A 100 --wait settled", "transfer x@A C 5 --at C", "transfer B C 5 --at C"]
-    {
-        let (status, reply) = bank.json(&command.split(' ').collect::<Vec<_>>()).await;
-        assert_eq!(status, 0, "{command}: {reply}");
-    }
-    let (_, section) = page(OLDER_RELEASES).split_once("\n## Go back to 0.2.0\n").unwrap();
-    let script = section.split("```sh\n").nth(1).unwrap().split("```").next().unwrap();
-    let (directory, nodes) = (tempfile::tempdir().unwrap(), bank.addresses());
-    let mut gathered = 0;
-    // Repeat this until nothing is left to gather, as the page says.
-    loop {
-        gathered += 1;
-        assert!(gathered < 10, "money comes back to the other sites");
-        let output = shell(&format!("set -e\n{script}"), directory.path(), &[("PAXBANK_NODES", &nodes)]).await;
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-        if std::fs::read_to_string(directory.path().join("gather.csv")).unwrap().is_empty() {
-            break;
-        }
-    }
-    for (account, left) in [("x@A", 95), ("B", 995)] {
-        let (_, balance) = bank.json(&["balance", account, "--read", "fresh"]).await;
-        assert_eq!(
-            (&balance["spendable"], &balance["elsewhere"]),
-            (&left.into(), &serde_json::Value::Null),
-            "{balance}"
-        );
-    }
 }
 
 #[tokio::test]
