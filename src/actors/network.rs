@@ -46,7 +46,7 @@ mod connection;
 mod dialler;
 mod farewell;
 mod floats;
-mod frames;
+pub(crate) mod frames;
 mod genesis;
 mod lifecycle;
 mod newcomers;

@@ -193,7 +193,7 @@ impl AccountId {
         self.name.as_str()
     }
 
-    /// Returns true if the name has more than 32 bytes, or a colon. Releases before 0.5.0 cannot read such a name (N2).
+    /// Returns true if the name has more than 32 bytes, or a colon. Such a name needs format level 5 (N2).
     #[inline]
     pub(crate) fn is_extended(&self) -> bool {
         self.name.is_extended()

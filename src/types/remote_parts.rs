@@ -4,7 +4,7 @@
 //! These functions see only names. Earlier releases opened ordinary accounts with such names, so `alice..A@B` is really
 //! a remote part only if `alice@A` exists (S1): see `Bank::whole_of_remote_part`.
 //!
-//! A name is *extended* if releases before 0.5.0 cannot read it: it has more than 32 bytes, or a colon.
+//! A name is *extended* if it needs format level 5: it has more than 32 bytes, or a colon.
 
 use super::{AccountId, NodeId};
 

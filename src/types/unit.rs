@@ -23,7 +23,7 @@ const NAME_MAX: usize = 8;
 /// Largest number of decimals. The total of a bank can then be 18 billion units.
 const DECIMALS_MAX: u8 = 9;
 
-/// The decimals of most currencies. Releases before 0.5.0 read no unit with more.
+/// The decimals of most currencies. A unit with more needs format level 5.
 const USUAL_DECIMALS: u8 = 2;
 
 /// The unit of the bank's money, such as `EUR:2`: a name and a number of decimals. Without a name, people also write
@@ -72,7 +72,7 @@ impl Unit {
         self.decimals
     }
 
-    /// Returns true if the unit has more than two decimals. Releases before 0.5.0 cannot read it (U8).
+    /// Returns true if the unit has more than two decimals, and so needs format level 5 (U8).
     pub(crate) fn is_extended(self) -> bool {
         self.decimals > USUAL_DECIMALS
     }

@@ -12,7 +12,7 @@ use crate::types::{AccountId, Amount, text};
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[non_exhaustive]
 pub struct SiteNews {
-    /// The last report of the shop. Releases before 0.7.0 send none.
+    /// The last report of the shop.
     pub report: Option<SiteReport>,
     /// The time at which the voter last saw a second process with the shop's key, in milliseconds since 1970.
     pub second_box_ms: Option<u64>,

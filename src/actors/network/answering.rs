@@ -117,8 +117,8 @@ async fn answer(
 
         // The first frame is either a single request that needs no link, or a HELLO.
         match codec::decode(&first) {
-            Ok(Errand::GenesisRequest { node, cluster, takes_restored }) => {
-                return send_genesis(connection, network, node, cluster, takes_restored).await;
+            Ok(Errand::GenesisRequest { node, cluster, .. }) => {
+                return send_genesis(connection, network, node, cluster).await;
             }
             Ok(Errand::Return(request)) => return request.answer(connection, network).await,
             Ok(Errand::Stopped(report)) => return report.accept(connection, network).await,
@@ -144,7 +144,7 @@ async fn answer(
         let port = match network.send(find).await.map_err(|_| Ended::Stopping)? {
             Ok(port) => port,
             Err(no_link) => {
-                if matches!(no_link, NoLink::Newcomer | NoLink::Behind | NoLink::LostBank(_)) {
+                if !matches!(no_link, NoLink::OtherBank | NoLink::WouldVote) {
                     who = peer.to_string();
                 }
                 return Err(connection.refuse(no_link_text(no_link, peer, hello.to)).await);

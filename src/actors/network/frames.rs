@@ -59,8 +59,7 @@ pub(crate) struct VoterSettings {
     pub(crate) access: Option<Arc<str>>,
     /// The fingerprints of the certificates that the voter rejects.
     pub(crate) withdrawn: BTreeSet<String>,
-    /// The shops that have sales to replay (B8). They come with the settings, because older shops skip an unknown field,
-    /// but not an unknown message.
+    /// The shops that have sales to replay (B8).
     #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
     pub(crate) replaying: BTreeSet<NodeId>,
 }
@@ -80,7 +79,7 @@ pub(super) enum Errand {
     GenesisRequest {
         node: NodeId,
         cluster: Hash,
-        /// True if the node also joins a bank that was restored from `cluster`. Releases up to 0.7.0 do not.
+        /// Always true. Without it, a voter of release 0.16.0 hides a bank that was restored from `cluster`.
         #[serde(default)]
         takes_restored: bool,
     },
@@ -106,7 +105,7 @@ pub(super) struct ReturnRequest {
     pub(super) cluster: Hash,
     pub(super) store: Incarnation,
     pub(super) peer_address: String,
-    /// The height of the shop's chain in the lost bank. Releases up to 0.13.0 send none.
+    /// The height of the shop's chain in the lost bank.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(super) height: Option<Height>,
 }

@@ -97,13 +97,12 @@ pub(super) async fn send_genesis(
     network: &Addr<TcpNetwork>,
     node: NodeId,
     cluster: Hash,
-    takes_restored: bool,
 ) -> Result<(), Ended> {
     if let Err(reason) = connection.check_identity(node) {
         return Err(connection.refuse(reason).await);
     }
     let foundation = network.send(ReadGenesis(cluster)).await.map_err(|_| Ended::Stopping)?;
-    let Some((genesis, end)) = foundation.filter(|(_, end)| takes_restored || end.restored.is_none()) else {
+    let Some((genesis, end)) = foundation else {
         return Err(connection
             .refuse(format!("this node does not belong to the bank {}; check --bank", cluster.short()))
             .await);

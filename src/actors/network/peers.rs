@@ -184,6 +184,11 @@ impl Handler<FindLink> for TcpNetwork {
     fn handle(&mut self, FindLink { hello, address, is_limited }: FindLink, _: &mut Context<Self>) -> Self::Result {
         let Hello { node: peer, incarnation, .. } = *hello;
         self.report_chain(&hello);
+
+        // This comes first, so that such a node is neither offered for admission, nor told to give up its store.
+        if hello.newest < PROTOCOL_VERSION {
+            return Err(NoLink::TooOld);
+        }
         if let Some(refusal) = self.refusal_of_lost(peer, hello.cluster) {
             return Err(NoLink::LostBank(refusal));
         }
@@ -200,11 +205,6 @@ impl Handler<FindLink> for TcpNetwork {
                 self.shop_ports.get(&peer).ok_or(NoLink::WouldVote)?.do_send(IncomingShop::Limited);
             }
             return Ok(port.clone());
-        }
-
-        // Otherwise an operator could add a node that its link would then refuse.
-        if hello.newest < PROTOCOL_VERSION {
-            return Err(NoLink::TooOld);
         }
         let bank =
             self.bank.as_ref().filter(|bank| bank.genesis.cluster() == hello.cluster).ok_or(NoLink::OtherBank)?;

@@ -208,3 +208,30 @@ fn update(file: &Path, text: &str) -> Result<(), String> {
     create_private_parent(file).map_err(|error| format!("{} cannot be written: {error}", file.display()))?;
     write_file(file, text, 0o600)
 }
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+    use crate::actors::network::frames::VoterSettings;
+
+    #[test]
+    fn d4_a_new_access_file_replaces_the_whole_one_that_an_earlier_release_has_kept() {
+        let directory = tempfile::tempdir().unwrap();
+        let access = directory.path().join("north.access.toml");
+        let voters = directory.path().join("north.voters.json");
+        let kept = KeptSettings { node: "north".parse().unwrap(), voters, access: Some(access.clone()) };
+        let earlier = "[client.till]\ndebit = ['*@north']\n".to_owned();
+        kept.write(&KeptVoters { whole_access: Some(earlier.clone()), ..KeptVoters::default() }).unwrap();
+        assert_eq!(kept.whole_access(), Some(earlier));
+
+        let text = "[client.till]\nread = ['*@north']\n";
+        let settings = Arc::new(VoterSettings { access: Some(text.into()), ..VoterSettings::default() });
+        let by_voter = [("hq".parse().unwrap(), settings)].into();
+        kept.keep(&ToldSettings { voters: 1, by_voter, ..ToldSettings::default() }).unwrap();
+
+        assert_eq!(kept.whole_access(), None);
+        assert!(has_text(&access, text));
+    }
+}

@@ -231,11 +231,6 @@ impl Block {
         self.change.as_ref().map_or_else(|| self.level(), Change::read_up_to)
     }
 
-    /// Returns true if release 0.1.0 can read the block.
-    pub fn is_plain(&self) -> bool {
-        self.level == LEVEL_FIRST && self.change.is_none()
-    }
-
     /// Returns the hash of the block.
     pub fn hash(&self) -> Hash {
         self.hash
@@ -281,8 +276,8 @@ impl BlockContent {
         runs.is_empty() == change.is_some() && is_well_formed && is_ordered && has_no_empty_run && extras_fit
     }
 
-    /// Returns the hash, and the summaries of the runs. Blocks that release 0.1.0 can read have the hash that it
-    /// computes.
+    /// Returns the hash, and the summaries of the runs. A block without extras and changes keeps the hash of
+    /// the first format level.
     fn hash(&self, height: Height, parent: &Hash, state: &Hash) -> (Hash, Vec<RunSummary>) {
         let Self { runs, extras, change } = self;
         let is_plain = extras.is_empty() && change.is_none();

@@ -8,7 +8,7 @@ use super::NameError;
 /// Number of characters that an error repeats of a name that is too long.
 const SHOWN_CHARACTERS: usize = 12;
 
-/// Longest name that releases before 0.5.0 read, in bytes. Most names fit into this *start*, so the rest of the array
+/// Longest name below format level 5, in bytes. Most names fit into this *start*, so the rest of the array
 /// is rarely looked at.
 const START_BYTES: usize = 32;
 
@@ -115,7 +115,7 @@ impl<const N: usize> Name<N> {
         self.0.get(START_BYTES).is_some_and(|byte| *byte != 0)
     }
 
-    /// Returns true if releases before 0.5.0 cannot read the name, because it is too long for them or has a colon.
+    /// Returns true if the name needs format level 5, because it is long or has a colon.
     #[inline]
     pub(super) fn is_extended(&self) -> bool {
         self.is_long() || self.contains(b':')

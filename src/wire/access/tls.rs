@@ -313,7 +313,7 @@ impl ClientCertVerifier for Verifier {
 /// read after the handshake.
 pub(crate) fn trouble(error: &io::Error, identity: &Identity) -> String {
     let file = identity.path().display();
-    let no_tls = "it does not use TLS, because it is an older version or has no --identity";
+    let no_tls = "it does not use TLS, because it has no --identity";
     let Some(found) = error.get_ref().and_then(|error| error.downcast_ref::<Error>()) else {
         return match error.kind() {
             io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe => {

@@ -17,7 +17,14 @@ from pathlib import Path
 from lender import NewLender
 from load import PAYEE, Load
 from nodes import NAMES, Json, Nodes
-from releases import FEATURES, LEVEL_BASELINE, Release, all_releases, commands_for, releases_of_the_week
+from releases import (
+    FEATURES,
+    LEVEL_BASELINE,
+    Release,
+    all_releases,
+    commands_for,
+    releases_of_the_week,
+)
 from stopped import upgrade_stopped
 
 BALANCE_FIELDS = ("settled", "spendable", "total", "held", "state", "expires_ms")

@@ -69,7 +69,7 @@ impl Folder {
         if !keeps_keys {
             return Some(Obstacle::OtherKey);
         }
-        // Release 0.6.0 has kept no invitation. The shop itself reports a certificate that it cannot use.
+        // Without a copy of the invitation, the shop itself reports a certificate that it cannot use.
         let file = self.path.join(format!("{shop}.{INVITATION}"));
         let invitation = read(&file).ok()??;
         if blocks(&invitation, "PRIVATE KEY") != blocks(&identity, "PRIVATE KEY") {

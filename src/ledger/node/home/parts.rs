@@ -67,7 +67,7 @@ impl FundsSearch {
         let lacks = sum([lacks, local.owed_by(to)]);
 
         let spread = if pending.has_failed_rebalance(to) {
-            // The richest home may run an old release that never gives.
+            // The richest home may be unable to give.
             Spread::Full
         } else if pending.has_hedging_order(to) {
             Spread::Hedged

@@ -111,8 +111,7 @@ pub(super) fn check_backups(report: &StatusReport, findings: &mut CheckResults) 
             findings.ok(&subject, format!("has copied {copied} of {} blocks", newest.max(copied)));
         } else if !unsure.is_empty() {
             let message = format!(
-                "its progress is unknown, because {} cannot report it. A voter does so from a minute after its start, \
-                 unless it has an older version",
+                "its progress is unknown, because {} cannot report it. A voter does so from a minute after its start",
                 nodes_text(unsure)
             );
             findings.ok(&subject, message);

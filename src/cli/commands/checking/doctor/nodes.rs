@@ -178,9 +178,9 @@ async fn check_sites_of_lost_bank(
             let message = "has not come back since the restore, and may be approving payments on its old store that \
                            this bank lacks";
             let advice = "Start it with its store, and run paxbank members replace. If the voters have new addresses, \
-                          give it a new file from paxbank invite --peer. For a former voter, a node on Redis or a \
-                          node of an earlier release, save its approvals with paxbank members lost, and then start it \
-                          with --bank and a new, empty store.";
+                          give it a new file from paxbank invite --peer. For a former voter or a node on Redis, save \
+                          its approvals with paxbank members lost, and then start it with --bank and a new, empty \
+                          store.";
 
             // Such a shop has come back, and the voter has forgotten that.
             match lost_blocks::is_ahead_of_voter(site.node, report) {

@@ -17,7 +17,7 @@ use crate::ledger::node::home::{Clock, Links, LocalBank};
 use crate::types::{AccountId, Amount, NodeId, Seq, sum};
 
 /// Number of collections without progress after which the next voter is asked to open the parts. A voter does not open
-/// them if it is drained itself, or runs an earlier release.
+/// them if it is drained itself.
 const TRIES_FOR_A_VOTER: usize = 3;
 
 /// The most parts that a voter is asked to open before one collection. Their requests fit into the queue of a link.

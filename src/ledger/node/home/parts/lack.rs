@@ -2,7 +2,7 @@
 //!
 //! For example, Alice has 40 at A, and a payment at B lacks 30, so A sends 30. If no payment waits and B is only
 //! running low, A sends half of her 40. The giver must therefore know why it is asked. All kinds of requests share the
-//! fields of [`Lack`], so that nodes of earlier releases can read them:
+//! fields of [`Lack`]:
 //!
 //! | Request | Encoding |
 //! |---|---|
@@ -40,8 +40,7 @@ pub struct Lack {
     pub to: AccountId,
     /// The part that is asked: an account of the receiver. A voter opens it if it does not exist (V8).
     pub from: AccountId,
-    /// The amount that `to` can spend, or the maximum amount if it wants only what is missing. Releases up to 0.3.0
-    /// give less when this value is higher.
+    /// The amount that `to` can spend, or the maximum amount if it wants only what is missing.
     pub has: Amount,
     /// The missing amount. If it is 0, no payment waits, and `to` asks ahead of need (S8).
     pub lacks: Amount,
@@ -49,7 +48,7 @@ pub struct Lack {
     pub id: TransferId,
 }
 
-/// The kinds of requests are encoded in the values of the same fields, so that nodes of earlier releases can read them.
+/// The kinds of requests are encoded in the values of the same fields.
 impl Lack {
     /// Returns a request of `to`, which has little left, for money that no payment needs yet (S8).
     pub(super) fn reserve_request(to: AccountId, from: AccountId, has: Amount, id: TransferId) -> Self {

@@ -45,8 +45,8 @@ pub(in crate::ledger::node::home) struct Waited<'a> {
     /// True if the order has waited so long that a site which was asked for its money may hang (S5).
     pub(super) is_hedging: bool,
     pub(in crate::ledger::node::home) stage: Stage,
-    /// True if other sites were asked for the money so often that it will not come. A site with an old release or a
-    /// full log never sends it.
+    /// True if other sites were asked for the money so often that it will not come. A site with a full log
+    /// never sends it.
     pub(super) has_asked_enough: bool,
 }
 
