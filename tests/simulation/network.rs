@@ -484,7 +484,7 @@ impl Handler<CarryBytes> for SimNetwork {
 impl Handler<Outgoing> for SimNetwork {
     type Result = ();
 
-    fn handle(&mut self, outgoing: Outgoing, ctx: &mut Context<Self>) {
+    fn handle(&mut self, mut outgoing: Outgoing, ctx: &mut Context<Self>) {
         let way = (outgoing.from, outgoing.to);
         if !self.is_allowed(&outgoing) {
             return;

@@ -337,7 +337,7 @@ fn unknown_client(name: ClientName) -> Failure {
 }
 
 /// Returns the newest format level that this node and a client can read.
-pub(in crate::service) fn level_of_client(client_version: u32) -> u8 {
+fn level_of_client(client_version: u32) -> u8 {
     let is_readable = |level: &u8| client_protocol_for(*level) <= client_version;
     (LEVEL_FIRST..=LEVEL_NEWEST).rev().find(is_readable).unwrap_or(LEVEL_FIRST)
 }

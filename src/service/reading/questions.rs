@@ -174,7 +174,7 @@ impl Answerer {
             CallBody::Supply { to, total, within_ms } => {
                 self.service.supply(to, total, known_units, within(within_ms)).await
             }
-            ask => self.service.answer_client(ask, client_version).await,
+            ask => self.service.answer(ask).await,
         }
     }
 
@@ -243,11 +243,6 @@ impl Service {
     /// The reason why there is no answer. Transfers and openings get [`FailureCode::BadCall`], because the Ledger
     /// decides them.
     pub async fn answer(&self, ask: CallBody) -> Result<ReplyBody, Failure> {
-        self.answer_client(ask, CLIENT_PROTOCOL_NEWEST).await
-    }
-
-    /// Answers a question.
-    async fn answer_client(&self, ask: CallBody, client_version: u32) -> Result<ReplyBody, Failure> {
         match ask {
             CallBody::Hello { .. } => self.welcome().await,
             CallBody::Status => {

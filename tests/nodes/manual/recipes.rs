@@ -7,7 +7,6 @@ use std::process::Output;
 
 use tokio::time::timeout;
 
-use crate::common::bank::{Bank, Stores};
 use crate::common::process::PATIENCE;
 use crate::manual::demo::Demo;
 use crate::manual::markdown::{blocks_of, page};

@@ -355,7 +355,7 @@ mod tests {
         let ids = Ids::new("01ARZ3NDEKTSV4RRFFQ69G5FAV".parse().unwrap());
         let lines = Checked::read(text.as_bytes(), "it", TableOptions::default(), LineFlags::default())
             .unwrap()
-            .into_lines(ids, true)
+            .into_lines(ids)
             .unwrap();
         lines.map(|line| line.unwrap().key).collect()
     }
@@ -375,28 +375,22 @@ mod tests {
 
     #[test]
     fn duplicate_and_unrecordable_references_are_reported_with_their_lines() {
-        let refused = |text: &str, level_2| {
+        let refused = |text: &str| {
             let checked = Checked::read(text.as_bytes(), "it", TableOptions::default(), LineFlags::default())
-                .and_then(|mut checked| checked.check_recordable(level_2, "it"));
+                .and_then(|mut checked| checked.check_recordable("it"));
             checked.err().map(|failure| failure.message)
         };
         let head = "from,to,amount,reference\n";
         let twice = format!("{head}A,B,4,R-2\nA,B,4,R\u{2011}1\nB,C,1,R-1\n\nA,C,5, R-1\nA,C,5,R-1\n");
-        let message = refused(&twice, true).unwrap();
+        let message = refused(&twice).unwrap();
         assert!(message.starts_with("it, line 6: A already pays the reference R-1 in line 3"), "{message}");
         let uuid = "919108f7-52d1-4320-9bac-f847db4148a8";
-        let message = refused(&format!("{head}A,B,4,{uuid}\nA,B,4,{}\n", uuid.to_uppercase()), true).unwrap();
+        let message = refused(&format!("{head}A,B,4,{uuid}\nA,B,4,{}\n", uuid.to_uppercase())).unwrap();
         assert!(message.contains("line 3: A already pays the reference 919108F7-"), "{message}");
-        let message = refused(&format!("{head}A,B,4,\nA,B,4,1.23457E+15\n"), true).unwrap();
+        let message = refused(&format!("{head}A,B,4,\nA,B,4,1.23457E+15\n")).unwrap();
         assert!(message.contains("line 3: a spreadsheet shortened the reference \"1.23457E+15\""), "{message}");
         let once = format!("{head}A,B,4,R-1\nB,C,4,R-1\nA,B,4,\nA,B,4,\n");
-        assert_eq!(refused(&once, true), None);
-        let message = refused(&once, false).unwrap();
-        assert!(
-            message.contains("line 2: it has the reference R-1, which this bank's format level does not support"),
-            "{message}"
-        );
-        assert_eq!(refused(&format!("{head}A,B,4,\n"), false), None);
+        assert_eq!(refused(&once), None);
     }
 
     #[test]

@@ -187,7 +187,7 @@ mod tests {
     fn lengths(file: &str) -> Vec<usize> {
         let options = TableOptions { allows_lists: true, ..TableOptions::default() };
         let checked = Checked::read(file.replace(' ', "\n").as_bytes(), "it", options, LineFlags::default());
-        let lines = checked.unwrap().into_lines(Ids::new(1.into()), true).unwrap();
+        let lines = checked.unwrap().into_lines(Ids::new(1.into())).unwrap();
         let mut lines: Vec<_> = lines.map(Result::unwrap).collect();
 
         let mut lengths = Vec::new();
