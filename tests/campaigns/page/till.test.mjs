@@ -541,8 +541,7 @@ test('the counter on a phone', async (test) => {
         await knowsCard(south, 'card-7@north');
         const other = await signIn(test, south);
         await submit('Refund an order', { 'Order number': cardSale, 'Card': '7' }, other);
-        await other.getByRole('button', { name: 'Refund all' }).click();
-        await says(other.locator('.said.no'), 'only north can give that money back');
+        await says(other.locator('.said.no'), 'Only north can refund this, because that site took the money.');
         const headers = { Authorization: `Bearer ${north.token}` };
         await page.request.post(`${north.at}/v1/accounts/card-7/state`, { headers, data: { state: 'frozen' } });
         await charge('7', '1', 'N-6');
