@@ -3,12 +3,13 @@
 use std::collections::BTreeMap;
 
 use paxos_banking::cli::{CommandFailure, Finished, Report};
-use paxos_banking::ledger::{Answer, Approval, Reason, Replay};
+use paxos_banking::client::Refusal;
+use paxos_banking::ledger::{Answer, Approval, Grounds, Replay};
 use paxos_banking::render::{
     action_text, balance_json, balance_text, block_json, block_text, entry_json, genesis_json, genesis_text, log_text,
-    reason_text, replays_json, replays_text, two_histories,
+    refusal_text, replays_json, replays_text, two_histories,
 };
-use paxos_banking::types::{AccountId, Height, NodeId, TransferId};
+use paxos_banking::types::{AccountId, Height, NodeId, TransferId, Unit};
 use serde_json::json;
 
 use crate::interactive::{Interactive, broken, none_runs, status_of};
@@ -25,8 +26,9 @@ impl Interactive {
         })?;
         let view = self.view(home).await?;
         let Some(settled) = view.settled.get(&account).copied() else {
-            let reason = Reason::UnknownAccount { height: view.height, account };
-            return Err(CommandFailure { code: "unknown_account", status: 1, message: reason_text(&reason) });
+            let grounds = Grounds::new(Refusal::UnknownAccount { account }, view.height);
+            let message = refusal_text(&grounds, Unit::NONE);
+            return Err(CommandFailure { code: "unknown_account", status: 1, message });
         };
         let spendable = view.spendable.get(&account).copied();
         let human = format!("  {}", balance_text(account, spendable, settled, view.height, home));

@@ -4,12 +4,12 @@ use anyhow::{Context as _, Result};
 use paxos_banking::actors::message::BankView;
 use paxos_banking::actors::narration::{decision_text, settles_text};
 use paxos_banking::cli::{Output, say};
-use paxos_banking::client::{Outcome, Receipt};
+use paxos_banking::client::{Outcome, Receipt, Refusal};
 use paxos_banking::cluster::Cluster;
-use paxos_banking::ledger::{Answer, Genesis, Reason};
+use paxos_banking::ledger::{Answer, Genesis};
 use paxos_banking::node::Node;
 use paxos_banking::render::{
-    balances_json, balances_text, block_json, entry_json, genesis_json, reason_json, transfer_text,
+    balances_json, balances_text, block_json, entry_json, genesis_json, refusal_json, transfer_text,
 };
 use paxos_banking::types::{AccountId, Amount, Height, NodeId, TransferId};
 use serde_json::{Value, json};
@@ -90,8 +90,6 @@ impl Report {
 pub struct Decided {
     pub transfer: Transfer,
     answer: Answer,
-    /// The code of a refusal.
-    code: Option<String>,
     height: Height,
     spendable: Amount,
 }
@@ -101,13 +99,12 @@ impl Decided {
     pub async fn read(cluster: &Cluster, transfer: Transfer, receipt: Receipt) -> Result<Self> {
         let view = cluster.node(transfer.from.home())?.bank().await?;
         let spendable = view.spendable.get(&transfer.from).copied().unwrap_or_default();
-        let code = receipt.code().map(str::to_owned);
         let answer = match receipt.outcome {
             Outcome::Approved(approval) => Answer::Approved(approval),
-            Outcome::Refused(reason) => Answer::Refused(reason),
+            Outcome::Refused(grounds) => Answer::Refused(grounds),
             Outcome::Unknown(_) => Answer::Pending,
         };
-        Ok(Self { transfer, answer, code, height: view.height, spendable })
+        Ok(Self { transfer, answer, height: view.height, spendable })
     }
 
     pub fn sentence(&self) -> String {
@@ -118,18 +115,16 @@ impl Decided {
 
     fn json(&self) -> Value {
         let reason = match &self.answer {
-            Answer::Refused(reason) => {
-                let (height, spendable, not_heard) = match reason {
-                    Reason::InsufficientFunds { height, spendable, not_heard } => {
-                        (*height, *spendable, not_heard.iter().map(NodeId::as_str).collect())
-                    }
-                    // The reason needs no state, but the report has it for each decision.
-                    _ => (self.height, self.spendable, Vec::new()),
+            Answer::Refused(grounds) => {
+                let not_heard = match grounds.refusal() {
+                    Refusal::InsufficientFunds { not_heard, .. } => not_heard.iter().map(NodeId::as_str).collect(),
+                    _ => Vec::new(),
                 };
+                // Some refusals need no state, but the report has it for each decision.
                 json!({
-                    "code": self.code,
-                    "height": height,
-                    "spendable": spendable,
+                    "code": grounds.refusal().code(),
+                    "height": grounds.height().unwrap_or(self.height),
+                    "spendable": grounds.spendable().unwrap_or(self.spendable),
                     "not_heard": not_heard,
                 })
             }
@@ -174,7 +169,7 @@ pub fn outcome_text(answer: Option<&Answer>, id: TransferId, spendable: Option<(
 pub fn outcome_json(id: TransferId, what: &str, answer: Option<&Answer>) -> Value {
     let (outcome, approval, reason) = match answer {
         Some(Answer::Approved(approval)) => ("approved", Some(approval), Value::Null),
-        Some(Answer::Refused(reason)) => ("refused", None, reason_json(reason)),
+        Some(Answer::Refused(grounds)) => ("refused", None, refusal_json(grounds)),
         _ => ("unknown", None, json!({ "code": "pending", "message": "no decision has arrived" })),
     };
     let (origin, seq) = (approval.map(|approval| approval.origin), approval.map(|approval| approval.seq));

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::ledger::{Approval, Reason};
+use crate::ledger::{Approval, Grounds};
 use crate::types::{Hash, NodeId, TransferId};
 use crate::wire::client::{Failure, FailureCode, FailureFact};
 
@@ -12,8 +12,8 @@ use crate::wire::client::{Failure, FailureCode, FailureFact};
 pub enum Outcome {
     /// The request is approved and durable. The approval has a height once it is known to be settled.
     Approved(Approval),
-    /// The request is refused. For compatibility, most refusals have the reason `InsufficientFunds` here.
-    Refused(Reason),
+    /// The request is refused.
+    Refused(Grounds),
     /// The request may have been executed, or may still be.
     Unknown(Unknown),
 }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{BalanceRead, Content, FinalDecision, History, RequestIdentity, Violation};
 use crate::ledger::refusal::Refusal;
-use crate::ledger::{AccountState, Grounds, Reason};
+use crate::ledger::{AccountState, Grounds};
 use crate::types::text::brief;
 use crate::types::text_file::{TextError, TextReader};
 use crate::types::{AccountId, Amount, Height, NodeId, Seq, TransferId};
@@ -176,23 +176,20 @@ impl HistoryLine {
         Self { origin: Some(origin), seq: Some(seq), height, ..self.told(ret, Told::Approved) }
     }
 
-    /// Adds a refusal.
+    /// Adds a refusal. Those for which a history has no rules, such as a frozen payer, are recorded as unknown.
     #[must_use]
-    pub fn refused(self, ret: u64, reason: &Reason) -> Self {
-        let refusal = Refusal::from_released(reason, None);
-        let mut line = self.told(ret, Told::Refused);
-        line.reason = Some(refusal.code().to_owned());
-        line.height = reason.height();
-        match refusal {
-            Refusal::InsufficientFunds { spendable, not_heard } => {
-                line.spendable = Some(spendable);
-                line.not_heard = Some(not_heard);
+    pub fn refused(self, ret: u64, grounds: &Grounds) -> Self {
+        let line = match *grounds.refusal() {
+            Refusal::InsufficientFunds { spendable, ref not_heard } => {
+                Self { spendable: Some(spendable), not_heard: Some(not_heard.clone()), ..self }
             }
-            Refusal::UnknownAccount { account } => line.unknown_account = Some(account),
-            Refusal::NotHome { home } => line.node = Some(home),
-            _ => {}
-        }
-        line
+            Refusal::UnknownAccount { account } => Self { unknown_account: Some(account), ..self },
+            Refusal::NotHome { home } => Self { node: Some(home), ..self },
+            Refusal::AccountExists { .. } | Refusal::AmountZero | Refusal::SameAccount => self,
+            _ => return self.told(ret, Told::Unknown),
+        };
+        let reason = Some(grounds.refusal().code().to_owned());
+        Self { reason, height: grounds.height(), ..line.told(ret, Told::Refused) }
     }
 
     /// Adds the answer to a balance query.
@@ -265,13 +262,11 @@ impl HistoryLine {
             Told::Refused => {
                 let height = self.height;
                 let refusal = self.refusal(identity, content)?;
-                let is_malformed =
-                    matches!(refusal, Refusal::AmountZero | Refusal::SameAccount | Refusal::NotHome { .. });
-                let height = if is_malformed { Height(0) } else { require(height, "height")? };
-                let reason = Grounds::new(refusal, height, Amount::ZERO, []).reason;
-                let checked: Result<(), Violation> = match is_malformed {
-                    true => History::refused_by_form(identity, content, &reason),
-                    false => history.decided(identity, content, FinalDecision::Refused(reason), ret).map(drop),
+                let checked: Result<(), Violation> = if refusal.is_malformed() {
+                    History::refused_by_form(identity, content, &refusal)
+                } else {
+                    let grounds = Grounds::new(refusal, require(height, "height")?);
+                    history.decided(identity, content, FinalDecision::Refused(grounds), ret).map(drop)
                 };
                 history.violations.extend(checked.err());
             }

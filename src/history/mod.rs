@@ -31,7 +31,7 @@ pub use violation::{Rule, Violation};
 pub use witness::Witness;
 
 use crate::ledger::refusal::Refusal;
-use crate::ledger::{Action, Reason, Request};
+use crate::ledger::{Action, Grounds, Request};
 use crate::types::{AccountId, Amount, Height, NodeId, Seq, TransferId};
 use crate::wire::client::Balance;
 
@@ -57,7 +57,7 @@ pub enum FinalDecision {
     /// Approved as this entry.
     Approved(NodeId, Seq),
     /// Refused for a reason that depends on the state. Refusals of malformed requests are not outcomes.
-    Refused(Reason),
+    Refused(Grounds),
 }
 
 /// All facts about one identity.
@@ -187,11 +187,10 @@ impl History {
     ///
     /// # Errors
     /// If the reason does not apply to the request.
-    pub fn refused_by_form(identity: RequestIdentity, content: Content, reason: &Reason) -> Result<(), Violation> {
+    pub fn refused_by_form(identity: RequestIdentity, content: Content, refusal: &Refusal) -> Result<(), Violation> {
         let (from, _) = identity;
         let (to, amount) = content;
         let opens = matches!(Action::of_parts(from, to, amount), Action::Open { .. });
-        let refusal = Refusal::from_released(reason, None);
         let is_correct = match refusal {
             Refusal::AmountZero => amount == Amount::ZERO,
             Refusal::SameAccount => from == to && !opens,

@@ -15,7 +15,7 @@ pub fn outcome_line(asked: HistoryLine, returned_at: u64, result: &Result<Outcom
         Ok(Outcome::Approved(approval)) => {
             asked.approved(returned_at, (approval.origin, approval.seq), approval.height)
         }
-        Ok(Outcome::Refused(reason)) => asked.refused(returned_at, reason),
+        Ok(Outcome::Refused(grounds)) => asked.refused(returned_at, grounds),
         Err(ClientError::Conflict(_)) => asked.told(returned_at, Told::Conflict),
         Err(error) if !error.may_have_been_sent() => asked.told(returned_at, Told::NotSent),
         // Expired ids also count as unknown, because the first of several attempts may have been executed.
@@ -25,11 +25,10 @@ pub fn outcome_line(asked: HistoryLine, returned_at: u64, result: &Result<Outcom
 
 /// Returns the line of a payment that was made with [`Client::send`](crate::client::Client::send).
 ///
-/// Refusals with a cause are recorded as unknown, because a history only has rules for refusals that depend on
-/// balances.
+/// A payment whose reference was paid before is recorded as unknown, because it has no entry of its own.
 pub fn receipt_line(asked: HistoryLine, returned_at: u64, result: &Result<Receipt, ClientError>) -> HistoryLine {
     match result {
-        Ok(Receipt { cause: Some(_), .. }) => asked.told(returned_at, Told::Unknown),
+        Ok(Receipt { paid_before: Some(_), .. }) => asked.told(returned_at, Told::Unknown),
         Ok(receipt) => outcome_line(asked, returned_at, &Ok(receipt.outcome.clone())),
         Err(error) => outcome_line(asked, returned_at, &Err(error.clone())),
     }

@@ -277,7 +277,7 @@ fn a_written_line_can_be_read_again() {
         assert_eq!(serde_json::from_str::<HistoryLine>(&parsed.text()).unwrap(), parsed);
     }
     let not_heard: BTreeSet<_> = [node("C")].into();
-    let reason = Reason::InsufficientFunds { height: Height(2), spendable: Amount::new(10), not_heard };
+    let reason = Grounds::new(Refusal::InsufficientFunds { spendable: Amount::new(10), not_heard }, Height(2));
     let asked = HistoryLine::transfer("a", 1, 6.into(), "A".parse().unwrap(), ("B".parse().unwrap(), Amount::new(50)));
     let mut history = History::default();
     asked.refused(2, &reason).enter(&mut history).unwrap();

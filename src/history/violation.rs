@@ -6,8 +6,8 @@ use std::fmt;
 
 use super::{Content, Executed, FinalDecision, RequestIdentity, Story};
 use crate::ledger::Action;
-use crate::output::render::{action_text_of, reason_text};
-use crate::types::AccountId;
+use crate::output::render::{action_text_of, refusal_text};
+use crate::types::{AccountId, Unit};
 
 /// A rule that was violated.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -122,7 +122,7 @@ pub(super) fn outcome_text(outcome: &FinalDecision, (to, amount): Content) -> St
     let asked = format!("{amount} to {to}");
     match outcome {
         FinalDecision::Approved(origin, seq) => format!("{asked} was approved as {origin}:{seq}"),
-        FinalDecision::Refused(reason) => format!("{asked} was refused ({})", reason_text(reason)),
+        FinalDecision::Refused(grounds) => format!("{asked} was refused ({})", refusal_text(grounds, Unit::current())),
     }
 }
 

@@ -10,13 +10,13 @@ pub(crate) mod wording;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+pub use reasons::refusal_text;
 pub(crate) use reasons::{explain_refusal, new_ids_advice, no_quorum_text, obstacle_text};
-pub use reasons::{reason_text, refusal_text};
 #[cfg(feature = "cli")]
 pub(crate) use schedules::{packs_text, refill_text, rule_text};
 pub use values::{
-    balance_json, balances_json, block_json, entry_json, genesis_json, reason_json, refusal_json, replays_json,
-    set_amount, set_balances, settled_json,
+    balance_json, balances_json, block_json, entry_json, genesis_json, refusal_json, replays_json, set_amount,
+    set_balances, settled_json,
 };
 #[cfg(feature = "cli")]
 pub(crate) use values::{chain_ends_json, set_totals, set_unit};

@@ -400,8 +400,8 @@ impl ClientConnection {
         call.decided.reserve(answers.len());
 
         if let Some(audit) = &mut call.audit {
-            for (number, answer, cause) in answers.with_causes() {
-                audit.record(slot_and_index(number).1, &answer, cause);
+            for (number, answer, earlier_id) in answers.with_earlier_ids() {
+                audit.record(slot_and_index(number).1, &answer, earlier_id.is_some());
             }
         }
         if let Some(counted) = &call.counted {
@@ -411,9 +411,11 @@ impl ClientConnection {
             call.delays.insert(Delay::Funds);
         }
 
-        let outcome = |(number, answer, cause)| TransferOutcome::with_cause(slot_and_index(number).1, answer, cause);
+        let outcome = |(number, answer, earlier_id)| {
+            TransferOutcome::with_earlier_id(slot_and_index(number).1, answer, earlier_id)
+        };
         let before = call.decided.len();
-        answers.with_causes().map(outcome).for_each(|outcome| call.decided.push(outcome));
+        answers.with_earlier_ids().map(outcome).for_each(|outcome| call.decided.push(outcome));
 
         // Only some answers have facts. Both lists have the same order, so one pass matches them.
         let mut outcomes = call.decided[before..].iter_mut();

@@ -6,7 +6,7 @@
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-use crate::ledger::{Answer, Approval, Cause, Grounds, Split, Wait};
+use crate::ledger::{Answer, Approval, Grounds, Split, Wait};
 use crate::types::codec::ValueReader;
 #[cfg(feature = "node")]
 use crate::types::codec::ValueWriter;
@@ -102,23 +102,22 @@ impl TryFrom<u8> for OutcomeKind {
 impl TransferOutcome {
     /// Returns the outcome for the answer to the transfer with this index.
     pub fn new(index: u32, answer: Answer) -> Self {
-        Self::with_cause(index, answer, None)
+        Self::with_earlier_id(index, answer, None)
     }
 
-    /// Returns the outcome for an answer and its cause.
+    /// Like [`Self::new`]. With an `earlier_id`, the approval is that of an earlier payment with the same reference.
     #[inline]
-    pub fn with_cause(index: u32, answer: Answer, cause: Option<&Cause>) -> Self {
+    pub fn with_earlier_id(index: u32, answer: Answer, earlier_id: Option<TransferId>) -> Self {
         let bare = |kind| Self { index, kind, seq: None, height: None, more: None };
         match answer {
             Answer::Approved(Approval { seq, height, .. }) => {
-                let (kind, more) = match cause {
-                    Some(Cause::PaidBefore(id)) => (OutcomeKind::PaidBefore, Some(More::PaidBefore(*id).into())),
-                    _ => (OutcomeKind::Approved, None),
+                let (kind, more) = match earlier_id {
+                    Some(id) => (OutcomeKind::PaidBefore, Some(More::PaidBefore(id).into())),
+                    None => (OutcomeKind::Approved, None),
                 };
                 Self { index, kind, seq: Some(seq), height, more }
             }
-            Answer::Refused(reason) => {
-                let grounds = Grounds { reason, cause: cause.cloned() };
+            Answer::Refused(grounds) => {
                 Self { more: Some(More::Refused(grounds).into()), ..bare(OutcomeKind::Refused) }
             }
             Answer::Conflict => bare(OutcomeKind::Conflict),
@@ -208,12 +207,12 @@ impl TransferOutcome {
             && (wait == Wait::Local || self.height.is_some())
     }
 
-    /// Takes the cause, which explains a refusal in more detail, or names the earlier payment with the same reference.
-    pub fn take_cause(&mut self) -> Option<Cause> {
-        match self.more.as_deref_mut()? {
-            More::Refused(grounds) | More::Split { grounds: Some(grounds), .. } => grounds.cause.take(),
-            More::PaidBefore(id) => Some(Cause::PaidBefore(*id)),
-            More::InPart { id, .. } | More::Split { id, .. } => id.map(Cause::PaidBefore),
+    /// Returns the id of the earlier payment with the same reference, if the approval is that payment's.
+    pub fn earlier_id(&self) -> Option<TransferId> {
+        match self.more.as_deref()? {
+            More::Refused(_) => None,
+            More::PaidBefore(id) => Some(*id),
+            More::InPart { id, .. } | More::Split { id, .. } => *id,
         }
     }
 
@@ -225,7 +224,7 @@ impl TransferOutcome {
                 Answer::Approved(Approval { origin: home, seq: seq?, height })
             }
             OutcomeKind::Refused => match *more? {
-                More::Refused(grounds) | More::Split { grounds: Some(grounds), .. } => Answer::Refused(grounds.reason),
+                More::Refused(grounds) | More::Split { grounds: Some(grounds), .. } => Answer::Refused(grounds),
                 More::PaidBefore(_) | More::InPart { .. } | More::Split { .. } => return None,
             },
             OutcomeKind::Conflict => Answer::Conflict,

@@ -55,12 +55,14 @@ pub enum Known {
 impl Known {
     /// Returns the class of an outcome.
     pub(crate) fn of(found: &Found) -> Self {
-        match (&found.verdict, found.refusal()) {
-            (Verdict::Approved(_), _) => Self::Approved,
-            (Verdict::Pending, _) => Self::Pending,
-            (Verdict::Refused(_), Some(Refusal::Expired)) => Self::Forgotten,
-            (Verdict::Refused(_), Some(Refusal::Cancelled | Refusal::NotHeld)) => Self::Barred,
-            (Verdict::Refused(_), _) => Self::Refused,
+        match &found.verdict {
+            Verdict::Approved(_) => Self::Approved,
+            Verdict::Pending => Self::Pending,
+            Verdict::Refused(grounds) => match grounds.refusal() {
+                Refusal::Expired => Self::Forgotten,
+                Refusal::Cancelled | Refusal::NotHeld => Self::Barred,
+                _ => Self::Refused,
+            },
         }
     }
 }

@@ -3,7 +3,8 @@
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
-use paxos_banking::ledger::{Answer, Approval, Reason, Trace, Verdict};
+use paxos_banking::client::{Refusal};
+use paxos_banking::ledger::{Answer, Approval, Trace, Verdict, Grounds};
 use paxos_banking::types::{Amount, Height, Seq};
 use paxos_banking::wire::client::{Call, CallBody, FailureCode, GenesisPage, LogEntry, ReplyBody, Welcome};
 use serde_json::{Value, json};
@@ -215,7 +216,7 @@ async fn a_refusal_for_an_unknown_account_comes_with_advice() {
     let mut bank = Bank::new().await;
     let home = bank.start("A", move |call| {
         let Some(transfers) = transfers_in(&call.ask) else { panic!("transfers") };
-        let reason = Reason::UnknownAccount { height: Height(3), account: transfers[0].2 };
+        let reason = Grounds::new(Refusal::UnknownAccount { account: transfers[0].2 }, Height(3));
         vec![all(call, &Answer::Refused(reason))]
     });
     for (to, advice) in [
@@ -231,8 +232,10 @@ async fn a_refusal_for_an_unknown_account_comes_with_advice() {
 #[tokio::test]
 async fn a_transfer_reports_its_outcome_as_text_json_and_exit_status() {
     let mut bank = Bank::new().await;
-    let refusal =
-        Reason::InsufficientFunds { height: Height(3), spendable: Amount::new(20), not_heard: [node("C")].into() };
+    let refusal = Grounds::new(
+        Refusal::InsufficientFunds { spendable: Amount::new(20), not_heard: [node("C")].into() },
+        Height(3),
+    );
     let home = bank.start("A", move |call| {
         let Some(transfers) = transfers_in(&call.ask) else {
             return vec![Act::Send(ReplyBody::Traces { height: Height(3), traces: Vec::new() })];
@@ -317,7 +320,9 @@ async fn an_opening_is_asked_for_until_it_is_settled_under_one_id() {
             ("new", 2) => vec![Act::Close],
             ("new", 3) => vec![all(call, &approved("A", 5, None))],
             ("new", _) => vec![all(call, &approved("A", 5, Some(2)))],
-            _ => vec![all(call, &Answer::Refused(Reason::AccountExists { height: Height(3), account: *account }))],
+            _ => {
+                vec![all(call, &Answer::Refused(Grounds::new(Refusal::AccountExists { account: *account }, Height(3))))]
+            }
         }
     });
     let nodes = home.address.as_str();
@@ -483,7 +488,7 @@ async fn an_outcome_is_put_together_from_all_nodes_and_says_who_was_not_heard() 
 #[tokio::test]
 async fn the_outcome_of_an_opening_is_shown_as_an_opening() {
     let mut bank = Bank::new().await;
-    let exists = || Reason::AccountExists { height: Height(4), account: "A".parse().unwrap() };
+    let exists = || Grounds::new(Refusal::AccountExists { account: "A".parse().unwrap() }, Height(4));
     let respond = move |call: &Call| {
         let CallBody::Trace { id } = call.ask else { panic!("a trace is expected, not {call:?}") };
         let (account, amount, verdict) = ("A".parse().unwrap(), Amount::ZERO, Verdict::Refused(exists()));
@@ -586,7 +591,7 @@ async fn a_file_runs_in_order_stops_at_an_unknown_outcome_and_resumes_with_its_r
     let home = bank.start("A", move |call| {
         let Some(transfers) = transfers_in(&call.ask) else { panic!("transfers") };
         match transfers[0].3.units() {
-            99 => vec![all(call, &Answer::Refused(Reason::AmountZero))],
+            99 => vec![all(call, &Answer::Refused(Grounds::new(Refusal::AmountZero, Height(0))))],
             3 if quiet.load(std::sync::atomic::Ordering::Relaxed) => vec![],
             units => vec![all(call, &approved("A", units, None))],
         }

@@ -4,8 +4,8 @@
 
 use std::time::Duration;
 
-use paxos_banking::client::{ClientError, Order, OrderError, OrderResult, Outcome};
-use paxos_banking::ledger::{Answer, Approval, Cause, Reason, Trace, Verdict};
+use paxos_banking::client::{ClientError, Order, OrderError, OrderResult, Outcome, Refusal};
+use paxos_banking::ledger::{Answer, Approval, Grounds, Trace, Verdict};
 use paxos_banking::types::{AccountId, Amount, Height, Seq};
 use paxos_banking::wire::client::{Call, CallBody, Failure, FailureCode, ReplyBody, TransferOutcome, Welcome};
 use serde_json::json;
@@ -23,9 +23,9 @@ fn home(bank: &mut Bank, script: impl FnMut(&Call) -> Vec<Act> + Send + 'static)
     bank.start_as("A", welcome, script)
 }
 
-fn refused(cause: Cause) -> Act {
-    let reason = Reason::InsufficientFunds { height: Height(1), spendable: Amount::new(5), not_heard: [].into() };
-    Act::Send(ReplyBody::Outcomes(vec![TransferOutcome::with_cause(0, Answer::Refused(reason), Some(&cause))]))
+fn refused(refusal: Refusal) -> Act {
+    let grounds = Grounds::new(refusal, Height(1)).with_funds(Amount::new(5), []);
+    Act::Send(ReplyBody::Outcomes(vec![TransferOutcome::new(0, Answer::Refused(grounds))]))
 }
 
 #[tokio::test]
@@ -34,15 +34,14 @@ async fn the_client_waits_past_the_deadline_for_the_final_reply_of_the_home() {
     let mut count = 0;
     let home = home(&mut bank, move |_| {
         count += 1;
-        if count == 1 { vec![] } else { vec![refused(Cause::TooLate)] }
+        if count == 1 { vec![] } else { vec![refused(Refusal::TooLate)] }
     });
     let (client, deadline) = (hasty_client([&home.address]), Duration::from_millis(700));
     let began = Instant::now();
     let payment = Order::pay("A".parse::<AccountId>().unwrap(), "B".parse().unwrap(), Amount::new(20));
     let receipt = client.send(&payment.within(deadline)).await.unwrap();
     assert!(began.elapsed() > deadline);
-    assert_eq!((receipt.code(), receipt.cause.clone()), (Some("too_late"), Some(Cause::TooLate)));
-    assert!(matches!(receipt.outcome, Outcome::Refused(Reason::InsufficientFunds { .. })));
+    assert_eq!((receipt.code(), receipt.result()), (Some("too_late"), OrderResult::Refused(Refusal::TooLate)));
     let calls = home.calls.lock().unwrap().clone();
     let until = |ask: &CallBody| match ask {
         CallBody::Order { until_ms, .. } => Some(*until_ms),
@@ -115,7 +114,7 @@ async fn cancel_says_whether_a_transfer_never_will_be_executed_or_was() {
     for (is_approved, expected) in [(false, (0, "refused")), (true, (1, "approved"))] {
         let mut bank = Bank::new().await;
         let home = home(&mut bank, move |call| match (&call.ask, is_approved) {
-            (CallBody::Cancel { id, .. }, false) if id.to_string() == ID => vec![refused(Cause::Cancelled)],
+            (CallBody::Cancel { id, .. }, false) if id.to_string() == ID => vec![refused(Refusal::Cancelled)],
             (CallBody::Cancel { .. }, true) => {
                 vec![Act::Send(ReplyBody::Outcomes(vec![TransferOutcome::new(0, approved("A", 3, None))]))]
             }
@@ -148,8 +147,7 @@ fn cancelling(answer: impl Fn() -> TransferOutcome + Send + 'static) -> impl FnM
 }
 
 fn cancelled() -> TransferOutcome {
-    let reason = Reason::InsufficientFunds { height: Height(1), spendable: Amount::ZERO, not_heard: [].into() };
-    TransferOutcome::with_cause(0, Answer::Refused(reason), Some(&Cause::Cancelled))
+    TransferOutcome::new(0, Answer::Refused(Grounds::new(Refusal::Cancelled, Height(1))))
 }
 
 #[tokio::test]

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use paxos_banking::client::{Balance, ClientError, PartBalance, ReadLevel, State, WholeBalance};
+use paxos_banking::client::{Balance, ClientError, PartBalance, ReadLevel, Refusal, State, WholeBalance};
 use paxos_banking::ledger::{
-    AccountState, Action, Approval, Bank as Ledger, Block, Operation, Reason, Run, Trace, Verdict,
+    AccountState, Action, Approval, Bank as Ledger, Block, Grounds, Operation, Run, Trace, Verdict,
 };
 use paxos_banking::types::{Amount, Height, Seq};
 use paxos_banking::wire::client::{Call, CallBody, FailureCode, GENESIS_PAGE_MAX, GenesisPage, LogEntry, ReplyBody};
@@ -241,7 +241,7 @@ async fn a_trace_waits_for_no_node_that_cannot_change_it() {
     assert_eq!(traced.not_heard.keys().copied().collect::<Vec<_>>(), ["A", "C"].map(node));
     // The home has refused a payment that only it could make. The others do not respond.
     let mut bank = Bank::new().await;
-    let a = bank.start("A", respond(Some(Verdict::Refused(Reason::AmountZero))));
+    let a = bank.start("A", respond(Some(Verdict::Refused(Grounds::new(Refusal::AmountZero, Height(0))))));
     let (_b, _c) = (bank.start("B", |_| vec![]), bank.start("C", |_| vec![]));
     let client_a = client([&a.address]);
     let found = client_a.find_at(client_a.new_id(), "A".parse().unwrap(), LONG).await.unwrap();

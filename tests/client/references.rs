@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use paxos_banking::client::{Order, OrderResult};
-use paxos_banking::ledger::{Answer, Approval, Cause, Details, Trace, Verdict};
+use paxos_banking::ledger::{Answer, Approval, Details, Trace, Verdict};
 use paxos_banking::types::codec;
 use paxos_banking::types::{AccountId, Amount, Height, Seq, TransferId};
 use paxos_banking::wire::client::{Call, CallBody, Levels, Referred, ReplyBody, TransferOutcome};
@@ -131,8 +131,8 @@ async fn a_retry_whose_search_for_refunds_is_cut_short_is_unknown_and_not_paid()
     let mut bank = Bank::new().await;
     let home = home(&mut bank, |call| match call.ask {
         CallBody::Order { .. } => {
-            let cause = Cause::PaidBefore(PAID.parse().unwrap());
-            let outcome = TransferOutcome::with_cause(0, approved("A", 1, Some(1)), Some(&cause));
+            let earlier_id = Some(PAID.parse().unwrap());
+            let outcome = TransferOutcome::with_earlier_id(0, approved("A", 1, Some(1)), earlier_id);
             vec![Act::Send(ReplyBody::Outcomes(vec![outcome]))]
         }
         _ => Vec::new(),

@@ -4,7 +4,8 @@
 
 use std::process::Stdio;
 
-use paxos_banking::ledger::{AccountState, Action, Answer, Operation, PaymentPart, Reason, Split};
+use paxos_banking::client::Refusal;
+use paxos_banking::ledger::{AccountState, Action, Answer, Grounds, Operation, PaymentPart, Split};
 use paxos_banking::types::{Amount, Height, Seq, TransferId};
 use paxos_banking::wire::client::{
     Balance, Call, CallBody, FailureCode, LogEntry, ReplyBody, Transfer, TransferOutcome,
@@ -174,7 +175,7 @@ async fn r10_a_group_skips_the_ids_that_have_expired_for_a_later_payer_of_a_line
         }
         // Probes for expired ids.
         CallBody::Transfers { transfers, .. } | CallBody::Pay { transfers, .. } => {
-            let unknown = |account| Answer::Refused(Reason::UnknownAccount { height: Height(0), account });
+            let unknown = |account| Answer::Refused(Grounds::new(Refusal::UnknownAccount { account }, Height(0)));
             let answer = |probe: &Transfer| if has_expired(probe) { Answer::Expired } else { unknown(probe.2) };
             let outcomes = (0..).zip(transfers).map(|(index, probe)| TransferOutcome::new(index, answer(probe)));
             vec![Act::Send(ReplyBody::Outcomes(outcomes.collect()))]
@@ -283,7 +284,7 @@ async fn r10_each_line_is_sent_under_the_smallest_of_its_ids_that_has_not_expire
     let home = bank.start("A", move |call| {
         let Some(transfers) = transfers_in(&call.ask) else { return vec![nothing_paid(call)] };
         let Transfer(id, _, to, _) = transfers[0];
-        let unknown = Reason::UnknownAccount { height: Height(0), account: to };
+        let unknown = Grounds::new(Refusal::UnknownAccount { account: to }, Height(0));
         vec![match (id <= horizon, to.home().as_str()) {
             (true, _) => all(call, &Answer::Expired),
             (false, "B") => all(call, &approved("A", 1, None)),

@@ -3,7 +3,8 @@
 
 use std::process::{Output, Stdio};
 
-use paxos_banking::ledger::{Answer, Reason};
+use paxos_banking::client::{Refusal};
+use paxos_banking::ledger::{Answer, Grounds};
 use paxos_banking::types::{Amount, Height, Seq};
 use paxos_banking::wire::client::{CallBody, FailureCode, GenesisPage, LogEntry, ReplyBody};
 use serde_json::{Value, json};
@@ -39,8 +40,8 @@ fn start_node(bank: &mut Bank) -> Node {
     })
 }
 
-fn refusal() -> Reason {
-    Reason::InsufficientFunds { height: Height(2), spendable: Amount::new(80), not_heard: [].into() }
+fn refusal() -> Grounds {
+    Grounds::new(Refusal::InsufficientFunds { spendable: Amount::new(80), not_heard: [].into() }, Height(2))
 }
 
 /// Runs `paxbank shell` with a node, and with a script on stdin.

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use paxos_banking::client::{ClientError, Outcome, Why};
-use paxos_banking::ledger::{Answer, Reason, Wait};
+use paxos_banking::client::{ClientError, Outcome, Refusal, Why};
+use paxos_banking::ledger::{Answer, Grounds, Wait};
 use paxos_banking::types::{Amount, Height, Seq};
 use paxos_banking::wire::client::{CallBody, FailureCode, ReplyBody, Transfer, Welcome};
 use tokio::time::Instant;
@@ -93,7 +93,7 @@ async fn r18_an_heir_that_does_not_know_yet_that_it_is_one_refuses_nothing() {
     let heir = bank.start_as("B", welcome, move |call| {
         count += 1;
         match count {
-            1 | 2 => vec![all(call, &Answer::Refused(Reason::NotHome { home: node("C") }))],
+            1 | 2 => vec![all(call, &Answer::Refused(Grounds::new(Refusal::NotHome { home: node("C") }, Height(0))))],
             _ => vec![all(call, &approved("B", 5, None))],
         }
     });
@@ -168,8 +168,12 @@ async fn settled_means_that_the_height_is_known_and_the_deadline_ends_the_wait()
 #[tokio::test]
 async fn refused_expired_and_conflict_are_final() {
     let mut bank = Bank::new().await;
-    let refusal =
-        || Reason::InsufficientFunds { height: Height(3), spendable: Amount::new(20), not_heard: [node("C")].into() };
+    let refusal = || {
+        Grounds::new(
+            Refusal::InsufficientFunds { spendable: Amount::new(20), not_heard: [node("C")].into() },
+            Height(3),
+        )
+    };
     let mut count = 0;
     let home = bank.start("A", move |call| {
         count += 1;
@@ -200,7 +204,7 @@ async fn a_batch_goes_to_each_home_and_only_what_is_undecided_goes_again() {
                 let units = transfer.3.units();
                 let answer = match units % 3 {
                     0 if first => Answer::Busy,
-                    1 => Answer::Refused(Reason::AmountZero),
+                    1 => Answer::Refused(Grounds::new(Refusal::AmountZero, Height(0))),
                     _ => approved(origin, units, None),
                 };
                 paxos_banking::wire::client::TransferOutcome::new(index, answer)
@@ -226,7 +230,9 @@ async fn a_batch_goes_to_each_home_and_only_what_is_undecided_goes_again() {
             Outcome::Approved(approval) => {
                 assert_eq!((approval.origin, approval.seq.0), (from.home(), amount.units()), "its own outcome");
             }
-            outcome => assert!(amount.units() % 3 == 1 && outcome == Outcome::Refused(Reason::AmountZero)),
+            outcome => assert!(
+                amount.units() % 3 == 1 && outcome == Outcome::Refused(Grounds::new(Refusal::AmountZero, Height(0)))
+            ),
         }
     }
     for (home, name) in [(a, "A"), (b, "B")] {

@@ -4,8 +4,9 @@
 //! A site is a node at which a customer pays. A share is the part of an account that another site can spend, and a
 //! purse is an account together with its shares.
 
+use paxos_banking::client::Refusal;
 use paxos_banking::entropy::Entropy;
-use paxos_banking::ledger::{Answer, Genesis, Reason, Request, Wait, WholeBalance};
+use paxos_banking::ledger::{Answer, Genesis, Request, Wait, WholeBalance};
 use paxos_banking::types::{AccountId, Amount, Height};
 
 use super::calm::{Calm, NAMES, node};
@@ -103,7 +104,7 @@ fn sequential_payments_get_the_same_answers_as_from_a_single_account() {
             if amount <= total {
                 total -= amount;
             } else {
-                let Answer::Refused(Reason::InsufficientFunds { spendable, .. }) = calm.answered[&paid] else {
+                let Some(&Refusal::InsufficientFunds { spendable, .. }) = calm.answered[&paid].refusal() else {
                     panic!("seed {seed}: {:?}", calm.answered[&paid]);
                 };
                 assert_eq!(spendable, Amount::new(total), "seed {seed}: a refusal names what the purse has");
@@ -161,7 +162,7 @@ fn a_first_payment_opens_the_share_of_the_site_and_fills_it() {
     let unknown = AccountId::new("nobody", node("A")).unwrap();
     let refused = calm.ask("B", 2, unknown.at(node("B")).unwrap(), shop("B"), 1);
     calm.run_until_idle();
-    let Answer::Refused(Reason::UnknownAccount { account, .. }) = calm.answered[&refused] else { panic!() };
+    let Some(&Refusal::UnknownAccount { account, .. }) = calm.answered[&refused].refusal() else { panic!() };
     assert_eq!(account, unknown);
 }
 

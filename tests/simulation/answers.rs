@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use paxos_banking::client::Refusal;
 use paxos_banking::history::{FinalDecision, History, RequestIdentity, content, identity};
-use paxos_banking::ledger::{Answer, Approval, Reason, Request};
+use paxos_banking::ledger::{Answer, Approval, Request};
 use paxos_banking::types::{AccountId, Amount, Height, NodeId, Seq, TransferId};
 
 use crate::record::Process;
@@ -105,8 +106,10 @@ impl Answers {
         match answer {
             // The height is unknown until the entry is settled, so only the entry is compared.
             Answer::Approved(Approval { origin, seq, .. }) => Some(FinalDecision::Approved(*origin, *seq)),
-            Answer::Refused(Reason::AmountZero | Reason::SameAccount | Reason::NotHome { .. }) => None,
-            Answer::Refused(reason) => Some(FinalDecision::Refused(reason.clone())),
+            Answer::Refused(grounds) => match grounds.refusal() {
+                Refusal::AmountZero | Refusal::SameAccount | Refusal::NotHome { .. } => None,
+                _ => Some(FinalDecision::Refused(grounds.clone())),
+            },
             Answer::Conflict | Answer::Expired | Answer::Busy | Answer::NotReady | Answer::Pending => None,
         }
     }

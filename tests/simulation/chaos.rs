@@ -6,8 +6,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use paxos_banking::actors::message::BankView;
-use paxos_banking::ledger::{Answer, Approval, LEVEL_NEWEST, Opening, Reason, Request, Wait};
-use paxos_banking::types::{AccountId, Amount, NodeId, TransferId};
+use paxos_banking::client::Refusal;
+use paxos_banking::ledger::{Answer, Approval, Grounds, LEVEL_NEWEST, Opening, Request, Wait};
+use paxos_banking::types::{AccountId, Amount, Height, NodeId, TransferId};
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::clients::{Client, ClientContext};
@@ -297,7 +298,7 @@ async fn check_heirs_decide(world: &World) {
                 let answer = world.node(node).expect("it is alive").transfer(request).await;
                 assert_eq!(
                     answer,
-                    Ok(Answer::Refused(Reason::NotHome { home: *heir })),
+                    Ok(Answer::Refused(Grounds::new(Refusal::NotHome { home: *heir }, Height(0)))),
                     "{node} decides for {account}"
                 );
             }
@@ -360,10 +361,10 @@ async fn check_refusals_name_absent_nodes(world: &World) {
         let number = world.record.borrow_mut().asked_directly(request);
         let answer = timeout(Duration::from_secs(20), world.node(*home).expect("it is alive").transfer(request)).await;
         match answer {
-            Ok(Ok(answer @ Answer::Refused(Reason::InsufficientFunds { .. }))) => {
+            Ok(Ok(answer)) if matches!(answer.refusal(), Some(Refusal::InsufficientFunds { .. })) => {
                 world.record.borrow_mut().answered(number, answer.clone());
-                let Answer::Refused(Reason::InsufficientFunds { not_heard, .. }) = answer else { continue };
-                if not_heard != away {
+                let Some(Refusal::InsufficientFunds { not_heard, .. }) = answer.refusal() else { continue };
+                if *not_heard != away {
                     world.fail(&format!("R9: {home} names {not_heard:?} as not heard; away are {away:?}"));
                 }
             }

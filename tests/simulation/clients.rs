@@ -396,7 +396,7 @@ impl Client {
                 Verdict::Approved(Approval { origin, seq, height }) => {
                     Answer::Approved(Approval { origin, seq, height })
                 }
-                Verdict::Refused(reason) => Answer::Refused(reason),
+                Verdict::Refused(grounds) => Answer::Refused(grounds),
                 Verdict::Pending => continue,
             };
             let mut record = self.context.record.borrow_mut();

@@ -13,9 +13,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use paxos_banking::client::{Decision, decision, parts_at};
+use paxos_banking::client::{Decision, Refusal, decision, parts_at};
 use paxos_banking::entropy::Entropy;
-use paxos_banking::ledger::{AccountState, Answer, Cause, Described, Details, Opening, Reason, Verdict, Wait};
+use paxos_banking::ledger::{AccountState, Answer, Described, Details, Opening, Verdict, Wait};
 use paxos_banking::types::{AccountId, Amount, Height, NodeId, TransferId};
 use paxos_banking::wire::client::{CallBody, ReplyBody, State};
 use tokio::time::{sleep, timeout};
@@ -204,7 +204,7 @@ impl Customers {
         let (receipts, record) = (self.receipts.clone(), world.record.clone());
         tokio::task::spawn_local(async move {
             let Some(answers) = submit(&access, orders.clone()).await else { return };
-            let names_another_home = |answer: &Answer| matches!(answer, Answer::Refused(Reason::NotHome { .. }));
+            let names_another_home = |answer: &Answer| matches!(answer.refusal(), Some(Refusal::NotHome { .. }));
             if answers.iter().any(names_another_home) && is_catching_up(&access).await {
                 let what = format!("R18: {node} lacks blocks, and names another home of {from}");
                 receipts.borrow_mut().record_wrong(what, None);
@@ -264,7 +264,7 @@ impl Customers {
                 receipts.borrow_mut().record_answer((*part, id), None, &received);
                 match answer {
                     Answer::Approved(_) => Some(true),
-                    Answer::Refused(reason) if !matches!(reason, Reason::NotHome { .. }) => Some(false),
+                    Answer::Refused(grounds) if !matches!(grounds.refusal(), Refusal::NotHome { .. }) => Some(false),
                     _ => None,
                 }
             }));
@@ -290,8 +290,8 @@ impl Customers {
                     let answer = match &found.verdict {
                         Verdict::Approved(approval) => Answer::Approved(*approval),
                         // A forgotten id is not executed any more. Other nodes report if it was executed before.
-                        Verdict::Refused(reason) if is_home && found.cause != Some(Cause::Expired) => {
-                            Answer::Refused(reason.clone())
+                        Verdict::Refused(grounds) if is_home && *grounds.refusal() != Refusal::Expired => {
+                            Answer::Refused(grounds.clone())
                         }
                         Verdict::Refused(_) | Verdict::Pending => continue,
                     };

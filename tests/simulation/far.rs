@@ -5,8 +5,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use paxos_banking::client::Refusal;
 use paxos_banking::entropy::Entropy;
-use paxos_banking::ledger::{Answer, HomeLimits, Reason, Request, Wait};
+use paxos_banking::ledger::{Answer, HomeLimits, Request, Wait};
 use paxos_banking::node::Timing;
 use paxos_banking::types::{AccountId, Amount, Height};
 use tokio::time::{Instant, timeout};
@@ -84,7 +85,7 @@ async fn pay(seed: u64, transfers: usize) -> RunStats {
                 balances[to] += amount;
                 stats.approved += 1;
             }
-            (Answer::Refused(Reason::InsufficientFunds { not_heard, .. }), false) if not_heard.is_empty() => {
+            (Answer::Refused(grounds), false) if has_heard_all(grounds.refusal()) => {
                 stats.refused += 1;
             }
             _ => world.fail(&format!(
@@ -169,4 +170,8 @@ fn r9_while_all_links_are_up_no_payment_with_enough_funds_is_refused() {
     if seeds.is_default() {
         assert!(approved > runs * 5 && refused > runs * 3, "the runs exercised too little");
     }
+}
+
+fn has_heard_all(refusal: &Refusal) -> bool {
+    matches!(refusal, Refusal::InsufficientFunds { not_heard, .. } if not_heard.is_empty())
 }

@@ -5,7 +5,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use paxos_banking::ledger::{Action, Answer, Approval, Described, Details, Operation, Reason};
+use paxos_banking::client::Refusal;
+use paxos_banking::ledger::{Action, Answer, Approval, Described, Details, Operation};
 use paxos_banking::types::{AccountId, Amount, Height, Incarnation, NodeId, Seq, TransferId};
 
 use crate::record::Record;
@@ -110,7 +111,7 @@ impl Receipts {
                 answers.approved.push(Approved { entry: (*origin, *seq), content, store: received.store });
             }
             // The heir of a removed node answers so until it has the block that gives it the account. Clients retry.
-            Answer::Refused(Reason::NotHome { .. }) => {}
+            Answer::Refused(grounds) if matches!(grounds.refusal(), Refusal::NotHome { .. }) => {}
             Answer::Refused(reason) => {
                 answers.refusal.get_or_insert_with(|| format!("{reason:?} from the store {}", received.store));
             }

@@ -8,7 +8,8 @@ use std::time::Duration;
 use actix::Actor as _;
 use paxos_banking::actors::ledger::SubmitChecked;
 use paxos_banking::actors::message::SubmitOrder;
-use paxos_banking::ledger::{Answer, Details, Float, Leg, Order, Reason};
+use paxos_banking::client::Refusal;
+use paxos_banking::ledger::{Answer, Details, Float, Leg, Order};
 use paxos_banking::types::{AccountId, Amount, NodeId};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep, timeout};
@@ -111,11 +112,11 @@ async fn send(
     bank.0.accesses()[&site][0].service.ports.orders.send(SubmitChecked { submit, units_known: 0 }).await.unwrap();
 
     let answers = timeout(PATIENCE, answers).await.unwrap().unwrap();
-    let (_, answer, cause) = answers.with_causes().next().unwrap();
-    match (answer, cause.map(|cause| cause.code())) {
+    let (_, answer) = answers.iter().next().unwrap();
+    match (&answer, answer.refusal()) {
         (Answer::Approved(_), _) if payers.len() == 1 => Ok(payers.to_vec()),
         (Answer::Approved(_), _) => Ok(answers.split().unwrap().parts.iter().map(|part| part.from.whole()).collect()),
-        (Answer::Refused(Reason::InsufficientFunds { not_heard, .. }), Some("cut_off")) => Err(not_heard),
+        (_, Some(Refusal::CutOff { not_heard, .. })) => Err(not_heard.clone()),
         other => bank.0.fail(&format!("{payers:?} got {other:?} at {site}")),
     }
 }

@@ -3,7 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use paxos_banking::ledger::{Answer, LEVEL_NEWEST, Reason, Request, Wait};
+use paxos_banking::client::Refusal;
+use paxos_banking::ledger::{Answer, LEVEL_NEWEST, Request, Wait};
 use paxos_banking::types::{AccountId, Amount, NodeId};
 use tokio::time::{sleep, timeout};
 
@@ -41,10 +42,10 @@ pub async fn pay(bank: &Shops, from: NodeId, to: NodeId, amount: u64) -> Result<
         bank.0.fail(&format!("liveness: {request:?} is not decided"))
     };
     bank.0.record.borrow_mut().answered(number, answer.clone());
-    match answer {
-        Answer::Approved(_) => Ok(()),
-        Answer::Refused(Reason::InsufficientFunds { not_heard, .. }) => Err(not_heard),
-        other => bank.0.fail(&format!("{request:?} got {other:?}")),
+    match (&answer, answer.refusal()) {
+        (Answer::Approved(_), _) => Ok(()),
+        (_, Some(Refusal::InsufficientFunds { not_heard, .. })) => Err(not_heard.clone()),
+        _ => bank.0.fail(&format!("{request:?} got {answer:?}")),
     }
 }
 

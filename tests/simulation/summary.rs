@@ -3,7 +3,8 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use paxos_banking::ledger::{Answer, Reason};
+use paxos_banking::client::Refusal;
+use paxos_banking::ledger::Answer;
 use paxos_banking::paxos::{Message, NackKind};
 
 use crate::seeds::Seeds;
@@ -53,13 +54,15 @@ impl Counts {
         self.add(match answer {
             Answer::Approved(approval) if approval.height.is_some() => "approvals told as settled",
             Answer::Approved(_) => "approvals told",
-            Answer::Refused(Reason::InsufficientFunds { not_heard, .. }) if !not_heard.is_empty() => {
-                "refusals for lack of funds, somebody not heard"
-            }
-            Answer::Refused(Reason::InsufficientFunds { .. }) => "refusals for lack of funds, all heard",
-            Answer::Refused(Reason::UnknownAccount { .. }) => "refusals: no such account",
-            Answer::Refused(Reason::AccountExists { .. }) => "refusals: account exists",
-            Answer::Refused(_) => "refusals by form",
+            Answer::Refused(grounds) => match grounds.refusal() {
+                Refusal::InsufficientFunds { not_heard, .. } if !not_heard.is_empty() => {
+                    "refusals for lack of funds, somebody not heard"
+                }
+                Refusal::InsufficientFunds { .. } => "refusals for lack of funds, all heard",
+                Refusal::UnknownAccount { .. } => "refusals: no such account",
+                Refusal::AccountExists { .. } => "refusals: account exists",
+                _ => "refusals by form",
+            },
             Answer::Conflict => "ids used again for something else",
             Answer::Expired => "ids expired",
             Answer::Busy => "turned away: busy",

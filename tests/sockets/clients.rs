@@ -2,7 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use paxos_banking::ledger::{Answer, Approval, Reason, Verdict, Wait};
+use paxos_banking::client::Refusal;
+use paxos_banking::ledger::{Answer, Approval, Grounds, Verdict, Wait};
 use paxos_banking::types::codec;
 use paxos_banking::types::{Amount, Height, Seq};
 use paxos_banking::wire::client::{Call, CallBody, FailureCode, ReadLevel, Reply, ReplyBody, State, TRANSFERS_MAX};
@@ -33,11 +34,11 @@ async fn a_batch_is_decided_in_order_and_each_outcome_is_reported_once() {
     let batch = [(1, "A", "x@A", 1), (2, "A", "A", 1), (3, "A", "B", 0), (4, "B", "A", 1)];
     let tag = client.send(transfers(Wait::Local, 5_000, &batch)).await;
     let outcomes = client.outcomes(tag, 4).await;
-    let unknown = Reason::UnknownAccount { height: Height(0), account: account("x@A") };
+    let unknown = Grounds::new(Refusal::UnknownAccount { account: account("x@A") }, Height(0));
     assert_eq!(outcomes[&0], Answer::Refused(unknown));
-    assert_eq!(outcomes[&1], Answer::Refused(Reason::SameAccount));
-    assert_eq!(outcomes[&2], Answer::Refused(Reason::AmountZero));
-    assert_eq!(outcomes[&3], Answer::Refused(Reason::NotHome { home: node("B") }));
+    assert_eq!(outcomes[&1], Answer::Refused(Grounds::new(Refusal::SameAccount, Height(0))));
+    assert_eq!(outcomes[&2], Answer::Refused(Grounds::new(Refusal::AmountZero, Height(0))));
+    assert_eq!(outcomes[&3], Answer::Refused(Grounds::new(Refusal::NotHome { home: node("B") }, Height(0))));
 }
 
 #[actix_rt::test]
@@ -63,7 +64,7 @@ async fn r10_the_same_id_has_the_same_outcome_over_any_connection() {
     for _ in 0..2 {
         let mut client = Client::greeted(server.client_address()).await;
         let tag = client.send(transfers(Wait::Local, 5_000, &refused)).await;
-        assert_eq!(client.outcomes(tag, 1).await[&0], Answer::Refused(Reason::AmountZero));
+        assert_eq!(client.outcomes(tag, 1).await[&0], Answer::Refused(Grounds::new(Refusal::AmountZero, Height(0))));
     }
 }
 
@@ -111,10 +112,13 @@ async fn an_account_is_opened_once_and_known_to_all_once_it_is_settled() {
         assert_eq!(a.outcomes(tag, 1).await[&0], approved(1, Some(1)), "R10: the same id, the same outcome");
     }
     let tag = a.send(open(2, "new@A")).await;
-    let exists = Reason::AccountExists { height: Height(1), account: account("new@A") };
+    let exists = Grounds::new(Refusal::AccountExists { account: account("new@A") }, Height(1));
     assert_eq!(a.outcomes(tag, 1).await[&0], Answer::Refused(exists));
     let tag = a.send(open(3, "new@B")).await;
-    assert_eq!(a.outcomes(tag, 1).await[&0], Answer::Refused(Reason::NotHome { home: node("B") }));
+    assert_eq!(
+        a.outcomes(tag, 1).await[&0],
+        Answer::Refused(Grounds::new(Refusal::NotHome { home: node("B") }, Height(0)))
+    );
     b.until(|status| status.height == Height(1)).await;
     let tag = b.send(transfers(Wait::Settled, 10_000, &[(4, "B", "new@A", 7)])).await;
     assert!(matches!(b.outcomes(tag, 1).await[&0], Answer::Approved(_)));

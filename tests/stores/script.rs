@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use paxos_banking::client::Refusal;
 use paxos_banking::effect::{Record, Slot};
 use paxos_banking::ledger::{
-    Action, Bank, Block, Change, Checkpoint, Extras, Genesis, LEVEL_NEWEST, Memory, Operation, Reason, RefusedRequest,
+    Action, Bank, Block, Change, Checkpoint, Extras, Genesis, Grounds, LEVEL_NEWEST, Memory, Operation, RefusedRequest,
     Run, SettledAt,
 };
 use paxos_banking::store::record::Peer;
@@ -49,9 +50,9 @@ pub fn transfer(id: u128, from: &str, to: &str) -> Operation {
 }
 
 pub fn refusal(id: u128, from: &str) -> RefusedRequest {
-    let reason = Reason::UnknownAccount { height: Height(0), account: account("nobody@C") };
+    let grounds = Grounds::new(Refusal::UnknownAccount { account: account("nobody@C") }, Height(0));
     let action = Action::Transfer { from: account(from), to: account("nobody@C"), amount: Amount::new(9) };
-    RefusedRequest { id: id.into(), action, from_hold: None, grounds: reason.into() }
+    RefusedRequest { id: id.into(), action, from_hold: None, grounds }
 }
 
 /// Creates the next block of `bank`.

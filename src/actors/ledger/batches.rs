@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use actix::Recipient;
 use tracing::{debug, debug_span};
 
-use crate::ledger::{Answer, Answers, Cause, Home, Ticket};
+use crate::ledger::{Answer, Answers, Home, Ticket};
 use crate::types::TransferId;
 
 /// A batch of a client with missing answers.
@@ -71,9 +71,9 @@ impl Batches {
     pub(super) fn answer(&mut self, number: u64, mut answers: Answers) {
         let Some(batch) = self.by_number.get_mut(&number) else { return };
         if !batch.ids.is_empty() {
-            for (index, answer, cause) in answers.with_causes() {
+            for (index, answer, earlier_id) in answers.with_earlier_ids() {
                 let id = usize::try_from(index).ok().and_then(|index| batch.ids.get(index));
-                id.inspect(|id| debug_span!("request", %id).in_scope(|| log_answer(&answer, cause)));
+                id.inspect(|id| debug_span!("request", %id).in_scope(|| log_answer(&answer, earlier_id)));
             }
         }
         if self.unfunded.contains(&number) {
@@ -116,11 +116,10 @@ impl Batches {
     }
 }
 
-/// Logs an answer. The `Reason` in a refusal is only a substitute for older clients if there is a cause.
-fn log_answer(answer: &Answer, cause: Option<&Cause>) {
-    match answer.refusal(cause) {
+fn log_answer(answer: &Answer, earlier_id: Option<TransferId>) {
+    match answer.refusal() {
         Some(refusal) => debug!(code = refusal.code(), ?refusal, "answered"),
-        None => debug!(?answer, cause = cause.map(Cause::code), "answered"),
+        None => debug!(?answer, paid_before = earlier_id.map(tracing::field::display), "answered"),
     }
 }
 

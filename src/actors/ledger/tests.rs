@@ -10,9 +10,10 @@ use tokio::sync::oneshot;
 use super::super::message::{Examine, Examined, ReadBank, StopWaiting, Submit};
 use super::*;
 use crate::ledger::effect::{HaltReason, Record, Urgency};
+use crate::ledger::refusal::Refusal;
 use crate::ledger::{
     Action, Answer, Answers, Approval, Bank, Block, Candidate, Checkpoint, Composition, Entry, EntryFault, Genesis,
-    LogOffer, Logs, Operation, Reason, RefusedRequest, Request, Value, Wait,
+    Grounds, LogOffer, Logs, Operation, RefusedRequest, Request, Value, Wait,
 };
 use crate::node::testing::{
     Recorder, Role, Sent, TestNode, ballot, bank, block, chain, genesis, node, prepare, transfer,
@@ -69,10 +70,10 @@ pub(super) fn log(first: u64, operations: Vec<Operation>) -> Sent {
     Sent::Persist(vec![Record::Log { first: Seq(first), operations }])
 }
 
-fn refused(id: u128, to: &str, amount: u64, reason: &Reason) -> Sent {
+fn refused(id: u128, to: &str, amount: u64, grounds: &Grounds) -> Sent {
     let (from, to) = ("A".parse().unwrap(), to.parse().unwrap());
     let action = Action::Transfer { from, to, amount: Amount::new(amount) };
-    let refusal = RefusedRequest { id: id.into(), action, from_hold: None, grounds: reason.clone().into() };
+    let refusal = RefusedRequest { id: id.into(), action, from_hold: None, grounds: grounds.clone() };
     Sent::Persist(vec![Record::Refused { number: 1, refusals: vec![refusal] }])
 }
 
@@ -171,13 +172,13 @@ async fn r3_a_block_of_what_others_offered_is_shown_to_nobody_while_two_are_writ
 async fn r10_a_refusal_is_durable_before_it_is_answered() {
     let recorder = Recorder::new(tokio::time::pause);
     let ledger = ledger(&recorder);
-    let reason = Reason::UnknownAccount { height: Height(0), account: "nobody@A".parse().unwrap() };
+    let grounds = Grounds::new(Refusal::UnknownAccount { account: "nobody@A".parse().unwrap() }, Height(0));
     ledger.do_send(submit(&recorder, &[(1, "nobody@A", 5)]));
-    recorder.expect([refused(1, "nobody@A", 5, &reason)]).await;
+    recorder.expect([refused(1, "nobody@A", 5, &grounds)]).await;
     recorder.advance(HOURS).await;
     recorder.expect_nothing().await;
     recorder.confirm_write();
-    recorder.expect([Answers::from([(10, Answer::Refused(reason))]).into()]).await;
+    recorder.expect([Answers::from([(10, Answer::Refused(grounds))]).into()]).await;
 }
 
 #[actix_rt::test]
@@ -190,10 +191,10 @@ async fn r9_a_shortage_is_settled_first_and_refused_durably_after_the_collection
     recorder.expect([Settle(Some(1)).into()]).await;
     ledger.tell(collection_done(1, Some(BTreeSet::from([node("C")]))));
     let not_heard = BTreeSet::from([node("C")]);
-    let reason = Reason::InsufficientFunds { height: Height(0), spendable: Amount::new(100), not_heard };
-    recorder.expect([refused(1, "B", 130, &reason)]).await;
+    let grounds = Grounds::new(Refusal::InsufficientFunds { spendable: Amount::new(100), not_heard }, Height(0));
+    recorder.expect([refused(1, "B", 130, &grounds)]).await;
     recorder.confirm_write();
-    recorder.expect([Answers::from([(10, Answer::Refused(reason))]).into()]).await;
+    recorder.expect([Answers::from([(10, Answer::Refused(grounds))]).into()]).await;
 }
 
 #[actix_rt::test]

@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 
 use super::narrate;
 use super::text::{LISTED_MAX, decision_text, round_text, settles_text};
-use crate::client::{Outcome, Receipt};
 use crate::ledger::effect::{Effect, Record};
-use crate::ledger::{Action, Answer, Approval, Bank, Block, Grounds, Home, HomeAction, RefusedRequest};
-use crate::output::render::{action_text_of, balances_text, details_text, explain_refusal};
+use crate::ledger::{Action, Answer, Approval, Bank, Block, Home, HomeAction, RefusedRequest};
+use crate::output::render::{action_text_of, balances_text, details_text, refusal_text};
 use crate::types::{AccountId, Amount, NodeId, Seq, Unit};
 
 /// Returns the lines for a step that `home` has just made. They may only be printed once its records are durable.
@@ -71,9 +70,7 @@ fn block_lines(block: &Block, bank: &Bank) -> Vec<String> {
 }
 
 fn refusal_line(refused: &RefusedRequest) -> String {
-    let Grounds { reason, cause } = &refused.grounds;
-    let receipt = Receipt::new(Outcome::Refused(reason.clone()), cause.clone());
-    let why = explain_refusal(reason, &receipt, Unit::of(refused.action.account()));
+    let why = refusal_text(&refused.grounds, Unit::of(refused.action.account()));
     let what = match refused.action {
         // An id that was cancelled before any request used it is stored as an opening, too.
         Action::Open { .. } => format!("id {}", refused.id),

@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use crate::actors::message::Outgoing;
 use crate::ledger::{Answer, Approval, Block, Change, LogOffer};
-use crate::output::render::{account_text, change_text, entries, entry_text, reason_text, transfer_text};
+use crate::output::render::{account_text, change_text, entries, entry_text, refusal_text, transfer_text};
 use crate::paxos::{Message, NackKind, SentBlock};
 use crate::types::{AccountId, Amount, Height, NodeId, Unit};
 
@@ -38,7 +38,7 @@ pub fn decision_text(answer: &Answer, spendable: Option<(AccountId, Amount)>) ->
             });
             format!("approved as entry {origin}:{seq}{settled}{}", can.unwrap_or_default())
         }
-        Answer::Refused(reason) => format!("refused: {}", reason_text(reason)),
+        Answer::Refused(grounds) => format!("refused: {}", refusal_text(grounds, Unit::current())),
         Answer::Conflict => "not executed: the id was already used for a different request".to_owned(),
         Answer::Expired => "unknown: the id is too old for its home site to remember".to_owned(),
         Answer::Busy | Answer::NotReady => "not decided: the home site is not ready. Try again later".to_owned(),

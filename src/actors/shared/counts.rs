@@ -9,7 +9,7 @@ use actix::Message as ActixMessage;
 use tokio::time::Instant;
 
 use crate::ledger::refusal::Refusal;
-use crate::ledger::{Answer, Answers, Cause, Wait};
+use crate::ledger::{Answer, Answers, Wait};
 use crate::types::NodeId;
 
 /// The outcomes of payments, in the order of the numbers in [`Counts::payments`].
@@ -102,21 +102,21 @@ impl Counts {
             Answer::Approved(approval) => wait == Wait::Local || approval.height.is_some(),
             _ => true,
         };
-        let ended = answers.with_causes().filter(|(_, answer, _)| is_final(answer));
-        let count = ended.map(|(_, answer, cause)| self.count(wait, &answer, cause)).count();
+        let ended = answers.with_earlier_ids().filter(|(_, answer, _)| is_final(answer));
+        let count = ended.map(|(_, answer, earlier_id)| self.count(wait, &answer, earlier_id.is_some())).count();
         self.latencies[wait_index(wait)].record(LATENCIES_MS.map(|ms| ms * 1_000), count as u64, latency);
     }
 
-    fn count(&self, wait: Wait, answer: &Answer, cause: Option<&Cause>) {
+    fn count(&self, wait: Wait, answer: &Answer, was_paid_before: bool) {
         // The numbers are positions in `ENDS`.
-        let end = match (answer, cause) {
-            (Answer::Approved(_), Some(Cause::PaidBefore(_))) => 1,
-            (Answer::Approved(_), _) => 0,
-            _ if matches!(answer.refusal(cause), Some(Refusal::InsufficientFunds { .. })) => 2,
-            (Answer::Refused(_), _) => 3,
-            (Answer::Conflict, _) => 4,
-            (Answer::Expired, _) => 5,
-            (Answer::Busy | Answer::NotReady | Answer::Pending, _) => 6,
+        let end = match answer {
+            Answer::Approved(_) if was_paid_before => 1,
+            Answer::Approved(_) => 0,
+            Answer::Refused(grounds) if matches!(grounds.refusal(), Refusal::InsufficientFunds { .. }) => 2,
+            Answer::Refused(_) => 3,
+            Answer::Conflict => 4,
+            Answer::Expired => 5,
+            Answer::Busy | Answer::NotReady | Answer::Pending => 6,
         };
         add(&self.payments[wait_index(wait)][end], 1);
     }

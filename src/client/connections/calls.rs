@@ -11,16 +11,16 @@ use tokio::time::Instant;
 
 use super::connection::locked;
 use crate::client::error::NodeError;
-use crate::ledger::{Answer, Cause, Split};
-use crate::types::{Amount, NodeId};
+use crate::ledger::{Answer, Split};
+use crate::types::{Amount, NodeId, TransferId};
 use crate::wire::client::{Failure, ReplyBody, TransferOutcome};
 
 /// A home's answer to one transfer.
 #[derive(Clone)]
 pub(in crate::client) struct HomeAnswer {
     pub(in crate::client) answer: Answer,
-    /// The cause of a refusal, which is more specific than its reason.
-    pub(in crate::client) cause: Option<Cause>,
+    /// The id of the approved payment, if that is an earlier one with the same reference.
+    pub(in crate::client) earlier_id: Option<TransferId>,
     /// The amount of a payment up to a price, if that is less than the price.
     pub(in crate::client) paid: Option<Amount>,
     pub(in crate::client) split: Option<Box<Split>>,
@@ -259,11 +259,11 @@ fn fill(answers: &mut [Option<HomeAnswer>], outcomes: Vec<TransferOutcome>, home
         if position.is_some() {
             return Err(format!("a second outcome of transfer {index} of a call"));
         }
-        let cause = outcome.take_cause();
+        let earlier_id = outcome.earlier_id();
         let paid = outcome.paid();
         let split = outcome.take_split().map(Box::new);
         let answer = outcome.answer(home).ok_or_else(|| format!("an incomplete outcome for transfer {index}"))?;
-        *position = Some(HomeAnswer { answer, cause, paid, split });
+        *position = Some(HomeAnswer { answer, earlier_id, paid, split });
     }
     Ok(count)
 }

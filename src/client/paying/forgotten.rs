@@ -339,8 +339,7 @@ impl Client {
 
     /// Returns the refusal of an id that was never approved, and is too old to be accepted.
     pub(super) fn never_executed(&self) -> Receipt {
-        let Grounds { reason, cause } = Grounds::new(Refusal::Expired, self.seen(), Amount::ZERO, []);
-        Receipt::new(Outcome::Refused(reason), cause)
+        Outcome::Refused(Grounds::new(Refusal::Expired, self.seen())).into()
     }
 }
 

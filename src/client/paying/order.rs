@@ -294,8 +294,8 @@ impl Order<AccountChange> {
     ///
     /// - The home site freezes the account. If it cannot, another site does, preferably a voter.
     ///   [`not_heard`](super::receipt::Receipt::not_heard) lists the sites that may not know of the freeze yet.
-    /// - All sites are asked to reopen it. If a site keeps it frozen, or an unreachable site may, the approval has the
-    ///   cause [`Frozen`](crate::ledger::Cause::Frozen), provided that the client may read the account.
+    /// - All sites are asked to reopen it. If a site keeps it frozen, or an unreachable site may, the receipt has
+    ///   [`still_frozen`](super::receipt::Receipt::still_frozen), provided that the client may read the account.
     /// - Only the home site can close it.
     pub fn set_state(account: AccountId, state: AccountState) -> Self {
         Self::of(AccountChange { opens: false, state: Some(state), ..Self::open(account).legs })

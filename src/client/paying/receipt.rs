@@ -9,8 +9,7 @@ use crate::client::Refusal;
 use crate::client::error::{Outcome, Unknown, Why};
 use crate::client::short::Till;
 use crate::ledger::{
-    AccountState, AdvanceAdvice, Cause, HoldState, LeftBehind, Obstacle, PayerBalance, PaymentPart, Reason,
-    ReceiptAccount, Split,
+    AccountState, AdvanceAdvice, HoldState, LeftBehind, Obstacle, PayerBalance, PaymentPart, ReceiptAccount, Split,
 };
 use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
 
@@ -47,20 +46,19 @@ pub enum OrderResult {
 /// |---|---|
 /// | Approved payment | `id`, `amount`, `balance`, `accounts` |
 /// | Payment in part, or by several payers | `paid`, `rest`, `parts`, `balances`, `out_of_reach` |
-/// | Retry of an approved order | `id_known`, `refunded`, `kept`, `kept_may_be_outdated`, `hold_state`, `may_be_charged`, `until_ms`, `state` |
+/// | Retry of an approved order | `paid_before`, `id_known`, `refunded`, `kept`, `kept_may_be_outdated`, `hold_state`, `may_be_charged`, `until_ms`, `state` |
 /// | Top-up or refund | `payee_balance`, `other_payments` |
-/// | Change of an account | `not_heard`, `can_still_pay`, `left_behind`, `swept` |
+/// | Change of an account | `not_heard`, `can_still_pay`, `still_frozen`, `left_behind`, `swept` |
 /// | Refusal | `obstacle`, `would_suffice`, `payable`, `waiting`, `ids_from_ms`, `site_clock_ms` |
 /// | Unknown result | `not_heard`, `payer` |
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Receipt {
     /// The site's decision, with the log entry and the block of an approval. A payment stays approved after a refund,
-    /// and most refusals read as insufficient funds here, so base your own decisions on [`Receipt::result`].
+    /// so base your own decisions on [`Receipt::result`].
     pub outcome: Outcome,
-    /// [`Cause::PaidBefore`] if an earlier order had the same reference, or [`Cause::Frozen`] if a reopened account may
-    /// still be frozen at another site. For a refusal, use [`Receipt::result`].
-    pub cause: Option<Cause>,
+    /// The id of an earlier order with the same reference. Its approval is repeated, and nothing was paid now.
+    pub paid_before: Option<TransferId>,
     /// The id of the approved payment, which is that of the earlier payment if the reference was used before.
     pub id: Option<TransferId>,
     /// The site balance that paid, if it is not the account that the order named.
@@ -80,8 +78,6 @@ pub struct Receipt {
     /// True if the site knew the id from an earlier call, and has repeated its answer. An approval lacks it if an earlier
     /// attempt of this call may have arrived, so it is no lock for deliveries.
     pub id_known: bool,
-    /// The amount that can still be refunded, after a [`Refusal::RefundTooLarge`].
-    pub refund_left: Option<Amount>,
     /// After a [refund by reference](crate::client::Order::refund_of), the other payments with that reference that can
     /// still be refunded.
     pub other_payments: Vec<TransferId>,
@@ -120,6 +116,8 @@ pub struct Receipt {
     /// After a freeze, the most that the sites in `not_heard` can still pay for the account, including advances. `None`
     /// if the limit of an advance is unknown, or if the client may not read the account.
     pub can_still_pay: Option<Amount>,
+    /// After a reopening, true if another site keeps the account frozen or closed, or an unreachable site may.
+    pub still_frozen: bool,
     /// The earliest time that a new id must have, in milliseconds since 1970. It is set only if the id was too old, and
     /// an id with the current time would be too old as well.
     pub ids_from_ms: Option<u64>,
@@ -161,20 +159,13 @@ impl Receipt {
     pub fn result(&self) -> OrderResult {
         match &self.outcome {
             Outcome::Approved(_) => self.result_of_approval(),
-            Outcome::Refused(reason) => OrderResult::Refused(self.refusal_for(reason)),
+            Outcome::Refused(grounds) => OrderResult::Refused(grounds.refusal().clone()),
             Outcome::Unknown(unknown) => OrderResult::Unknown(unknown.clone()),
         }
     }
 
     pub(crate) fn refusal(&self) -> Option<Refusal> {
-        if let Outcome::Refused(reason) = &self.outcome { Some(self.refusal_for(reason)) } else { None }
-    }
-
-    pub(crate) fn refusal_for(&self, reason: &Reason) -> Refusal {
-        match Refusal::from_released(reason, self.cause.as_ref()) {
-            Refusal::RefundTooLarge { .. } => Refusal::RefundTooLarge { left: self.refund_left },
-            refusal => refusal,
-        }
+        if let Outcome::Refused(grounds) = &self.outcome { Some(grounds.refusal().clone()) } else { None }
     }
 
     fn result_of_approval(&self) -> OrderResult {
@@ -199,19 +190,17 @@ impl Receipt {
 
     /// Returns a receipt without details of the approved payment.
     #[inline]
-    pub(crate) fn new(outcome: Outcome, cause: Option<Cause>) -> Self {
-        let id = earlier_id(cause.as_ref());
+    pub(crate) fn new(outcome: Outcome, paid_before: Option<TransferId>) -> Self {
         Self {
             outcome,
-            cause,
-            id,
+            paid_before,
+            id: paid_before,
             payer: None,
             amount: None,
             accounts: Vec::new(),
             kept: None,
             kept_may_be_outdated: false,
             id_known: false,
-            refund_left: None,
             other_payments: Vec::new(),
             balance: None,
             payee_balance: None,
@@ -227,6 +216,7 @@ impl Receipt {
             out_of_reach: BTreeMap::new(),
             not_heard: BTreeSet::new(),
             can_still_pay: None,
+            still_frozen: false,
             ids_from_ms: None,
             site_clock_ms: None,
             until_ms: None,
@@ -238,7 +228,7 @@ impl Receipt {
             slow: BTreeSet::new(),
             swept: Vec::new(),
             is_payment: true,
-            lacks_refunds: id.is_some(),
+            lacks_refunds: paid_before.is_some(),
             lacks_amount: false,
             is_repeated: false,
             came_late: false,
@@ -246,17 +236,20 @@ impl Receipt {
     }
 
     /// Records the decision of a site in a receipt that has none yet.
-    pub(super) fn set_decision(&mut self, outcome: Outcome, cause: Option<Cause>) {
-        self.id = earlier_id(cause.as_ref());
+    pub(super) fn set_decision(&mut self, outcome: Outcome, paid_before: Option<TransferId>) {
+        self.id = paid_before;
         self.lacks_refunds = self.id.is_some();
         self.outcome = outcome;
-        self.cause = cause;
+        self.paid_before = paid_before;
     }
 
     /// Records the facts that a site has added to its decision.
     pub(super) fn add_facts(&mut self, facts: Split) {
+        if let Outcome::Refused(grounds) = &mut self.outcome {
+            grounds.set_refund_left(facts.refund_left);
+        }
+
         self.accounts = facts.accounts;
-        self.refund_left = facts.refund_left;
         self.payable = facts.payable;
         self.would_suffice = facts.enough;
         self.may_be_charged = facts.is_held == Some(false);
@@ -377,21 +370,16 @@ impl Receipt {
 
     /// Returns true if nothing was paid now, because an earlier payment had the same reference.
     pub(crate) fn was_paid_before(&self) -> bool {
-        matches!(self.cause, Some(Cause::PaidBefore(_)))
+        self.paid_before.is_some()
     }
 
     /// Returns the [code](Refusal::code) of a refusal, or `None` for any other result.
     pub fn code(&self) -> Option<&str> {
         match &self.outcome {
-            Outcome::Refused(reason) => Some(self.cause.as_ref().map_or(reason.name(), Cause::code)),
+            Outcome::Refused(grounds) => Some(grounds.refusal().code()),
             Outcome::Approved(_) | Outcome::Unknown(_) => None,
         }
     }
-}
-
-/// Returns the id of the earlier payment that has used the reference.
-fn earlier_id(cause: Option<&Cause>) -> Option<TransferId> {
-    if let Some(Cause::PaidBefore(id)) = cause { Some(*id) } else { None }
 }
 
 impl From<Outcome> for Receipt {

@@ -14,8 +14,8 @@ use super::payments::Payment;
 use crate::client::attempt::GRACE;
 use crate::client::error::NodeError;
 use crate::client::{Client, ClientError, Outcome, Payer, Receipt, Referred, Unknown, Why};
+use crate::ledger::PaymentPart;
 use crate::ledger::order_history::{OrderHistory, Reported};
-use crate::ledger::{Cause, PaymentPart};
 use crate::types::{Amount, NodeId, TransferId, sum};
 use crate::wire::client::ReferOptions;
 
@@ -274,7 +274,7 @@ impl Client {
         let paid = leg.may_pay_less().then(|| history.amount(index));
 
         // The search by id may have missed a duplicate, and then has the refunds of both payments.
-        let mut receipt = Receipt { cause: Some(Cause::PaidBefore(earlier.id)), paid, refunded: None, ..found };
+        let mut receipt = Receipt { paid_before: Some(earlier.id), paid, refunded: None, ..found };
         receipt.set_refunded(history.refunded(index));
         Ok(receipt)
     }

@@ -206,8 +206,9 @@ fn needs_new_id(result: &LegResult, is_given: bool, ids_used: usize, left: Durat
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::client::{NodeError, Outcome};
-    use crate::ledger::Reason;
+    use crate::client::{NodeError, Outcome, Refusal};
+    use crate::ledger::Grounds;
+    use crate::types::Height;
 
     #[test]
     fn an_id_is_renewed_only_if_nothing_can_be_executed_under_it() {
@@ -222,7 +223,7 @@ mod tests {
             (Err(ClientError::Late(error())), false, 1, 5, false),
             (Err(ClientError::Conflict(7.into())), false, 1, 5, false),
             (Ok(interrupted(7.into())), false, 1, 5, false),
-            (Ok(Outcome::Refused(Reason::AmountZero).into()), false, 1, 5, false),
+            (Ok(Outcome::Refused(Grounds::new(Refusal::AmountZero, Height(0))).into()), false, 1, 5, false),
         ] {
             let is_renewed = needs_new_id(&result, is_given, ids_used, Duration::from_secs(seconds_left));
             assert_eq!(is_renewed, expected, "{result:?}, given: {is_given}, {ids_used} used, {seconds_left} s left");

@@ -17,7 +17,7 @@ use crate::client::sites::deciding::{SiteRequest, SiteRequestKind};
 use crate::client::sites::survey::Ability;
 use crate::client::{Client, ClientError, NodeError, Outcome, Payer, Receipt, Refusal, millis, moment_after};
 use crate::ledger::UNKNOWN_LIMIT;
-use crate::ledger::{AccountState, Action, Approval, Cause, Wait};
+use crate::ledger::{AccountState, Action, Approval, Wait};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId, sum};
 use crate::wire::client::{Balance, CallBody, ReadLevel, ReplyBody, State, Status};
 
@@ -60,7 +60,7 @@ impl Client {
     ) -> BoxFuture<'a, Result<Receipt, ClientError>> {
         Box::pin(async move {
             let StateChange { id, state, .. } = change;
-            // A first reopening reports a freeze that remains in its cause.
+            // A first reopening reports a freeze that remains in `still_frozen`.
             let may_repeat_id = self.sent_id(id).is_some() && !state.is_open();
             let part = match part {
                 None if state != AccountState::Closed => self.part_at_bound_site(account, change.skip_at()).await,
@@ -111,7 +111,7 @@ impl Client {
                 receipt.can_still_pay = self.money_at(&receipt.not_heard, part.whole(), approval.origin).await;
             }
             AccountState::Open => {
-                receipt.cause = self.remaining_freeze(part.whole(), approval.origin).await.or(receipt.cause);
+                receipt.still_frozen = self.is_still_frozen(part.whole(), approval.origin).await;
             }
             AccountState::Closed => receipt.not_heard = self.unaware_sites(part.whole(), approval, change.wait).await,
         }
@@ -129,10 +129,9 @@ impl Client {
         let receipt = self.decide_change(request, wait, change.time_left()).await?;
         // Another site has reopened its part under the reference. This one may have missed that request, or have frozen
         // the account since. Its memory of the first id tells which (K1).
-        if let (Some(_), Some(Cause::PaidBefore(id))) = (receipt.payer, &receipt.cause)
+        if let (Some(_), Some(id)) = (receipt.payer, receipt.paid_before)
             && state.is_open()
-            && let Ok(own) =
-                self.send_account_request(AccountRequest { id: *id, ..request }, wait, change.time_left()).await
+            && let Ok(own) = self.send_account_request(AccountRequest { id, ..request }, wait, change.time_left()).await
             && own.is_approved()
         {
             return Ok(Receipt { outcome: own.outcome, payer: None, ..receipt });
@@ -181,9 +180,9 @@ impl Client {
         let mut repeated = None;
         for (part, result) in results.into_iter().flatten() {
             match result {
-                Some(Ok(Receipt { outcome: Outcome::Approved(approval), cause, .. })) => {
+                Some(Ok(Receipt { outcome: Outcome::Approved(approval), paid_before, .. })) => {
                     approvals.push((part, approval));
-                    repeated = repeated.or(cause);
+                    repeated = repeated.or(paid_before);
                 }
                 Some(result) if part == account => return result,
                 Some(Ok(Receipt { outcome: Outcome::Refused(_), .. })) => {}
@@ -202,13 +201,13 @@ impl Client {
 
         // No site knows the unsettled approvals of the others, so it would report their freezes.
         let is_known = approvals.iter().all(|(_, other)| other.origin == approval.origin) || approval.height.is_some();
-        let cause = match is_known {
-            true => self.remaining_freeze(account, approval.origin).await,
+        let still_frozen = match is_known {
+            true => self.is_still_frozen(account, approval.origin).await,
             // A site that did not respond may have frozen the account, too.
-            false => (!not_heard.is_empty()).then_some(Cause::Frozen),
+            false => !not_heard.is_empty(),
         };
         let receipt = Receipt::new(Outcome::Approved(approval), repeated).for_request(change.id).of_account_order();
-        Ok(Receipt { not_heard, cause: cause.or(receipt.cause), ..receipt })
+        Ok(Receipt { not_heard, still_frozen, ..receipt })
     }
 
     /// Returns true if `remote_part` is an ordinary account: it exists, and the account in its name does not (S1).
@@ -298,13 +297,12 @@ impl Client {
         each.collect::<Option<Vec<_>>>().map(sum)
     }
 
-    /// Returns the cause for which an account still cannot pay at `node`, which has just reopened its part.
-    async fn remaining_freeze(&self, account: AccountId, node: NodeId) -> Option<Cause> {
+    /// Returns true if an account still cannot pay at `node`, which has just reopened its part.
+    async fn is_still_frozen(&self, account: AccountId, node: NodeId) -> bool {
         let until = Instant::now() + SITE_WITHIN;
         // The node may not have the block yet in which another site has reopened its part.
         self.wait_for_seen_blocks(node, until).await;
-        let balance = self.settled_at(node, account, until).await.ok()?;
-        (!balance.state.is_open()).then_some(Cause::Frozen)
+        self.settled_at(node, account, until).await.is_ok_and(|balance| !balance.state.is_open())
     }
 
     /// Returns the state of an account as the site of an approval knows it, or another site if that does not respond.

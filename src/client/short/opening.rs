@@ -25,7 +25,7 @@ use crate::client::{
     CheckedLeg, Client, ClientError, Delivery, Details, OrderError, Outcome, ReadLevel, Receipt, Refusal,
 };
 use crate::ledger::card_sale::{CARD_ENTRIES_MAX, CardHistory, SaleKind, mark_for_sale, opening_id, payer_hash};
-use crate::ledger::{Cause, ReceiptAccount, ReferenceKind, Wait};
+use crate::ledger::{Grounds, ReceiptAccount, ReferenceKind, Wait};
 use crate::types::{AccountId, Height, NodeId, TransferId};
 use crate::wire::client::{CallBody, CallLeg, FailureCode, ReplyBody, StatementQuery};
 
@@ -61,8 +61,8 @@ impl Client {
 
             let mut results = results.into_iter();
             let result_of = |(leg, opening): (&CheckedLeg, AfterOpening)| match (opening, &failure_of_group) {
-                (Break(failure), _) => for_leg(leg, failure, None),
-                (Continue(_), Some(failure)) => for_leg(leg, failure.clone(), Some(Cause::Together)),
+                (Break(failure), _) => for_leg(leg, failure, false),
+                (Continue(_), Some(failure)) => for_leg(leg, failure.clone(), true),
                 (Continue(_), None) => results.next().unwrap_or_else(|| Ok(interrupted(leg.id()))),
             };
             legs.iter().zip(openings).map(result_of).collect()
@@ -226,15 +226,18 @@ fn opening_for(id: TransferId, payer: AccountId, reference: Option<&str>) -> (Tr
     (opening_id(id, payer), reference)
 }
 
-/// Turns the result of an opening into that of a leg. `cause` replaces that of a refusal.
-fn for_leg(leg: &CheckedLeg, opening: LegResult, cause: Option<Cause>) -> LegResult {
+/// Turns the result of an opening into that of a leg. With `is_of_other_leg`, the leg is refused only with its group.
+fn for_leg(leg: &CheckedLeg, opening: LegResult, is_of_other_leg: bool) -> LegResult {
     let mut receipt = match opening {
         Err(ClientError::Conflict(_)) => Err(ClientError::Conflict(leg.id())),
         result => result,
     }?;
     match &mut receipt.outcome {
         Outcome::Unknown(unknown) => unknown.id = leg.id(),
-        _ => receipt.cause = cause.or(receipt.cause.take()),
+        Outcome::Refused(grounds) if is_of_other_leg => {
+            *grounds = Grounds::new(Refusal::Together, grounds.height().unwrap_or_default());
+        }
+        Outcome::Refused(_) | Outcome::Approved(_) => {}
     }
     Ok(receipt)
 }

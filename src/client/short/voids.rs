@@ -11,7 +11,7 @@ use futures_util::future::BoxFuture;
 use tokio::time::sleep;
 
 use crate::client::paying::sending::LegResult;
-use crate::client::{CheckedLeg, Client, ClientError, Delivery, NodeError, OrderError, Receipt, Refusal};
+use crate::client::{CheckedLeg, Client, ClientError, Delivery, NodeError, OrderError, Refusal};
 use crate::types::{Amount, sum};
 use crate::wire::client::FailureCode;
 
@@ -133,10 +133,11 @@ impl Client {
                 *leg = next;
             }
             // The site may know a refund that no search shows yet.
-            if let Ok(Receipt { refund_left: Some(left), .. }) = result
+            if let Ok(receipt) = result
+                && let Some(Refusal::RefundTooLarge { left: Some(left) }) = receipt.refusal()
                 && leg.is_void()
             {
-                leg.payment.amount = leg.payment.amount.min(*left);
+                leg.payment.amount = leg.payment.amount.min(left);
             }
         }
         deduct_earlier_refunds(&mut legs);

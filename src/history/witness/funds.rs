@@ -20,12 +20,12 @@ enum Possible {
 impl Witness<'_> {
     /// Checks the reason of a refusal.
     pub(super) fn refusal_is_correct(&self, identity: &RequestIdentity, story: &Story) -> CheckResult {
-        let Some((FinalDecision::Refused(reason), (_, amount), answered)) = &story.outcome else { return Ok(()) };
+        let Some((FinalDecision::Refused(grounds), (_, amount), answered)) = &story.outcome else { return Ok(()) };
         let account = identity.0;
         let asked = story.first_asked();
-        let height = reason.height().unwrap_or_default();
+        let height = grounds.height().unwrap_or_default();
 
-        let possible = match &Refusal::from_released(reason, None) {
+        let possible = match grounds.refusal() {
             Refusal::InsufficientFunds { spendable, not_heard } => {
                 // The older of two processes may have contributed an outdated log.
                 let doubled = |origin| self.exempt.was_doubled(origin, asked, *answered);

@@ -225,7 +225,7 @@ impl Stage {
                 answer.await.unwrap_or(Err(crate::node::NotRunning(from.home())))?
             }
         };
-        debug_assert!(!matches!(answer.refusal(None), Some(Refusal::NotHome { .. })), "each home is asked itself");
+        debug_assert!(!matches!(answer.refusal(), Some(Refusal::NotHome { .. })), "each home is asked itself");
         Ok(TourPayment { from, to, amount, approved: matches!(answer, Answer::Approved(_)) })
     }
 

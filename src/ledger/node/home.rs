@@ -89,7 +89,7 @@ use crate::ledger::entries::entry::Operation;
 use crate::ledger::entries::extras::Extras;
 use crate::ledger::node::effect::{Effect, HaltReason};
 use crate::ledger::prefetch::{LOOKUP_BATCH, prefetch_next_batch};
-use crate::ledger::requests::cause::Deadline;
+use crate::ledger::requests::deadline::Deadline;
 use crate::ledger::requests::order::{Order, RepetitionFacts};
 use crate::ledger::requests::request::{Approval, Request, Ticket};
 use crate::types::{Height, NodeId, Seq};

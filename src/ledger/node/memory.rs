@@ -451,7 +451,7 @@ impl Memory {
 
     fn add_refusal_to_record(&mut self, number: u64, refusal: &RefusedRequest, exists: bool) {
         let place = self.place(exists.then_some(refusal.action.account()));
-        let outcome = Outcome::Refused(Box::new(refusal.grounds.clone()), number);
+        let outcome = Outcome::Refused(refusal.grounds.clone(), number);
         self.insert(place, (refusal.id, refusal.action.account()), refusal.content(), None, outcome);
     }
 
@@ -606,7 +606,7 @@ impl Memory {
                 Outcome::Refused(grounds, record) if record == number => {
                     let action = content.action(*from);
                     let from_hold = content.ended_hold();
-                    Some(RefusedRequest { id: *id, action, from_hold, grounds: (**grounds).clone() })
+                    Some(RefusedRequest { id: *id, action, from_hold, grounds: grounds.clone() })
                 }
                 _ => None,
             }

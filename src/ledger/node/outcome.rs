@@ -6,8 +6,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::ledger::entries::details::Details;
 use crate::ledger::entries::entry::{AccountState, Action};
-use crate::ledger::requests::cause::{Cause, Grounds, refused_action};
-use crate::ledger::requests::request::{Reason, Request};
+use crate::ledger::requests::grounds::Grounds;
+use crate::ledger::requests::grounds::codec::{Cause, Reason};
+use crate::ledger::requests::request::Request;
 use crate::types::{AccountId, Amount, Seq, TransferId};
 
 /// A request that was refused for good.
@@ -47,21 +48,23 @@ struct RefusalRecord {
 }
 
 impl From<RefusedRequest> for RefusalRecord {
-    fn from(RefusedRequest { id, action, from_hold, grounds: Grounds { reason, cause } }: RefusedRequest) -> Self {
+    fn from(RefusedRequest { id, action, from_hold, grounds }: RefusedRequest) -> Self {
         let (from, to, amount) = action.parts();
-        Self { id, from, to, amount, reason, cause, is_hold: matches!(action, Action::Hold { .. }), from_hold }
+        let is_hold = matches!(action, Action::Hold { .. });
+        Self { id, from, to, amount, reason: Reason::of(&grounds), cause: Cause::of(&grounds), is_hold, from_hold }
     }
 }
 
 impl From<RefusalRecord> for RefusedRequest {
     fn from(record: RefusalRecord) -> Self {
         let RefusalRecord { id, from, to, amount, reason, cause, is_hold, from_hold } = record;
-        let action = match refused_action(from, to, amount, is_hold, &reason, cause.as_ref()) {
+        let grounds = reason.decode(cause);
+        let action = match grounds.action(from, to, amount, is_hold) {
             // A change of an end or a refill is a transfer of 0, which has the parts of a release.
             Action::Hold { .. } if !is_hold && from_hold.is_none() => Action::Transfer { from, to, amount },
             action => action,
         };
-        Self { id, action, from_hold, grounds: Grounds { reason, cause } }
+        Self { id, action, from_hold, grounds }
     }
 }
 
@@ -157,7 +160,7 @@ pub enum Outcome {
     /// Approved, as this entry of the home.
     Approved(Seq),
     /// Refused on these grounds. The stored record with this number holds the refusal.
-    Refused(Box<Grounds>, u64),
+    Refused(Grounds, u64),
 }
 
 impl Outcome {

@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 
-use super::cause::{Cause, Grounds};
 use super::request::{Answer, Approval, Ticket};
 use super::split::{PaymentPart, Split};
 use crate::ledger::ignored_in_eq::IgnoredInEq;
@@ -68,8 +67,8 @@ struct AnswerRun {
     count: u64,
     /// The answer to the first request.
     answer: Answer,
-    /// The cause of a refusal, or the earlier payment of an approval.
-    cause: Option<Cause>,
+    /// The id of the approved payment, if that is an earlier one with the same reference.
+    earlier_id: Option<TransferId>,
 }
 
 impl AnswerRun {
@@ -85,7 +84,7 @@ impl AnswerRun {
         let Answer::Approved(first) = &self.answer else { return false };
         number == self.number + self.count
             && next == Approval { seq: first.seq.plus(self.count), ..*first }
-            && self.cause.is_none()
+            && self.earlier_id.is_none()
     }
 }
 
@@ -97,7 +96,7 @@ impl Answers {
             return self.push_approved(number, approval);
         }
         self.len += 1;
-        self.runs.push(AnswerRun { number, count: 1, answer, cause: None });
+        self.runs.push(AnswerRun { number, count: 1, answer, earlier_id: None });
     }
 
     /// Adds an approval.
@@ -106,22 +105,15 @@ impl Answers {
         self.len += 1;
         match self.runs.last_mut() {
             Some(run) if run.is_continued_by(number, approval) => run.count += 1,
-            _ => self.runs.push(AnswerRun { number, count: 1, answer: Answer::Approved(approval), cause: None }),
+            _ => self.runs.push(AnswerRun { number, count: 1, answer: Answer::Approved(approval), earlier_id: None }),
         }
-    }
-
-    /// Adds a refusal.
-    pub fn push_refused(&mut self, number: u64, Grounds { reason, cause }: Grounds) {
-        self.len += 1;
-        self.runs.push(AnswerRun { number, count: 1, answer: Answer::Refused(reason), cause });
     }
 
     /// Adds the approval of an earlier payment.
     pub fn push_paid_before(&mut self, number: u64, approval: Approval, paid: TransferId) {
         self.len += 1;
         let answer = Answer::Approved(approval);
-        let cause = Some(Cause::PaidBefore(paid));
-        self.runs.push(AnswerRun { number, count: 1, answer, cause });
+        self.runs.push(AnswerRun { number, count: 1, answer, earlier_id: Some(paid) });
     }
 
     /// Adds facts to the last answer, which is for the request with this number.
@@ -200,11 +192,11 @@ impl Answers {
         self.runs.iter().flat_map(|run| (0..run.count).map(|index| (run.number + index, run.answer_to(index))))
     }
 
-    /// Returns all answers with their causes.
-    pub fn with_causes(&self) -> impl Iterator<Item = (u64, Answer, Option<&Cause>)> {
+    /// Like [`Answers::iter`], with the id of the earlier payment if a request has repeated its reference.
+    pub fn with_earlier_ids(&self) -> impl Iterator<Item = (u64, Answer, Option<TransferId>)> {
         self.runs
             .iter()
-            .flat_map(|run| (0..run.count).map(|index| (run.number + index, run.answer_to(index), run.cause.as_ref())))
+            .flat_map(|run| (0..run.count).map(|index| (run.number + index, run.answer_to(index), run.earlier_id)))
     }
 
     /// Adds `offset` to all numbers.
@@ -269,7 +261,8 @@ impl<const N: usize> From<[(u64, Answer); N]> for Answers {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ledger::Reason;
+    use crate::ledger::Grounds;
+    use crate::ledger::refusal::Refusal;
     use crate::types::entropy::Entropy;
     use crate::types::{Height, Seq};
 
@@ -287,7 +280,7 @@ mod tests {
                 seq += if entropy.below(10) == 0 { entropy.below(3) } else { 1 };
                 let answer = match entropy.below(12) {
                     0 => Answer::Busy,
-                    1 => Answer::Refused(Reason::AmountZero),
+                    1 => Answer::Refused(Grounds::new(Refusal::AmountZero, Height(0))),
                     2 => approved(seq, Some(1)),
                     _ => approved(seq, None),
                 };

@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 
 use super::card_sale::{CardSale, SaleKind};
-use super::cause::Deadline;
+use super::deadline::Deadline;
 use super::past::{Described, Past};
 use super::request::Request;
 use super::split::Price;

@@ -3,11 +3,11 @@
 #[doc(hidden)]
 pub mod answers;
 pub(crate) mod card_sale;
-#[doc(hidden)]
-pub mod cause;
+pub(super) mod deadline;
 pub(super) mod due_work;
 pub(crate) mod exclusions;
 pub(super) mod float;
+pub(super) mod grounds;
 pub(super) mod guesses;
 pub(super) mod leg;
 pub(crate) mod log_search;
@@ -18,7 +18,6 @@ pub(crate) mod order_history;
 pub(super) mod pack;
 pub(super) mod past;
 pub(crate) mod payment_parts;
-pub(super) mod reason;
 pub(super) mod receipt;
 pub(crate) mod refusal;
 #[doc(hidden)]

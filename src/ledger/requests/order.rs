@@ -2,7 +2,7 @@
 //!
 //! A *leg* is one payment, hold, charge, release or refund.
 
-use super::cause::Deadline;
+use super::deadline::Deadline;
 use super::exclusions::{Exclusion, LegOptions};
 use super::leg::Leg;
 use super::past::{Described, Past};

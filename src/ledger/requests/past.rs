@@ -7,7 +7,7 @@ use crate::ledger::entries::details::Details;
 use crate::ledger::entries::entry::Operation;
 use crate::ledger::entries::kind::RequestKind;
 use crate::ledger::entries::schedule::PackMark;
-use crate::ledger::requests::cause::Deadline;
+use crate::ledger::requests::deadline::Deadline;
 use crate::ledger::requests::request::Request;
 use crate::types::{AccountId, Amount, Height, Seq, TransferId, sum};
 

@@ -1,4 +1,4 @@
-//! The reasons for which a bank refuses a request. `cause.rs` has the form in which they are sent and stored.
+//! The reasons for which a bank refuses a request. `grounds/codec.rs` has their sent and stored form.
 
 use std::collections::BTreeSet;
 
@@ -118,4 +118,25 @@ refusals! {
     AmountZero = "amount_zero",
     /// The payer and the payee are the same account.
     SameAccount = "same_account",
+}
+
+impl Refusal {
+    /// Returns the account that the refusal names.
+    pub(crate) fn account(&self) -> Option<AccountId> {
+        match *self {
+            Self::Closed { account } | Self::AccountExpired { account } => account,
+            Self::UnknownAccount { account }
+            | Self::AccountExists { account }
+            | Self::NameOfShare { account }
+            | Self::NameTaken { account }
+            | Self::Replaced { successor: account }
+            | Self::NotOpen { account } => Some(account),
+            _ => None,
+        }
+    }
+
+    /// Returns true if the request is invalid at its site, whatever the balances are.
+    pub(crate) fn is_malformed(&self) -> bool {
+        matches!(self, Self::AmountZero | Self::SameAccount | Self::NotHome { .. })
+    }
 }

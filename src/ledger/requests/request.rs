@@ -2,10 +2,9 @@
 
 use std::ops::Deref;
 
-use serde::{Deserialize, Deserializer, Serialize};
+use serde::{Deserialize, Serialize};
 
-use super::cause::{Cause, Grounds, refused_action};
-pub use super::reason::Reason;
+use super::grounds::{Grounds, codec};
 use super::refusal::Refusal;
 use super::split::PaymentPart;
 use crate::ledger::entries::details::Details;
@@ -88,7 +87,7 @@ pub enum Answer {
     /// Approved. The event that the client waits for has happened.
     Approved(Approval),
     /// Refused for good.
-    Refused(Reason),
+    Refused(Grounds),
     /// The id was used before with another content. This is an error of the client.
     Conflict,
     /// The id is older than those that the bank remembers of this account. The request will not be executed; the chain
@@ -103,9 +102,9 @@ pub enum Answer {
 }
 
 impl Answer {
-    /// Returns why the request was refused, given the cause that came with this answer.
-    pub(crate) fn refusal(&self, cause: Option<&Cause>) -> Option<Refusal> {
-        if let Self::Refused(reason) = self { Some(Refusal::from_released(reason, cause)) } else { None }
+    /// Returns why the request was refused, or `None` for any other answer.
+    pub fn refusal(&self) -> Option<&Refusal> {
+        if let Self::Refused(grounds) = self { Some(grounds.refusal()) } else { None }
     }
 }
 
@@ -123,19 +122,20 @@ pub struct Trace {
     /// The amount, or 0 for an opening.
     pub amount: Amount,
     /// The decision.
+    #[serde(flatten, with = "codec::verdict")]
     pub verdict: Verdict,
 }
 
 impl Trace {
-    /// Returns the action that the id was used for. [`Found::action`] knows more about holds and refusals.
+    /// Returns the action that the id was used for. [`Found::action`] knows more about holds.
     pub fn action(&self) -> Action {
-        self.action_of(false, None)
+        self.action_of(false)
     }
 
-    fn action_of(&self, is_hold: bool, cause: Option<&Cause>) -> Action {
+    fn action_of(&self, is_hold: bool) -> Action {
         let Self { from, to, amount, .. } = *self;
         match &self.verdict {
-            Verdict::Refused(reason) => refused_action(from, to, amount, is_hold, reason, cause),
+            Verdict::Refused(grounds) => grounds.action(from, to, amount, is_hold),
             _ if is_hold => Action::Hold { from, to, amount },
             Verdict::Approved(_) | Verdict::Pending => Action::of_parts(from, to, amount),
         }
@@ -158,9 +158,6 @@ pub struct Found {
     /// The outcome of the id.
     #[serde(flatten)]
     pub trace: Trace,
-    /// The cause of a refusal.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub cause: Option<Cause>,
     /// The time of the approval, in milliseconds since 1970 by the clock of the home.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time_ms: Option<u64>,
@@ -196,7 +193,7 @@ impl Found {
     pub fn action(&self) -> Action {
         match self.verdict {
             Verdict::Approved(_) if !self.is_hold => Action::of_parts_without_hold(self.from, self.to, self.amount),
-            _ => self.trace.action_of(self.is_hold, self.cause.as_ref()),
+            _ => self.trace.action_of(self.is_hold),
         }
     }
 
@@ -207,14 +204,7 @@ impl Found {
 
     /// Returns why the request was refused, or `None` if it is approved or pending.
     pub fn refusal(&self) -> Option<Refusal> {
-        let Verdict::Refused(reason) = &self.verdict else { return None };
-        Some(Refusal::from_released(reason, self.cause.as_ref()))
-    }
-
-    /// Returns the same outcome with the cause of a refusal.
-    #[must_use]
-    pub fn because(self, cause: Option<Cause>) -> Self {
-        Self { cause, ..self }
+        if let Verdict::Refused(grounds) = &self.verdict { Some(grounds.refusal().clone()) } else { None }
     }
 
     /// Returns the same outcome with the time and the details of an approval.
@@ -225,12 +215,12 @@ impl Found {
 
     /// Returns the same refusal for clients that may not know the balance of the payer.
     pub(crate) fn withheld(mut self) -> Self {
-        let mut grounds = Grounds::new(Refusal::Withheld, Height(0), Amount::ZERO, []);
+        let mut grounds = Grounds::new(Refusal::Withheld, Height(0));
         if matches!(self.action(), Action::Transfer { from, to, .. } if from == to) {
             grounds = grounds.without_payee();
         }
-        self.trace.verdict = Verdict::Refused(grounds.reason);
-        self.because(grounds.cause)
+        self.trace.verdict = Verdict::Refused(grounds);
+        self
     }
 
     /// Returns true if the entry only names a payer, and others have paid (L15).
@@ -258,7 +248,6 @@ impl From<Trace> for Found {
     fn from(trace: Trace) -> Self {
         Self {
             trace,
-            cause: None,
             time_ms: None,
             details: None,
             refunded: None,
@@ -285,12 +274,7 @@ pub enum Verdict {
     /// Approved, and durable.
     Approved(Approval),
     /// Refused for good.
-    Refused(#[serde(deserialize_with = "reason")] Reason),
+    Refused(#[serde(serialize_with = "codec::verdict::serialize_reason")] Grounds),
     /// Pending at its home until a settlement decides.
     Pending,
-}
-
-/// Reads the reason of a refusal. An unknown reason of a later version is still a refusal.
-fn reason<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Reason, D::Error> {
-    Grounds::deserialize(deserializer).map(|grounds| grounds.reason)
 }

@@ -2,7 +2,7 @@ use std::time::Duration;
 
 use super::*;
 use crate::client::{Order, OrderResult, PaymentsQuery, ReadLevel, Refusal};
-use crate::ledger::{Answer, Approval, Opening, Reason, Request, Wait};
+use crate::ledger::{Answer, Approval, Opening, Request, Wait};
 use crate::types::{AccountId, Amount, Seq};
 
 fn account(text: &str) -> AccountId {
@@ -37,7 +37,7 @@ async fn all_nodes_know_and_use_a_new_account() {
     cluster.ready(nodes[1]).await.unwrap();
     assert_eq!(cluster.node(nodes[1]).unwrap().open(opening(1, Wait::Local)).await, Ok(approved), "R10");
     let again = cluster.node(nodes[1]).unwrap().open(opening(4, Wait::Local)).await.unwrap();
-    assert!(matches!(again, Answer::Refused(Reason::AccountExists { .. })), "{again:?}");
+    assert!(matches!(again.refusal(), Some(Refusal::AccountExists { .. })), "{again:?}");
 }
 
 #[actix_rt::test]

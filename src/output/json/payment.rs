@@ -8,8 +8,8 @@ use super::fields::{DetailsJson, TermsJson};
 use super::parties::PartiesJson;
 use super::split::SplitJson;
 use super::{Code, Digits, NextStep, ReachJson, ReasonJson, SweepJson};
-use crate::client::{Outcome, Receipt};
-use crate::ledger::{Action, Approval, Cause, Found, Verdict, Wait};
+use crate::client::{Outcome, Receipt, Refusal};
+use crate::ledger::{Action, Approval, Found, Verdict, Wait};
 use crate::types::{AccountId, Amount, Height, NodeId, Seq, TransferId, Unit, nodes_text};
 
 /// The outcome of a request.
@@ -213,8 +213,8 @@ impl OutcomeJson {
         let unit = Unit::of(account);
         match &receipt.outcome {
             Outcome::Approved(approval) => outcome.set_approval(approval, receipt),
-            Outcome::Refused(reason) => {
-                outcome.set_reason(OutcomeCode::Refused, ReasonJson::of_refusal(reason, receipt, unit));
+            Outcome::Refused(grounds) => {
+                outcome.set_reason(OutcomeCode::Refused, ReasonJson::of_refusal(grounds, receipt, unit));
             }
             Outcome::Unknown(_) if !receipt.not_heard.is_empty() => {
                 let sites = nodes_text(&receipt.not_heard);
@@ -242,9 +242,7 @@ impl OutcomeJson {
         self.origin = Some(*origin);
         self.seq = Some(*seq);
         self.height = *height;
-        if let Some(Cause::PaidBefore(id)) = receipt.cause {
-            self.paid_before = Some(id);
-        }
+        self.paid_before = receipt.paid_before;
         self.reach = ReachJson::of(receipt);
         self.terms.set_repeated(receipt);
         self.swept = receipt.swept.iter().map(SweepJson::from).collect();
@@ -285,14 +283,14 @@ impl OutcomeJson {
     pub(crate) fn found(found: &Found) -> Self {
         let outcome = match &found.verdict {
             Verdict::Approved(approval) => Outcome::Approved(*approval),
-            Verdict::Refused(reason) => Outcome::Refused(reason.clone()),
+            Verdict::Refused(grounds) => Outcome::Refused(grounds.clone()),
             Verdict::Pending => {
                 let pending = ReasonJson::new(Code::PENDING, Some(PENDING.to_owned()));
                 return Self::without_entry(found.id, OutcomeCode::Unknown, pending).described_by(found);
             }
         };
-        let mut outcome = Self::of(found.id, &Receipt::new(outcome, found.cause.clone()), found.from);
-        if matches!(found.action(), Action::Hold { .. }) {
+        let mut outcome = Self::of(found.id, &outcome.into(), found.from);
+        if matches!(found.action(), Action::Hold { .. }) && found.refusal() == Some(Refusal::TooLate) {
             outcome.reason = outcome.reason.map(|reason| reason.of_recorded_hold().into());
         }
         outcome.described_by(found)

@@ -6,7 +6,6 @@ use serde::Serialize;
 
 use super::Digits;
 use crate::client::Receipt;
-use crate::ledger::Cause;
 use crate::types::{Amount, NodeId};
 
 /// The limits of an approved change of an account's state.
@@ -31,12 +30,12 @@ pub(crate) struct ReachJson {
 
 impl ReachJson {
     /// Returns the limits of an approval.
-    pub(super) fn of(Receipt { not_heard, can_still_pay, cause, .. }: &Receipt) -> Self {
+    pub(super) fn of(Receipt { not_heard, can_still_pay, still_frozen, .. }: &Receipt) -> Self {
         Self {
             not_heard: not_heard.clone(),
             can_still_pay: *can_still_pay,
             can_still_pay_text: can_still_pay.map(Digits),
-            still_frozen: *cause == Some(Cause::Frozen),
+            still_frozen: *still_frozen,
         }
     }
 

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use serde::Serialize;
 
 use super::{Code, Digits, NextStep};
-use crate::client::{Outcome, Receipt, Refusal};
-use crate::ledger::{Cause, Obstacle, Reason};
+use crate::client::{Receipt, Refusal};
+use crate::ledger::{Grounds, Obstacle};
 use crate::output::render::{explain_refusal, new_ids_advice};
 use crate::types::text::followed_by;
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId, Unit};
@@ -123,11 +123,11 @@ impl ReasonJson {
         Self { message, ids_from_ms, ..self }
     }
 
-    /// Explains the refusal of a hold whose end is unknown. A site does not record why the hold came too late.
+    /// Explains the timeout of a hold whose end is unknown. A site does not record why the hold came too late.
     pub(super) fn of_recorded_hold(self) -> Self {
         let message =
             "Nothing is held. The request timed out or was given up, or the hold's expiry date had already passed.";
-        if *self.code == *Refusal::TooLate.code() { Self { message: Some(message.to_owned()), ..self } } else { self }
+        Self { message: Some(message.to_owned()), ..self }
     }
 
     /// Returns the reason for an unknown outcome if nodes did not respond that may have approved the payment.
@@ -135,23 +135,15 @@ impl ReasonJson {
         Self { not_heard: Some(not_heard.clone()), ..Self::new(Code::NOT_ALL_HEARD, Some(message)) }
     }
 
-    /// Returns the reason for a refusal. If a cause is known, the code and the message are those of the cause, which is
-    /// more specific. `unit` is that of the payer.
-    pub(crate) fn because(reason: &Reason, cause: Option<&Cause>, unit: Unit) -> Self {
-        Self::of_refusal(reason, &Receipt::new(Outcome::Refused(reason.clone()), cause.cloned()), unit)
-    }
-
-    /// Like [`Self::because`], with the circumstances that the receipt reports.
-    pub(super) fn of_refusal(reason: &Reason, receipt: &Receipt, unit: Unit) -> Self {
-        let general = Self::with_fields_of(reason, receipt);
+    /// Returns the reason for a refusal, with the circumstances that its receipt reports. `unit` is that of the payer.
+    pub(crate) fn of_refusal(grounds: &Grounds, receipt: &Receipt, unit: Unit) -> Self {
+        let general = Self::with_fields_of(grounds, receipt);
         let sites_of_obstacle = receipt.obstacle.map(|_| receipt.not_heard.clone()).filter(|sites| !sites.is_empty());
         Self {
-            message: Some(explain_refusal(reason, receipt, unit)),
+            message: Some(explain_refusal(grounds, receipt, unit)),
             enough: receipt.would_suffice,
             payable: receipt.payable,
             payable_text: receipt.payable.map(Digits),
-            left: receipt.refund_left,
-            left_text: receipt.refund_left.map(Digits),
             not_heard: sites_of_obstacle.or(general.not_heard),
             ids_from_ms: receipt.ids_from_ms,
             obstacle: receipt.obstacle,
@@ -160,40 +152,38 @@ impl ReasonJson {
         }
     }
 
-    /// Returns the code and the fields of a refusal. `reason` has the height and the spendable amount.
-    fn with_fields_of(reason: &Reason, receipt: &Receipt) -> Self {
-        let refusal = receipt.refusal_for(reason);
-        let bare = Self::new(Code::of_refusal(&refusal, receipt), None);
+    /// Returns the code and the fields of a refusal.
+    fn with_fields_of(grounds: &Grounds, receipt: &Receipt) -> Self {
+        let refusal = grounds.refusal();
+        let bare = Self::new(Code::of_refusal(refusal, receipt), None);
         let with_funds = |not_heard| Self {
-            height: reason.height(),
-            spendable: reason.spendable(),
-            spendable_text: reason.spendable().map(Digits),
+            height: grounds.height(),
+            spendable: grounds.spendable(),
+            spendable_text: grounds.spendable().map(Digits),
             not_heard: Some(not_heard),
             ..bare.clone()
         };
 
-        match refusal {
-            Refusal::InsufficientFunds { not_heard, .. } => with_funds(not_heard),
-            Refusal::CutOff { total, not_heard, .. } => {
-                Self { total: Some(total), total_text: Some(Digits(total)), ..with_funds(not_heard) }
+        match *refusal {
+            Refusal::InsufficientFunds { ref not_heard, .. } => with_funds(not_heard.clone()),
+            Refusal::CutOff { total, ref not_heard, .. } => {
+                Self { total: Some(total), total_text: Some(Digits(total)), ..with_funds(not_heard.clone()) }
             }
             Refusal::RefundElsewhere { site } => with_funds([site].into()),
+            Refusal::RefundTooLarge { left } => {
+                Self { left, left_text: left.map(Digits), ..with_funds(BTreeSet::new()) }
+            }
             Refusal::TooLate
             | Refusal::Cancelled
             | Refusal::Expired
             | Refusal::UnknownPayment
-            | Refusal::RefundTooLarge { .. }
             | Refusal::Other { .. } => with_funds(BTreeSet::new()),
             Refusal::UnknownAccount { account }
             | Refusal::AccountExists { account }
             | Refusal::NameOfShare { account }
-            | Refusal::NameTaken { account } => Self { height: reason.height(), account: Some(account), ..bare },
-            Refusal::Closed { account } | Refusal::AccountExpired { account } => Self { account, ..bare },
-            Refusal::Replaced { successor: account } | Refusal::NotOpen { account } => {
-                Self { account: Some(account), ..bare }
-            }
+            | Refusal::NameTaken { account } => Self { height: grounds.height(), account: Some(account), ..bare },
             Refusal::NotHome { home } => Self { home: Some(home), ..bare },
-            _ => bare,
+            _ => Self { account: refusal.account(), ..bare },
         }
     }
 }

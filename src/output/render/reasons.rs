@@ -8,26 +8,19 @@
 use std::collections::BTreeSet;
 
 use crate::client::{Outcome, Receipt, Refusal};
-use crate::ledger::{AccountState, AdvanceAdvice, Cause, Obstacle, Reason, ReceiptAccount};
+use crate::ledger::{AccountState, AdvanceAdvice, Grounds, Obstacle, ReceiptAccount};
 use crate::types::time::time_text;
 use crate::types::{AccountId, Amount, NodeId, Unit, unreachable_text, unresponsive_text};
 use crate::wire::remarks::waiting_text;
 
-/// Returns the reason for a refusal as text. Amounts are in the bank's own unit.
-pub fn reason_text(reason: &Reason) -> String {
-    refusal_text(reason, None)
-}
-
-/// Returns the reason for a refusal as text, or the more specific cause if one is known. Amounts are in the bank's own
-/// unit.
-pub fn refusal_text(reason: &Reason, cause: Option<&Cause>) -> String {
-    explain_refusal(reason, &Receipt::new(Outcome::Refused(reason.clone()), cause.cloned()), Unit::current())
+/// Returns the message of a refusal. `unit` is that of the payer.
+pub fn refusal_text(grounds: &Grounds, unit: Unit) -> String {
+    explain_refusal(grounds, &Outcome::Refused(grounds.clone()).into(), unit)
 }
 
 /// Returns the message of a refusal, with all circumstances that its receipt reports. `unit` is that of the payer.
-pub(crate) fn explain_refusal(reason: &Reason, receipt: &Receipt, unit: Unit) -> String {
-    let spendable = reason.spendable();
-    let explanation = Explanation { refusal: receipt.refusal_for(reason), spendable, receipt, unit };
+pub(crate) fn explain_refusal(grounds: &Grounds, receipt: &Receipt, unit: Unit) -> String {
+    let explanation = Explanation { refusal: grounds.refusal().clone(), spendable: grounds.spendable(), receipt, unit };
     let ids_from = receipt.ids_from_ms.map(new_ids_advice);
     let sentences = [Some(explanation.statement()), explanation.obstacle(), explanation.waiting_sites(), ids_from];
     sentences.into_iter().flatten().collect::<Vec<_>>().join(" ")

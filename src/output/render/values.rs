@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 
 use super::{ChainEnd, common_height, ends_of};
-use crate::ledger::{Block, Cause, Entry, Genesis, Reason, Replay, Totals};
+use crate::client::Outcome;
+use crate::ledger::{Block, Entry, Genesis, Grounds, Replay, Totals};
 use crate::output::json;
 use crate::types::{AccountId, Amount, Height, NodeId, Unit};
 
@@ -108,13 +109,8 @@ pub(crate) fn chain_ends_json(ends: &BTreeMap<NodeId, ChainEnd>) -> Value {
 }
 
 /// Returns the reason for a refusal as JSON.
-pub fn reason_json(reason: &Reason) -> Value {
-    json::value(&json::ReasonJson::because(reason, None, Unit::current()))
-}
-
-/// Returns the reason for a refusal as JSON. If a cause is known, its code replaces that of the reason.
-pub fn refusal_json(reason: &Reason, cause: Option<&Cause>) -> Value {
-    json::value(&json::ReasonJson::because(reason, cause, Unit::current()))
+pub fn refusal_json(grounds: &Grounds) -> Value {
+    json::value(&json::ReasonJson::of_refusal(grounds, &Outcome::Refused(grounds.clone()).into(), Unit::current()))
 }
 
 #[cfg(test)]
@@ -133,9 +129,9 @@ mod tests {
             "settled": ROUNDED, "settled_text": "9007199254740993",
         });
         assert_eq!(json, expected);
-        let reason =
-            Reason::InsufficientFunds { height: Height(3), spendable: Amount::new(ROUNDED), not_heard: [].into() };
-        assert_eq!(reason_json(&reason)["spendable_text"], "9007199254740993");
+        let refusal =
+            crate::client::Refusal::InsufficientFunds { spendable: Amount::new(ROUNDED), not_heard: [].into() };
+        assert_eq!(refusal_json(&Grounds::new(refusal, Height(3)))["spendable_text"], "9007199254740993");
         let mut json = json!({});
         set_balances(&mut json, "settled", [(&account, &Amount::new(ROUNDED))]);
         let expected = json!({ "settled": { "A": ROUNDED }, "settled_text": { "A": "9007199254740993" } });

@@ -10,7 +10,7 @@ use std::rc::Rc;
 use tracing::info;
 
 use super::caller::Caller;
-use crate::ledger::{Answer, Cause};
+use crate::ledger::Answer;
 use crate::types::TransferId;
 use crate::types::mask::mask_cards;
 use crate::types::text::printable;
@@ -76,13 +76,13 @@ impl CallAudit {
     }
 
     /// Records the outcome of the request with this index.
-    pub(in crate::service) fn record(&mut self, index: u32, answer: &Answer, cause: Option<&Cause>) {
-        let list = match (answer, cause) {
-            (Answer::Approved(_), Some(Cause::PaidBefore(_))) => &mut self.paid_before,
-            (Answer::Approved(_), _) => &mut self.approved,
-            (Answer::Refused(_) | Answer::Conflict | Answer::Expired, _) => &mut self.refused,
+    pub(in crate::service) fn record(&mut self, index: u32, answer: &Answer, was_paid_before: bool) {
+        let list = match answer {
+            Answer::Approved(_) if was_paid_before => &mut self.paid_before,
+            Answer::Approved(_) => &mut self.approved,
+            Answer::Refused(_) | Answer::Conflict | Answer::Expired => &mut self.refused,
             // The request may still be approved later.
-            (Answer::Busy | Answer::NotReady | Answer::Pending, _) => return,
+            Answer::Busy | Answer::NotReady | Answer::Pending => return,
         };
         let open_id = usize::try_from(index).ok().and_then(|index| self.open.get_mut(index));
         if let Some(id) = open_id.and_then(Option::take) {

@@ -1,8 +1,9 @@
 use super::*;
-use crate::ledger::{Action, Bank, Memory, Reason, Run, SettledAt};
+use crate::ledger::refusal::Refusal;
+use crate::ledger::{Action, Bank, Grounds, Memory, Run, SettledAt};
 use crate::store::record::LogBatch;
-use crate::types::Amount;
 use crate::types::Incarnation;
+use crate::types::{Amount, Height};
 
 fn node(name: &str) -> NodeId {
     name.parse().unwrap()
@@ -37,7 +38,8 @@ fn log(first: u64, count: usize) -> Record {
 fn refused(number: u64) -> Record {
     let (from, to, amount) = ("A".parse().unwrap(), "B".parse().unwrap(), Amount::new(1));
     let action = Action::Transfer { from, to, amount };
-    let refusal = RefusedRequest { id: 1.into(), action, from_hold: None, grounds: Reason::AmountZero.into() };
+    let refusal =
+        RefusedRequest { id: 1.into(), action, from_hold: None, grounds: Grounds::new(Refusal::AmountZero, Height(0)) };
     Record::Refused { number, refusals: vec![refusal] }
 }
 

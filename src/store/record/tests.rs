@@ -2,7 +2,8 @@ use std::sync::Arc;
 
 use super::*;
 use crate::ledger::effect::Slot;
-use crate::ledger::{Action, Block, Genesis, Reason, Run};
+use crate::ledger::refusal::Refusal;
+use crate::ledger::{Action, Block, Genesis, Grounds, Run};
 use crate::store::{Head, Saved, StoredVote, field};
 use crate::types::{Amount, Ballot, Height};
 
@@ -50,11 +51,10 @@ fn head() -> Head {
 fn refused() -> RefusedBatch {
     let (from, to, amount) = ("A".parse().unwrap(), "C".parse().unwrap(), Amount::new(1));
     let action = Action::Transfer { from, to, amount };
-    let refusal =
-        |id: u128, reason: Reason| RefusedRequest { id: id.into(), action, from_hold: None, grounds: reason.into() };
+    let refusal = |id: u128, grounds: Grounds| RefusedRequest { id: id.into(), action, from_hold: None, grounds };
     let not_heard = ["B".parse().unwrap()].into();
-    let funds = Reason::InsufficientFunds { height: Height(2), spendable: Amount::new(0), not_heard };
-    let unknown = Reason::UnknownAccount { height: Height(2), account: "x@C".parse().unwrap() };
+    let funds = Grounds::new(Refusal::InsufficientFunds { spendable: Amount::new(0), not_heard }, Height(2));
+    let unknown = Grounds::new(Refusal::UnknownAccount { account: "x@C".parse().unwrap() }, Height(2));
     RefusedBatch { refusals: vec![refusal(1, funds), refusal(2, unknown)] }
 }
 

@@ -1,7 +1,8 @@
 use std::collections::BTreeMap;
 
 use super::*;
-use crate::ledger::{Answer, Approval, Reason};
+use crate::ledger::refusal::Refusal;
+use crate::ledger::{Answer, Approval, Grounds};
 use crate::types::{Height, NodeId, Seq, codec};
 use crate::wire::frame::frame_of;
 use crate::wire::version::check_versions;
@@ -23,17 +24,16 @@ fn outcomes(answers: Vec<Answer>) -> Reply {
 fn every_answer_survives_encoding_and_decoding() {
     let home: NodeId = "A".parse().unwrap();
     let approval = Approval { origin: home, seq: Seq(5), height: Some(Height(2)) };
-    let reason = Reason::InsufficientFunds {
-        height: Height(3),
-        spendable: Amount::new(20),
-        not_heard: ["B".parse().unwrap()].into(),
-    };
+    let grounds = Grounds::new(
+        Refusal::InsufficientFunds { spendable: Amount::new(20), not_heard: ["B".parse().unwrap()].into() },
+        Height(3),
+    );
     let answers = vec![
         Answer::Approved(approval),
         Answer::Approved(Approval { height: None, ..approval }),
-        Answer::Refused(reason),
-        Answer::Refused(Reason::UnknownAccount { height: Height(0), account: "x@A".parse().unwrap() }),
-        Answer::Refused(Reason::AccountExists { height: Height(4), account: "x@A".parse().unwrap() }),
+        Answer::Refused(grounds),
+        Answer::Refused(Grounds::new(Refusal::UnknownAccount { account: "x@A".parse().unwrap() }, Height(0))),
+        Answer::Refused(Grounds::new(Refusal::AccountExists { account: "x@A".parse().unwrap() }, Height(4))),
         Answer::Conflict,
         Answer::Expired,
         Answer::Busy,

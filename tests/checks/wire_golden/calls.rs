@@ -2,10 +2,8 @@
 
 use std::sync::Arc;
 
-use paxos_banking::ledger::{
-    AccountState, Answer, Approval, Cause, Debt, DebtsPage, Details, End, ExpiryRule, LEVEL_FIRST, Operation, OrderKey,
-    PartBalance, PaymentPart, Reason, ReferenceKind, Schedule, Split, Trace, Verdict, Wait, WholeBalance,
-};
+use paxos_banking::client::Refusal;
+use paxos_banking::ledger::{AccountState, Answer, Approval, Debt, DebtsPage, Details, End, ExpiryRule, LEVEL_FIRST, Operation, OrderKey, PartBalance, PaymentPart, ReferenceKind, Schedule, Split, Trace, Verdict, Wait, WholeBalance, Grounds};
 use paxos_banking::paxos::{Accept, Message};
 use paxos_banking::types::codec;
 use paxos_banking::types::{AccountId, Amount, Height, Incarnation, Seq, TransferId};
@@ -147,8 +145,8 @@ fn approval(height: Option<u64>) -> Approval {
     Approval { origin: node("A"), seq: Seq(1), height: height.map(Height) }
 }
 
-fn insufficient_funds() -> Reason {
-    Reason::InsufficientFunds { height: Height(1), spendable: Amount::new(40), not_heard: [node("C")].into() }
+fn insufficient_funds() -> Grounds {
+    Grounds::new(Refusal::InsufficientFunds { spendable: Amount::new(40), not_heard: [node("C")].into() }, Height(1))
 }
 
 fn homes<T: FromIterator<(paxos_banking::types::NodeId, Option<String>)>>() -> T {
@@ -453,7 +451,7 @@ fn outcomes() -> Vec<Example> {
     let outcome = |name, answer| Example::value(name, TransferOutcome::new(300, answer));
     let mut examples = every_variant!(outcome, Answer {
         Approved: "outcome.approved" => Answer::Approved(approval(None)),
-        Refused: "outcome.refused" => Answer::Refused(Reason::AmountZero),
+        Refused: "outcome.refused" => Answer::Refused(Grounds::new(Refusal::AmountZero, Height(0))),
         Conflict: "outcome.conflict" => Answer::Conflict,
         Expired: "outcome.expired" => Answer::Expired,
         Busy: "outcome.busy" => Answer::Busy,
@@ -461,10 +459,10 @@ fn outcomes() -> Vec<Example> {
         Pending: "outcome.pending" => Answer::Pending,
     });
     examples.push(outcome("outcome.settled", Answer::Approved(approval(Some(1)))));
-    let too_late = TransferOutcome::with_cause(300, Answer::Refused(insufficient_funds()), Some(&Cause::TooLate));
+    let too_late = Grounds::new(Refusal::TooLate, Height(1)).with_funds(Amount::new(40), [node("C")]);
+    let too_late = TransferOutcome::new(300, Answer::Refused(too_late));
     examples.push(Example::value("outcome.too_late", too_late));
-    let again =
-        TransferOutcome::with_cause(300, Answer::Approved(approval(Some(1))), Some(&Cause::PaidBefore(id('Z'))));
+    let again = TransferOutcome::with_earlier_id(300, Answer::Approved(approval(Some(1))), Some(id('Z')));
     let in_part = [
         ("outcome.in_part", TransferOutcome::new(0, Answer::Approved(approval(None)))),
         ("outcome.in_part_before", again.clone()),
@@ -491,22 +489,21 @@ fn keyed() -> Details {
 }
 
 fn reasons() -> Vec<Example> {
-    every_variant!(Example::value, Reason {
-        InsufficientFunds: "reason.insufficient_funds" => insufficient_funds(),
-        UnknownAccount: "reason.unknown_account" => Reason::UnknownAccount {
-            height: Height(1), account: account("x@A"),
-        },
-        AccountExists: "reason.account_exists" => Reason::AccountExists { height: Height(1), account: account("x@A") },
-        AmountZero: "reason.amount_zero" => Reason::AmountZero,
-        SameAccount: "reason.same_account" => Reason::SameAccount,
-        NotHome: "reason.not_home" => Reason::NotHome { home: node("B") },
-    })
+    let reason = |name, refusal| Example::value(name, Grounds::new(refusal, Height(1)));
+    vec![
+        Example::value("reason.insufficient_funds", insufficient_funds()),
+        reason("reason.unknown_account", Refusal::UnknownAccount { account: account("x@A") }),
+        reason("reason.account_exists", Refusal::AccountExists { account: account("x@A") }),
+        reason("reason.amount_zero", Refusal::AmountZero),
+        reason("reason.same_account", Refusal::SameAccount),
+        reason("reason.not_home", Refusal::NotHome { home: node("B") }),
+    ]
 }
 
 fn verdicts() -> Vec<Example> {
     every_variant!(Example::value, Verdict {
         Approved: "verdict.approved" => Verdict::Approved(approval(Some(1))),
-        Refused: "verdict.refused" => Verdict::Refused(Reason::SameAccount),
+        Refused: "verdict.refused" => Verdict::Refused(Grounds::new(Refusal::SameAccount, Height(0))),
         Pending: "verdict.pending" => Verdict::Pending,
     })
 }

@@ -1,9 +1,10 @@
 //! Examples of stored records. Changed bytes mean a changed format: existing stores need a new version, and a reader
 //! for the old one.
 
+use paxos_banking::client::Refusal;
 use paxos_banking::effect::Slot;
 use paxos_banking::ledger::{
-    Action, Bank, Block, Checkpoint, Extras, Genesis, LEVEL_FIRST, Memory, Reason, RefusedRequest, SettledAt,
+    Action, Bank, Block, Checkpoint, Extras, Genesis, Grounds, LEVEL_FIRST, Memory, RefusedRequest, SettledAt,
 };
 use paxos_banking::store::record::{
     self, BlocksFileEnd, BlocksHeader, Horizon, Kind, LogBatch, Peer, RefusedBatch, StoreIdentity, WAL_VERSION,
@@ -149,13 +150,13 @@ fn head(slot: &Slot) -> Head {
 }
 
 fn refused() -> RefusedBatch {
-    let refusal = |last, to: &str, reason: Reason| {
+    let refusal = |last, to: &str, grounds: Grounds| {
         let action = Action::Transfer { from: account("A"), to: account(to), amount: Amount::new(500) };
-        RefusedRequest { id: id(last), action, from_hold: None, grounds: reason.into() }
+        RefusedRequest { id: id(last), action, from_hold: None, grounds }
     };
     let not_heard = [node("B")].into();
-    let funds = Reason::InsufficientFunds { height: Height(1), spendable: Amount::new(0), not_heard };
-    let unknown = Reason::UnknownAccount { height: Height(1), account: account("x@C") };
+    let funds = Grounds::new(Refusal::InsufficientFunds { spendable: Amount::new(0), not_heard }, Height(1));
+    let unknown = Grounds::new(Refusal::UnknownAccount { account: account("x@C") }, Height(1));
     RefusedBatch { refusals: vec![refusal('V', "C", funds), refusal('W', "x@C", unknown)] }
 }
 

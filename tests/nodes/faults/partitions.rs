@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use paxos_banking::client::{Outcome, ReadLevel};
-use paxos_banking::ledger::{Request, Wait};
+use paxos_banking::client::{Outcome, ReadLevel, Refusal};
+use paxos_banking::ledger::{Grounds, Request, Wait};
 use paxos_banking::types::{Amount, Height};
 
 use crate::common::bank::{Bank, Stores, account, node};
@@ -66,9 +66,6 @@ async fn a_refusal_names_the_node_that_was_not_heard() {
     bank.kill("C").await;
     bank.until("A", |status| !status.peers_up.contains(&node("C"))).await;
     let outcome = bank.transfer(&client, "A", "B", 101, Wait::Local).await;
-    let Outcome::Refused(paxos_banking::ledger::Reason::InsufficientFunds { height, spendable, not_heard }) = outcome
-    else {
-        panic!("{outcome:?}")
-    };
-    assert_eq!((height, spendable, not_heard), (Height(0), Amount::new(100), [node("C")].into()));
+    let refusal = Refusal::InsufficientFunds { spendable: Amount::new(100), not_heard: [node("C")].into() };
+    assert_eq!(outcome, Outcome::Refused(Grounds::new(refusal, Height(0))));
 }

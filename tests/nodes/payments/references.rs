@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use paxos_banking::client::{ClientError, DetailsError, Order, OrderError, Outcome};
-use paxos_banking::ledger::Cause;
 use paxos_banking::types::{Amount, Height};
 use serde_json::json;
 
@@ -24,7 +23,7 @@ async fn a_reference_is_paid_once_also_after_all_nodes_were_killed() {
     let ids: Vec<_> = (0..50).map(|_| client.new_id()).collect();
     let payments = Order::batch(ids.iter().enumerate().map(|(number, id)| payment(number, 1).id(*id)));
     let reply = client.send(&payments.within(PATIENCE)).await.unwrap();
-    assert!(reply.iter().all(|reply| reply.as_ref().is_ok_and(|receipt| receipt.cause.is_none())), "{reply:?}");
+    assert!(reply.iter().all(|reply| reply.as_ref().is_ok_and(|receipt| receipt.paid_before.is_none())), "{reply:?}");
     for round in 0..2 {
         // In the first round most payments are unsettled. In the second one, only the index has them.
         for name in NAMES {
@@ -38,7 +37,7 @@ async fn a_reference_is_paid_once_also_after_all_nodes_were_killed() {
         for (receipt, first) in client.send(&again).await.unwrap().into_iter().zip(&ids) {
             let receipt = receipt.unwrap();
             assert!(matches!(receipt.outcome, Outcome::Approved(_)), "{round}: {receipt:?}");
-            assert_eq!(receipt.cause, Some(Cause::PaidBefore(*first)));
+            assert_eq!(receipt.paid_before, Some(*first));
         }
         let other = client.send(&payment(7, 2).within(PATIENCE)).await;
         assert!(matches!(other, Err(OrderError::Client(ClientError::Conflict(_)))), "{other:?}");

@@ -6,10 +6,11 @@ mod wire;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use paxos_banking::client::Refusal;
 use paxos_banking::effect::Slot;
 use paxos_banking::ledger::{
-    AccountState, Action, Addition, Block, Cause, Change, Details, EntryFault, Extras, Genesis, Grounds, LEVEL_NEWEST,
-    LogOffer, Operation, Reason, RefusedRequest, Replacement, Run, Wait,
+    AccountState, Action, Addition, Block, Change, Details, EntryFault, Extras, Genesis, Grounds, LEVEL_NEWEST,
+    LogOffer, Operation, RefusedRequest, Replacement, Run, Wait,
 };
 use paxos_banking::store::record::{Horizon, LogBatch, Peer, RefusedBatch, StoreIdentity};
 use paxos_banking::store::{Head, Saved, StoredVote};
@@ -190,26 +191,25 @@ pub fn nodes() -> impl Strategy<Value = BTreeSet<NodeId>> {
     btree_set(node(), 0..4)
 }
 
-/// Generates a cause, which explains a refusal further than its reason.
-pub fn cause() -> impl Strategy<Value = Cause> {
-    prop::sample::select(vec![Cause::TooLate, Cause::Cancelled, Cause::Other("over_quota".into())])
-}
-
-/// Generates the reason of a refused transfer or opening.
-pub fn reason() -> impl Strategy<Value = Reason> {
-    let funds = (height(), amount(), nodes()).prop_map(|(height, spendable, not_heard)| Reason::InsufficientFunds {
-        height,
-        spendable,
-        not_heard,
-    });
-    prop_oneof![
-        funds,
-        (height(), account()).prop_map(|(height, account)| Reason::UnknownAccount { height, account }),
-        (height(), account()).prop_map(|(height, account)| Reason::AccountExists { height, account }),
-        Just(Reason::AmountZero),
-        Just(Reason::SameAccount),
-        node().prop_map(|home| Reason::NotHome { home }),
-    ]
+/// Generates the grounds of a refused transfer or opening.
+pub fn grounds() -> impl Strategy<Value = Grounds> {
+    let plain = [Refusal::AmountZero, Refusal::SameAccount, Refusal::TooLate, Refusal::Cancelled];
+    let refusal = prop_oneof![
+        (amount(), nodes()).prop_map(|(spendable, not_heard)| Refusal::InsufficientFunds { spendable, not_heard }),
+        (amount(), amount(), nodes()).prop_map(|(spendable, total, not_heard)| Refusal::CutOff {
+            spendable,
+            total,
+            not_heard
+        }),
+        account().prop_map(|account| Refusal::UnknownAccount { account }),
+        account().prop_map(|account| Refusal::AccountExists { account }),
+        option::of(account()).prop_map(|account| Refusal::Closed { account }),
+        node().prop_map(|home| Refusal::NotHome { home }),
+        prop::sample::select(plain.to_vec()),
+        Just(Refusal::Other { code: "over_quota".into() }),
+    ];
+    (refusal, height(), amount(), nodes())
+        .prop_map(|(refusal, height, spendable, nodes)| Grounds::new(refusal, height).with_funds(spendable, nodes))
 }
 
 /// Generates the fault of an invalid entry.
@@ -234,13 +234,12 @@ pub fn genesis() -> impl Strategy<Value = Genesis> {
 
 /// Generates a refusal.
 pub fn refusal() -> impl Strategy<Value = RefusedRequest> {
-    let explanation = (reason(), option::of(cause()));
-    (operation(), option::of(id()), explanation).prop_map(|(Operation { id, action }, from_hold, (reason, cause))| {
+    (operation(), option::of(id()), grounds()).prop_map(|(Operation { id, action }, from_hold, grounds)| {
         let grounds = match action {
-            Action::Transfer { .. } | Action::Hold { .. } => Grounds { reason, cause },
+            Action::Transfer { .. } | Action::Hold { .. } => grounds,
             // Homes refuse these operations for a few reasons only.
             Action::Open { account } | Action::Set { account, .. } => {
-                Reason::UnknownAccount { height: Height(1), account }.into()
+                Grounds::new(Refusal::UnknownAccount { account }, Height(1))
             }
         };
         RefusedRequest { id, action, from_hold, grounds }

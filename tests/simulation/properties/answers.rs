@@ -15,7 +15,7 @@ pub fn answers(record: &mut Record, number: u64, answer: &Answer) -> CheckResult
     r10_approved_requests_stay_approved(record, (number, returned), answer)?;
     match answer {
         Answer::Approved(approval) => r10_settled_requests_stay_settled(record, number, approval)?,
-        Answer::Refused(reason) => History::refused_by_form(identity(&request), content(&request), reason)
+        Answer::Refused(grounds) => History::refused_by_form(identity(&request), content(&request), grounds.refusal())
             .map_err(|violation| violation.to_string())?,
         Answer::Conflict => {
             r10_a_conflict_has_another_content(&record.answers, &request)?;

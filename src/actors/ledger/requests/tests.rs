@@ -6,9 +6,10 @@ use super::*;
 use crate::actors::ledger::turns::{LONG_TURN, TURN, UNDECIDED_MAX, UNWRITTEN_MAX};
 use crate::actors::message::{Examine, Examined, ReadBank, RoleMessage};
 use crate::ledger::effect::{Record, Urgency};
+use crate::ledger::refusal::Refusal;
 use crate::ledger::{
-    Action, Answers, Bank, Block, Change, Described, Details, LEVEL_NEWEST, LOOKUP_BATCH, Opening, Operation, Past,
-    Reason, RefusedRequest, Wait,
+    Action, Answers, Bank, Block, Change, Described, Details, Grounds, LEVEL_NEWEST, LOOKUP_BATCH, Opening, Operation,
+    Past, RefusedRequest, Wait,
 };
 use crate::node::testing::{Recorder, Sent, ballot, genesis, node, prepare, transfer};
 use crate::paxos::roles::RoleMessage::Apply;
@@ -56,15 +57,15 @@ async fn r10_the_refusal_of_an_opening_is_durable_before_it_is_answered() {
     recorder.confirm_write();
     recorder.expect([Answers::from([(10, approved(1))]).into()]).await;
     ledger.do_send(open(&recorder, 2, Wait::Local));
-    let reason = Reason::AccountExists { height: Height(0), account: account() };
+    let grounds = Grounds::new(Refusal::AccountExists { account: account() }, Height(0));
     let action = Action::Open { account: account() };
-    let refusal = RefusedRequest { id: 2.into(), action, from_hold: None, grounds: reason.clone().into() };
+    let refusal = RefusedRequest { id: 2.into(), action, from_hold: None, grounds: grounds.clone() };
     let written = Record::Refused { number: 1, refusals: vec![refusal] };
     recorder.expect([Sent::Persist(vec![written])]).await;
     recorder.advance(HOURS).await;
     recorder.expect_nothing().await;
     recorder.confirm_write();
-    recorder.expect([Answers::from([(20, Answer::Refused(reason))]).into()]).await;
+    recorder.expect([Answers::from([(20, Answer::Refused(grounds))]).into()]).await;
 }
 
 #[actix_rt::test]

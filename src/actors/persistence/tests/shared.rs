@@ -7,9 +7,10 @@
 //! lasts until the test calls `end_write`. `expect_nothing` lets Persistence run, so that it starts the write.
 
 use super::*;
-use crate::ledger::{Action, Reason, RefusedRequest};
+use crate::ledger::refusal::Refusal;
+use crate::ledger::{Action, Grounds, RefusedRequest};
 use crate::node::testing::transfer;
-use crate::types::Amount;
+use crate::types::{Amount, Height};
 
 impl Fixture {
     /// Requests a write for B, and one for C a moment later, as from a socket that is readable.
@@ -79,9 +80,8 @@ async fn a_record_of_several_requests_makes_the_next_write_shared() {
     };
     let refused = |number, count: u128| {
         let (from, to, amount) = ("A".parse().unwrap(), "B".parse().unwrap(), Amount::ZERO);
-        let (action, reason) = (Action::Transfer { from, to, amount }, Reason::AmountZero);
-        let refusal =
-            |id: u128| RefusedRequest { id: id.into(), action, from_hold: None, grounds: reason.clone().into() };
+        let (action, grounds) = (Action::Transfer { from, to, amount }, Grounds::new(Refusal::AmountZero, Height(0)));
+        let refusal = |id: u128| RefusedRequest { id: id.into(), action, from_hold: None, grounds: grounds.clone() };
         Record::Refused { number, refusals: (1..=count).map(refusal).collect() }
     };
     let records = [(log(1..=1), false), (log(2..=3), true), (refused(1, 1), false), (refused(2, 2), true)];

@@ -19,7 +19,7 @@ use crate::client::{
     CheckedLeg, Client, ClientError, HoldState, OneLeg, Order, Outcome, PreparedLeg, Receipt, Refusal, Unknown, Why,
 };
 use crate::ledger::kind::RequestKind;
-use crate::ledger::{Action, Cause, Details, Manner, Metadata, Price, Wait};
+use crate::ledger::{Action, Details, Manner, Metadata, Price, Wait};
 use crate::output::json;
 use crate::output::render::{
     details_text, held_text, outcome_text, receipt_lines, refunded_text, request_text_of, rest_text,
@@ -286,7 +286,7 @@ pub(in crate::cli::commands) async fn ask<T>(
         {
             advice_on_missing(client, account, prepared.delivery.left(), typed).await.unwrap_or_default()
         }
-        (Ok(Receipt { cause: Some(Cause::PaidBefore(_)), .. }) | Err(_), _) => String::new(),
+        (Ok(Receipt { paid_before: Some(_), .. }) | Err(_), _) => String::new(),
         (Ok(_), _) => other_site.and_then(|part| stand_in_warning(order, part.home())).unwrap_or_default(),
     };
     if let Ok(Receipt { outcome: Outcome::Approved(approval), .. }) = &result

@@ -158,16 +158,16 @@ impl Client {
     fn read_cancellation(&self, node: NodeId, id: TransferId, response: ReplyBody) -> Result<Receipt, Missed> {
         let unexpected = || self.unexpected_response(node, "an outcome");
         let ReplyBody::Outcomes(mut outcomes) = response else { return Err(unexpected().into()) };
-        let mut outcome = outcomes.pop().ok_or_else(unexpected)?;
-        let cause = outcome.take_cause();
+        let outcome = outcomes.pop().ok_or_else(unexpected)?;
+        let earlier_id = outcome.earlier_id();
         let answer = outcome.answer(node).ok_or_else(unexpected)?;
 
         let later = |code, why| (ClientError::Late(NodeError::undecided(node, code, why)), Retry::Later);
         // The node may not know yet that it is the heir of another one.
-        let is_not_home = matches!(answer.refusal(cause.as_ref()), Some(Refusal::NotHome { .. }));
+        let is_not_home = matches!(answer.refusal(), Some(Refusal::NotHome { .. }));
         let outcome = match answer {
             Answer::Approved(approval) => Outcome::Approved(approval),
-            Answer::Refused(reason) if !is_not_home => Outcome::Refused(reason),
+            Answer::Refused(grounds) if !is_not_home => Outcome::Refused(grounds),
             Answer::Refused(_) | Answer::NotReady => {
                 return Err(later(FailureCode::NotReady, "The node is not ready yet. Nothing was cancelled."));
             }
@@ -177,7 +177,7 @@ impl Client {
                 return Err(later(FailureCode::Busy, "The node is overloaded. Nothing was cancelled."));
             }
         };
-        Ok(Receipt::new(outcome, cause).for_request(id))
+        Ok(Receipt::new(outcome, earlier_id).for_request(id))
     }
 }
 

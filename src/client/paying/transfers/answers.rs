@@ -90,8 +90,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
     /// Processes one answer. Returns an error with the reason if the answer is not a decision.
     fn handle_answer(&mut self, index: usize, home_answer: &mut HomeAnswer) -> Result<(), (FailureCode, &'static str)> {
         let id = self.orders[index].id();
-        let is_not_home =
-            || matches!(home_answer.answer.refusal(home_answer.cause.as_ref()), Some(Refusal::NotHome { .. }));
+        let is_not_home = || matches!(home_answer.answer.refusal(), Some(Refusal::NotHome { .. }));
         let outcome = match &home_answer.answer {
             Answer::Approved(approval) => {
                 self.record_height(approval.height.unwrap_or_default());
@@ -107,9 +106,9 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
             Answer::Refused(_) if is_not_home() && self.client.directory.serving_node(self.home) != self.home => {
                 return self.turn_away(index);
             }
-            Answer::Refused(reason) => {
-                self.record_height(reason.height().unwrap_or_default());
-                Ok(Outcome::Refused(reason.clone()))
+            Answer::Refused(grounds) => {
+                self.record_height(grounds.height().unwrap_or_default());
+                Ok(Outcome::Refused(grounds.clone()))
             }
             Answer::Conflict => Err(ClientError::Conflict(id)),
             Answer::Expired => self.handle_expired(index, id),
@@ -152,7 +151,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
             receipt.outcome = outcome;
             return;
         }
-        receipt.set_decision(outcome, home_answer.cause.take());
+        receipt.set_decision(outcome, home_answer.earlier_id);
         receipt.paid = home_answer.paid;
         if let Some(split) = home_answer.split.take() {
             // A repeated `too_late` is always marked, because a new one would mean that the site waited for funds (R22).

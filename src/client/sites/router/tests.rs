@@ -171,8 +171,7 @@ impl Attempt {
         }
 
         for refusal in refusals() {
-            let Grounds { reason, cause } = Grounds::new(refusal, Height(1), Amount::ZERO, []);
-            let answer = Receipt::new(Outcome::Refused(reason), cause);
+            let answer = Receipt::from(Outcome::Refused(Grounds::new(refusal, Height(1))));
             let receipt = match router.conclude(request, part(site), &Ok(answer.clone())).now_or_never().unwrap() {
                 Conclusion::Stands => answer,
                 Conclusion::Overruled(fate) => approval_in(fate),

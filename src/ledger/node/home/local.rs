@@ -154,9 +154,9 @@ impl LocalBank {
         usize::try_from(seq.0.saturating_sub(self.log_first().0)).unwrap_or(usize::MAX).min(self.book.len())
     }
 
-    /// Returns the refusal of a request of `account` in the form in which it is sent and stored.
+    /// Returns the grounds for refusing a request of `account` now.
     pub(super) fn grounds(&self, account: AccountId, refusal: Refusal) -> Grounds {
         let other_nodes = self.bank.nodes().filter(|node| *node != self.me);
-        Grounds::new(refusal, self.bank.height(), self.spendable_after_debts(account), other_nodes)
+        Grounds::new(refusal, self.bank.height()).with_funds(self.spendable_after_debts(account), other_nodes)
     }
 }

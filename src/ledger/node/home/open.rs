@@ -4,7 +4,7 @@
 //! (R5, R7, R10), and for this one at once (A3).
 //!
 //! A *ticket* is the return address of an answer, and a [`Step`] collects the records and answers of one call.
-//! *Grounds* are the reason and the cause of a refusal.
+//! *Grounds* are a refusal with the state on which it was decided.
 
 use super::paying::earlier::Earlier;
 use super::successors::{FORWARDING_ENTRIES_MAX, InheritedDate};

@@ -273,7 +273,7 @@ impl Home {
         if let [leg] = legs
             && let Some(refusal) = Self::refusal_if_leg_malformed(leg)
         {
-            return Err(Answer::Refused(self.local.grounds(leg.payment.request.from, refusal).reason));
+            return Err(Answer::Refused(self.local.grounds(leg.payment.request.from, refusal)));
         }
 
         requests().try_for_each(|request| self.check_home(request))?;
@@ -309,7 +309,7 @@ impl Home {
         if !self.is_ready() || account.home() == self.local.me {
             return Answer::NotReady;
         }
-        Answer::Refused(self.local.grounds(account, Refusal::NotHome { home: self.local.bank.home_of(account) }).reason)
+        Answer::Refused(self.local.grounds(account, Refusal::NotHome { home: self.local.bank.home_of(account) }))
     }
 
     /// Checks the deadline, the references and the refunds of a new order. Once is enough, because a pending order
@@ -369,7 +369,7 @@ impl Home {
             return Ok(());
         }
 
-        let grounds = self.local.grounds(leg.payment.request.from, Refusal::TooLate).into();
+        let grounds = self.local.grounds(leg.payment.request.from, Refusal::TooLate);
         Err(Attempt::Refused { leg: position, grounds, facts: Split { came_late: true, ..Split::default() }.into() })
     }
 

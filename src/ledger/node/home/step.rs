@@ -52,9 +52,9 @@ impl Actions {
         self.answers_to(ticket.batch).push_approved(ticket.index.into(), approval);
     }
 
-    /// Refuses a request, with all grounds of the refusal.
+    /// Refuses a request.
     pub(super) fn reply_refused(&mut self, ticket: Ticket, grounds: Grounds) {
-        self.answers_to(ticket.batch).push_refused(ticket.index.into(), grounds);
+        self.reply(ticket, Answer::Refused(grounds));
     }
 
     /// Answers a payment whose reference was already paid under the id `paid`.

@@ -7,8 +7,9 @@ use std::sync::Arc;
 use super::*;
 use crate::ledger::entries::entry::OPERATION_BYTES_MAX;
 use crate::ledger::node::effect::Record;
-use crate::ledger::{Action, Answer, Block, BlockFault, Found, Genesis, LogOffer, Logs, Reason, Run, Value, Wait};
-use crate::types::{Amount, Hash};
+use crate::ledger::refusal::Refusal;
+use crate::ledger::{Action, Answer, Block, BlockFault, Found, Genesis, Grounds, LogOffer, Logs, Run, Value, Wait};
+use crate::types::{Amount, Hash, Height};
 
 impl Home {
     /// Decides one leg for each request. They are a group if the details of the first one say so.
@@ -152,11 +153,13 @@ fn r9_only_a_collection_that_began_after_the_request_and_left_nothing_out_refuse
     let unclean = home.collection_done(2, None);
     assert_eq!(unclean, [Effect::Act(HomeAction::Settle(Some(2)))], "no refusal rests on an adopted block");
     let effects = home.collection_done(1, Some(&not_heard));
-    let reason =
-        Reason::InsufficientFunds { height: Height(0), spendable: Amount::new(100), not_heard: not_heard.clone() };
+    let grounds = Grounds::new(
+        Refusal::InsufficientFunds { spendable: Amount::new(100), not_heard: not_heard.clone() },
+        Height(0),
+    );
     assert!(matches!(effects[0], Effect::Persist(Record::Refused { number: 1, .. })));
     let Effect::Act(HomeAction::Reply(1, answers)) = &effects[1] else { panic!("{effects:?}") };
-    assert_eq!(answers.iter().collect::<Vec<_>>(), [(0, Answer::Refused(reason))]);
+    assert_eq!(answers.iter().collect::<Vec<_>>(), [(0, Answer::Refused(grounds))]);
     assert_eq!(answers.split_of(0).unwrap().slow, not_heard, "C is connected, so it is only slow");
     assert_eq!(effects[2], Effect::Act(HomeAction::Settle(Some(2))), "the later request waits for a later collection");
     assert_eq!(home.parked_len(), 1);
@@ -172,7 +175,7 @@ fn r10_a_retry_joins_the_pending_request_and_is_answered_with_it() {
     let Some(Effect::Act(HomeAction::Reply(1, answers))) = effects.last() else { panic!("{effects:?}") };
     assert_eq!(answers.iter().map(|(index, _)| index).collect::<Vec<_>>(), [0, 1]);
     let again = submit(&mut home, request(1, "C", 130));
-    assert!(matches!(answer(&again), Some(Answer::Refused(Reason::InsufficientFunds { .. }))));
+    assert!(matches!(answer(&again).unwrap().refusal(), Some(Refusal::InsufficientFunds { .. })));
     assert_eq!(again.len(), 1, "nothing is written for an answer that is remembered");
 }
 
@@ -202,7 +205,7 @@ fn a_client_that_waits_for_settled_is_answered_by_the_block() {
 fn malformed_requests_are_refused_even_before_the_home_is_ready() {
     let (mut home, _) = Home::new(node("A"), 2, HomeLimits::default(), start()).unwrap();
     let mut refused = |request| match answer(&submit(&mut home, request)) {
-        Some(Answer::Refused(reason)) => reason.name(),
+        Some(Answer::Refused(grounds)) => grounds.refusal().code().to_owned(),
         other => panic!("{other:?}"),
     };
     assert_eq!(refused(request(1, "B", 0)), "amount_zero");
@@ -215,7 +218,7 @@ fn an_unknown_account_is_refused_durably() {
     let mut home = home();
     let effects = submit(&mut home, request(1, "nobody@A", 5));
     assert!(matches!(effects[0], Effect::Persist(Record::Refused { .. })));
-    assert!(matches!(answer(&effects), Some(Answer::Refused(Reason::UnknownAccount { .. }))));
+    assert!(matches!(answer(&effects).unwrap().refusal(), Some(Refusal::UnknownAccount { .. })));
 }
 
 #[test]

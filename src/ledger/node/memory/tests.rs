@@ -1,6 +1,7 @@
 use super::*;
-use crate::ledger::{Action, Reason, Request, Wait};
-use crate::types::Amount;
+use crate::ledger::refusal::Refusal;
+use crate::ledger::{Action, Grounds, Request, Wait};
+use crate::types::{Amount, Height};
 
 fn account(text: &str) -> AccountId {
     text.parse().unwrap()
@@ -26,8 +27,8 @@ fn look_up(memory: &Memory, owner: Owner, request: &Request) -> Lookup {
 
 fn refusal(id: u128, from: &str) -> RefusedRequest {
     let Request { id, from, to, amount, .. } = request(id, from, 1);
-    let reason = Reason::UnknownAccount { height: Default::default(), account: from };
-    RefusedRequest { id, action: Action::Transfer { from, to, amount }, from_hold: None, grounds: reason.into() }
+    let grounds = Grounds::new(Refusal::UnknownAccount { account: from }, Height(0));
+    RefusedRequest { id, action: Action::Transfer { from, to, amount }, from_hold: None, grounds }
 }
 
 #[test]

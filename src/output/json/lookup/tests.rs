@@ -2,7 +2,7 @@ use std::sync::Arc;
 
 use super::*;
 use crate::client::{NodeError, Outcome};
-use crate::ledger::{Approval, Cause, Reason, Trace};
+use crate::ledger::{Approval, Grounds, Trace};
 use crate::types::{Amount, Height, NodeId, Seq};
 
 const ID: u128 = 7;
@@ -15,8 +15,12 @@ fn node(name: &str) -> NodeId {
     name.parse().unwrap()
 }
 
-fn lacks_money() -> Reason {
-    Reason::InsufficientFunds { height: Height(1), spendable: Amount::ZERO, not_heard: [].into() }
+fn refused_as(refusal: Refusal) -> Verdict {
+    Verdict::Refused(Grounds::new(refusal, Height(1)))
+}
+
+fn lacks_money() -> Grounds {
+    Grounds::new(Refusal::InsufficientFunds { spendable: Amount::ZERO, not_heard: [].into() }, Height(1))
 }
 
 /// A payment of 5 to C.
@@ -32,8 +36,8 @@ fn approved(site: &str) -> Verdict {
 /// An id that was cancelled before it was used.
 fn cancelled(from: &str) -> Found {
     let (from, amount) = (account(from), Amount::ZERO);
-    let trace = Trace { id: ID.into(), from, to: from, amount, verdict: Verdict::Refused(lacks_money()) };
-    Found::from(trace).because(Some(Cause::Cancelled))
+    let trace = Trace { id: ID.into(), from, to: from, amount, verdict: refused_as(Refusal::Cancelled) };
+    trace.into()
 }
 
 fn outcome(found: Vec<Found>, silent: &[&str]) -> OutcomeJson {
@@ -59,13 +63,13 @@ fn a_refusal_is_only_final_if_every_site_was_heard() {
 #[test]
 fn a_refusal_is_only_final_if_a_retry_would_get_it() {
     let refused = |from| payment(from, Verdict::Refused(lacks_money()));
-    let not_held = refused("alice@A").because(Some(Cause::NotHeld));
+    let not_held = payment("alice@A", refused_as(Refusal::NotHeld));
     for found in [refused("alice..A@B"), not_held.clone()] {
         assert_eq!(outcome(vec![found], &[]).outcome, OutcomeCode::Refused);
     }
     assert_eq!(outcome(vec![not_held, refused("alice..A@B")], &[]).from, Some(account("alice..A@B")));
     // The home may still make a payment that names no site, or reopen the account.
-    for found in [cancelled("alice..A@B"), refused("alice..A@B").because(Some(Cause::NotFrozen))] {
+    for found in [cancelled("alice..A@B"), payment("alice..A@B", refused_as(Refusal::NotFrozen))] {
         let unknown = outcome(vec![found], &[]);
         assert_eq!((unknown.outcome, &*unknown.reason.unwrap().code), (OutcomeCode::Unknown, "not_seen"));
     }
@@ -102,7 +106,7 @@ fn an_approval_at_one_site_counts_more_than_refusals_at_others() {
 #[test]
 fn a_refused_opening_needs_no_other_site() {
     let (from, amount) = (account("alice@A"), Amount::ZERO);
-    let reason = Reason::AccountExists { height: Height(1), account: from };
+    let reason = Grounds::new(Refusal::AccountExists { account: from }, Height(1));
     let trace = Trace { id: ID.into(), from, to: from, amount, verdict: Verdict::Refused(reason) };
     assert_eq!(outcome(vec![trace.into()], &["B"]).outcome, OutcomeCode::Refused);
 }
@@ -110,7 +114,7 @@ fn a_refused_opening_needs_no_other_site() {
 #[test]
 fn an_earlier_payment_is_reported_with_its_own_id_and_its_refunds() {
     let approval = Approval { origin: node("A"), seq: Seq(1), height: Some(Height(1)) };
-    let mut receipt = Receipt::new(Outcome::Approved(approval), Some(Cause::PaidBefore(ID.into())));
+    let mut receipt = Receipt::new(Outcome::Approved(approval), Some(ID.into()));
     receipt.refunded = Some(Amount::new(20));
     let outcome = OutcomeJson::of(8u128.into(), &receipt, account("A"));
     let expected = (ID.into(), Some(ID.into()), Some(Amount::new(20)));

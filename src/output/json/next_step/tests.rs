@@ -7,7 +7,7 @@ use super::NextStep::{Final, NewId, OtherNode, Person, Repeat};
 use super::Vantage::{Connected, CutOff, OwnSite};
 use super::*;
 use crate::client::Outcome;
-use crate::ledger::{Approval, Cause, Reason, SiteError};
+use crate::ledger::{Approval, Grounds, SiteError};
 use crate::output::json::ReasonJson;
 use crate::types::{AccountId, Amount, Hasher, Height, NodeId, Seq};
 use crate::wire::client::{Failure, FailureFact};
@@ -81,7 +81,7 @@ fn other_codes() -> Vec<Code<'static>> {
 }
 
 fn late_receipt() -> Receipt {
-    Receipt { came_late: true, ..Outcome::Refused(Reason::AmountZero).into() }
+    Receipt { came_late: true, ..Outcome::Refused(Grounds::new(Refusal::AmountZero, Height(0))).into() }
 }
 
 fn outcome<'a>(outcome: OutcomeCode, code: impl Into<Code<'a>>) -> OutcomeJson {
@@ -147,7 +147,7 @@ fn r22_a_change_of_state_needs_another_node_only_while_it_is_unsettled_at_an_off
     assert_eq!(steps(approval(None)), [Final, OtherNode, Final]);
     assert_eq!(steps(approval(Some(Height(1)))), [Final; 3]);
 
-    let still_frozen = Receipt { cause: Some(Cause::Frozen), not_heard: [node()].into(), ..approval(Some(Height(1))) };
+    let still_frozen = Receipt { still_frozen: true, not_heard: [node()].into(), ..approval(Some(Height(1))) };
     assert_eq!(steps(still_frozen), [Repeat, OtherNode, Repeat]);
 }
 

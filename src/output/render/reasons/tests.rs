@@ -15,34 +15,44 @@ fn payer(name: &str) -> ReceiptAccount {
 }
 
 /// Returns the message for a payer with 40 at the refusing site. `complete` adds facts to the receipt.
-fn message(cause: Option<Cause>, not_heard: &[&str], complete: impl FnOnce(&mut Receipt)) -> String {
-    let reason =
-        Reason::InsufficientFunds { height: Height(3), spendable: Amount::new(40), not_heard: sites(not_heard) };
-    let mut receipt = Receipt::new(Outcome::Refused(reason.clone()), cause);
+fn message(refusal: Refusal, complete: impl FnOnce(&mut Receipt)) -> String {
+    let grounds = Grounds::new(refusal, Height(3)).with_funds(Amount::new(40), []);
+    let mut receipt = Receipt::from(Outcome::Refused(grounds.clone()));
     complete(&mut receipt);
-    explain_refusal(&reason, &receipt, Unit::NONE)
+    explain_refusal(&grounds, &receipt, Unit::NONE)
+}
+
+fn insufficient(not_heard: &[&str]) -> Refusal {
+    Refusal::InsufficientFunds { spendable: Amount::new(40), not_heard: sites(not_heard) }
+}
+
+fn cut_off(not_heard: &[&str]) -> Refusal {
+    Refusal::CutOff { spendable: Amount::new(40), total: Amount::new(90), not_heard: sites(not_heard) }
 }
 
 #[test]
 fn insufficient_funds_name_the_payer_only_if_there_is_one() {
     let with_payers = |names: &[&str]| {
-        message(None, &[], |receipt| receipt.accounts = names.iter().map(|name| payer(name)).collect())
+        message(insufficient(&[]), |receipt| receipt.accounts = names.iter().map(|name| payer(name)).collect())
     };
     assert_eq!(with_payers(&["card-7@north"]), "Insufficient funds: card-7@north has 40 available.");
     assert_eq!(with_payers(&["promo-7@north", "card-7@north"]), "Insufficient funds: 40 available.");
-    assert_eq!(message(None, &["C"], |_| ()), "Insufficient funds: 40 available. C is unreachable, and may have more.");
+    assert_eq!(
+        message(insufficient(&["C"]), |_| ()),
+        "Insufficient funds: 40 available. C is unreachable, and may have more."
+    );
 }
 
 #[test]
 fn an_account_whose_unreachable_funds_would_suffice_is_not_called_insufficient() {
-    let text = message(None, &["C"], |receipt| receipt.would_suffice = Some(true));
+    let text = message(insufficient(&["C"]), |receipt| receipt.would_suffice = Some(true));
     assert_eq!(text, "Only 40 is available here, because C is unreachable.");
 }
 
 #[test]
 fn an_outage_is_blamed_only_if_the_account_could_have_paid() {
     let offline = |would_suffice| {
-        message(Some(Cause::CutOff(Amount::new(90))), &["east", "hq"], |receipt| {
+        message(cut_off(&["east", "hq"]), |receipt| {
             receipt.would_suffice = Some(would_suffice);
             receipt.obstacle = Some(Obstacle::AdvanceLimit);
         })
@@ -62,7 +72,7 @@ fn an_outage_is_blamed_only_if_the_account_could_have_paid() {
 #[test]
 fn the_advice_names_only_the_settings_that_the_order_needs() {
     let advice = |holds, remaining| {
-        let text = message(Some(Cause::CutOff(Amount::new(90))), &["hq"], |receipt| {
+        let text = message(cut_off(&["hq"]), |receipt| {
             receipt.obstacle = Some(Obstacle::NoFloat);
             receipt.advice =
                 Some(AdvanceAdvice { also: crate::ledger::AdvanceAlso { holds, packs: false }, remaining });
@@ -80,7 +90,7 @@ fn the_advice_names_only_the_settings_that_the_order_needs() {
 
 #[test]
 fn a_site_that_waits_for_its_limits_is_not_called_unreachable() {
-    let text = message(None, &["north"], |receipt| receipt.waiting = sites(&["north"]));
+    let text = message(insufficient(&["north"]), |receipt| receipt.waiting = sites(&["north"]));
     assert!(text.starts_with("Insufficient funds: 40 available. Settlement is delayed: entries of north"), "{text}");
 }
 
@@ -89,7 +99,7 @@ fn an_expired_card_is_named_with_its_last_valid_day() {
     let zone = crate::ledger::ZoneName::new("UTC");
     let card = ReceiptAccount { is_expired: true, expires_ms: Some(1_796_083_200_000), zone, ..payer("card-7@north") };
     assert_eq!(
-        message(Some(Cause::AccountExpired), &[], |receipt| receipt.accounts = vec![card]),
+        message(Refusal::AccountExpired { account: None }, |receipt| receipt.accounts = vec![card]),
         "card-7@north has expired. It was valid through 2026-11-30. Extend it with paxbank expire."
     );
 }

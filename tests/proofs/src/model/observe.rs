@@ -2,8 +2,9 @@
 
 use std::collections::BTreeSet;
 
+use paxos_banking::client::Refusal;
 use paxos_banking::effect::Slot;
-use paxos_banking::ledger::{Action, Answer, Genesis, LogOffer, Reason, Run};
+use paxos_banking::ledger::{Action, Answer, Genesis, LogOffer, Run};
 use paxos_banking::paxos::{Message, NackKind, Promise, ProposerTimer};
 use paxos_banking::types::{AccountId, Amount, Ballot, Hash, Height, NodeId, Seq};
 
@@ -117,10 +118,11 @@ impl Local {
                 Event::Answered(_, Answer::Approved(approval)) => {
                     self.require(Rule::DurableBeforeSaid, self.holds_entry(approval.seq));
                 }
-                Event::Answered(_, Answer::Refused(Reason::InsufficientFunds { spendable, not_heard, .. })) => {
-                    self.refusals.insert((spendable, not_heard));
+                Event::Answered(_, answer) => {
+                    if let Some(Refusal::InsufficientFunds { spendable, not_heard }) = answer.refusal() {
+                        self.refusals.insert((*spendable, not_heard.clone()));
+                    }
                 }
-                Event::Answered(..) => {}
                 Event::Halted(_) => self.require(Rule::NobodyStops, false),
             }
         }

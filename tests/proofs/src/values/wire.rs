@@ -13,8 +13,8 @@ use proptest::option;
 use proptest::prelude::*;
 
 use super::{
-    account, amount, ballot, block, cause, genesis, hash, height, id, incarnation, node, nodes, number, operation,
-    reason, seq, wait,
+    account, amount, ballot, block, genesis, grounds, hash, height, id, incarnation, node, nodes, number, operation,
+    seq, wait,
 };
 
 /// Generates a request of a client.
@@ -88,8 +88,8 @@ pub fn call() -> impl Strategy<Value = Call> {
 
 /// Generates a response of a node.
 pub fn reply() -> impl Strategy<Value = Reply> {
-    let outcome = (any::<u32>(), answer(), option::of(cause()))
-        .prop_map(|(index, answer, cause)| TransferOutcome::with_cause(index, answer, cause.as_ref()));
+    let outcome = (any::<u32>(), answer(), option::of(id()))
+        .prop_map(|(index, answer, earlier_id)| TransferOutcome::with_earlier_id(index, answer, earlier_id));
     let entry = (seq(), operation()).prop_map(|(seq, operation)| LogEntry(seq, operation));
     let told = prop_oneof![
         welcome().prop_map(ReplyBody::Welcome),
@@ -114,7 +114,7 @@ fn approval() -> impl Strategy<Value = Approval> {
 fn answer() -> impl Strategy<Value = Answer> {
     prop_oneof![
         approval().prop_map(Answer::Approved),
-        reason().prop_map(Answer::Refused),
+        grounds().prop_map(Answer::Refused),
         prop::sample::select(vec![Answer::Conflict, Answer::Expired, Answer::Busy, Answer::NotReady, Answer::Pending]),
     ]
 }
@@ -122,13 +122,12 @@ fn answer() -> impl Strategy<Value = Answer> {
 fn found() -> impl Strategy<Value = Found> {
     let verdict = prop_oneof![
         approval().prop_map(Verdict::Approved),
-        reason().prop_map(Verdict::Refused),
+        grounds().prop_map(Verdict::Refused),
         Just(Verdict::Pending),
     ];
     let request = (id(), account(), account(), amount());
-    (request, verdict, option::of(cause())).prop_map(|((id, from, to, amount), verdict, cause)| {
-        Found::from(Trace { id, from, to, amount, verdict }).because(cause)
-    })
+    (request, verdict)
+        .prop_map(|((id, from, to, amount), verdict)| Found::from(Trace { id, from, to, amount, verdict }))
 }
 
 fn homes() -> impl Strategy<Value = BTreeMap<NodeId, Option<String>>> {

@@ -4,10 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use paxos_banking::client::Refusal;
 use paxos_banking::effect::Effect;
 use paxos_banking::ledger::{
-    Action, Answer, Answers, Approval, ArrivalNumber, Bank, Block, Candidate, Genesis, Home, HomeAction, HomeLimits,
-    HomeStart, Logs, Memory, Opening, Operation, Progress, Reason, Request, SettledAt, Ticket, Value, Wait,
+    Action, Answer, Answers, Approval, ArrivalNumber, Bank, Block, Candidate, Genesis, Grounds, Home, HomeAction,
+    HomeLimits, HomeStart, Logs, Memory, Opening, Operation, Progress, Request, SettledAt, Ticket, Value, Wait,
 };
 use paxos_banking::types::{AccountId, Amount, Height, NodeId, Seq, TransferId};
 use proptest::prelude::*;
@@ -76,7 +77,7 @@ struct Reference {
     /// The number of blocks that each home has applied.
     heights: BTreeMap<NodeId, usize>,
     /// The refused operations. Refusals are final.
-    refused: BTreeMap<(TransferId, AccountId), ((AccountId, Amount), Reason)>,
+    refused: BTreeMap<(TransferId, AccountId), ((AccountId, Amount), Grounds)>,
 }
 
 impl Reference {
@@ -132,9 +133,9 @@ impl Reference {
     /// Returns the answer to an operation whose id is already decided.
     fn earlier_answer(&self, operation: &Operation) -> Option<Answer> {
         let (from, to, amount) = operation.parts();
-        if let Some((content, reason)) = self.refused.get(&(operation.id, from)) {
+        if let Some((content, grounds)) = self.refused.get(&(operation.id, from)) {
             let same = *content == (to, amount);
-            return Some(if same { Answer::Refused(reason.clone()) } else { Answer::Conflict });
+            return Some(if same { Answer::Refused(grounds.clone()) } else { Answer::Conflict });
         }
         let home = from.home();
         let mut of_home = self.approved.iter().filter(|(origin, _)| *origin == home);
@@ -154,13 +155,13 @@ impl Reference {
         let (from, to, amount) = operation.parts();
         let is_opening = matches!(operation.action, Action::Open { .. });
         if from.home() != home {
-            return Some(Answer::Refused(Reason::NotHome { home: from.home() }));
+            return Some(Answer::Refused(Grounds::new(Refusal::NotHome { home: from.home() }, Height(0))));
         }
         if !is_opening && amount == Amount::ZERO {
-            return Some(Answer::Refused(Reason::AmountZero));
+            return Some(Answer::Refused(Grounds::new(Refusal::AmountZero, Height(0))));
         }
         if !is_opening && from == to {
-            return Some(Answer::Refused(Reason::SameAccount));
+            return Some(Answer::Refused(Grounds::new(Refusal::SameAccount, Height(0))));
         }
         if let Some(answer) = self.earlier_answer(&operation) {
             return Some(answer);
@@ -168,7 +169,7 @@ impl Reference {
         let height = Height(self.height(home) as u64);
         let balances = self.known_at(home);
         if is_opening && balances.contains_key(&from) {
-            return Some(self.refuse(&operation, Reason::AccountExists { height, account: from }));
+            return Some(self.refuse(&operation, Grounds::new(Refusal::AccountExists { account: from }, height)));
         }
         if is_opening {
             return Some(self.approve(home, operation));
@@ -178,7 +179,7 @@ impl Reference {
         for &account in &missing {
             // A later block may still open an account that belongs to another home.
             if account.home() == home {
-                return Some(self.refuse(&operation, Reason::UnknownAccount { height, account }));
+                return Some(self.refuse(&operation, Grounds::new(Refusal::UnknownAccount { account }, height)));
             }
         }
         if !missing.is_empty() {
@@ -195,10 +196,10 @@ impl Reference {
         self.earlier_answer(&operation).unwrap()
     }
 
-    fn refuse(&mut self, operation: &Operation, reason: Reason) -> Answer {
+    fn refuse(&mut self, operation: &Operation, grounds: Grounds) -> Answer {
         let (from, to, amount) = operation.parts();
-        self.refused.insert((operation.id, from), ((to, amount), reason.clone()));
-        Answer::Refused(reason)
+        self.refused.insert((operation.id, from), ((to, amount), grounds.clone()));
+        Answer::Refused(grounds)
     }
 
     /// Adds a block with all unsettled operations of these homes, if there are any.
@@ -306,15 +307,15 @@ impl Homes {
             self.reference.approve(home, operation)
         } else {
             let height = Height(self.reference.height(home) as u64);
-            let reason = match unknown(&self.reference) {
-                Some(account) => Reason::UnknownAccount { height, account },
+            let grounds = match unknown(&self.reference) {
+                Some(account) => Grounds::new(Refusal::UnknownAccount { account }, height),
                 None => {
                     let spendable = Amount::new(u64::try_from(self.reference.spendable(home)[&from]).unwrap());
                     let not_heard = (0..3).map(node).filter(|node| !reached.contains(node)).collect();
-                    Reason::InsufficientFunds { height, spendable, not_heard }
+                    Grounds::new(Refusal::InsufficientFunds { spendable, not_heard }, height)
                 }
             };
-            self.reference.refuse(&operation, reason)
+            self.reference.refuse(&operation, grounds)
         };
         assert_eq!(answer(&effects), Some(expected), "{operation:?} at {home}, settled");
     }

@@ -8,7 +8,6 @@ use super::end::End;
 use crate::cli::{CommandFailure, remark};
 use crate::client::Transfer;
 use crate::history::{HistoryLine, Told};
-use crate::ledger::Grounds;
 use crate::platform::files::sync_all;
 use crate::store::durable::{create_private_file, is_at, sync_name};
 
@@ -49,9 +48,7 @@ impl HistoryWriter {
         let line = match end {
             End::HeldBack(_) => return,
             End::Approved(approval) => asked.approved(returned_ns, (approval.origin, approval.seq), approval.height),
-            // A history only has rules for refusals that depend on balances alone.
-            End::Refused(Grounds { cause: Some(_), .. }) => asked.told(returned_ns, Told::Unknown),
-            End::Refused(Grounds { reason, .. }) => asked.refused(returned_ns, reason),
+            End::Refused(grounds) => asked.refused(returned_ns, grounds),
             // A line that was paid before has no entry of its own.
             End::PaidBefore(..) | End::Decided(_) | End::Unknown(_) | End::UnderWay => {
                 asked.told(returned_ns, Told::Unknown)

@@ -10,7 +10,7 @@ use super::lines::TransferLine;
 use super::slice::{Homes, Slice};
 use crate::client::{ClientError, Outcome, Receipt, Referred};
 use crate::input::triplets::Triplet;
-use crate::ledger::{Approval, Cause, Price, Verdict};
+use crate::ledger::{Approval, Price, Verdict};
 use crate::types::number::DecimalMark;
 use crate::types::shell::paxbank;
 use crate::types::text::printable;
@@ -116,7 +116,7 @@ impl Homes {
         if (*to, net_amount) == (line.to, Some(line.amount))
             && let Some(approval) = self.approval(*id, *from).await
         {
-            let mut receipt = Receipt::new(Outcome::Approved(approval), Some(Cause::PaidBefore(*id)));
+            let mut receipt = Receipt::new(Outcome::Approved(approval), Some(*id));
             receipt.refunded = *refunded;
             return End::PaidBefore(receipt.into());
         }

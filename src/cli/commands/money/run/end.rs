@@ -4,9 +4,9 @@ use serde_json::Value;
 
 use super::lines::TransferLine;
 use crate::cli::commands::money::transfer::sentence;
-use crate::client::{CheckedLeg, ClientError, NodeError, Outcome, Receipt, Transfer, Unknown, Why};
+use crate::client::{CheckedLeg, ClientError, NodeError, Outcome, Receipt, Refusal, Transfer, Unknown, Why};
 use crate::input::triplets::Triplet;
-use crate::ledger::{Approval, Cause, Grounds};
+use crate::ledger::{Approval, Grounds};
 use crate::output::json::{self, Code, OutcomeCode, ReasonJson};
 use crate::output::render::{request_text_of, transfer_text};
 use crate::types::text::followed_by;
@@ -111,10 +111,14 @@ impl End {
     /// Converts the answer of the client library about a line.
     pub(super) fn of_line(line: &TransferLine, result: Reply) -> Self {
         let needs_receipt = |receipt: &Receipt| {
-            let is_paid_elsewhere =
-                receipt.cause.is_none() && receipt.payer.is_some_and(|one| one != line.triplet.from);
-            let is_refunded = receipt.cause.is_none() && receipt.refunded > Some(Amount::ZERO);
-            line.balancing.is_some() || is_paid_elsewhere || is_refunded
+            // All other refusals name the payer as the line has it.
+            let names_site = matches!(
+                receipt.refusal(),
+                None | Some(Refusal::InsufficientFunds { .. } | Refusal::UnknownAccount { .. })
+            );
+            let is_paid_elsewhere = names_site && receipt.payer.is_some_and(|one| one != line.triplet.from);
+            let is_refunded = receipt.refunded > Some(Amount::ZERO);
+            line.balancing.is_some() || !receipt.was_paid_before() && (is_paid_elsewhere || is_refunded)
         };
         match result {
             Ok(receipt) if !matches!(receipt.outcome, Outcome::Unknown(_)) && needs_receipt(&receipt) => {
@@ -127,16 +131,12 @@ impl End {
     /// Converts the answer of the client library.
     pub(super) fn of(result: Reply) -> Self {
         let undecided = |code, why: String, is_home_down| UndecidedReason { code, why, is_home_down };
-        if let Ok(receipt @ Receipt { cause: Some(Cause::PaidBefore(_)), .. }) = result {
+        if let Ok(receipt @ Receipt { paid_before: Some(_), .. }) = result {
             return Self::PaidBefore(receipt.into());
         }
-        let (result, cause) = match result {
-            Ok(receipt) => (Ok(receipt.outcome), receipt.cause),
-            Err(error) => (Err(error), None),
-        };
-        match result {
+        match result.map(|receipt| receipt.outcome) {
             Ok(Outcome::Approved(approval)) => Self::Approved(approval),
-            Ok(Outcome::Refused(reason)) => Self::Refused(Grounds { reason, cause }),
+            Ok(Outcome::Refused(grounds)) => Self::Refused(grounds),
             Ok(Outcome::Unknown(Unknown { why, .. })) => {
                 Self::Unknown(undecided(why.code(), why.to_string(), !waits_for_money(&why)))
             }
@@ -229,9 +229,7 @@ impl End {
             Self::UnderWay => undecided(OutcomeCode::Unknown, Why::Interrupted.code(), Why::Interrupted.to_string()),
             Self::Approved(approval) => of(&Outcome::Approved(*approval).into()),
             Self::PaidBefore(receipt) | Self::Decided(receipt) => of(receipt),
-            Self::Refused(Grounds { reason, cause }) => {
-                of(&Receipt::new(Outcome::Refused(reason.clone()), cause.clone()))
-            }
+            Self::Refused(grounds) => of(&Outcome::Refused(grounds.clone()).into()),
             Self::Unknown(reason) => undecided(OutcomeCode::Unknown, reason.code, reason.why.clone()),
             Self::NotSent(reason) => undecided(OutcomeCode::NotSent, reason.code, reason.why.clone()),
             Self::HeldBack(held) => {

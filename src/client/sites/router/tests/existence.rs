@@ -50,8 +50,7 @@ fn is_refusal_final(answers: &[Answer]) -> bool {
 
     let action = payment_from(part(HOME));
     let request = SiteRequest { kind: SiteRequestKind::Order, sent_id: Some(id), named: part(1), action };
-    let Grounds { reason, cause } = Grounds::new(Refusal::Frozen, Height(1), Amount::ZERO, []);
-    let refusal = Ok(Receipt::new(Outcome::Refused(reason), cause));
+    let refusal = Ok(Outcome::Refused(Grounds::new(Refusal::Frozen, Height(1))).into());
     matches!(router.conclude(request, part(HOME), &refusal).now_or_never().unwrap(), Conclusion::Stands)
 }
 

@@ -1,11 +1,12 @@
 use super::super::tests::{answer, approved, block, from_b, home, node, request, start, submit, ticket};
 use super::*;
 use crate::ledger::chain::members::SEQS_LEFT_OUT;
+use crate::ledger::refusal::Refusal;
 use crate::ledger::{
-    Answer, Bank, Candidate, Deadline, Described, Details, Genesis, HomeLimits, HomeStart, LEVEL_WITH_EXTRAS, LogOffer,
-    Logs, Opening, Past, Reason, Request, Value, Wait,
+    Answer, Bank, Candidate, Deadline, Described, Details, Genesis, Grounds, HomeLimits, HomeStart, LEVEL_WITH_EXTRAS,
+    LogOffer, Logs, Opening, Past, Request, Value, Wait,
 };
-use crate::types::{Amount, Seq};
+use crate::types::{Amount, Height, Seq};
 
 const OLD: Incarnation = Incarnation(1);
 const NEW: Incarnation = Incarnation(2);
@@ -281,7 +282,10 @@ fn r18_a_node_that_lacks_blocks_refuses_nothing_of_an_account_that_it_may_have_t
         (home.set_ready(), effects.map(|effects| answer(&effects))).1
     };
     assert_eq!(answers(), [const { Some(Answer::NotReady) }; 4]);
-    assert_eq!(answers(), [(); 4].map(|()| Some(Answer::Refused(Reason::NotHome { home: node("C") }))));
+    assert_eq!(
+        answers(),
+        [(); 4].map(|()| Some(Answer::Refused(Grounds::new(Refusal::NotHome { home: node("C") }, Height(0)))))
+    );
 }
 
 #[test]

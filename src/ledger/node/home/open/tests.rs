@@ -8,9 +8,7 @@ use super::super::tests::{
 };
 use super::*;
 use crate::ledger::node::effect::Record;
-use crate::ledger::{
-    Approval, Bank, Block, Cause, Genesis, HomeLimits, HomeStart, Operation, Reason, Request, Run, Verdict, Wait,
-};
+use crate::ledger::{Approval, Bank, Block, Genesis, HomeLimits, HomeStart, Operation, Request, Run, Verdict, Wait};
 use crate::store::{Disk, Journal, MemoryStore, RecoverOptions, Recovered, Store, recover};
 use crate::types::{Amount, Hash, Height, Incarnation, Seq};
 
@@ -31,11 +29,11 @@ fn operation(id: u128, name: &str) -> Operation {
 }
 
 fn exists(height: u64, name: &str) -> Answer {
-    Answer::Refused(Reason::AccountExists { height: Height(height), account: account(name) })
+    Answer::Refused(Grounds::new(Refusal::AccountExists { account: account(name) }, Height(height)))
 }
 
 fn unknown(height: u64, name: &str) -> Answer {
-    Answer::Refused(Reason::UnknownAccount { height: Height(height), account: account(name) })
+    Answer::Refused(Grounds::new(Refusal::UnknownAccount { account: account(name) }, Height(height)))
 }
 
 /// A home with its store, so that it can be restarted from its records.
@@ -107,7 +105,7 @@ impl StoredHome {
     fn refuse_unknown_accounts(&mut self, ids: std::ops::Range<u128>) {
         for id in ids {
             let refused = self.transfer(id, &format!("ghost{id}@A"), "B", 1);
-            assert!(matches!(refused, Answer::Refused(Reason::UnknownAccount { .. })), "{refused:?}");
+            assert!(matches!(refused.refusal(), Some(Refusal::UnknownAccount { .. })), "{refused:?}");
         }
     }
 }
@@ -140,15 +138,16 @@ fn home_of(accounts: &[&str], log: Vec<Operation>) -> Home {
 fn s1_names_with_two_dots_are_only_for_remote_parts() {
     let mut home = home_of(&["alice@B", "bob..A@B"], vec![operation(1, "dora..A@A")]);
     let refusals = [
-        ("tips..eu@A", "tips@eu", Cause::NameOfShare),
-        ("carol..B@A", "carol@B", Cause::NameOfShare),
-        ("bob@A", "bob@A", Cause::NameTaken),
+        ("tips..eu@A", Refusal::NameOfShare { account: account("tips@eu") }),
+        ("carol..B@A", Refusal::NameOfShare { account: account("carol@B") }),
+        ("bob@A", Refusal::NameTaken { account: account("bob@A") }),
     ];
-    for (id, (name, missing, cause)) in (10..).zip(refusals) {
+    for (id, (name, refusal)) in (10..).zip(refusals) {
+        let refused = Answer::Refused(Grounds::new(refusal.clone(), Height(0)));
         for _ in 0..2 {
-            assert_eq!(answer(&open(&mut home, opening(id, name))), Some(unknown(0, missing)), "{name}");
+            assert_eq!(answer(&open(&mut home, opening(id, name))), Some(refused.clone()), "{name}");
         }
-        assert_eq!(traces(&home, id)[0].cause, Some(cause), "{name}");
+        assert_eq!(traces(&home, id)[0].refusal(), Some(refusal), "{name}");
     }
     for (id, name) in [(20, "alice..B@A"), (21, "dora@A")] {
         assert!(matches!(answer(&open(&mut home, opening(id, name))), Some(Answer::Approved(_))), "{name}");
@@ -253,13 +252,8 @@ fn r10_an_opening_with_the_identity_of_a_pending_transfer_is_a_conflict() {
 fn r10_an_account_that_exists_or_is_being_opened_is_refused_durably() {
     let mut home = home();
     let refusal = |id: u128, name: &str| {
-        let reason = Reason::AccountExists { height: Height(0), account: account(name) };
-        RefusedRequest {
-            id: id.into(),
-            action: Action::Open { account: account(name) },
-            from_hold: None,
-            grounds: reason.into(),
-        }
+        let grounds = Grounds::new(Refusal::AccountExists { account: account(name) }, Height(0));
+        RefusedRequest { id: id.into(), action: Action::Open { account: account(name) }, from_hold: None, grounds }
     };
     open(&mut home, opening(1, "new@A"));
     for (number, name) in [(1, "A"), (2, "new@A")] {
@@ -286,7 +280,7 @@ fn openings_get_the_same_checks_and_backpressure_as_transfers() {
     let (mut early, _) = Home::new(node("A"), 2, limits, start()).unwrap();
     assert_eq!(answer(&open(&mut early, opening(1, "new@A"))), Some(Answer::NotReady));
     let mut home = home_with(limits);
-    let not_home = Answer::Refused(Reason::NotHome { home: node("B") });
+    let not_home = Answer::Refused(Grounds::new(Refusal::NotHome { home: node("B") }, Height(0)));
     assert_eq!(answer(&open(&mut home, opening(1, "new@B"))), Some(not_home));
     open(&mut home, opening(1, "new@A"));
     let effects = open(&mut home, opening(2, "more@A"));
@@ -409,5 +403,5 @@ fn an_opening_is_traced_as_an_opening() {
     assert_eq!(by_account[&account("A")].opens(), None);
     let refused = &traces(&home, 2)[0];
     assert_eq!(refused.opens(), Some(account("A")));
-    assert!(matches!(refused.verdict, Verdict::Refused(Reason::AccountExists { .. })));
+    assert!(matches!(refused.refusal(), Some(Refusal::AccountExists { .. })));
 }

@@ -2,11 +2,12 @@ use super::super::tests::{answer, block, node, start, ticket};
 use super::*;
 use crate::ledger::node::effect::Effect;
 use crate::ledger::node::home::{Home, HomeAction, HomeLimits, HomeStart, Step};
-use crate::ledger::requests::cause::Deadline;
+use crate::ledger::refusal::Refusal;
+use crate::ledger::requests::deadline::Deadline;
 use crate::ledger::requests::request::Wait;
 use crate::ledger::{
-    Action, Answer, ArrivalNumber, Bank, Described, Details, Genesis, LEVEL_WITH_REFUNDS_ELSEWHERE, LEVEL_WITH_UNIT,
-    Operation, Paid, Past, Reason, Ticket,
+    Action, Answer, ArrivalNumber, Bank, Described, Details, Genesis, Grounds, LEVEL_WITH_REFUNDS_ELSEWHERE,
+    LEVEL_WITH_UNIT, Operation, Paid, Past, Ticket,
 };
 
 fn account(text: &str) -> AccountId {
@@ -57,8 +58,8 @@ fn s1_accounts_with_two_dots_share_no_money_if_their_account_does_not_exist() {
     let effects = pay(&mut home, 1, "tips..eu@A", 65);
     assert_eq!(effects, [Effect::Act(HomeAction::Settle(Some(1)))], "no other home is asked for money");
     let (height, spendable, not_heard) = (home.bank().height(), Amount::new(60), BTreeSet::new());
-    let reason = Reason::InsufficientFunds { height, spendable, not_heard: not_heard.clone() };
-    assert_eq!(answer(&home.collection_done(1, Some(&not_heard))), Some(Answer::Refused(reason)));
+    let grounds = Grounds::new(Refusal::InsufficientFunds { spendable, not_heard: not_heard.clone() }, height);
+    assert_eq!(answer(&home.collection_done(1, Some(&not_heard))), Some(Answer::Refused(grounds)));
     assert_eq!(home.log().len(), 0);
 }
 
@@ -283,8 +284,8 @@ fn s7_a_payment_is_refused_after_a_limited_number_of_requests_for_funds() {
     }
     let effects = home.collection_done(1, Some(&BTreeSet::new()));
     let (height, spendable, not_heard) = (home.bank().height(), Amount::new(40), [node("B")].into());
-    let reason = Reason::InsufficientFunds { height, spendable, not_heard };
-    assert_eq!(answer(&effects), Some(Answer::Refused(reason)));
+    let grounds = Grounds::new(Refusal::InsufficientFunds { spendable, not_heard }, height);
+    assert_eq!(answer(&effects), Some(Answer::Refused(grounds)));
 }
 
 #[test]
@@ -293,8 +294,8 @@ fn s7_a_refusal_names_what_the_whole_account_has() {
     drop(pay(&mut home, 1, "alice@A", 91));
     let effects = home.collection_done(1, Some(&[node("C")].into()));
     let (height, spendable, not_heard) = (home.bank().height(), Amount::new(90), [node("C")].into());
-    let reason = Reason::InsufficientFunds { height, spendable, not_heard };
-    assert_eq!(answer(&effects), Some(Answer::Refused(reason)));
+    let grounds = Grounds::new(Refusal::InsufficientFunds { spendable, not_heard }, height);
+    assert_eq!(answer(&effects), Some(Answer::Refused(grounds)));
 }
 
 #[test]

@@ -63,7 +63,7 @@ pub(in crate::ledger::node::home) enum Attempt {
     /// The order is made with these entries.
     Approved(Plan),
     /// The leg at this position is refused for good, and the others with it.
-    Refused { leg: usize, grounds: Box<Grounds>, facts: Box<Split> },
+    Refused { leg: usize, grounds: Grounds, facts: Box<Split> },
     /// Nothing is decided, and all clients get this answer.
     NotNow(Answer),
     /// The order waits for a settlement, which may bring this money or a missing account.
@@ -288,7 +288,7 @@ impl Judge<'_> {
             None => self.obstacle_to(bills[leg].leg, bills.len() > 1, &grounds),
         };
         let facts = Split { out_of_reach: self.left_out_of_reach(divided, here, leg, silent), ..facts };
-        Attempt::Refused { leg, grounds: grounds.into(), facts: facts.into() }
+        Attempt::Refused { leg, grounds, facts: facts.into() }
     }
 
     /// Returns true if a till's order goes on waiting rather than be refused or paid in part (A10).

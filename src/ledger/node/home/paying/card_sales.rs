@@ -122,5 +122,5 @@ fn with_unsettled_entries(local: &LocalBank, card: AccountId, mut history: CardH
 
 fn refusal(local: &LocalBank, leg: usize, card: AccountId, facts: Split) -> Attempt {
     let grounds = local.grounds(card, Refusal::AccountExists { account: card });
-    Attempt::Refused { leg, grounds: grounds.into(), facts: facts.into() }
+    Attempt::Refused { leg, grounds, facts: facts.into() }
 }

@@ -14,7 +14,7 @@ use crate::ledger::node::home::advances::{DebtCover, usable_payers};
 use crate::ledger::node::home::{ArrivalNumber, Home, Step};
 use crate::ledger::refusal::Refusal;
 use crate::ledger::{
-    Answer, Deadline, Described, Details, Grounds, Leg, PaymentPart, Price, Reason, RefusedRequest, Request, Split,
+    Answer, Deadline, Described, Details, Grounds, Leg, PaymentPart, Price, RefusedRequest, Request, Split,
     funds_requests_max,
 };
 use crate::types::{Amount, NodeId, Seq, sum};
@@ -231,7 +231,7 @@ impl Home {
             }
             Attempt::Approved(plan) => self.approve_plan(step, order, waiters, &plan, wants_reserve),
             Attempt::Refused { leg, grounds, facts } => {
-                self.refuse_order(step, &order.legs, waiters, leg, *grounds, &facts);
+                self.refuse_order(step, &order.legs, waiters, leg, grounds, &facts);
             }
             Attempt::NotNow(answer) => {
                 step.settle |= answer == Answer::Busy;
@@ -339,12 +339,10 @@ impl Home {
 
         // A retry may get only the stored refusal, whose amount must then show that a list had the funds (R22).
         // The packages recognize a stall by that amount once the mark in `late_orders.rs` is lost.
-        let cause = &legs[position];
-        if may_try_again
-            && cause.has_choice_of_payers()
-            && let Reason::InsufficientFunds { spendable, .. } = &mut grounds.reason
-        {
-            *spendable = sum(usable_payers(&self.local, cause).map(|payer| self.local.spendable_after_debts(payer)));
+        let refused = &legs[position];
+        if may_try_again && refused.has_choice_of_payers() {
+            let funds = usable_payers(&self.local, refused).map(|payer| self.local.spendable_after_debts(payer));
+            grounds.set_spendable_of_timeout(sum(funds));
         }
 
         let grounds_of = |(at, Leg { payment: Described { request, details, .. }, .. }): (usize, &Leg)| {

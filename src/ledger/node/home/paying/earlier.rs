@@ -189,7 +189,7 @@ impl Home {
             }
             Earlier::Refused(ref grounds) => {
                 let facts = self.judge().obstacle_to(leg, legs.len() > 1, grounds);
-                let came_late = grounds.refusal() == Refusal::TooLate && self.late_orders.is_marked(legs);
+                let came_late = *grounds.refusal() == Refusal::TooLate && self.late_orders.is_marked(legs);
                 self.facts_of_refused_leg(legs, waiter, grounds, Split { came_late, ..facts })
             }
             Earlier::Undecided(_) => None,
@@ -368,7 +368,7 @@ impl Home {
             Lookup::New if self.clock.is_too_new(id, owner, &self.memory) => Earlier::Undecided(Answer::NotReady),
             Lookup::New => return None,
             Lookup::Decided(Outcome::Approved(seq)) => Earlier::Approved(seq),
-            Lookup::Decided(Outcome::Refused(grounds, _)) => Earlier::Refused(*grounds),
+            Lookup::Decided(Outcome::Refused(grounds, _)) => Earlier::Refused(grounds),
             Lookup::Conflict => Earlier::Undecided(Answer::Conflict),
             Lookup::Expired => {
                 self.clock.record_forgotten(id, owner, &self.memory);
@@ -385,7 +385,7 @@ impl Earlier {
     }
 
     fn is_cancelled(&self) -> bool {
-        matches!(self, Self::Refused(grounds) if grounds.refusal() == Refusal::Cancelled)
+        matches!(self, Self::Refused(grounds) if *grounds.refusal() == Refusal::Cancelled)
     }
 
     /// Returns the first entry of a payment that may still be in the log of this home.

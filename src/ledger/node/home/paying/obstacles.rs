@@ -24,7 +24,7 @@ impl Judge<'_> {
     /// Returns the sites that a refusal has missed although they are connected.
     fn slow_sites_behind(&self, grounds: &Grounds) -> BTreeSet<NodeId> {
         let mut missed = match grounds.refusal() {
-            Refusal::InsufficientFunds { not_heard, .. } | Refusal::CutOff { not_heard, .. } => not_heard,
+            Refusal::InsufficientFunds { not_heard, .. } | Refusal::CutOff { not_heard, .. } => not_heard.clone(),
             _ => BTreeSet::new(),
         };
         missed.retain(|site| !self.links.is_out_of_reach(self.local, *site));
@@ -41,10 +41,10 @@ impl Judge<'_> {
         let mut missed = match grounds.refusal() {
             Refusal::TooLate => [self.local.me].into(),
             Refusal::UnknownPayment => facts.not_heard.clone(),
-            Refusal::InsufficientFunds { not_heard, .. } | Refusal::CutOff { not_heard, .. } => not_heard,
-            Refusal::RefundElsewhere { site } => [site].into(),
+            Refusal::InsufficientFunds { not_heard, .. } | Refusal::CutOff { not_heard, .. } => not_heard.clone(),
+            Refusal::RefundElsewhere { site } => [*site].into(),
             Refusal::UnknownAccount { account } if facts.obstacle.is_some() => {
-                [account, account.whole()].map(|part| self.local.bank.home_of(part)).into()
+                [*account, account.whole()].map(|part| self.local.bank.home_of(part)).into()
             }
             _ => return BTreeSet::new(),
         };
@@ -58,7 +58,7 @@ impl Judge<'_> {
 
     /// Adds the sites that are out of reach to the facts of a refund whose payment is unknown here.
     fn with_possible_sellers(&self, grounds: &Grounds, facts: Split) -> Split {
-        if grounds.refusal() != Refusal::UnknownPayment {
+        if *grounds.refusal() != Refusal::UnknownPayment {
             return facts;
         }
 
@@ -69,7 +69,7 @@ impl Judge<'_> {
 
     /// Adds the unreachable voters to the facts of a timeout, if this site has no quorum without them.
     fn with_missing_voters(&self, grounds: &Grounds, facts: Split) -> Split {
-        if grounds.refusal() != Refusal::TooLate || !self.links.is_cut_off(self.local) {
+        if *grounds.refusal() != Refusal::TooLate || !self.links.is_cut_off(self.local) {
             return facts;
         }
 
@@ -79,7 +79,7 @@ impl Judge<'_> {
 
     /// Returns the circumstance of a leg's refusal and the advice for it, by the present state of this site.
     pub(super) fn obstacle_to(&self, leg: &Leg, is_in_group: bool, grounds: &Grounds) -> Split {
-        let Refusal::CutOff { total, .. } = grounds.refusal() else {
+        let Refusal::CutOff { total, .. } = *grounds.refusal() else {
             return Split { obstacle: self.obstacle_to_account(grounds, false), ..Split::default() };
         };
 
@@ -95,7 +95,7 @@ impl Judge<'_> {
         grounds: &Grounds,
         is_silent: bool,
     ) -> Option<Obstacle> {
-        let Refusal::UnknownAccount { account } = grounds.refusal() else { return None };
+        let Refusal::UnknownAccount { account } = *grounds.refusal() else { return None };
         let home = self.local.bank.home_of(account.whole());
         if self.local.is_missing_elsewhere(account) {
             return Some(Obstacle::PayeeSite);

@@ -22,7 +22,7 @@ use super::{AdmittedOrder, Waiter};
 use crate::ledger::node::home::references::Reserved;
 use crate::ledger::node::home::{ArrivalNumber, HomeAction};
 use crate::ledger::requests::answers::{Answers, Facts};
-use crate::ledger::requests::cause::Deadline;
+use crate::ledger::requests::deadline::Deadline;
 use crate::ledger::requests::past::Described;
 use crate::ledger::requests::request::{Answer, Request, Ticket};
 use crate::types::{AccountId, Amount, NodeId, Seq, TransferId};

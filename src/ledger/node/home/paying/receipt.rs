@@ -100,7 +100,7 @@ impl Home {
 
         let payable = match grounds.refusal() {
             Refusal::CutOff { spendable, not_heard, .. } if !leg.payment.details.ends_hold() => {
-                Some(self.judge().payable(legs, waiter.leg, &not_heard).unwrap_or(spendable))
+                Some(self.judge().payable(legs, waiter.leg, not_heard).unwrap_or(*spendable))
             }
             _ => None,
         };
@@ -112,7 +112,7 @@ impl Home {
 
     /// Returns [`Split::enough`] for a refused leg.
     fn has_enough_out_of_reach(&self, leg: &Leg, grounds: &Grounds) -> Option<bool> {
-        let Refusal::InsufficientFunds { spendable, not_heard } = grounds.refusal() else { return None };
+        let Refusal::InsufficientFunds { spendable, ref not_heard } = *grounds.refusal() else { return None };
         if not_heard.is_empty() {
             return None;
         }
@@ -120,7 +120,7 @@ impl Home {
         let funds_without = |sites: &BTreeSet<_>| {
             sum(usable_payers(&self.local, leg).map(|payer| self.local.whole_spendable(payer, sites)))
         };
-        let out_of_reach = funds_without(&BTreeSet::new()).saturating_sub(funds_without(&not_heard));
+        let out_of_reach = funds_without(&BTreeSet::new()).saturating_sub(funds_without(not_heard));
 
         let Request { to, amount, .. } = leg.payment.request;
         let price = match leg.price {

@@ -1,7 +1,7 @@
 //! The rules that decide whether a transfer or a hold passes. New, pending and grouped requests are all judged here.
 //!
-//! An *order* is one leg, or a group of legs that succeed or fail together. *Grounds* are the reason and the cause of a
-//! refusal.
+//! An *order* is one leg, or a group of legs that succeed or fail together. *Grounds* are a refusal with the state on
+//! which it was decided.
 
 use std::collections::BTreeSet;
 
@@ -42,7 +42,7 @@ impl Objection {
     /// Returns the result for an order whose leg at this position has this objection.
     pub(super) fn against(self, leg: usize) -> Attempt {
         match self {
-            Self::Refused(grounds) => Attempt::Refused { leg, grounds: grounds.into(), facts: Box::default() },
+            Self::Refused(grounds) => Attempt::Refused { leg, grounds, facts: Box::default() },
             Self::NotNow(answer) => Attempt::NotNow(answer),
         }
     }

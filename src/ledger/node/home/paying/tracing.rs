@@ -12,7 +12,7 @@ use crate::ledger::node::home::{Clock, LocalBank};
 use crate::ledger::node::outcome::{Content, Lookup, Outcome};
 use crate::ledger::refusal::Refusal;
 use crate::ledger::requests::payment_parts::parts_around;
-use crate::ledger::{Action, Approval, Found, Grounds, Memory, Operation, Request, SettledAt, Verdict};
+use crate::ledger::{Action, Approval, Found, Memory, Operation, Request, SettledAt, Verdict};
 use crate::types::{AccountId, TransferId};
 
 /// Number of accounts in one step, which takes some tenths of a millisecond.
@@ -125,24 +125,22 @@ impl Tracer<'_> {
     }
 
     fn found_expired(&self, id: TransferId, account: AccountId) -> Found {
-        let Grounds { reason, cause } = self.local.grounds(account, Refusal::Expired);
-        Found::new(id, &Action::Open { account }, Verdict::Refused(reason)).because(cause)
+        Found::new(id, &Action::Open { account }, Verdict::Refused(self.local.grounds(account, Refusal::Expired)))
     }
 
     fn found_entry(&self, id: TransferId, from: AccountId, content: Content, outcome: Outcome) -> (AccountId, Found) {
-        let (verdict, cause) = match outcome {
+        let verdict = match outcome {
             Outcome::Approved(seq) => {
-                let approval = Approval { origin: self.local.me, seq, height: self.settled_at.height_of(seq) };
-                (Verdict::Approved(approval), None)
+                Verdict::Approved(Approval { origin: self.local.me, seq, height: self.settled_at.height_of(seq) })
             }
-            Outcome::Refused(grounds, _) => (Verdict::Refused(grounds.reason), grounds.cause),
+            Outcome::Refused(grounds, _) => Verdict::Refused(grounds),
         };
         let (time_ms, details) = match &verdict {
             Verdict::Approved(approval) => self.local.time_and_details_of(approval.seq),
             Verdict::Refused(_) | Verdict::Pending => (None, None),
         };
 
-        (from, Found::new(id, &content.action(from), verdict).because(cause).described(time_ms, details))
+        (from, Found::new(id, &content.action(from), verdict).described(time_ms, details))
     }
 }
 

@@ -3,9 +3,10 @@ use super::*;
 use crate::ledger::node::effect::Effect;
 use crate::ledger::node::home::{Home, HomeLimits, HomeStart};
 use crate::ledger::{
-    Action, Approval, Bank, Block, Candidate, Cause, Change, Deadline, Entry, HomeAction, LEVEL_NEWEST, LogOffer, Logs,
+    Action, Approval, Bank, Block, Candidate, Change, Deadline, Entry, HomeAction, LEVEL_NEWEST, LogOffer, Logs,
     Memory, Request, Value,
 };
+use crate::types::Height;
 use crate::types::entropy::Entropy;
 use std::sync::Arc;
 
@@ -184,7 +185,7 @@ fn a_repeated_reference_is_paid_before_or_a_conflict_if_the_payment_differs() {
         let effects = site.home.submit_described([(ticket(0), &described)]);
         effects.into_iter().find_map(|effect| match effect {
             Effect::Act(HomeAction::Reply(_, answers)) => {
-                answers.with_causes().next().map(|(_, answer, cause)| (answer, cause.cloned()))
+                answers.with_earlier_ids().next().map(|(_, answer, earlier_id)| (answer, earlier_id))
             }
             _ => None,
         })
@@ -193,7 +194,7 @@ fn a_repeated_reference_is_paid_before_or_a_conflict_if_the_payment_differs() {
     let approved = Answer::Approved(Approval { origin: node("A"), seq: Seq(1), height: None });
     assert_eq!(pay(1, 5), Some((approved.clone(), None)));
     assert_eq!(pay(1, 5), Some((approved.clone(), None)), "the same request again");
-    assert_eq!(pay(2, 5), Some((approved.clone(), Some(Cause::PaidBefore(1.into())))));
+    assert_eq!(pay(2, 5), Some((approved.clone(), Some(1.into()))));
     assert_eq!(pay(2, 6), Some((Answer::Conflict, None)));
     // A payment that waits for money stays pending when it is sent again, even if its reference is encoded differently.
     for (id, amount, reference) in [(8, 1_000, ""), (8, 1_000, ""), (9, 1_000, "\u{fc}"), (9, 1_000, "u\u{308}")] {
@@ -201,7 +202,7 @@ fn a_repeated_reference_is_paid_before_or_a_conflict_if_the_payment_differs() {
     }
     // The client may have received its reference back in capital letters.
     assert_eq!(pay_for(1, 5, capital), Some((approved.clone(), None)));
-    assert_eq!(pay_for(3, 5, capital), Some((approved.clone(), Some(Cause::PaidBefore(1.into())))));
+    assert_eq!(pay_for(3, 5, capital), Some((approved.clone(), Some(1.into()))));
     assert_eq!(site.home.log().len(), 1);
 }
 

@@ -8,8 +8,8 @@ use crate::ledger::node::effect::Effect;
 use crate::ledger::node::home::{Home, HomeAction, HomeLimits, HomeStart};
 use crate::ledger::requests::past::{Described, Past, Used};
 use crate::ledger::{
-    Answer, Bank, Block, Candidate, Cause, Change, Deadline, Details, Entry, Extras, Genesis, LogOffer, Logs, Memory,
-    Request, SiteLimits, Value, Voters, Wait,
+    Answer, Bank, Block, Candidate, Change, Deadline, Details, Entry, Extras, Genesis, LogOffer, Logs, Memory, Request,
+    SiteLimits, Value, Voters, Wait,
 };
 use crate::types::{AccountId, Amount, Height, Incarnation, NodeId};
 
@@ -27,14 +27,14 @@ pub(crate) fn payment(id: u128, from: &str, amount: u64, details: Details) -> De
 /// Returns the answers in these effects, each as `approved`, the code of its cause, or the answer itself.
 pub(crate) fn outcomes(effects: &[Effect<HomeAction>]) -> Vec<String> {
     let answers = effects.iter().filter_map(|effect| match effect {
-        Effect::Act(HomeAction::Reply(_, answers)) => Some(answers.with_causes()),
+        Effect::Act(HomeAction::Reply(_, answers)) => Some(answers.with_earlier_ids()),
         _ => None,
     });
-    let text = |(_, answer, cause): (_, Answer, Option<&Cause>)| match (answer, cause) {
-        (_, Some(cause)) => cause.code().to_owned(),
-        (Answer::Approved(_), None) => "approved".to_owned(),
-        (Answer::Refused(reason), None) => reason.name().to_owned(),
-        (answer, None) => format!("{answer:?}"),
+    let text = |(_, answer, earlier_id): (_, Answer, Option<_>)| match answer {
+        Answer::Approved(_) if earlier_id.is_some() => "paid_before".to_owned(),
+        Answer::Approved(_) => "approved".to_owned(),
+        Answer::Refused(grounds) => grounds.refusal().code().to_owned(),
+        answer => format!("{answer:?}"),
     };
     answers.flatten().map(text).collect()
 }

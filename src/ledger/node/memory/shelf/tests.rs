@@ -1,7 +1,9 @@
 use std::collections::BTreeMap;
 
 use super::*;
-use crate::ledger::Reason;
+use crate::ledger::Grounds;
+use crate::ledger::refusal::Refusal;
+use crate::types::Height;
 use crate::types::entropy::Entropy;
 
 /// Returns the accounts that exist in these tests. Their positions are not in account order.
@@ -49,7 +51,7 @@ fn assert_matches_ordered_map(accounts: &[&str]) {
                 let content = Content::new(&Action::of_parts(account, to, Amount::new(entropy.below(9))), None);
                 let seq = if entropy.below(3) == 0 { entropy.below(100) } else { step };
                 let outcome = match entropy.below(5) {
-                    0 => Outcome::Refused(Box::new(Reason::AmountZero.into()), seq),
+                    0 => Outcome::Refused(grounds(), seq),
                     _ => Outcome::Approved(Seq(seq)),
                 };
                 let place = if is_single_account { existing.place(to) } else { None };
@@ -85,6 +87,10 @@ fn assert_matches_ordered_map(accounts: &[&str]) {
     }
 }
 
+fn grounds() -> Grounds {
+    Grounds::new(Refusal::AmountZero, Height(0))
+}
+
 #[test]
 fn r10_the_shelf_of_an_account_forgets_its_smallest_ids_first_and_none_of_the_local_log() {
     assert_matches_ordered_map(&["A"]);
@@ -107,7 +113,7 @@ fn a_few_other_outcomes_take_no_tree_and_none_take_nothing() {
     let account: AccountId = "A".parse().unwrap();
     let mut shelf = Shelf::default();
     for id in 1..=20_u128 {
-        let refused = Outcome::Refused(Box::new(Reason::AmountZero.into()), 1);
+        let refused = Outcome::Refused(grounds(), 1);
         shelf.insert((id.into(), account), Content::transfer(account, Amount::ZERO), None, refused);
         assert_eq!(matches!(shelf.rare.as_ref().unwrap().others, OtherOutcomes::Few(_)), id <= 8);
     }
@@ -135,7 +141,7 @@ fn ids_that_ascend_go_into_the_row_and_only_others_into_the_tree() {
         "the seq is lower than that of id 9"
     );
     // Refusals, and approvals with an unknown credit account, are not kept in the row.
-    shelf.insert((11.into(), account), content, place, Outcome::Refused(Box::new(Reason::AmountZero.into()), 1));
+    shelf.insert((11.into(), account), content, place, Outcome::Refused(grounds(), 1));
     shelf.insert((12.into(), account), content, None, Outcome::Approved(Seq(10)));
     shelf.insert((13.into(), account), content, place, Outcome::Approved(Seq(11)));
     assert_eq!((shelf.recent.len(), shelf.others(Bound::Unbounded).count()), (4, 5));

@@ -10,7 +10,7 @@ use crate::cli::CommandFailure;
 use crate::client::{Client, Outcome, Receipt};
 use crate::input::approvals::{ApprovalKind, LostApproval};
 use crate::ledger::home::is_of_home;
-use crate::ledger::{AccountState, Action, Approval, Cause, Details, DueMark, Schedule};
+use crate::ledger::{AccountState, Action, Approval, Details, DueMark, Schedule};
 use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
 
 /// The id of a request, and its debit account or the account that it is about (R10).
@@ -193,7 +193,7 @@ impl SinceLoss {
             if row.kind != ApprovalKind::PayOut
                 && let Some(approval) = self.approval_of(row)
             {
-                let receipt = Receipt::new(Outcome::Approved(approval), Some(Cause::PaidBefore(row.id)));
+                let receipt = Receipt::new(Outcome::Approved(approval), Some(row.id));
                 return Some(RowEnd::Answered(row.id, receipt.into()));
             }
             if let Some(receipt) = self.resumed.get(&row.id) {

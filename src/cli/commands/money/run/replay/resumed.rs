@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use crate::cli::commands::money::run::ids::{Ids, key_in};
 use crate::client::{Outcome, Receipt};
 use crate::input::approvals::{ApprovalKind, LostApproval};
-use crate::ledger::{Approval, Cause, Details, Operation};
+use crate::ledger::{Approval, Details, Operation};
 use crate::types::{AccountId, TransferId, sum};
 
 /// The key of a line, one of its payers, and the payee.
@@ -44,7 +44,7 @@ impl<'a> ResumedLines<'a> {
 
         let rows = self.rows.get(&(key_in(id).into(), from, to)).into_iter().flatten();
         for row in rows.filter(|row| is_same_line(row)) {
-            let first = || Receipt::new(Outcome::Approved(approval), Some(Cause::PaidBefore(id)));
+            let first = || Receipt::new(Outcome::Approved(approval), Some(id));
             let receipt = self.found.entry(row.id).or_insert_with(first);
             receipt.id = Some(id);
             receipt.amount = Some(sum([receipt.amount.unwrap_or_default(), amount]));

@@ -13,7 +13,7 @@ use crate::ledger::requests::past::{Source, Used};
 use crate::ledger::requests::split::refund_part_id;
 use crate::ledger::{
     AccountState, Action, Answers, Bank, Block, Candidate, Change, Deadline, Genesis, LEVEL_WITH_UNIT, LogOffer, Logs,
-    Manner, Memory, Operation, PayerBalance, Reason, Value, Wait,
+    Manner, Memory, Operation, PayerBalance, Value, Wait,
 };
 use crate::types::{Height, Seq};
 
@@ -295,8 +295,9 @@ fn l14_an_empty_card_is_refused_for_good_and_only_after_a_collection() {
     let mut till = Till::new();
     let both = [1, 2].map(|id| till.pay_impatiently(&up_to(id, "card@A", 50)));
     assert_eq!(both, [(approved(1, None), Some(30)), WAITS]);
-    let reason = Reason::InsufficientFunds { height: Height(0), spendable: Amount::ZERO, not_heard: BTreeSet::new() };
-    let refused = (Answer::Refused(reason), None);
+    let grounds =
+        Grounds::new(Refusal::InsufficientFunds { spendable: Amount::ZERO, not_heard: BTreeSet::new() }, Height(0));
+    let refused = (Answer::Refused(grounds), None);
     assert_eq!(told(&till.collect(&[])), refused);
     till.settle(&[("B", "card@A", 100)]);
     assert_eq!(till.pay(&up_to(2, "card@A", 50)), refused);
@@ -380,7 +381,10 @@ fn l14_the_first_payment_at_a_site_opens_the_remote_part() {
 #[test]
 fn a2_a_site_that_decides_alone_pays_the_whole_price_or_refuses_for_good() {
     let mut till = Till::new();
-    let has_40 = |(answer, _): Told| matches!(answer, Answer::Refused(Reason::InsufficientFunds { spendable, .. }) if spendable.units() == 40);
+    let has_40 = |(answer, _): Told| match answer {
+        Answer::Refused(grounds) => grounds.spendable() == Some(Amount::new(40)),
+        _ => false,
+    };
     assert_eq!(till.pay_impatiently(&alone(1, "alice@A", 60)), WAITS, "B is connected, and has the rest");
     assert!(has_40(told(&till.wait(5_000))));
     till.settle(&[("alice..A@B", "alice@A", 50)]);
@@ -558,7 +562,7 @@ fn l16_a_closed_payer_refuses_a_refund_unless_it_may_be_smaller() {
         })
     };
     let effects = till.send(&[refund(fixed(3, "card@A,alice@A", 20))], false);
-    let named = Reason::UnknownAccount { height: Height(1), account: account("card@A") };
+    let named = Grounds::new(Refusal::Closed { account: Some(account("card@A")) }, Height(1));
     assert_eq!((codes(&effects), told(&effects).0), (vec!["closed".to_owned()], Answer::Refused(named)));
     let smaller = refund(up_to(4, "card@A,alice@A", 20));
     assert_eq!([(); 2].map(|()| till.pay(&smaller)), [(approved(4, None), Some(5)), (approved(4, None), Some(5))]);

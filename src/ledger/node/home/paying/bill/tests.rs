@@ -3,7 +3,7 @@ use crate::ledger::node::effect::Effect;
 use crate::ledger::node::home::tests::sites::{Sites, account, outcomes, payment};
 use crate::ledger::node::home::tests::{answer, ticket};
 use crate::ledger::node::home::{Home, HomeAction};
-use crate::ledger::{Answer, Deadline, Reason};
+use crate::ledger::{Answer, Deadline};
 
 const END_MS: u64 = 1_000_000;
 
@@ -50,7 +50,9 @@ fn l10_the_old_hold_stays_if_the_money_is_not_enough_and_the_refusal_counts_it()
         );
         let again = payment(2, "card@A", 36, Details::default().held_until(2 * END_MS));
         let refusal = answer(&sites.running("A").submit_described([(ticket(0), &again)]));
-        let Some(Answer::Refused(Reason::InsufficientFunds { spendable, .. })) = refusal else { panic!("{refusal:?}") };
+        let Some(Refusal::InsufficientFunds { spendable, .. }) = refusal.as_ref().and_then(Answer::refusal) else {
+            panic!("{refusal:?}")
+        };
         assert_eq!((spendable.units(), held(sites)), (35, vec![(1, 20)]));
     });
 }

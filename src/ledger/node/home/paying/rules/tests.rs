@@ -4,12 +4,10 @@ use super::*;
 use crate::ledger::node::effect::{Effect, Record};
 use crate::ledger::node::home::tests::{answer, node, start, ticket, traces};
 use crate::ledger::node::home::{Home, HomeAction, HomeLimits, HomeStart};
-use crate::ledger::requests::cause::Deadline;
+use crate::ledger::requests::deadline::Deadline;
 use crate::ledger::requests::past::{Described, Paid, Past};
-use crate::ledger::{
-    Action, Bank, Block, Cause, Extras, Genesis, Memory, Operation, RefusedRequest, Run, SettledAt, Wait,
-};
-use crate::types::{Incarnation, Seq, TransferId};
+use crate::ledger::{Action, Bank, Block, Extras, Genesis, Memory, Operation, RefusedRequest, Run, SettledAt, Wait};
+use crate::types::{Height, Incarnation, Seq, TransferId};
 
 fn account(text: &str) -> AccountId {
     text.parse().unwrap()
@@ -144,7 +142,7 @@ fn l2_a_hold_that_waits_for_money_is_not_made_after_its_end() {
     let (height, tip, state) = (home.bank().height().next(), home.bank().tip(), home.bank().state());
     let effects = home.apply(&Arc::new(Block::new(height, tip, state, vec![run]).unwrap()));
     assert!(matches!(answer(&effects), Some(Answer::Refused(_))), "{effects:?}");
-    assert_eq!(traces(&home, 1)[0].cause, Some(Cause::TooLate));
+    assert_eq!(traces(&home, 1)[0].refusal(), Some(Refusal::TooLate));
     assert_eq!(home.spendable(account("x@A")), Some(Amount::new(150)));
 }
 

@@ -2,7 +2,7 @@ use super::*;
 use crate::ledger::node::home::tests::sites::{Sites, account, payment};
 use crate::ledger::node::home::tests::{block, home, node, request, start, submit, ticket, traces};
 use crate::ledger::node::home::{Home, HomeLimits, HomeStart};
-use crate::ledger::{Approval, Bank, Details, Genesis, Memory, Opening, Reason, Request, Wait};
+use crate::ledger::{Approval, Bank, Details, Genesis, Memory, Opening, Request, Wait};
 use crate::types::{Amount, Seq};
 
 #[test]
@@ -18,7 +18,8 @@ fn an_id_is_traced_wherever_it_was_used() {
         assert_eq!((trace.to, trace.amount), ("B".parse().unwrap(), Amount::new(amount)));
     }
     assert_eq!(verdicts(8), [Verdict::Pending]);
-    assert!(matches!(verdicts(9)[..], [Verdict::Refused(Reason::UnknownAccount { .. })]));
+    let [Verdict::Refused(grounds)] = &verdicts(9)[..] else { panic!("not refused") };
+    assert!(matches!(grounds.refusal(), Refusal::UnknownAccount { .. }));
     assert_eq!(verdicts(10), []);
 }
 
@@ -50,8 +51,8 @@ fn outcomes_that_change_during_a_search_in_several_steps_are_found_once() {
     let mut found = home.go_on_tracing(&mut tracing).unwrap();
     let known: Vec<_> = found.iter().map(|trace| trace.from).collect();
     assert_eq!(known, ["A".parse().unwrap(), customer(TRACED_AT_ONCE), new]);
-    let refused = found.remove(0).trace.verdict;
-    assert!(matches!(refused, Verdict::Refused(Reason::InsufficientFunds { .. })), "{refused:?}");
+    let refused = found.remove(0).refusal();
+    assert!(matches!(refused, Some(Refusal::InsufficientFunds { .. })), "{refused:?}");
     let height = |found: &Found| match &found.verdict {
         Verdict::Approved(approval) => approval.height,
         verdict => panic!("{verdict:?}"),

@@ -23,7 +23,7 @@ fn sale(id: u128, kind: SaleKind, price: u64) -> Leg {
 }
 
 fn is_refused_as_taken((answer, _): &Told) -> bool {
-    matches!(answer, Answer::Refused(Reason::AccountExists { .. }))
+    matches!(answer.refusal(), Some(Refusal::AccountExists { .. }))
 }
 
 #[test]

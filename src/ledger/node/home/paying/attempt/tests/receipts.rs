@@ -91,7 +91,7 @@ fn r22_the_refusal_of_a_late_list_has_the_funds_of_all_its_payers() {
     let late = fixed(1, "card@A,alice@A", 60).with(|part| part.until = Deadline(1_000));
 
     for _ in 0..2 {
-        let (Answer::Refused(reason), _) = till.pay(&late) else { panic!("not refused") };
-        assert_eq!(reason.spendable(), Some(Amount::new(70)));
+        let (Answer::Refused(grounds), _) = till.pay(&late) else { panic!("not refused") };
+        assert_eq!(grounds.spendable(), Some(Amount::new(70)));
     }
 }

@@ -4,7 +4,7 @@ use crate::ledger::node::home::HomeLimits;
 use crate::ledger::node::home::tests::{
     answer, approved, block, from_b, home, home_with, node, request, submit, ticket, traces,
 };
-use crate::ledger::{Answer, Cause, Reason, Ticket, Verdict, Wait};
+use crate::ledger::{Answer, Grounds, Ticket, Verdict, Wait};
 use crate::types::{AccountId, Amount, Height};
 
 /// Submits a transfer with a deadline.
@@ -12,18 +12,18 @@ fn submit_until(home: &mut Home, request: Request, until: u64) -> Vec<Effect<Hom
     home.submit_until([(ticket(0), request, Deadline(until))])
 }
 
-/// Returns the causes of all answers.
-fn causes(effects: &[Effect<HomeAction>]) -> Vec<Option<Cause>> {
+/// Returns the refusals of all answers.
+fn refusals(effects: &[Effect<HomeAction>]) -> Vec<Option<Refusal>> {
     let answers = effects.iter().filter_map(|effect| match effect {
         Effect::Act(HomeAction::Reply(_, answers)) => Some(answers),
         _ => None,
     });
-    answers.flat_map(|answers| answers.with_causes().map(|(.., cause)| cause.cloned()).collect::<Vec<_>>()).collect()
+    answers.flat_map(|answers| answers.iter().map(|(_, answer)| answer.refusal().cloned())).collect()
 }
 
-/// Returns true if the first effect stores a refusal with its cause.
+/// Returns true if the first effect stores a refusal.
 fn is_durable(effects: &[Effect<HomeAction>]) -> bool {
-    matches!(&effects[0], Effect::Persist(Record::Refused { refusals, .. }) if refusals[0].grounds.cause.is_some())
+    matches!(&effects[0], Effect::Persist(Record::Refused { refusals, .. }) if !refusals.is_empty())
 }
 
 fn account() -> AccountId {
@@ -44,8 +44,8 @@ fn a_request_that_arrives_after_its_deadline_is_refused_for_good() {
     assert_eq!(answer(&submit_until(&mut home, request(2, "B", 1), 51)), Some(Answer::Busy));
     let effects = submit_until(&mut home, request(2, "B", 1), 50);
     assert!(is_durable(&effects));
-    assert_eq!(causes(&effects), [Some(Cause::TooLate)]);
-    assert_eq!(causes(&submit(&mut home, request(2, "B", 1))), [Some(Cause::TooLate)], "also without a deadline");
+    assert_eq!(refusals(&effects), [Some(Refusal::TooLate)]);
+    assert_eq!(refusals(&submit(&mut home, request(2, "B", 1))), [Some(Refusal::TooLate)], "also without a deadline");
     assert_eq!(answer(&submit(&mut home, request(2, "B", 9))), Some(Answer::Conflict));
 }
 
@@ -57,7 +57,7 @@ fn a_block_that_brings_the_money_after_the_deadline_changes_nothing() {
     home.set_now(Deadline(100));
     let settled = block(&home, Some(from_b(9, "A", 30)));
     let effects = home.apply(&settled);
-    assert_eq!(causes(&effects), [Some(Cause::TooLate)]);
+    assert_eq!(refusals(&effects), [Some(Refusal::TooLate)]);
     assert_eq!((home.parked_len(), home.log().len(), home.next_deadline()), (0, 0, None));
     assert_eq!(home.pass_deadlines(), []);
 }
@@ -75,11 +75,11 @@ fn the_earliest_deadline_of_several_copies_applies_and_all_are_answered() {
     home.set_now(Deadline(200));
     let effects = home.pass_deadlines();
     assert!(is_durable(&effects));
-    assert_eq!(causes(&effects), vec![Some(Cause::TooLate); 4]);
+    assert_eq!(refusals(&effects), vec![Some(Refusal::TooLate); 4]);
     assert_eq!(home.next_deadline(), Some(Deadline(201)));
     // The clock never goes back.
     home.set_now(Deadline(0));
-    assert_eq!(causes(&submit_until(&mut home, request(3, "C", 1), 200)), [Some(Cause::TooLate)]);
+    assert_eq!(refusals(&submit_until(&mut home, request(3, "C", 1), 200)), [Some(Refusal::TooLate)]);
 }
 
 #[test]
@@ -92,15 +92,15 @@ fn a_cancelled_id_is_refused_whatever_it_is_used_for_unless_it_was_approved() {
     let _ = submit_until(&mut home, request(2, "B", 500), 1_000);
     let effects = cancel(&mut home, 2);
     assert!(is_durable(&effects));
-    assert_eq!(causes(&effects), vec![Some(Cause::Cancelled); 2]);
+    assert_eq!(refusals(&effects), vec![Some(Refusal::Cancelled); 2]);
     assert_eq!((home.parked_len(), home.waiting_len(), home.next_deadline()), (0, 0, None));
     // This id was never used. A late copy of the request arrives after the cancellation.
     let effects = cancel(&mut home, 3);
     assert!(is_durable(&effects));
     for _ in 0..2 {
-        assert_eq!(causes(&submit(&mut home, request(3, "B", 1))), [Some(Cause::Cancelled)]);
+        assert_eq!(refusals(&submit(&mut home, request(3, "B", 1))), [Some(Refusal::Cancelled)]);
     }
-    assert_eq!(causes(&cancel(&mut home, 3)), [Some(Cause::Cancelled)]);
+    assert_eq!(refusals(&cancel(&mut home, 3)), [Some(Refusal::Cancelled)]);
     let found = traces(&home, 3).remove(0);
     assert!(matches!(found.verdict, Verdict::Refused(_)) && found.was_never_seen(), "{found:?}");
 }
@@ -109,20 +109,16 @@ fn a_cancelled_id_is_refused_whatever_it_is_used_for_unless_it_was_approved() {
 fn only_a_home_that_serves_its_account_cancels() {
     let mut home = home();
     let elsewhere = home.cancel(ticket(0), "B".parse().unwrap(), 1.into());
-    assert!(matches!(answer(&elsewhere), Some(Answer::Refused(Reason::NotHome { .. }))));
+    assert!(matches!(answer(&elsewhere).unwrap().refusal(), Some(Refusal::NotHome { .. })));
     let _ = home.pause();
     assert_eq!(answer(&home.cancel(ticket(0), account(), 1.into())), Some(Answer::NotReady));
 }
 
 #[test]
-fn a_late_request_is_refused_as_insufficient_funds_for_clients_without_causes() {
+fn the_refusal_of_a_late_request_has_the_funds_of_its_payer() {
     let mut home = home();
     home.set_now(Deadline(5));
-    let expected = Reason::InsufficientFunds {
-        height: Height(0),
-        spendable: Amount::new(100),
-        not_heard: ["B", "C"].map(node).into(),
-    };
+    let expected = Grounds::new(Refusal::TooLate, Height(0)).with_funds(Amount::new(100), ["B", "C"].map(node));
     assert_eq!(answer(&submit_until(&mut home, request(1, "B", 1), 5)), Some(Answer::Refused(expected)));
 }
 
@@ -134,7 +130,7 @@ fn a_deadline_still_applies_after_its_batch_stops_waiting() {
     let _ = home.stop_waiting(&[7].into());
     home.set_now(Deadline(100));
     assert!(is_durable(&home.pass_deadlines()));
-    assert_eq!(causes(&submit(&mut home, request(1, "C", 130))), [Some(Cause::TooLate)]);
+    assert_eq!(refusals(&submit(&mut home, request(1, "C", 130))), [Some(Refusal::TooLate)]);
 }
 
 #[test]

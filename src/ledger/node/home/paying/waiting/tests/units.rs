@@ -4,9 +4,10 @@ use super::*;
 use crate::ledger::node::effect::{Effect, Record};
 use crate::ledger::node::home::tests::{answer, node, start, ticket};
 use crate::ledger::node::home::{HomeAction, HomeLimits, HomeStart};
+use crate::ledger::refusal::Refusal;
 use crate::ledger::requests::past::{Described, Past};
 use crate::ledger::{
-    AccountState, Action, Bank, Block, BlockFault, Cause, Change, Checkpoint, Deadline, Details, EntryFault, Genesis,
+    AccountState, Action, Bank, Block, BlockFault, Change, Checkpoint, Deadline, Details, EntryFault, Genesis,
     LEVEL_WITH_FURTHER_UNITS, Memory, Opening, Operation, Removal, Replay, Request, Run, SettledAt, Supply, Wait,
 };
 use crate::types::{AccountId, Amount, Height, Incarnation, Seq, UnitTable, codec};
@@ -110,18 +111,18 @@ fn is_approved(effects: &Effects) -> bool {
     matches!(answer(effects), Some(Answer::Approved(_)))
 }
 
-/// Returns the causes of the refusals that the home writes.
-fn causes(effects: &Effects) -> Vec<Cause> {
+/// Returns the refusals that the home writes.
+fn refusals(effects: &Effects) -> Vec<Refusal> {
     let refusals = effects.iter().filter_map(|effect| match effect {
         Effect::Persist(Record::Refused { refusals, .. }) => Some(refusals),
         _ => None,
     });
-    refusals.flatten().filter_map(|refusal| refusal.grounds.cause.clone()).collect()
+    refusals.flatten().map(|refused| refused.grounds.refusal().clone()).collect()
 }
 
 fn assert_keeps_units_apart(home: &mut Home) {
     for (id, from, to) in [(201, "alice@A", "pts-alice@A"), (202, "pts-shop@A", "bob@B"), (203, "pts@A", "pts-bob@B")] {
-        assert_eq!(causes(&pay(home, id, from, to)), [Cause::OtherUnit], "{from} to {to}");
+        assert_eq!(refusals(&pay(home, id, from, to)), [Refusal::OtherUnit], "{from} to {to}");
     }
     assert!(is_approved(&pay(home, 204, "pts-shop@A", "pts-bob@B")));
     assert!(is_approved(&pay(home, 205, "pts@A", "bob@B")));
@@ -132,7 +133,7 @@ fn u2_a_home_refuses_transfers_and_holds_between_units() {
     let mut home = home_with_points();
     assert_keeps_units_apart(&mut home);
     let hold = described(request(1, "pts-shop@A", "shop@A", 5), Details::default().held_until(u64::MAX));
-    assert_eq!(causes(&home.submit_described([(ticket(0), &hold)])), [Cause::OtherUnit]);
+    assert_eq!(refusals(&home.submit_described([(ticket(0), &hold)])), [Refusal::OtherUnit]);
     settle(&mut home);
     assert!(home.bank().is_conserved());
 }
@@ -148,8 +149,8 @@ fn u2_a_payment_up_to_a_price_keeps_to_its_unit() {
         let leg = crate::ledger::Leg { manner: crate::ledger::Manner::UP_TO.alone(), ..payment.into() };
         home.submit_legs([ticket(0)], &[leg], false)
     };
-    assert_eq!(causes(&pay_up_to(1, "shop@A")), [Cause::OtherUnit]);
-    assert_eq!(causes(&pay_up_to(2, "pts-bob@B")), []);
+    assert_eq!(refusals(&pay_up_to(1, "shop@A")), [Refusal::OtherUnit]);
+    assert_eq!(refusals(&pay_up_to(2, "pts-bob@B")), []);
     settle(&mut home);
     assert_eq!(home.bank().balance(account("pts-bob@B")), Some(Amount::new(1_000)));
 }
@@ -161,10 +162,10 @@ fn u2_a_hold_is_neither_paid_nor_replaced_in_another_unit() {
     assert!(is_approved(&home.submit_described([(ticket(0), &hold(1, "pts-bob@B"))])));
     let out_of = Details::default().out_of(1.into());
     let paid = described(request(2, "pts-shop@A", "bob@B", 5), out_of.clone());
-    assert_eq!(causes(&home.submit_described([(ticket(0), &paid)])), [Cause::OtherUnit]);
+    assert_eq!(refusals(&home.submit_described([(ticket(0), &paid)])), [Refusal::OtherUnit]);
     let release = described(request(3, "pts-shop@A", "pts-bob@B", 0), Details { together: 2, ..out_of });
     let replaced = home.submit_described([(ticket(0), &release), (ticket(1), &hold(4, "bob@B"))]);
-    assert_eq!(causes(&replaced), [Cause::Together, Cause::OtherUnit]);
+    assert_eq!(refusals(&replaced), [Refusal::Together, Refusal::OtherUnit]);
     settle(&mut home);
     assert_eq!(home.spendable(account("pts-shop@A")), Some(Amount::new(995)));
 }
@@ -195,7 +196,7 @@ fn u2_a_payment_that_waits_for_an_account_is_refused_if_the_account_gets_another
     let mut home = home();
     open(&mut home, 101, "pts-alice@A");
     assert_eq!(answer(&pay(&mut home, 1, "alice@A", "pts-alice@A")), None);
-    assert_eq!(causes(&change(&mut home, points())), [Cause::OtherUnit]);
+    assert_eq!(refusals(&change(&mut home, points())), [Refusal::OtherUnit]);
     settle(&mut home);
     assert_eq!(home.bank().balance(account("pts-alice@A")), Some(Amount::ZERO));
     assert_eq!((home.log().len(), home.parked_len()), (0, 0));
@@ -207,7 +208,7 @@ fn u5_a_home_that_lacks_the_block_leaves_a_payment_in_the_new_unit_undecided() {
     open(&mut home, 101, "pts-shop@A");
     assert_eq!(answer(&pay(&mut home, 1, "pts-shop@A", "pts-bob@B")), None);
     let effects = change(&mut home, points());
-    assert_eq!((answer(&effects), causes(&effects)), (Some(Answer::Busy), vec![]));
+    assert_eq!((answer(&effects), refusals(&effects)), (Some(Answer::Busy), vec![]));
     settle(&mut home);
     let opening = block_with(home.bank(), "B", &[Action::Open { account: account("pts-bob@B") }]);
     apply(&mut home, &opening);
@@ -299,7 +300,7 @@ fn u2_a_new_store_and_an_heir_keep_the_units_apart() {
     replay.advance(&block_of(replay.bank(), Change::Remove(removal))).unwrap();
     let mut heir = home_with(replay.bank().clone());
     assert_keeps_units_apart(&mut heir);
-    assert_eq!(causes(&pay(&mut heir, 1, "pts-bob@B", "bob@B")), [Cause::OtherUnit]);
+    assert_eq!(refusals(&pay(&mut heir, 1, "pts-bob@B", "bob@B")), [Refusal::OtherUnit]);
     assert!(is_approved(&pay(&mut heir, 2, "pts-bob@B", "pts-alice@A")));
 }
 
