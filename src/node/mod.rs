@@ -342,7 +342,7 @@ impl Node {
     /// # Errors
     /// Like [`Node::transfer`].
     pub fn open(&self, opening: Opening) -> impl Future<Output = Result<Answer, NotRunning>> + use<> {
-        self.ask(Order::Open(opening))
+        self.ask(Order::open(opening))
     }
 
     /// Sends an order with one request to the ledger, and waits for the answer.

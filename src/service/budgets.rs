@@ -69,7 +69,7 @@ impl ClientConnection {
             }
 
             // A change of an account is decided at once, and then waits for its block.
-            Order::Open(_) | Order::Set { .. } | Order::Account(_) => {
+            Order::Account(_) => {
                 let budget = budget.clone();
                 let connection = ctx.address();
                 call.budget_timer = Some(Task::spawn(async move {

@@ -71,7 +71,7 @@ pub async fn submit(access: &Access, orders: Vec<Described>) -> Option<Vec<Answe
 /// Freezes an account, or opens it again.
 pub async fn set_state(access: &Access, id: TransferId, account: AccountId, state: AccountState) -> Option<Answer> {
     let (reply_to, answers) = collect_answers(1);
-    let call = SubmitOrder { tag: 0, order: Order::Set { id, account, state, wait: Wait::Local }, reply_to };
+    let call = SubmitOrder { tag: 0, order: Order::set(id, account, state, Wait::Local), reply_to };
     access.service.ports.orders.send(SubmitChecked { submit: call, units_known: 0 }).await.ok()?;
     timeout(TIMEOUT, answers).await.ok()?.ok()?.pop()
 }

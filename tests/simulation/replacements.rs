@@ -205,8 +205,7 @@ fn t3_a_replacement_is_settled_although_the_debts_of_its_card_have_outgrown_the_
         });
         sale.manner.is_alone = true;
         sale.allowance.may_borrow = true;
-        let freeze =
-            Order::Set { id: desk.bank.new_id(), account: card(0), state: AccountState::Frozen, wait: Wait::Settled };
+        let freeze = Order::set(desk.bank.new_id(), card(0), AccountState::Frozen, Wait::Settled);
         desk.approve(south, Order::Legs { legs: vec![sale], together: false }).await;
         desk.approve(a, freeze).await;
         desk.cut(&[north]).await;

@@ -165,7 +165,7 @@ impl Till {
             self.frozen.push(account);
             self.context.record.borrow_mut().counts.add("freezes");
         }
-        self.submit(account, Order::Set { id, account, state, wait: Wait::Local }).await
+        self.submit(account, Order::set(id, account, state, Wait::Local)).await
     }
 
     async fn drain(&mut self, shop: AccountId) -> Option<Answer> {

@@ -148,7 +148,7 @@ impl LedgerActor {
             return None;
         }
 
-        if matches!(order, Order::Open(_) | Order::Set { .. } | Order::Account(_)) {
+        if matches!(order, Order::Account(_)) {
             // An unwritten decision may be an earlier attempt of this change, or of the card sale that it begins.
             return self.outbox.held().unwritten_for().is_none().then_some(Answer::NotReady);
         }

@@ -280,8 +280,6 @@ impl Home {
                 self.submit_until((0..).zip(requests).map(|(index, request)| (ticket(index), request, until)))
             }
             Order::Legs { ref legs, together } => self.submit_legs((0..).map(ticket), legs, together),
-            Order::Open(opening) => self.open(ticket(0), opening),
-            Order::Set { id, account, state, wait } => self.set(ticket(0), (id, account, state), wait),
             Order::Account(ref order) => self.submit_account_order(ticket(0), order),
             Order::Cancel { id, account } => self.cancel(ticket(0), account, id),
             Order::Repeated { ref order, time_ms, facts } => self.execute_repeated(batch, order, time_ms, facts),

@@ -24,19 +24,6 @@ pub enum Order {
     /// Makes transfers without details: the compact form of legs without any option. Those that are not decided by the
     /// deadline are refused for good.
     Transfers(Vec<Request>, Deadline),
-    /// Opens an account.
-    Open(Opening),
-    /// Freezes, closes or reopens an account.
-    Set {
-        /// The client's id, the same in all retries.
-        id: TransferId,
-        /// The account.
-        account: AccountId,
-        /// The new state.
-        state: AccountState,
-        /// The event that the client waits for.
-        wait: Wait,
-    },
     /// Cancels an id. The answer says if the request with this id was approved; if not, it never will be.
     Cancel {
         /// The id to cancel.
@@ -51,7 +38,7 @@ pub enum Order {
         /// True if all legs are made, or none (L6).
         together: bool,
     },
-    /// Like [`Order::Open`] and [`Order::Set`], with a reference. Also changes the end or the refill of an account.
+    /// Opens, freezes, closes or reopens an account, or changes its end or its refill.
     Account(Box<AccountOrder>),
     /// Makes approvals of a lost store again, under their first ids (R19).
     #[non_exhaustive]
@@ -182,6 +169,16 @@ pub(crate) enum FormError {
 }
 
 impl Order {
+    /// Returns the order that opens an account without a reference.
+    pub fn open(Opening { id, account, wait }: Opening) -> Self {
+        Self::Account(AccountOrder::new((id, account, None), wait, Details::default()).into())
+    }
+
+    /// Returns the order that freezes, closes or reopens an account without a reference.
+    pub fn set(id: TransferId, account: AccountId, state: AccountState, wait: Wait) -> Self {
+        Self::Account(AccountOrder::new((id, account, Some(state)), wait, Details::default()).into())
+    }
+
     /// Checks the rules that depend on nothing but the order (R15, L2, L4, L6, L14, A6).
     pub(crate) fn check_form(&self) -> Result<(), FormError> {
         match self {
@@ -216,7 +213,7 @@ impl Order {
             Self::Transfers(requests, _) => requests.len(),
             Self::Legs { legs, .. } => legs.len(),
             Self::Repeated { order, .. } => order.len(),
-            Self::Open(_) | Self::Set { .. } | Self::Account(_) | Self::Cancel { .. } => 1,
+            Self::Account(_) | Self::Cancel { .. } => 1,
         }
     }
 
@@ -256,9 +253,7 @@ impl Order {
     /// Returns the id and the account of an order that is about an account, and moves no money.
     fn subject(&self) -> Option<(TransferId, AccountId)> {
         match *self {
-            Self::Open(Opening { id, account, .. }) | Self::Set { id, account, .. } | Self::Cancel { id, account } => {
-                Some((id, account))
-            }
+            Self::Cancel { id, account } => Some((id, account)),
             Self::Account(ref order) => Some((order.operation.id, order.account())),
             _ => None,
         }
@@ -277,11 +272,7 @@ impl Order {
 
     /// Returns the state that the order gives an account.
     pub(crate) fn new_state(&self) -> Option<AccountState> {
-        match self {
-            Self::Set { state, .. } => Some(*state),
-            Self::Account(order) => order.state(),
-            _ => None,
-        }
+        if let Self::Account(order) = self { order.state() } else { None }
     }
 
     /// Returns true if the home must refuse a request of the order unless it is decided in time.

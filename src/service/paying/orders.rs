@@ -48,10 +48,10 @@ pub(in crate::service) fn read_order(ask: CallBody) -> (Result<Order, Failure>, 
             (legs.map(|legs| Order::Legs { together: together && legs.len() > 1, legs }), within(within_ms))
         }
         CallBody::Open { id, account, wait, within_ms } => {
-            (Ok(Order::Open(Opening { id, account, wait })), within(within_ms))
+            (Ok(Order::open(Opening { id, account, wait })), within(within_ms))
         }
         CallBody::Set { id, account, state, wait, within_ms } => {
-            (Ok(Order::Set { id, account, state, wait }), within(within_ms))
+            (Ok(Order::set(id, account, state, wait)), within(within_ms))
         }
         CallBody::Account { id, account, state, reference, successor, wait, within_ms } => {
             let texts = Details::new(&reference, "", None).map_err(|error| bad_call(error.to_string()));

@@ -66,7 +66,8 @@ impl Service {
             Order::Legs { legs, together } => {
                 !together && legs.iter().all(|leg| leg.level() == LEVEL_FIRST && !leg.needs_card_history())
             }
-            order => !matches!(order, Order::Set { .. } | Order::Account(_)),
+            Order::Account(order) => order.state().is_none() && order.details.is_empty(),
+            _ => true,
         };
         !is_plain || !self.has_room_for_names(order)
     }
@@ -90,7 +91,9 @@ impl Service {
             if order.schedule().and_then(Schedule::refill).is_some() {
                 self.allow_level(LEVEL_WITH_SCHEDULES).await?;
             }
-            self.prepare_reference(index, order).await?;
+            if !order.details.is_empty() {
+                self.prepare_reference(index, order).await?;
+            }
         }
         let settlement = match (order.new_state(), &mut order) {
             (_, Order::Legs { legs, together }) => {

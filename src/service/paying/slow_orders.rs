@@ -11,7 +11,7 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use crate::client::locked;
-use crate::ledger::{Opening, Order, Wait};
+use crate::ledger::{Order, Wait};
 use crate::service::Service;
 use crate::types::mask::mask_cards;
 use crate::types::text::brief;
@@ -50,7 +50,6 @@ impl TimedOrder {
     /// Starts the clock for the order of a call, unless that is empty.
     pub(in crate::service) fn of_call(order: &Order) -> Option<Self> {
         let (wait, id, details) = match order {
-            Order::Open(Opening { wait, id, .. }) | Order::Set { wait, id, .. } => (*wait, *id, None),
             Order::Account(order) => (order.wait, order.operation.id, Some(&order.details)),
             Order::Cancel { id, .. } => (Wait::Local, *id, None),
             payments => {

@@ -23,7 +23,7 @@ fn account() -> AccountId {
 
 fn open(recorder: &Recorder, id: u128, wait: Wait) -> SubmitOrder {
     let opening = Opening { id: id.into(), account: account(), wait };
-    SubmitOrder { tag: id as u64 * 10, order: Order::Open(opening), reply_to: recorder.recipient() }
+    SubmitOrder { tag: id as u64 * 10, order: Order::open(opening), reply_to: recorder.recipient() }
 }
 
 fn operation(id: u128) -> Operation {
@@ -262,7 +262,7 @@ async fn each_kind_of_order_is_answered_under_its_tag() {
     let ledger = ledger(&recorder);
     let (id, account, wait) = (1.into(), account(), Wait::Local);
     let send = |tag, order| ledger.do_send(SubmitOrder { tag, order, reply_to: recorder.recipient() });
-    send(10, Order::Open(Opening { id, account, wait }));
+    send(10, Order::open(Opening { id, account, wait }));
     recorder.expect([log(1, vec![operation(1)])]).await;
     recorder.confirm_write();
     recorder.expect([Answers::from([(10, approved(1))]).into()]).await;
@@ -270,7 +270,7 @@ async fn each_kind_of_order_is_answered_under_its_tag() {
     recorder.expect([Answers::from([(20, approved(1))]).into()]).await;
     // The format level of this chain has no room for states and details.
     let state = crate::ledger::AccountState::Frozen;
-    send(30, Order::Set { id: 3.into(), account, state, wait });
+    send(30, Order::set(3.into(), account, state, wait));
     recorder.expect([Answers::from([(30, Answer::NotReady)]).into()]).await;
     let (request, details) = (submit(&recorder, &[(4, "B", 1)]).requests[0], Details::new("", "rent", None).unwrap());
     let legs = vec![Described { request, until: Deadline::NEVER, details, past: Past::default() }.into()];

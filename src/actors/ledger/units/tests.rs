@@ -76,7 +76,7 @@ async fn u5_a_transfer_that_waits_for_its_turn_while_its_unit_arrives_is_left_un
     let recorder = Recorder::new(tokio::time::pause);
     let ledger = ledger_of(&recorder, &genesis(), None);
     let opening = Opening { id: 1.into(), account: "pts-shop@A".parse().unwrap(), wait: Wait::Local };
-    ledger.do_send(checked(&recorder, 10, Order::Open(opening), 1));
+    ledger.do_send(checked(&recorder, 10, Order::open(opening), 1));
     assert!(matches!(answers(&recorder).await[..], [(10, Answer::Approved(_))]));
 
     // A small call waits until the mailbox is empty, so the block overtakes it.
@@ -110,6 +110,6 @@ async fn sales_that_wait_together_share_a_record_and_no_later_order_overtakes_th
 
     let opening = Opening { id: 50.into(), account: "new@A".parse().unwrap(), wait: Wait::Local };
     ledger.do_send(checked(&recorder, 40, single_leg(40, "A", "B"), 1));
-    ledger.do_send(checked(&recorder, 50, Order::Open(opening), 1));
+    ledger.do_send(checked(&recorder, 50, Order::open(opening), 1));
     assert_eq!(answers(&recorder).await, [(40, approved(4)), (50, approved(5))]);
 }

@@ -70,10 +70,10 @@ fn n2_a_home_approves_nothing_with_an_extended_name_below_the_fifth_level() {
         past: Past::default(),
     };
     for order in [
-        Order::Open(Opening { id, account, wait }),
+        Order::open(Opening { id, account, wait }),
         Order::Transfers(vec![request], Deadline::NEVER),
         Order::Legs { legs: vec![member(1).into(), member(2).into()], together: true },
-        Order::Set { id, account, state: AccountState::Frozen, wait },
+        Order::set(id, account, AccountState::Frozen, wait),
     ] {
         let writes = |level| {
             let (mut home, _) =
