@@ -149,7 +149,6 @@ pub(crate) use paying::keys;
 pub(crate) use paying::leg::LegKind;
 pub use paying::leg::{OneLeg, OrderError};
 pub use paying::order::{AccountChange, ManyLegs, Order};
-pub(crate) use paying::payments;
 pub use paying::prepared::Legs;
 #[cfg(feature = "cli")]
 pub(crate) use paying::prepared::PreparedLeg;

@@ -20,7 +20,7 @@ use tokio::time::Instant;
 
 use super::forgotten::has_expired;
 use super::payer_lists::could_have_named;
-use super::payments::interrupted;
+use super::receipt::interrupted;
 use crate::client::error::{ClientError, Outcome};
 use crate::client::sites::payer::Payer;
 use crate::client::{Client, Receipt};

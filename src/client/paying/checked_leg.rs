@@ -1,13 +1,12 @@
 //! A leg that has passed its check. It has an id, and names the *parts* that pay: the money of an account at one site.
 
 use super::leg::LegKind;
-use super::payments::Payment;
 use crate::client::short::Planned;
 use crate::ledger::card_sale::SaleKind;
 use crate::ledger::payment_parts::{LeastPaid, pays};
 use crate::ledger::same_request::{LegTerms, RequestTerms};
-use crate::ledger::{Action, Manner, PaymentPart, Price};
-use crate::types::{AccountId, AccountList, TransferId};
+use crate::ledger::{Action, Details, Manner, PaymentPart, Price};
+use crate::types::{AccountId, AccountList, Amount, TransferId};
 use crate::wire::client::{CallLeg, Transfer};
 
 /// How far the caller has fixed the site that decides a leg.
@@ -35,8 +34,14 @@ pub(crate) enum TopUp {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct CheckedLeg {
     pub(crate) kind: LegKind,
-    /// The payment out of the first payer, or the refund to it.
-    pub(crate) payment: Payment,
+    /// Retries use the same id, so the leg is executed at most once.
+    pub(crate) id: TransferId,
+    /// The part of the first payer, or the one that pays a refund.
+    pub(crate) from: AccountId,
+    /// The payee, or the first account that a refund goes to.
+    pub(crate) to: AccountId,
+    pub(crate) amount: Amount,
+    pub(crate) details: Details,
     /// The further payers. A refund goes to them.
     pub(crate) others: Vec<AccountId>,
     pub(crate) price: Price,
@@ -50,12 +55,17 @@ pub(crate) struct CheckedLeg {
     pub(crate) planned: Option<Box<Planned>>,
 }
 
-impl From<Payment> for CheckedLeg {
-    fn from(mut payment: Payment) -> Self {
-        payment.details = payment.details.for_amount(payment.amount);
+impl CheckedLeg {
+    /// Returns a leg with one payer, a fixed price and no options.
+    #[cfg(feature = "cli")]
+    pub(crate) fn new(Transfer(id, from, to, amount): Transfer, details: Details) -> Self {
         Self {
-            kind: if payment.details.begins_hold() { LegKind::Hold } else { LegKind::Transfer },
-            payment,
+            kind: if details.begins_hold() { LegKind::Hold } else { LegKind::Transfer },
+            id,
+            from,
+            to,
+            amount,
+            details: details.for_amount(amount),
             others: Vec::new(),
             price: Price::default(),
             manner: Manner::default(),
@@ -66,24 +76,17 @@ impl From<Payment> for CheckedLeg {
             planned: None,
         }
     }
-}
-
-impl CheckedLeg {
-    pub(crate) fn id(&self) -> TransferId {
-        self.payment.id
-    }
 
     /// Returns the same leg under another id.
     pub(crate) fn with_id(&self, id: TransferId) -> Self {
-        Self { payment: Payment { id, ..self.payment.clone() }, ..self.clone() }
+        Self { id, ..self.clone() }
     }
 
     /// Returns the same leg, whose reference also counts if it is a hold or a release.
     #[cfg(feature = "cli")]
     pub(crate) fn with_reference_kind(mut self) -> Self {
-        let Payment { amount, details, .. } = self.payment;
-        let kind = super::leg::reference_kind(details.begins_hold(), &details, amount);
-        self.payment.details = details.naming(kind);
+        let kind = super::leg::reference_kind(self.details.begins_hold(), &self.details, self.amount);
+        self.details = self.details.naming(kind);
         self
     }
 
@@ -99,7 +102,7 @@ impl CheckedLeg {
                 *payer = moved(*payer);
             }
         }
-        leg.payment.from = moved(leg.payment.from);
+        leg.from = moved(leg.from);
         leg
     }
 
@@ -112,7 +115,7 @@ impl CheckedLeg {
     }
 
     pub(crate) fn is_refund(&self) -> bool {
-        self.payment.details.is_refund()
+        self.details.is_refund()
     }
 
     /// Returns true if one account is to pay a fixed price, or some of it.
@@ -132,7 +135,7 @@ impl CheckedLeg {
 
     /// Returns the transfer for each account of the list, with the whole amount.
     pub(crate) fn transfers(&self) -> impl Iterator<Item = Transfer> {
-        let Payment { id, from, to, amount, .. } = self.payment;
+        let Self { id, from, to, amount, .. } = *self;
         let others = self.others.iter().map(move |other| if self.is_refund() { (from, *other) } else { (*other, to) });
         std::iter::once((from, to)).chain(others).map(move |(from, to)| Transfer(id, from, to, amount))
     }
@@ -140,11 +143,11 @@ impl CheckedLeg {
     /// Returns true if these entries have the accounts of this leg, and a sum for which it is approved.
     pub(super) fn is_paid_by(&self, entries: &[PaymentPart]) -> bool {
         let named: Vec<_> = self.transfers().map(|Transfer(_, from, to, _)| (from, to)).collect();
-        pays(entries, named, self.payment.amount, LeastPaid::of(self.price, self.manner, &self.payment.details))
+        pays(entries, named, self.amount, LeastPaid::of(self.price, self.manner, &self.details))
     }
 
     pub(super) fn terms(&self) -> RequestTerms<'_> {
-        let Payment { amount, ref details, .. } = self.payment;
+        let Self { amount, ref details, .. } = *self;
         let accounts = self.transfers().map(|Transfer(_, from, to, _)| (from, to)).collect();
         RequestTerms::Leg(LegTerms {
             accounts,
@@ -157,31 +160,31 @@ impl CheckedLeg {
     /// Returns each account that pays, once.
     pub(crate) fn payers(&self) -> impl Iterator<Item = AccountId> {
         let other_payers: &[AccountId] = if self.is_refund() { &[] } else { &self.others };
-        std::iter::once(self.payment.from).chain(other_payers.iter().copied())
+        std::iter::once(self.from).chain(other_payers.iter().copied())
     }
 
     /// Returns true if the leg has a reference and names a site, which need not be the one that makes it (S10).
     pub(crate) fn is_order_at_site(&self) -> bool {
-        self.payment.details.is_invoice() && !self.manner.is_alone && self.payers().any(|payer| payer.is_remote_part())
+        self.details.is_invoice() && !self.manner.is_alone && self.payers().any(|payer| payer.is_remote_part())
     }
 
     /// Returns true if [`CheckedLeg::action`] has all by which a retry is compared (R15).
     pub(crate) fn is_told_by_action(&self) -> bool {
-        self.is_simple() && !self.may_pay_less() && !self.is_refund() && !self.payment.details.ends_hold()
+        self.is_simple() && !self.may_pay_less() && !self.is_refund() && !self.details.ends_hold()
     }
 
     /// Returns the request of the first payer. It names no site if any site may decide it.
     pub(crate) fn action(&self) -> Action {
-        let Payment { from, to, amount, ref details, .. } = self.payment;
+        let Self { from, to, amount, ref details, .. } = *self;
         let from = if self.is_order_at_site() { from.whole() } else { from };
         if details.is_hold(amount) { Action::Hold { from, to, amount } } else { Action::Transfer { from, to, amount } }
     }
 
     /// Returns the leg as a call has it.
     pub(in crate::client) fn for_call(&self) -> CallLeg {
-        let Self { payment, price, manner, .. } = self;
+        let Self { price, manner, .. } = self;
         let transfers = self.transfers().collect();
-        let details = payment.details.clone();
+        let details = self.details.clone();
         CallLeg {
             transfers,
             details,

@@ -94,18 +94,18 @@ impl Client {
         is_in_group: bool,
         within: Duration,
     ) -> Result<CheckedLeg, OrderError> {
-        let from = leg.payment.from;
-        let to = leg.payment.to;
+        let from = leg.from;
+        let to = leg.to;
         if let LegKind::ReplaceHold(old) = leg.kind {
             if !asked.knows_hold {
-                leg.payment.details = self.details_instead_of(old, &leg, within).await.map_err(failed_search)?;
+                leg.details = self.details_instead_of(old, &leg, within).await.map_err(failed_search)?;
                 leg.old_payers = self.payers_if_lacking(old, asked, within / 2).await?.map(Box::new);
             }
-        } else if asked.kind.is_hold() && !leg.payment.details.begins_hold() {
-            leg.payment.details = leg.payment.details.held_until(self.end_of_hold(asked.id, from, within).await?);
+        } else if asked.kind.is_hold() && !leg.details.begins_hold() {
+            leg.details = leg.details.held_until(self.end_of_hold(asked.id, from, within).await?);
         }
 
-        let ended_hold = leg.payment.details.from_hold.or(leg.kind.replaced_hold());
+        let ended_hold = leg.details.from_hold.or(leg.kind.replaced_hold());
         if asked.site.is_none()
             && let Some(hold) = ended_hold
         {

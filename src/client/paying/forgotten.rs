@@ -20,7 +20,6 @@ use tokio::time::Instant;
 use super::cancelling::LOOKUP_WITHIN;
 use super::checked_leg::CheckedLeg;
 use super::delivery::Delivery;
-use super::payments::Payment;
 use super::schedules::change_of_schedule;
 use super::sending::LegResult;
 use super::transfers::AccountRequest;
@@ -86,16 +85,16 @@ impl Client {
                 if receipt.lacks_parts_of(leg) {
                     *result = self.complete_parts(leg, receipt.clone(), delivery.left()).await;
                 } else if has_expired(receipt) && self.attempt.resolver == IdResolver::Client {
-                    let ids_from_ms = self.ids_from_ms(leg.payment.from.home()).await;
+                    let ids_from_ms = self.ids_from_ms(leg.from.home()).await;
                     // Each search may read the whole chain, so a batch begins none after its time is over.
                     let fate = match legs.len() > 1 && !delivery.together && self.attempt.is_out_of_time() {
                         true => Fate::Absent(Absence::NotHeard(None)),
-                        false => self.fate_of_leg(leg, leg.id(), delivery.left()).await,
+                        false => self.fate_of_leg(leg, leg.id, delivery.left()).await,
                     };
                     if let Fate::Absent(absence) = &fate {
                         absences.push((absence.clone(), ids_from_ms));
                     }
-                    *result = self.answer_to_leg(leg, leg.id(), fate).map(|receipt| with_horizon(receipt, ids_from_ms));
+                    *result = self.answer_to_leg(leg, leg.id, fate).map(|receipt| with_horizon(receipt, ids_from_ms));
                 }
             }
 
@@ -110,7 +109,7 @@ impl Client {
     fn share_outcome(&self, legs: &[CheckedLeg], results: &mut [LegResult], absences: Vec<(Absence, Option<u64>)>) {
         if results.iter().any(|result| matches!(result, Err(ClientError::Conflict(_)))) {
             for (leg, result) in legs.iter().zip(results) {
-                *result = Err(ClientError::Conflict(leg.id()));
+                *result = Err(ClientError::Conflict(leg.id));
             }
             return;
         }
@@ -128,7 +127,7 @@ impl Client {
         };
         let Some((absence, ids_from_ms)) = absences.into_iter().min_by_key(precedence) else { return };
         for (leg, result) in legs.iter().zip(results) {
-            let answer = self.answer_to_leg(leg, leg.id(), Fate::Absent(absence.clone()));
+            let answer = self.answer_to_leg(leg, leg.id, Fate::Absent(absence.clone()));
             *result = answer.map(|receipt| with_horizon(receipt, ids_from_ms));
         }
     }
@@ -136,7 +135,7 @@ impl Client {
     /// Looks up the parts of an approved leg with a list.
     async fn complete_parts(&self, leg: &CheckedLeg, receipt: Receipt, within: Duration) -> LegResult {
         let leg = receipt.payer.map_or_else(|| leg.clone(), |part| leg.at_site_of(part));
-        let found = self.find_entries(&leg, receipt.id.unwrap_or(leg.id()), within).await?;
+        let found = self.find_entries(&leg, receipt.id.unwrap_or(leg.id), within).await?;
         if !found.is_approved() {
             return Ok(found);
         }
@@ -158,7 +157,7 @@ impl Client {
 
     fn fate_of_leg<'a>(&'a self, leg: &'a CheckedLeg, id: TransferId, within: Duration) -> BoxFuture<'a, Fate> {
         Box::pin(async move {
-            let Payment { from, to, amount, .. } = leg.payment;
+            let CheckedLeg { from, to, amount, .. } = *leg;
             let mut entries = Vec::new();
             let mut has_heard_payee = true;
 
@@ -193,7 +192,7 @@ impl Client {
     /// Adds the state of a hold that has another end than the leg, because only an open one makes that a conflict.
     pub(in crate::client) async fn with_hold_state(&self, leg: &CheckedLeg, mut fate: Fate) -> Fate {
         if let Fate::Made { entries, .. } = &mut fate
-            && entries[0].details.as_ref().is_some_and(|made| made.until_ms != leg.payment.details.until_ms)
+            && entries[0].details.as_ref().is_some_and(|made| made.until_ms != leg.details.until_ms)
         {
             entries[0].hold_state = self.without_time_limit().state_of_hold(&entries[0], LOOKUP_WITHIN).await;
         }
@@ -374,8 +373,8 @@ fn has_only_refusals_of(leg: &CheckedLeg, findings: &Findings) -> bool {
 /// Returns the approvals of an id for the debit accounts of a payment, in their order. Another site than the named one
 /// may have paid a reference, or ended or replaced a hold.
 fn approved_entries(leg: &CheckedLeg, findings: &Findings) -> Vec<Found> {
-    let ended_hold = leg.payment.details.from_hold.or(leg.kind.replaced_hold());
-    let any_site = leg.payment.details.is_invoice() || ended_hold.is_some();
+    let ended_hold = leg.details.from_hold.or(leg.kind.replaced_hold());
+    let any_site = leg.details.is_invoice() || ended_hold.is_some();
     let approval_of = |payer: AccountId| {
         let approved = findings.found.iter().filter(|found| matches!(found.verdict, Verdict::Approved(_)));
         let own = approved.filter(|found| found.from == payer || any_site && found.from.whole() == payer.whole());

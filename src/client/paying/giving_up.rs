@@ -21,7 +21,7 @@ impl Client {
             // Nothing is stored now, so a site that would reject the metadata can still give its final answer.
             let mut legs = legs.to_vec();
             for leg in &mut legs {
-                leg.payment.details.metadata = Metadata::default();
+                leg.details.metadata = Metadata::default();
             }
             let legs = legs.as_slice();
 
@@ -41,7 +41,7 @@ impl Client {
                 {
                     for (leg, result) in legs.iter().zip(results) {
                         let why = Why::Deadline { within: LOOKUP_WITHIN, last: None };
-                        *result = Ok(Outcome::Unknown(Unknown { id: leg.id(), why }).into());
+                        *result = Ok(Outcome::Unknown(Unknown { id: leg.id, why }).into());
                     }
                 }
             }
@@ -74,7 +74,7 @@ impl Client {
 
     /// Gives a leg an id from the clock of `site`, or else of the site that the leg names.
     fn with_new_id(&self, leg: &CheckedLeg, site: Option<NodeId>) -> CheckedLeg {
-        let site = site.unwrap_or(leg.payment.from.home());
+        let site = site.unwrap_or(leg.from.home());
         CheckedLeg { is_id_given: false, ..leg.with_id(self.generate_id(Some(site))) }
     }
 
@@ -83,7 +83,7 @@ impl Client {
     async fn ask_by_reference(&self, legs: &[CheckedLeg], results: &mut [LegResult], too_late: Delivery) {
         // In a group, one leg may have the id, and another the reference.
         let has_both = |legs: &[CheckedLeg]| {
-            legs.iter().any(|leg| leg.is_id_given) && legs.iter().any(|leg| leg.payment.details.reference.is_some())
+            legs.iter().any(|leg| leg.is_id_given) && legs.iter().any(|leg| leg.details.reference.is_some())
         };
         let is_group_in_doubt = too_late.together && has_both(legs);
         let is_unpaid = |result: &LegResult| is_refusal(result) || matches!(result, Err(ClientError::Conflict(_)));
@@ -93,7 +93,7 @@ impl Client {
         let renewed: Vec<_> = in_doubt.iter().map(|&at| self.with_new_id(&legs[at], None)).collect();
         for (at, mut result) in in_doubt.into_iter().zip(self.dispatch_late(&renewed, too_late).await) {
             if let Ok(Receipt { outcome: Outcome::Unknown(unknown), .. }) = &mut result {
-                unknown.id = legs[at].id();
+                unknown.id = legs[at].id;
             }
             // Keep the first refusal, which has the more exact reason.
             if !is_refusal(&result) || results[at].is_err() {
@@ -104,7 +104,7 @@ impl Client {
 
     /// Returns true if the home or a stand-in may have a payment of this leg that the refusing site lacks (S10).
     async fn may_be_paid_elsewhere(&self, leg: &CheckedLeg) -> bool {
-        let reference = leg.payment.details.reference.as_deref().unwrap_or_default();
+        let reference = leg.details.reference.as_deref().unwrap_or_default();
         let options = ReferOptions::of_payers(leg.payers());
         let Ok(findings) = self.search_reference(None, reference, &options, LOOKUP_WITHIN).await else { return true };
 

@@ -14,12 +14,12 @@ impl Client {
         receipts: &mut [Result<Receipt, ClientError>],
     ) {
         let mut clocks = BTreeMap::new();
-        for (CheckedLeg { payment, .. }, receipt) in legs.iter().zip(receipts) {
-            let (Some(until_ms), Ok(receipt)) = (payment.details.until_ms, receipt) else { continue };
+        for (leg, receipt) in legs.iter().zip(receipts) {
+            let (Some(until_ms), Ok(receipt)) = (leg.details.until_ms, receipt) else { continue };
             if receipt.refusal() != Some(Refusal::TooLate) {
                 continue;
             }
-            let site = payment.from.home();
+            let site = leg.from.home();
             let clock_ms = match clocks.get(&site) {
                 Some(clock_ms) => *clock_ms,
                 None => self.clock_for_ids(site).await,

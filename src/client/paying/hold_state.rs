@@ -72,7 +72,7 @@ impl Client {
         let Some(id) = receipt.id else { return };
         let mut holders: Vec<_> = receipt.parts.iter().map(|part| part.from).collect();
         if holders.is_empty() {
-            holders.push(receipt.payer.unwrap_or(leg.payment.from));
+            holders.push(receipt.payer.unwrap_or(leg.from));
         }
         let part = holders[0];
         let site = self.directory.serving_node(part.home());
@@ -81,7 +81,7 @@ impl Client {
         // after a long search for the id, or no retry would ever get a state.
         if receipt.hold_state != Some(HoldState::Ended) && !self.attempt.is_unresponsive(site) {
             let client = if receipt.hold_state.is_none() { &self.without_deadline() } else { self };
-            if let Ok(until_ms) = client.end_if_open(id, &holders, leg.payment.to).await {
+            if let Ok(until_ms) = client.end_if_open(id, &holders, leg.to).await {
                 let listed = if until_ms.is_some() { HoldState::Open } else { HoldState::Ended };
                 receipt.may_be_charged = *receipt.hold_state.get_or_insert(listed) == HoldState::Ended;
                 receipt.until_ms = until_ms;

@@ -107,7 +107,7 @@ impl Client {
         };
 
         let site_of = |payer: AccountId| self.directory.serving_node(payer.home());
-        let site = site_of(checked.payment.from);
+        let site = site_of(checked.from);
         (!has_choice && checked.payers().all(|payer| site_of(payer) == site)).then_some(site)
     }
 

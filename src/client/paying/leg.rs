@@ -5,7 +5,6 @@
 use std::collections::BTreeSet;
 
 use super::checked_leg::{CheckedLeg, SiteChoice, TopUp};
-use super::payments::Payment;
 use crate::client::short::Planned;
 use crate::client::{ClientError, Lookup};
 use crate::ledger::exclusions::LegOptions;
@@ -282,7 +281,11 @@ impl OneLeg {
 
         Ok(CheckedLeg {
             kind: self.kind,
-            payment: Payment { id, from: first_payer, to: first_payee, amount: *amount, details },
+            id,
+            from: first_payer,
+            to: first_payee,
+            amount: *amount,
+            details,
             others,
             price: *price,
             manner: *manner,

@@ -20,7 +20,6 @@ pub(crate) mod keys;
 pub(super) mod leg;
 pub(super) mod order;
 mod payer_lists;
-pub(crate) mod payments;
 pub(super) mod receipt;
 pub(super) mod refunds;
 mod repeats;

@@ -84,7 +84,7 @@ impl Legs for ManyLegs {
             Ok(results) => Ok(results),
             Err(BatchObjection::Group(error)) => Err(error),
             Err(BatchObjection::KeyUsed) => {
-                Ok(batch.checked.sendable.iter().map(|leg| Err(ClientError::Conflict(leg.id()))).collect())
+                Ok(batch.checked.sendable.iter().map(|leg| Err(ClientError::Conflict(leg.id))).collect())
             }
         }
     }
@@ -226,7 +226,7 @@ impl PreparedLeg<'_> {
         let leg =
             checked.inspect_err(|error| span.in_scope(|| debug!(code = error.code(), "the order is not sent")))?;
 
-        let id = self.first_id.unwrap_or(leg.id());
+        let id = self.first_id.unwrap_or(leg.id);
         span.record("id", field::display(id));
         let attempt = |id| client.try_single_leg(&leg, id, delivery);
         let report = |event| report(&leg, event);
@@ -294,14 +294,14 @@ impl PreparedLegs<'_> {
             client.check_group(legs, delivery.left()).await.map_err(BatchObjection::Group)?;
         }
 
-        span.record("id", legs.first().map(|first| field::display(first.id())));
+        span.record("id", legs.first().map(|first| field::display(first.id)));
         let results = match self.intents[..] {
             [] => client.send_legs(legs, delivery).instrument(span.clone()).await,
             _ => self.send_by_intent().instrument(span.clone()).await,
         };
 
         for (leg, result) in legs.iter().zip(&results) {
-            log_result(span, leg.id(), leg.payment.details.reference.as_deref(), result);
+            log_result(span, leg.id, leg.details.reference.as_deref(), result);
         }
         Ok(results)
     }

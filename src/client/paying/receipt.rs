@@ -302,8 +302,8 @@ impl Receipt {
 
     /// Adds the paid sum to an approval, and the rest of a price that may be paid in part.
     pub(super) fn add_amounts(&mut self, leg: &CheckedLeg) {
-        let asked = leg.payment.amount;
-        self.is_payment = !self.was_paid_before() || leg.payment.details.reference_kind.is_payment();
+        let asked = leg.amount;
+        self.is_payment = !self.was_paid_before() || leg.details.reference_kind.is_payment();
 
         if self.is_approved() && leg.may_pay_less() {
             let paid = self.paid.unwrap_or(asked);
@@ -319,7 +319,7 @@ impl Receipt {
         if let Some(Refusal::CutOff { total, .. }) = self.refusal() {
             self.would_suffice = Some(total >= if leg.manner.pays_part { Amount::new(1) } else { asked });
         }
-        if !leg.is_refund() && !leg.payment.details.is_hold(asked) {
+        if !leg.is_refund() && !leg.details.is_hold(asked) {
             self.add_kept();
         }
         self.other_payments = leg.planned.as_ref().map(|planned| planned.other_payments.clone()).unwrap_or_default();
@@ -358,7 +358,7 @@ impl Receipt {
     /// Returns true if this is the approval of a leg with a list, and lacks entries. A site knows only the first one of
     /// an earlier refund that it has from its index.
     pub(super) fn lacks_parts_of(&self, leg: &CheckedLeg) -> bool {
-        let is_short = || sum(self.parts.iter().map(|part| part.amount)) < leg.payment.amount;
+        let is_short = || sum(self.parts.iter().map(|part| part.amount)) < leg.amount;
         let is_incomplete = || self.parts.is_empty() || leg.is_refund() && self.was_paid_before() && is_short();
         !leg.others.is_empty() && self.is_approved() && is_incomplete()
     }
@@ -380,6 +380,11 @@ impl Receipt {
             Outcome::Approved(_) | Outcome::Unknown(_) => None,
         }
     }
+}
+
+/// Returns the receipt for a request that was not sent.
+pub(in crate::client) fn interrupted(id: TransferId) -> Receipt {
+    Outcome::Unknown(Unknown { id, why: Why::Interrupted }).into()
 }
 
 impl From<Outcome> for Receipt {

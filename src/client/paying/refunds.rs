@@ -10,7 +10,6 @@ use futures_util::future::BoxFuture;
 use futures_util::stream::iter;
 
 use super::checked_leg::CheckedLeg;
-use super::payments::Payment;
 use crate::client::attempt::GRACE;
 use crate::client::error::NodeError;
 use crate::client::{Client, ClientError, Outcome, Payer, Receipt, Referred, Unknown, Why};
@@ -44,20 +43,20 @@ impl Referred {
 impl CheckedLeg {
     /// Returns true for a payment or a charge, which a refund can name.
     pub(super) fn can_be_refunded(&self) -> bool {
-        let Payment { amount, ref details, .. } = self.payment;
+        let Self { amount, ref details, .. } = *self;
         details.reference_kind.is_payment() && !self.is_refund() && !details.is_hold(amount) && amount > Amount::ZERO
     }
 
     /// Returns the deciding site, if its tills may have voided this sale before the payee's home knows that (C6).
     pub(super) fn other_refunding_site(&self) -> Option<NodeId> {
-        Some(self.payment.from.home()).filter(|site| self.manner.is_alone && *site != self.payment.to.home())
+        Some(self.from.home()).filter(|site| self.manner.is_alone && *site != self.to.home())
     }
 
     /// Returns true if an earlier payment with the reference of this leg pays it. `all` has its other entries.
     fn is_paid_with(&self, earlier: &Referred, all: &[Referred]) -> bool {
         let entries = all.iter().filter(|entry| entry.is_same_payment(earlier));
         let entries: Vec<_> = entries.map(|entry| PaymentPart::new(entry.from, entry.to, entry.amount)).collect();
-        self.is_paid_by(&entries) && earlier.details.refund_of == self.payment.details.refund_of
+        self.is_paid_by(&entries) && earlier.details.refund_of == self.details.refund_of
     }
 }
 
@@ -84,7 +83,7 @@ impl Client {
 
             let earlier = legs.iter().zip(&mut *results).filter(|(leg, result)| match result {
                 Ok(receipt) => self.needs_search(leg, receipt),
-                Err(ClientError::Conflict(_)) => !together && leg.payment.details.is_invoice(),
+                Err(ClientError::Conflict(_)) => !together && leg.details.is_invoice(),
                 Err(_) => false,
             });
             let descriptions: Vec<_> = earlier.map(|(leg, result)| self.describe(leg, result, together)).collect();
@@ -104,13 +103,12 @@ impl Client {
 
     /// Returns true if a leg is a payment whose refunds another site decides than the one that has approved it.
     fn is_refunded_elsewhere(&self, leg: &CheckedLeg) -> bool {
-        let [payer_site, payee_home] =
-            [leg.payment.from, leg.payment.to].map(|part| self.directory.serving_node(part.home()));
+        let [payer_site, payee_home] = [leg.from, leg.to].map(|part| self.directory.serving_node(part.home()));
         leg.can_be_refunded() && payer_site != payee_home
     }
 
     fn needs_search(&self, leg: &CheckedLeg, receipt: &Receipt) -> bool {
-        let details = &leg.payment.details;
+        let details = &leg.details;
         if !details.reference_kind.is_payment() || details.begins_hold() {
             return false;
         }
@@ -121,7 +119,7 @@ impl Client {
         }
 
         // The site has recognized the id, and has added the refunds that it knows.
-        let can_ask_payee = receipt.kept_may_be_outdated && !self.attempt.is_unresponsive(leg.payment.to.home());
+        let can_ask_payee = receipt.kept_may_be_outdated && !self.attempt.is_unresponsive(leg.to.home());
         let may_have_duplicate = has_reference && receipt.refunded > Some(Amount::ZERO);
         receipt.is_repeated && (can_ask_payee || may_have_duplicate)
     }
@@ -175,9 +173,7 @@ impl Client {
                 }
             },
             // All legs of a group have one outcome, and a list of payers may differ between attempts (L15).
-            Reported::Conflict if !is_in_group && leg.others.is_empty() => {
-                *result = Err(ClientError::Conflict(leg.id()))
-            }
+            Reported::Conflict if !is_in_group && leg.others.is_empty() => *result = Err(ClientError::Conflict(leg.id)),
             _ if receipt.lacks_refunds => self.add_refunds_by_id(leg, receipt).await?,
             _ => {}
         }
@@ -194,7 +190,7 @@ impl Client {
         }
 
         // Only a settled payment can be another site's.
-        let from = leg.payment.from;
+        let from = leg.from;
         let is_settled = approval.height.is_some();
         let of_payer = with_id.filter(|(_, paid)| paid.from == from || is_settled && paid.from.whole() == from.whole());
         let (index, paid) = of_payer.min_by_key(|(_, paid)| paid.from != from)?;
@@ -207,7 +203,7 @@ impl Client {
 
     /// Looks up the refunds of an earlier payment that has no reference, or that the search by reference has missed.
     async fn add_refunds_by_id(&self, leg: &CheckedLeg, receipt: &mut Receipt) -> Result<(), ClientError> {
-        let Payment { from, to, .. } = leg.payment;
+        let CheckedLeg { from, to, .. } = *leg;
         let asks_payee = !self.attempt.is_unresponsive(to.home());
         let is_needed = receipt.lacks_refunds || receipt.kept_may_be_outdated && asks_payee;
         if !is_needed {
@@ -242,9 +238,8 @@ impl Client {
 
     /// Finds the payment of an order that two sites have paid, if the site that reported a conflict knows the other one.
     async fn find_despite_conflict(&self, leg: &CheckedLeg) -> Option<Result<Receipt, ClientError>> {
-        let payment = &leg.payment;
-        let reference = payment.details.reference.as_deref()?;
-        let entries = self.referred_from(Some(payment.from.home()), reference, leg.payers(), WITHIN).await.ok()?.told;
+        let reference = leg.details.reference.as_deref()?;
+        let entries = self.referred_from(Some(leg.from.home()), reference, leg.payers(), WITHIN).await.ok()?.told;
 
         let history: OrderHistory<'_> = entries.iter().map(Referred::paid_entry).collect();
         let index = history.reported_despite_conflict(|index| leg.is_paid_with(&entries[index], &entries))?;
@@ -285,7 +280,7 @@ impl Client {
     /// # Errors
     /// The search was cut short.
     async fn find_earlier(&self, leg: &CheckedLeg, id: Option<TransferId>) -> Result<EarlierPayments, ClientError> {
-        let Payment { from, to, ref details, .. } = leg.payment;
+        let CheckedLeg { from, to, ref details, .. } = *leg;
         let Some(reference) = details.reference.as_deref() else { return Ok(EarlierPayments::default()) };
 
         // The home of the payee decides about refunds, so it knows them first. If it does not know the payment yet, it
@@ -323,6 +318,6 @@ impl Client {
 fn maybe_refunded(leg: &CheckedLeg, error: &ClientError) -> Receipt {
     let why = Why::Deadline { within: WITHIN, last: error.node_error() };
     // A retry must name the site that has stood in for the home.
-    let payer = leg.is_order_at_site().then_some(leg.payment.from);
-    Receipt { payer, ..Outcome::Unknown(Unknown { id: leg.id(), why }).into() }
+    let payer = leg.is_order_at_site().then_some(leg.from);
+    Receipt { payer, ..Outcome::Unknown(Unknown { id: leg.id, why }).into() }
 }

@@ -58,12 +58,12 @@ impl Client {
                 let Some(site) = legs.iter().zip(&*results).find_map(|(leg, result)| {
                     let receipt = result.as_ref().ok()?;
                     let lacks_state = is_repeated_hold(leg, receipt) && receipt.hold_state.is_none();
-                    lacks_state.then(|| self.directory.serving_node(receipt.payer.unwrap_or(leg.payment.from).home()))
+                    lacks_state.then(|| self.directory.serving_node(receipt.payer.unwrap_or(leg.from).home()))
                 }) else {
                     continue;
                 };
                 for (leg, result) in legs.iter().zip(results) {
-                    *result = Ok(Receipt { not_heard: [site].into(), ..not_heard(leg.id(), None) });
+                    *result = Ok(Receipt { not_heard: [site].into(), ..not_heard(leg.id, None) });
                 }
             }
         })
@@ -72,5 +72,5 @@ impl Client {
 
 fn is_repeated_hold(leg: &CheckedLeg, receipt: &Receipt) -> bool {
     let is_repeated = receipt.is_repeated || receipt.was_paid_before();
-    leg.payment.details.begins_hold() && receipt.is_approved() && is_repeated
+    leg.details.begins_hold() && receipt.is_approved() && is_repeated
 }

@@ -10,7 +10,7 @@ use super::checked_leg::CheckedLeg;
 use super::delivery::Delivery;
 use super::holds::{LOOKUP_WITHIN, default_end, is_approved_hold};
 use super::leg::LegKind;
-use super::payments::{Payment, interrupted};
+use super::receipt::interrupted;
 use crate::client::{Client, ClientError, Details, Receipt, Refusal};
 use crate::ledger::{Manner, Price, ReferenceKind};
 use crate::types::{AccountId, Amount, Hasher, TransferId};
@@ -27,7 +27,7 @@ impl Client {
             let group = [release_leg(old, hold), hold.clone()];
             let mut receipts = self.decide_legs(&group, Delivery { together: true, ..delivery }).await;
             // The receipts are taken from the end: first the new hold's, then the release's.
-            let mut pop_receipt = || receipts.pop().unwrap_or_else(|| Ok(interrupted(hold.payment.id)));
+            let mut pop_receipt = || receipts.pop().unwrap_or_else(|| Ok(interrupted(hold.id)));
             let held = pop_receipt()?;
             let released = pop_receipt();
             let was_never_released = released.as_ref().is_ok_and(|one| one.refusal() == Some(Refusal::Expired));
@@ -36,7 +36,7 @@ impl Client {
                 // The hold was refused only because the release was, so the release has the real cause.
                 receipt if receipt.refusal() == Some(Refusal::Together) => released,
                 // The chain has the hold without the release, so the id was used for a hold that replaced none.
-                receipt if receipt.is_approved() && was_never_released => Err(ClientError::Conflict(hold.id())),
+                receipt if receipt.is_approved() && was_never_released => Err(ClientError::Conflict(hold.id)),
                 receipt => Ok(receipt),
             }
         })
@@ -49,7 +49,8 @@ impl Client {
         hold: &CheckedLeg,
         within: Duration,
     ) -> Result<Details, ClientError> {
-        let Payment { to, details, .. } = hold.payment.clone();
+        let to = hold.to;
+        let details = hold.details.clone();
         let mut old_details = Details::default();
         // Only the payers that have money in the old hold know it.
         for payer in hold.payers() {
@@ -89,17 +90,24 @@ impl Client {
 
 /// Returns the leg that releases `old` before `hold` replaces it. A release is a payment of zero out of a hold.
 fn release_leg(old: TransferId, hold: &CheckedLeg) -> CheckedLeg {
-    let Payment { id, from, to, ref details, .. } = hold.payment;
+    let CheckedLeg { id, from, ref details, .. } = *hold;
     // The release repeats the hold's reference, so that both legs recognize a retry under a new id (L7). On a hold, a
     // reference of the kind `Payment` is only a text, and identifies no retry (K2).
     let reference = if details.reference_kind.is_payment() { None } else { details.reference.clone() };
     let release_details = Details { reference, ..Details::default() }.naming(ReferenceKind::Release);
-    let payment = Payment::new(release_id(id), from, to, Amount::ZERO).with(release_details).out_of(old);
     let manner = Manner { pays_part: false, ..hold.manner };
-    let mut release = CheckedLeg { kind: LegKind::Transfer, payment, price: Price::Fixed, manner, ..hold.clone() };
+    let mut release = CheckedLeg {
+        kind: LegKind::Transfer,
+        id: release_id(id),
+        amount: Amount::ZERO,
+        details: release_details.out_of(old),
+        price: Price::Fixed,
+        manner,
+        ..hold.clone()
+    };
     // The release names all payers of the old hold, also those that the new one lacks.
     if let Some(payers) = &hold.old_payers {
-        release.payment.from = payers.first();
+        release.from = payers.first();
         release.others = payers.others().to_vec();
         release = release.at_site_of(from);
     }

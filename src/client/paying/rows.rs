@@ -29,7 +29,7 @@ impl Client {
 
     /// Returns the answer to a row whose id has these entries, which include their refunds. Asks no node.
     pub(crate) fn answer_to_row(&self, leg: &CheckedLeg, entries: Vec<Found>, has_heard_payee: bool) -> LegResult {
-        let mut receipt = self.answer_to_leg(leg, leg.id(), Fate::Made { entries, has_heard_payee })?;
+        let mut receipt = self.answer_to_leg(leg, leg.id, Fate::Made { entries, has_heard_payee })?;
         receipt.add_amounts(leg);
         Ok(receipt)
     }
@@ -37,7 +37,7 @@ impl Client {
     /// Returns the answer to a row whose id has expired, after a search for that id alone.
     pub(crate) async fn look_up_row(&self, leg: &CheckedLeg, within: Duration) -> LegResult {
         let client = self.for_order(Delivery::new(Wait::Local, within).until, IdResolver::Client);
-        let mut receipt = client.find_entries(leg, leg.id(), within).await?;
+        let mut receipt = client.find_entries(leg, leg.id, within).await?;
         receipt.add_amounts(leg);
         Ok(receipt)
     }

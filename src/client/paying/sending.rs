@@ -24,7 +24,7 @@ use super::checked_leg::CheckedLeg;
 use super::delivery::Delivery;
 use super::forgotten::has_expired;
 use super::leg::LegKind;
-use super::payments::interrupted;
+use super::receipt::interrupted;
 use super::states::StateChange;
 use super::transfers::{AccountRequest, LegRequest};
 use crate::client::{Client, ClientError, ClockLead, Receipt};
@@ -74,15 +74,15 @@ impl Client {
 
     /// Makes one attempt at a leg that is an order of its own. Its receipt also reports the balances of its accounts.
     pub(super) async fn try_single_leg(&self, leg: &CheckedLeg, id: TransferId, delivery: Delivery) -> LegResult {
-        let renewed = (id != leg.id()).then(|| Box::new(leg.with_id(id)));
+        let renewed = (id != leg.id).then(|| Box::new(leg.with_id(id)));
         let leg = renewed.as_deref().unwrap_or(leg);
 
-        let tells_balance = !leg.payment.details.is_hold(leg.payment.amount) && leg.kind != LegKind::Record;
+        let tells_balance = !leg.details.is_hold(leg.amount) && leg.kind != LegKind::Record;
         let till = self.known_till();
         let tells_accounts = (till.is_some() || leg.manner.is_alone) && leg.kind != LegKind::Record;
         let mut results =
             self.send_legs(std::slice::from_ref(leg), Delivery { tells_balance, tells_accounts, ..delivery }).await;
-        let mut result = results.pop().unwrap_or_else(|| Ok(interrupted(leg.id())));
+        let mut result = results.pop().unwrap_or_else(|| Ok(interrupted(leg.id)));
 
         if let Ok(receipt) = &mut result {
             receipt.complete_accounts(till.as_ref());
@@ -126,7 +126,7 @@ impl Client {
         let Delivery { wait, together, tells_balance, tells_accounts, .. } = delivery;
         // Requests for a node that has left the bank wait until its heir has taken over the accounts (R18).
         let has_left = |home: &NodeId| self.directory.serving_node(*home) != *home;
-        let homes = legs.iter().map(|leg| leg.payment.from.home());
+        let homes = legs.iter().map(|leg| leg.from.home());
         let group_home = if together { homes.max_by_key(has_left) } else { None };
         let requests: Vec<_> =
             legs.iter().map(|leg| LegRequest { leg, group_home, tells_balance, tells_accounts }).collect();

@@ -25,7 +25,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep_until};
 use tracing::debug;
 
-use super::receipt::Receipt;
+use super::receipt::{Receipt, interrupted};
 use crate::client::attempt::GRACE;
 use crate::client::connections::calls::BatchResult;
 use crate::client::connections::connection::NodeConnection;
@@ -103,6 +103,20 @@ struct RequestQueue<'a, T> {
 }
 
 impl Client {
+    /// Sends an opening or a change of state to the site of its account.
+    ///
+    /// The home can use a new account at once, unless its name begins with a word and a hyphen that are new to the
+    /// bank. Other nodes can once it is settled.
+    pub(in crate::client) async fn send_account_request(
+        &self,
+        request: AccountRequest<'_>,
+        wait: Wait,
+        deadline: Duration,
+    ) -> Result<Receipt, ClientError> {
+        let result = self.orders(&[request], wait, deadline, false).await.pop();
+        result.unwrap_or_else(|| Ok(interrupted(request.id))).map(Receipt::of_account_order)
+    }
+
     /// Sends requests to their homes. With `wants_enforcement`, the homes refuse requests that they have not decided by
     /// the deadline.
     pub(in crate::client) async fn orders<T: ClientOrder>(

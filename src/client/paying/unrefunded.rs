@@ -51,19 +51,18 @@ impl Client {
     ) {
         let mut by_site: BTreeMap<RefundingSites, Vec<(Transfer, &mut Receipt)>> = BTreeMap::new();
         for (leg, result) in legs.iter().zip(results) {
-            let payment = &leg.payment;
             if let Ok(receipt) = result
                 && let Some(id) = receipt.id
                 && is_worth_asking(receipt, legs.len(), round)
                 && leg.can_be_refunded()
                 && leg.others.is_empty()
-                && self.attempt.is_unresponsive(payment.to.home()) == (round == Round::Fallback)
+                && self.attempt.is_unresponsive(leg.to.home()) == (round == Round::Fallback)
             {
-                let earlier = Transfer(id, payment.from, payment.to, payment.amount);
+                let earlier = Transfer(id, leg.from, leg.to, leg.amount);
                 let sites = match round {
-                    Round::Payees if receipt.lacks_refunds => [Some(payment.to.home()), leg.other_refunding_site()],
-                    Round::Payees => [Some(payment.to.home()), None],
-                    Round::Fallback => [Some(payment.from.home()), None],
+                    Round::Payees if receipt.lacks_refunds => [Some(leg.to.home()), leg.other_refunding_site()],
+                    Round::Payees => [Some(leg.to.home()), None],
+                    Round::Fallback => [Some(leg.from.home()), None],
                 };
                 by_site.entry(sites).or_default().push((earlier, receipt));
             }

@@ -18,7 +18,7 @@ use super::{LEGS_AT_ONCE, search_time};
 use crate::client::paying::checked_leg::TopUp;
 use crate::client::paying::forgotten::has_expired;
 use crate::client::paying::keys::reference_for;
-use crate::client::paying::payments::{Payment, interrupted};
+use crate::client::paying::receipt::interrupted;
 use crate::client::paying::sending::LegResult;
 use crate::client::paying::transfers::AccountRequest;
 use crate::client::{
@@ -63,7 +63,7 @@ impl Client {
             let result_of = |(leg, opening): (&CheckedLeg, AfterOpening)| match (opening, &failure_of_group) {
                 (Break(failure), _) => for_leg(leg, failure, false),
                 (Continue(_), Some(failure)) => for_leg(leg, failure.clone(), true),
-                (Continue(_), None) => results.next().unwrap_or_else(|| Ok(interrupted(leg.id()))),
+                (Continue(_), None) => results.next().unwrap_or_else(|| Ok(interrupted(leg.id))),
             };
             legs.iter().zip(openings).map(result_of).collect()
         })
@@ -97,7 +97,7 @@ impl Client {
             return Continue(leg.top_up);
         }
 
-        let Payment { id, from, to, ref details, .. } = leg.payment;
+        let CheckedLeg { id, from, to, ref details, .. } = *leg;
         let (mut id, reference) = opening_for(id, from, details.reference.as_deref());
         let account = to.whole();
 
@@ -133,7 +133,7 @@ impl Client {
     /// Gives a leg the refusal of its opening, unless its payer has used the reference. That happens after a resale, and
     /// below format level 6, where an opening has no reference by which a retry is known (K5).
     async fn refuse_unless_paid(&self, leg: &CheckedLeg, mut refusal: Receipt, delivery: Delivery) -> AfterOpening {
-        let Payment { id, from, ref details, .. } = leg.payment;
+        let CheckedLeg { id, from, ref details, .. } = *leg;
         if details.reference.is_some() {
             let key = Details { reference: details.reference.clone(), ..Details::default() };
             match self.find_use(from, &key, delivery.left()).await {
@@ -154,9 +154,9 @@ impl Client {
 
     /// Returns the accounts for the receipt of a leg that is not sent, as far as its site tells them (Q6).
     async fn read_accounts(&self, leg: &CheckedLeg, delivery: Delivery) -> Vec<ReceiptAccount> {
-        let site = leg.payment.from.home();
+        let site = leg.from.home();
         let mut accounts = Vec::new();
-        let named: Vec<_> = leg.payers().map(|payer| (payer, true)).chain([(leg.payment.to, false)]).collect();
+        let named: Vec<_> = leg.payers().map(|payer| (payer, true)).chain([(leg.to, false)]).collect();
         for (part, is_payer) in named {
             let question =
                 CallBody::WholeBalance { account: part.whole(), read: ReadLevel::Local, seen: Height(0), within_ms: 0 };
@@ -229,11 +229,11 @@ fn opening_for(id: TransferId, payer: AccountId, reference: Option<&str>) -> (Tr
 /// Turns the result of an opening into that of a leg. With `is_of_other_leg`, the leg is refused only with its group.
 fn for_leg(leg: &CheckedLeg, opening: LegResult, is_of_other_leg: bool) -> LegResult {
     let mut receipt = match opening {
-        Err(ClientError::Conflict(_)) => Err(ClientError::Conflict(leg.id())),
+        Err(ClientError::Conflict(_)) => Err(ClientError::Conflict(leg.id)),
         result => result,
     }?;
     match &mut receipt.outcome {
-        Outcome::Unknown(unknown) => unknown.id = leg.id(),
+        Outcome::Unknown(unknown) => unknown.id = leg.id,
         Outcome::Refused(grounds) if is_of_other_leg => {
             *grounds = Grounds::new(Refusal::Together, grounds.height().unwrap_or_default());
         }

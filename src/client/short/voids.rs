@@ -66,8 +66,8 @@ impl Client {
     ) -> BoxFuture<'a, bool> {
         Box::pin(async move {
             // While the reference is unused, a conflict can only be about the id.
-            let key = crate::client::Details { reference: leg.payment.details.reference.clone(), ..Default::default() };
-            if result.is_ok() || !matches!(self.find_use(leg.payment.from, &key, delivery.left()).await, Ok(Some(_))) {
+            let key = crate::client::Details { reference: leg.details.reference.clone(), ..Default::default() };
+            if result.is_ok() || !matches!(self.find_use(leg.from, &key, delivery.left()).await, Ok(Some(_))) {
                 return true;
             }
 
@@ -83,13 +83,16 @@ impl Client {
         while let Some(at) = legs.iter().zip(&*results).position(|(leg, result)| leg.may_be_outdated(result)) {
             if delivery.left().is_zero() {
                 let why = "Nothing was refunded, because other refunds of the payment are in progress. Try again.";
-                let error = NodeError::undecided(legs[at].payment.from.home(), FailureCode::NotReady, why);
+                let error = NodeError::undecided(legs[at].from.home(), FailureCode::NotReady, why);
                 return results.fill(Err(ClientError::NotReady(error)));
             }
 
             let is_changed = match self.plan_again(legs, results, delivery).await {
                 Ok(next) => {
-                    let is_changed = next.iter().zip(&*legs).any(|(next, last)| next.payment != last.payment);
+                    let is_changed = next.iter().zip(&*legs).any(|(next, last)| {
+                        (next.id, next.from, next.to, next.amount, &next.details)
+                            != (last.id, last.from, last.to, last.amount, &last.details)
+                    });
                     // After a conflict, the same plan shows that the reference belongs to another request.
                     if !is_changed && results[at].is_err() {
                         return;
@@ -103,7 +106,7 @@ impl Client {
 
             if is_changed {
                 for leg in legs.iter_mut() {
-                    leg.payment.id = self.new_id_for(leg.payment.from);
+                    leg.id = self.new_id_for(leg.from);
                 }
                 results.clone_from_slice(&self.dispatch(legs, delivery).await);
             } else {
@@ -122,12 +125,12 @@ impl Client {
         let mut legs = legs.to_vec();
         for (leg, result) in legs.iter_mut().zip(results) {
             let Some(mut short) = leg.planned.as_ref().and_then(|planned| planned.void.clone()) else { continue };
-            short.details.order_key = leg.payment.details.order_key;
+            short.details.order_key = leg.details.order_key;
             self.look_up(self.known_till().as_ref(), &mut short, delivery).await;
-            let next = short.check(|_| leg.id())?;
+            let next = short.check(|_| leg.id)?;
             if delivery.together {
                 // The group has chosen the site of all its legs.
-                leg.payment.amount = next.payment.amount;
+                leg.amount = next.amount;
                 leg.planned = next.planned;
             } else {
                 *leg = next;
@@ -137,7 +140,7 @@ impl Client {
                 && let Some(Refusal::RefundTooLarge { left: Some(left) }) = receipt.refusal()
                 && leg.is_void()
             {
-                leg.payment.amount = leg.payment.amount.min(left);
+                leg.amount = leg.amount.min(left);
             }
         }
         deduct_earlier_refunds(&mut legs);
@@ -149,11 +152,11 @@ impl Client {
 fn deduct_earlier_refunds(legs: &mut [CheckedLeg]) {
     for at in 1..legs.len() {
         let (earlier, [leg, ..]) = legs.split_at_mut(at) else { continue };
-        let sale = |leg: &CheckedLeg| (leg.payment.details.refund_of, leg.payment.from.whole());
-        let refunded = sum(earlier.iter().filter(|other| sale(other) == sale(leg)).map(|other| other.payment.amount));
+        let sale = |leg: &CheckedLeg| (leg.details.refund_of, leg.from.whole());
+        let refunded = sum(earlier.iter().filter(|other| sale(other) == sale(leg)).map(|other| other.amount));
         match &mut leg.planned {
-            Some(planned) if planned.void.is_some() && refunded >= leg.payment.amount => planned.void = None,
-            Some(planned) if planned.void.is_some() => leg.payment.amount = leg.payment.amount.saturating_sub(refunded),
+            Some(planned) if planned.void.is_some() && refunded >= leg.amount => planned.void = None,
+            Some(planned) if planned.void.is_some() => leg.amount = leg.amount.saturating_sub(refunded),
             _ => {}
         }
     }

@@ -21,7 +21,7 @@ use crate::client::paying::checked_leg::CheckedLeg;
 use crate::client::paying::checked_leg::SiteChoice;
 use crate::client::paying::delivery::Delivery;
 use crate::client::paying::forgotten::Fate;
-use crate::client::paying::payments::{Payment, interrupted};
+use crate::client::paying::receipt::interrupted;
 use crate::client::paying::sending::LegResult;
 use crate::client::{Client, ClientError, Outcome, Receipt, Refusal};
 use crate::types::AccountId;
@@ -35,7 +35,7 @@ type Routed<'a> = (Cow<'a, [CheckedLeg]>, Vec<LegResult>);
 impl CheckedLeg {
     /// Returns the kind of the leg, if more than one site could decide it.
     fn site_request_kind(&self) -> Option<SiteRequestKind> {
-        let Payment { from, details, .. } = &self.payment;
+        let Self { from, details, .. } = self;
         match (self.kind.replaced_hold(), details.from_hold) {
             // The site of such a leg is fixed.
             _ if self.manner.is_alone || self.site_choice == SiteChoice::Pinned => None,
@@ -80,7 +80,7 @@ impl Client {
             let route = |index: usize| async move {
                 match requests[index] {
                     Some(request) => self.route(&router_until(routed_by), request, &legs[index]).await,
-                    None => Route::To(legs[index].payment.from),
+                    None => Route::To(legs[index].from),
                 }
             };
             let routes: Vec<_> = iter(0..legs.len()).map(route).buffered(INQUIRIES_MAX).collect().await;
@@ -100,7 +100,7 @@ impl Client {
                 let leg = &legs[index];
                 let answer = if let Route::To(_) = route { results.next() } else { None };
                 async move {
-                    let answer = answer.unwrap_or_else(|| Ok(interrupted(leg.id())));
+                    let answer = answer.unwrap_or_else(|| Ok(interrupted(leg.id)));
                     let Some(request) = requests[index] else { return (leg.clone(), answer) };
                     let (at_site, result) = match route {
                         Route::To(part) => {
@@ -118,8 +118,7 @@ impl Client {
                         Route::Ended(result) => (leg.clone(), *result),
                     };
                     // The receipt of a hold names its payer only if that is not the part which the leg names.
-                    let is_news =
-                        |payer: &AccountId| request.kind != SiteRequestKind::Hold || *payer != leg.payment.from;
+                    let is_news = |payer: &AccountId| request.kind != SiteRequestKind::Hold || *payer != leg.from;
                     (at_site, result.map(|receipt| Receipt { payer: receipt.payer.filter(is_news), ..receipt }))
                 }
             };
@@ -141,15 +140,15 @@ impl Client {
 
     /// Returns the result of a leg for which the router has searched the chain, with the leg at the site of its entry.
     async fn answer_from_chain(&self, leg: &CheckedLeg, fate: Fate, delivery: Delivery) -> (CheckedLeg, LegResult) {
-        let Fate::Made { entries, .. } = &fate else { return (leg.clone(), self.answer_to_leg(leg, leg.id(), fate)) };
+        let Fate::Made { entries, .. } = &fate else { return (leg.clone(), self.answer_to_leg(leg, leg.id, fate)) };
         let leg = leg.at_site_of(entries[0].from);
 
         // The router has found the entry of only one payer.
         let result = match leg.others.is_empty() {
-            true => self.answer_to_leg(&leg, leg.id(), self.with_hold_state(&leg, fate).await),
-            false => self.find_entries(&leg, leg.id(), delivery.left()).await,
+            true => self.answer_to_leg(&leg, leg.id, self.with_hold_state(&leg, fate).await),
+            false => self.find_entries(&leg, leg.id, delivery.left()).await,
         };
-        let result = result.map(|receipt| receipt.or_by(leg.payment.from));
+        let result = result.map(|receipt| receipt.or_by(leg.from));
         (leg, result)
     }
 
@@ -174,7 +173,7 @@ impl Client {
             let request = router.best_known(&requests).unwrap_or(requests[0]);
 
             let mut own_results = Vec::new();
-            let with_reference = legs.iter().find(|leg| leg.payment.details.is_invoice()).unwrap_or(&legs[lead]);
+            let with_reference = legs.iter().find(|leg| leg.details.is_invoice()).unwrap_or(&legs[lead]);
             let of_lead = match self.route(&router, request, with_reference).await {
                 Route::To(mut part) => {
                     own_results = self.decide_at(legs, part, delivery).await;
@@ -218,7 +217,7 @@ impl Client {
     async fn decide_at(&self, legs: &[CheckedLeg], part: AccountId, delivery: Delivery) -> Vec<LegResult> {
         let routed = at_site_of(legs, part);
         let results = self.decide_legs(&routed, delivery).await.into_iter().zip(&routed);
-        results.map(|(result, leg)| Ok(result?.or_by(leg.payment.from))).collect()
+        results.map(|(result, leg)| Ok(result?.or_by(leg.from))).collect()
     }
 
     /// Returns the result of a leg of a group, given that of the leading leg, which did not come from the group's site.
@@ -227,9 +226,9 @@ impl Client {
         match (&mut receipt.outcome, receipt.payer) {
             (Outcome::Approved(_), Some(part)) => {
                 let leg = leg.at_site_of(part);
-                return Ok(self.find_entries(&leg, leg.id(), within).await?.by(leg.payment.from));
+                return Ok(self.find_entries(&leg, leg.id, within).await?.by(leg.from));
             }
-            (Outcome::Unknown(unknown), _) => unknown.id = leg.id(),
+            (Outcome::Unknown(unknown), _) => unknown.id = leg.id,
             _ => {}
         }
         Ok(receipt)
@@ -239,7 +238,7 @@ impl Client {
     /// leg goes to the site that it names.
     fn site_requests(&self, leg: &CheckedLeg, kind: Option<SiteRequestKind>, delivery: Delivery) -> Vec<SiteRequest> {
         let Some(kind) = kind else { return Vec::new() };
-        let sent_id = if delivery.has_new_ids { None } else { self.sent_id(leg.id()) };
+        let sent_id = if delivery.has_new_ids { None } else { self.sent_id(leg.id) };
         if kind == SiteRequestKind::Hold && sent_id.is_none() {
             return Vec::new();
         }
@@ -256,20 +255,20 @@ impl Client {
         result: LegResult,
         delivery: Delivery,
     ) -> (CheckedLeg, LegResult) {
-        let named = leg.payment.from;
+        let named = leg.from;
         let routed = leg.at_site_of(part);
         if let Ok(Some(Refusal::UnknownAccount { account })) = result.as_ref().map(Receipt::refusal)
             && account == named.whole()
             && leg.is_order_at_site()
             && leg.is_ordinary()
-            && routed.payment.from != named
+            && routed.from != named
             && let Some(as_named) = self.decide_legs(std::slice::from_ref(leg), delivery).await.pop()
             && !matches!(as_named, Err(ClientError::NoNode(_)))
         {
             return (leg.clone(), as_named);
         }
 
-        let result = result.map(|receipt| receipt.or_by(routed.payment.from));
+        let result = result.map(|receipt| receipt.or_by(routed.from));
         (routed, result)
     }
 }
@@ -283,11 +282,11 @@ fn at_site_of(legs: &[CheckedLeg], part: AccountId) -> Vec<CheckedLeg> {
 fn is_group_at_site(legs: &[CheckedLeg]) -> bool {
     let payers = || legs.iter().flat_map(CheckedLeg::payers);
     let can_move = |leg: &CheckedLeg| {
-        let is_payment = leg.payment.details.is_ordinary_payment() && !leg.manner.is_alone;
+        let is_payment = leg.details.is_ordinary_payment() && !leg.manner.is_alone;
         let names_site = leg.site_choice != SiteChoice::Open || leg.payers().all(|payer| payer.is_remote_part());
-        is_payment && names_site && payers().all(|payer| payer != leg.payment.to)
+        is_payment && names_site && payers().all(|payer| payer != leg.to)
     };
-    legs.iter().any(|leg| leg.payment.details.is_invoice())
+    legs.iter().any(|leg| leg.details.is_invoice())
         && payers().any(|payer| payer.is_remote_part())
         && legs.iter().all(can_move)
 }

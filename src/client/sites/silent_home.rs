@@ -46,7 +46,7 @@ impl Client {
             return None;
         }
         let until = Instant::now() + patience;
-        let key = &Details { reference: leg.payment.details.reference.clone(), ..Details::default() };
+        let key = &Details { reference: leg.details.reference.clone(), ..Details::default() };
         let has_reference = async |part: AccountId| {
             for payer in leg.payers().filter_map(|payer| payer.whole().at(part.home()).ok()) {
                 let reply =

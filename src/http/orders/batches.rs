@@ -279,7 +279,7 @@ impl BatchSender<'_> {
 
         let mut outcomes = Vec::with_capacity(results.len());
         for ((leg, result), position) in batch.checked.sendable.iter().zip(results).zip(positions) {
-            let mut outcome = match outcome_of_receipt(leg.id(), asked(leg), self.wait, result) {
+            let mut outcome = match outcome_of_receipt(leg.id, asked(leg), self.wait, result) {
                 Ok(outcome) => outcome,
                 // All errors that reach this line mean that this attempt has executed nothing.
                 Err(error) => {
@@ -348,8 +348,8 @@ impl BatchSender<'_> {
 }
 
 fn not_sent(leg: &CheckedLeg, reason: ReasonJson) -> Box<OutcomeJson> {
-    let outcome = OutcomeJson::without_entry(leg.id(), OutcomeCode::NotSent, reason);
-    Box::new(outcome.asked(&leg.action(), Some(&leg.payment.details)).of_leg(leg))
+    let outcome = OutcomeJson::without_entry(leg.id, OutcomeCode::NotSent, reason);
+    Box::new(outcome.asked(&leg.action(), Some(&leg.details)).of_leg(leg))
 }
 
 /// Reports a row as unknown. Released packages would take `not_sent` for proof that no earlier attempt has paid.

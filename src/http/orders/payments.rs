@@ -154,7 +154,7 @@ pub(in crate::http) async fn send(client: &Client, prepared: &PreparedLeg<'_>) -
 pub(in crate::http) type AskedAction<'a> = (Action, Option<&'a Details>);
 
 pub(in crate::http) fn asked(leg: &CheckedLeg) -> AskedAction<'_> {
-    (leg.action(), Some(&leg.payment.details))
+    (leg.action(), Some(&leg.details))
 }
 
 /// Sends a change of an account, and returns its outcome with these details.

@@ -14,7 +14,6 @@ use crate::cli::commands::shared::suggestions;
 use crate::cli::commands::{DeadlineArgs, NodesArgs, WaitArg};
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, Report};
-use crate::client::payments::Payment;
 use crate::client::{
     CheckedLeg, Client, ClientError, HoldState, OneLeg, Order, Outcome, PreparedLeg, Receipt, Refusal, Unknown, Why,
 };
@@ -256,7 +255,7 @@ pub(in crate::cli::commands) async fn ask<T>(
     };
 
     // Any site may make a payment with a reference, so the messages name the account.
-    let Payment { to, amount, ref details, .. } = order.payment;
+    let CheckedLeg { to, amount, ref details, .. } = *order;
     let from = order.action().account();
     // A *routed payment* has a reference and names a site. The account's home decides it, or another site stands in.
     let is_order = order.is_order_at_site();
@@ -332,16 +331,16 @@ pub(in crate::cli::commands) async fn ask<T>(
 fn describe(leg: &CheckedLeg, action: Action) -> String {
     let replaced = leg.kind.replaced_hold().map(|old| format!(" instead of {old}")).unwrap_or_default();
     // A retry keeps the metadata of the first attempt, so this request cannot tell what is stored.
-    let details = Details { metadata: Metadata::default(), ..leg.payment.details.clone() };
+    let details = Details { metadata: Metadata::default(), ..leg.details.clone() };
     request_text_of(leg, &action) + &details_text(Some(&details)) + &replaced
 }
 
 /// Returns a line of advice for a request that was interrupted, or whose deadline passed without an answer.
 fn advice_on_ending(leg: &CheckedLeg, id: TransferId, why: &Why, typed: Typed) -> String {
-    let details = &leg.payment.details;
+    let details = &leg.details;
 
     // Cancelling covers only one id, and an earlier attempt with the same reference has another.
-    let is_release = RequestKind::of(details, leg.payment.amount).is_release();
+    let is_release = RequestKind::of(details, leg.amount).is_release();
     let has_flag = typed == Typed::CommandLine && !is_release;
     let remedy = match has_flag && (details.reference.is_some() || *why == Why::Interrupted) {
         true => give_up_command(id),
@@ -428,7 +427,7 @@ fn finished_for(
     if receipt.is_approved()
         && let Some(leg) = leg
     {
-        outcome = outcome.answering((&leg.action(), Some(&leg.payment.details)), receipt.payer).of_leg(leg);
+        outcome = outcome.answering((&leg.action(), Some(&leg.details)), receipt.payer).of_leg(leg);
     }
 
     // A void may have been repeated under another id.

@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::client::paying::decision::{Decision, decision};
 use crate::client::paying::forgotten::has_expired;
-use crate::client::paying::payments::interrupted;
+use crate::client::paying::receipt::interrupted;
 use crate::client::reading::asking::{Missed, MoreAnswers, Retry, is_impossible_part};
 use crate::client::{Client, ClientError, NodeError, Outcome, Payer, Receipt, Refusal, Unknown, Why, moment_after};
 use crate::ledger::Answer;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::client::paying::payments::interrupted;
+use crate::client::paying::receipt::interrupted;
 use crate::client::paying::transfers::Cancelling;
 use crate::client::{Client, ClientError, Outcome, Payer, Receipt, Unknown, Why, moment_after};
 use crate::ledger::{Verdict, Wait};

@@ -76,11 +76,11 @@ impl ClientOrder for LegRequest<'_> {
     const PER_CALL_MAX: usize = TRANSFERS_MAX;
 
     fn id(&self) -> TransferId {
-        self.leg.id()
+        self.leg.id
     }
 
     fn home(&self) -> NodeId {
-        self.group_home.unwrap_or(self.leg.payment.from.home())
+        self.group_home.unwrap_or(self.leg.from.home())
     }
 
     fn is_together(&self) -> bool {
@@ -93,7 +93,7 @@ impl ClientOrder for LegRequest<'_> {
         let mut are_bare = true;
         let fits = |Self { leg, .. }: &Self| {
             transfers += 1 + leg.others.len();
-            are_bare &= leg.is_ordinary() && leg.sale().is_none() && leg.payment.details.is_empty();
+            are_bare &= leg.is_ordinary() && leg.sale().is_none() && leg.details.is_empty();
             let transfers_max = if are_bare { TRANSFERS_MAX } else { DESCRIBED_MAX };
             transfers <= transfers_max
         };
@@ -124,9 +124,9 @@ fn call_of_ordinary_legs(orders: &[LegRequest<'_>], together: bool, terms: Terms
     for (index, LegRequest { leg, .. }) in (0..).zip(orders) {
         transfers.extend(leg.transfers());
         // The details of the first leg carry the size of a group, so they stay even if they are empty.
-        if (together && index == 0) || !leg.payment.details.is_empty() {
+        if (together && index == 0) || !leg.details.is_empty() {
             details.reserve_exact(orders.len() - index as usize);
-            details.push((index, leg.payment.details.clone()));
+            details.push((index, leg.details.clone()));
         }
     }
     let Some((_, first)) = details.first_mut() else { return Transfer::ask(&transfers, terms) };

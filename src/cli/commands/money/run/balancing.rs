@@ -10,8 +10,7 @@ use super::corrected::total_note;
 use super::kept_flags::RepeatFlags;
 use crate::cli::commands::shared::long_reference::fit_reference;
 use crate::cli::commands::shared::sending::{TypedAmount, parse_amount};
-use crate::client::payments::Payment;
-use crate::client::{CheckedLeg, OneLeg};
+use crate::client::{CheckedLeg, OneLeg, Transfer};
 use crate::input::table::TableOptions;
 use crate::input::triplets::{Triplet, TripletLine};
 use crate::ledger::details::check_visible;
@@ -148,7 +147,7 @@ impl LineFlags {
             ..OneLeg::new(payers, payees, *amount)
         };
         let leg = leg.check(|_| 0.into()).map_err(|error| error.to_string())?;
-        *from = leg.payment.from;
+        *from = leg.from;
         Ok(leg.others)
     }
 
@@ -165,8 +164,7 @@ impl LineFlags {
         others: Vec<AccountId>,
     ) -> Option<Box<CheckedLeg>> {
         let is_balancing = !others.is_empty() || !self.are_ordinary();
-        let payment = || Payment::new(0.into(), from, to, amount).with(details.clone());
-        is_balancing
-            .then(|| CheckedLeg { others, price: self.price(), manner: self.manner(), ..payment().into() }.into())
+        let leg = || CheckedLeg::new(Transfer(0.into(), from, to, amount), details.clone());
+        is_balancing.then(|| CheckedLeg { others, price: self.price(), manner: self.manner(), ..leg() }.into())
     }
 }

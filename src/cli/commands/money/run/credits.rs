@@ -83,7 +83,7 @@ impl UnsettledCredits {
 
         // Each read settles the logs of all sites that it reaches.
         let mut funds = Amount::ZERO;
-        for account in leg.payers().chain((leg.price == Price::FillTo).then_some(leg.payment.to)) {
+        for account in leg.payers().chain((leg.price == Price::FillTo).then_some(leg.to)) {
             if credits.is_empty() {
                 return None;
             }
@@ -93,7 +93,7 @@ impl UnsettledCredits {
             let reachable = balance.parts.iter().filter(|part| !balance.not_heard.contains(&part.site));
             funds = sum([funds, sum(reachable.map(PartBalance::free)).saturating_sub(balance.owed)]);
         }
-        if funds >= leg.payment.amount {
+        if funds >= leg.amount {
             return None;
         }
 

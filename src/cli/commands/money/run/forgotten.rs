@@ -132,7 +132,7 @@ impl ForgottenPayments {
         // A line that was paid without a reference matches with any, because early releases ignored that column.
         let mut leg = line.leg(id);
         if entries[0].details.as_ref().is_none_or(|details| details.reference.is_none())
-            && leg.payment.details.reference.take().is_some()
+            && leg.details.reference.take().is_some()
         {
             self.has_unprotected_line.set(true);
         }

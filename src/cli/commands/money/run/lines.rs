@@ -19,7 +19,6 @@ use super::repeats::{LineNumbers, Repeats};
 use super::respelled::RespelledLines;
 use super::rounded::DoubtfulPayment;
 use crate::cli::{CommandFailure, remark};
-use crate::client::payments::Payment;
 use crate::client::{CheckedLeg, Client, Transfer};
 use crate::input::table::{ColumnUses, RoundNumber, SkippedRows, TableOptions};
 use crate::input::triplets::{Reader, Triplet, TripletError, TripletFault};
@@ -89,7 +88,7 @@ impl TransferLine {
     /// Returns the leg of the line under this id.
     pub(super) fn leg(&self, id: TransferId) -> CheckedLeg {
         let Triplet { from, to, amount } = self.triplet;
-        let ordinary = || Payment::new(id, from, to, amount).with(self.details.clone()).into();
+        let ordinary = || CheckedLeg::new(Transfer(id, from, to, amount), self.details.clone());
         self.balancing.as_ref().map_or_else(ordinary, |leg| leg.with_id(id))
     }
 

@@ -60,7 +60,7 @@ fn fund_later_lines(lines: &mut [TransferLine], is_customer: impl Fn(AccountId) 
         let Triplet { from, to, .. } = line.triplet;
         let part = to.at(from.home()).ok().filter(|part| later_payers.contains(part) && is_customer(to));
         if let (Some(part), Some(leg)) = (part, line.balancing.as_mut().filter(|leg| leg.manner.is_alone)) {
-            leg.payment.to = part;
+            leg.to = part;
             line.triplet.to = part;
         }
         later_payers.extend(line.triplets().map(|triplet| triplet.from));
@@ -115,9 +115,8 @@ impl Homes {
 
         // The first id of a line may still be new for its own payer. Unless a probe uses it up, a process that sends
         // the line without its group would pay it again. A reference prevents that too.
-        let exposed =
-            legs.iter().filter(|leg| self.ids.step_of(leg.id()) == 0 && leg.payment.details.reference.is_none());
-        let probed = self.forgotten.probe(exposed.map(|leg| (leg.payment.from, leg.id())).collect()).await;
+        let exposed = legs.iter().filter(|leg| self.ids.step_of(leg.id) == 0 && leg.details.reference.is_none());
+        let probed = self.forgotten.probe(exposed.map(|leg| (leg.from, leg.id)).collect()).await;
 
         let ids = ids.flat_map(|(payers, id)| payers.iter().map(move |payer| (*payer, id)));
         let learned = self.forgotten.learn(ids).await;

@@ -6,8 +6,7 @@ use tokio::time::Instant;
 use crate::cli::commands::money::run::results::exit_status;
 use crate::cli::commands::money::transfer::sentence;
 use crate::cli::{Finished, Output, Report, conclude};
-use crate::client::payments::Payment;
-use crate::client::{ClientError, Outcome, Receipt};
+use crate::client::{CheckedLeg, ClientError, Outcome, Receipt};
 use crate::input::approvals::{ApprovalKind, LostApproval};
 use crate::input::table::SkippedRows;
 use crate::ledger::{Action, Details, Metadata};
@@ -28,7 +27,7 @@ pub(super) enum RowEnd {
     /// The row has nothing left to do, for this reason.
     Needless(&'static str),
     /// The pay-out with this id has paid more than the row, and the refund of the difference was not approved.
-    Overpaid(TransferId, Box<Payment>),
+    Overpaid(TransferId, Box<CheckedLeg>),
     /// The site has rejected the row's id as too old, instead of accepting it as a repetition.
     Expired,
     /// An earlier row is not decided.

@@ -6,9 +6,8 @@ use std::time::Duration;
 
 use super::report::RowEnd;
 use super::{ReplayRow, TableReplay};
-use crate::client::payments::Payment;
 use crate::client::{
-    AccountRequest, CheckedLeg, Client, ClientError, Delivery, Outcome, Receipt, Refusal, Unknown, Why,
+    AccountRequest, CheckedLeg, Client, ClientError, Delivery, Outcome, Receipt, Refusal, Transfer, Unknown, Why,
 };
 use crate::input::approvals::ApprovalKind;
 use crate::ledger::split::refund_part_id;
@@ -26,7 +25,7 @@ struct RowSender {
 
 impl ReplayRow {
     /// Returns the entries of the row, as its home has made them (L15, L16).
-    fn payments(&self) -> Vec<Payment> {
+    fn payments(&self) -> Vec<CheckedLeg> {
         let id = self.approval.id;
         let mut parts = self.approval.parts.clone();
         let details = &self.approval.details;
@@ -35,9 +34,11 @@ impl ReplayRow {
             parts.reverse();
         }
         let payment = |(index, PaymentPart { from, to, amount }): (usize, PaymentPart)| match is_refund && index > 0 {
-            true => Payment::new(refund_part_id(id, index), from, to, amount)
-                .with(Details { reference: None, ..details.clone() }),
-            false => Payment::new(id, from, to, amount).with(details.clone()),
+            true => leg_of(
+                Transfer(refund_part_id(id, index), from, to, amount),
+                Details { reference: None, ..details.clone() },
+            ),
+            false => leg_of(Transfer(id, from, to, amount), details.clone()),
         };
         parts.into_iter().enumerate().map(payment).collect()
     }
@@ -57,8 +58,7 @@ impl ReplayRow {
             None => others.extend(approval.parts[1..].iter().map(|part| part.from)),
         }
         let amount = if price == Price::All { Amount::new(u64::MAX) } else { approval.amount() };
-        let payment = Payment::new(approval.id, from, to, amount).with(approval.details.clone());
-        CheckedLeg { others, price, ..leg_of(payment) }
+        CheckedLeg { others, price, ..leg_of(Transfer(approval.id, from, to, amount), approval.details.clone()) }
     }
 
     /// Returns the result of the row, for which some refusals mean that all is as it should be.
@@ -77,9 +77,9 @@ impl ReplayRow {
 }
 
 /// Returns the leg of a payment. A shop that refunds another one's sale finds the seller's account by itself (C6).
-fn leg_of(payment: Payment) -> CheckedLeg {
-    let mut leg = CheckedLeg::from(payment);
-    leg.manner.is_alone = leg.payment.details.paid_to.take().is_some();
+fn leg_of(transfer: Transfer, details: Details) -> CheckedLeg {
+    let mut leg = CheckedLeg::new(transfer, details);
+    leg.manner.is_alone = leg.details.paid_to.take().is_some();
     leg
 }
 
@@ -179,15 +179,14 @@ impl RowSender {
     }
 
     /// Makes all of these payments or none, and returns an answer for each.
-    async fn pay(&self, payments: &[Payment]) -> Vec<Answer> {
-        let legs: Vec<_> = payments.iter().cloned().map(leg_of).collect();
-        let together = payments.len() > 1;
+    async fn pay(&self, legs: &[CheckedLeg]) -> Vec<Answer> {
+        let together = legs.len() > 1;
         let named: Vec<_> = legs.iter().cloned().map(CheckedLeg::with_reference_kind).collect();
         let answers = self.client.prepare_rows(&named, self.delivery().together(together)).send().await;
         match answers.first() {
             // Below format level 6, the reference of a hold is only a text (K2).
             Some(Err(error)) if error.code() == "version" && named != legs => {
-                self.client.prepare_rows(&legs, self.delivery().together(together)).send().await
+                self.client.prepare_rows(legs, self.delivery().together(together)).send().await
             }
             _ => answers,
         }
@@ -247,7 +246,7 @@ impl RowSender {
             };
             let reference = Some(format!("surplus {} of {id}", index + 1).into());
             let details = Details { reference, refund_of: Some(id), ..Details::default() };
-            let refund = Payment::new(refund_part_id(id, index + 1), part.to, part.from.whole(), surplus).with(details);
+            let refund = leg_of(Transfer(refund_part_id(id, index + 1), part.to, part.from.whole(), surplus), details);
             match self.pay(std::slice::from_ref(&refund)).await.pop() {
                 Some(Ok(refunded)) if refunded.is_approved() => {
                     receipt.paid = receipt.paid.and_then(|paid| paid.checked_sub(surplus));
