@@ -46,10 +46,11 @@ use clap::error::{ContextKind, ContextValue};
 use clap::{Parser, Subcommand, ValueEnum};
 
 use crate::client::{FromNode, Gaps};
-use crate::output::json::GapsJson;
+use crate::output::json::{Code, GapsJson};
 use crate::output::render::wording;
 use crate::platform::signals::catch_file_size_signal;
 use crate::types::number::DecimalMark;
+use crate::wire::client::FailureCode;
 pub use config::settings;
 pub use demo::show_page;
 pub use log::LogWriter;
@@ -138,11 +139,15 @@ impl CommandFailure {
     /// Returns the field `error` of the JSON output.
     fn to_json(&self) -> serde_json::Value {
         let mut error = serde_json::json!({ "code": self.code, "message": self.message });
-        // Only an account whose home is unreachable has this status. The released type has no field for the obstacle.
-        if self.code == "unknown_account" && self.status == 3 {
+        // Only an account whose home is unreachable has this status.
+        if self.has_code(FailureCode::UnknownAccount) && self.status == 3 {
             error["obstacle"] = "may_be_new".into();
         }
         error
+    }
+
+    fn has_code<'a>(&self, code: impl Into<Code<'a>>) -> bool {
+        self.code == code.into().name()
     }
 
     const DAMAGE_STATUS: u8 = 5;

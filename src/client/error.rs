@@ -174,6 +174,21 @@ impl ClientError {
         }
     }
 
+    /// Returns true if [`Self::code`] is the name of this code.
+    pub(crate) fn has_code(&self, code: FailureCode) -> bool {
+        match self {
+            Self::NoAddress | Self::NoNode(_) | Self::UnknownNode(_) | Self::Conflict(_) => false,
+            Self::NotReady(error) | Self::WrongPlace(error) | Self::Failed(error) | Self::Late(error) => {
+                error.has_code(code)
+            }
+        }
+    }
+
+    /// Returns true if a node has reported that the account does not exist.
+    pub(crate) fn is_unknown_account(&self) -> bool {
+        self.has_code(FailureCode::UnknownAccount)
+    }
+
     /// Returns the name of the error, for programs.
     pub fn code(&self) -> &'static str {
         match self {
@@ -290,6 +305,16 @@ impl NodeError {
             Self::Garbled { .. } => "garbled",
             Self::Silent { .. } => "timed_out",
             Self::Failed { failure, .. } => failure.code.name(),
+        }
+    }
+
+    /// Returns true if [`Self::code`] is the name of this code.
+    pub(crate) fn has_code(&self, code: FailureCode) -> bool {
+        match self {
+            Self::Version { .. } => code == FailureCode::Version,
+            Self::Silent { .. } => code == FailureCode::TimedOut,
+            Self::Failed { failure, .. } => failure.code == code,
+            _ => false,
         }
     }
 

@@ -3,8 +3,8 @@
 use std::process::{Output, Stdio};
 use std::time::Duration;
 
-use paxos_banking::client::{Refusal};
-use paxos_banking::ledger::{Answer, Approval, Trace, Verdict, Grounds};
+use paxos_banking::client::Refusal;
+use paxos_banking::ledger::{Answer, Approval, Grounds, Trace, Verdict};
 use paxos_banking::types::{Amount, Height, Seq};
 use paxos_banking::wire::client::{Call, CallBody, FailureCode, GenesisPage, LogEntry, ReplyBody, Welcome};
 use serde_json::{Value, json};

@@ -3,7 +3,7 @@
 
 use std::process::{Output, Stdio};
 
-use paxos_banking::client::{Refusal};
+use paxos_banking::client::Refusal;
 use paxos_banking::ledger::{Answer, Grounds};
 use paxos_banking::types::{Amount, Height, Seq};
 use paxos_banking::wire::client::{CallBody, FailureCode, GenesisPage, LogEntry, ReplyBody};

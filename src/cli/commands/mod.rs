@@ -247,7 +247,7 @@ impl From<ClientError> for CommandFailure {
             | ClientError::UnknownNode(_)
             | ClientError::Conflict(_) => 2,
             ClientError::Failed(_) if error.may_be_new() => 3,
-            ClientError::Failed(_) if error.code() == "unknown_account" => 1,
+            ClientError::Failed(_) if error.is_unknown_account() => 1,
             ClientError::Failed(_) => 2,
             ClientError::NoNode(_) | ClientError::NotReady(_) | ClientError::Late(_) => 3,
         };

@@ -24,6 +24,7 @@ use crate::cli::{CommandFailure, Finished, Output};
 use crate::client::{Client, Order, Payer, ReadLevel};
 use crate::ledger::Wait;
 use crate::node::demo::Orders;
+use crate::output::json::Code;
 use crate::types::ShortName;
 use crate::types::text::followed_by;
 
@@ -119,7 +120,7 @@ impl Executor for BankExecutor {
 
                 // The message stays, because the first word may also be a misspelt command.
                 if let Err(failure) = &mut result
-                    && failure.code == "unknown_node"
+                    && failure.has_code(Code::UNKNOWN_NODE)
                     && let Some(question) = suggestions::did_you_mean(&self.client, asked.from).await
                 {
                     failure.message = followed_by(&failure.message, &question);

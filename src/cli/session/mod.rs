@@ -26,6 +26,7 @@ use super::help::{command_for, fit_text};
 use super::signals::{self, Signals};
 use super::{CommandFailure, Finished, Output, Report, conclude, remark_at, typed_ahead};
 use crate::cli::shell::{Command, Grammar, Names, help, nearest, thousands_warning};
+use crate::output::json::Code;
 use crate::types::AccountId;
 use crate::types::text::printable;
 pub(super) use client_commands::ClientCommands;
@@ -373,7 +374,7 @@ impl Session {
     /// Adds a hint if a command was misspelt: `chian 3 5` is parsed as a transfer of an account at a missing home.
     fn suggest_command(&self, failure: &mut CommandFailure, debit: AccountId) {
         let word = debit.home();
-        if failure.code == "unknown_node"
+        if failure.has_code(Code::UNKNOWN_NODE)
             && let Some(command) = command_for(word.as_str()).or_else(|| nearest(word.as_str(), self.grammar))
         {
             failure.message.push_str(&format!(" Did you mean the command {command}?"));

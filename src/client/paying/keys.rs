@@ -293,7 +293,7 @@ impl Client {
 
 /// Returns true if a site is unreachable, starting or busy. A site without a usable index is none of these.
 fn is_outage(error: &ClientError) -> bool {
-    matches!(error, ClientError::NoNode(_) | ClientError::Late(_)) && error.code() != FailureCode::Store.name()
+    matches!(error, ClientError::NoNode(_) | ClientError::Late(_)) && !error.has_code(FailureCode::Store)
 }
 
 fn is_index_behind(error: &NodeError) -> bool {

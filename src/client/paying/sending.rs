@@ -199,7 +199,7 @@ impl Client {
 /// Returns true if a request is sent again under a new id, because its home has rejected the time in the last one. A home
 /// that is only not ready is asked until the deadline.
 fn needs_new_id(result: &LegResult, is_given: bool, ids_used: usize, left: Duration) -> bool {
-    let is_rejected = matches!(result, Err(ClientError::NotReady(error)) if error.code() != FailureCode::Store.name());
+    let is_rejected = matches!(result, Err(ClientError::NotReady(error)) if !error.has_code(FailureCode::Store));
     is_rejected && !left.is_zero() && !is_given && ids_used < IDS_MAX
 }
 

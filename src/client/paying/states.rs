@@ -214,9 +214,7 @@ impl Client {
     /// False if the client may not read the account.
     pub(in crate::client) async fn is_other_account(&self, remote_part: AccountId, until: Instant) -> bool {
         let is_missing = async |account: AccountId| {
-            self.settled_at(remote_part.home(), account, until)
-                .await
-                .is_err_and(|error| error.code() == "unknown_account")
+            self.settled_at(remote_part.home(), account, until).await.is_err_and(|error| error.is_unknown_account())
         };
         is_missing(remote_part.whole()).await && !is_missing(remote_part).await
     }
@@ -266,7 +264,7 @@ impl Client {
             if sites.contains(&self.directory.serving_node(part.home())) {
                 match self.settled_at(node, part, Instant::now() + SITE_WITHIN).await {
                     Ok(balance) => money = money.checked_add(balance.settled)?,
-                    Err(error) if error.code() == "unknown_account" => {}
+                    Err(error) if error.is_unknown_account() => {}
                     Err(_) => return None,
                 }
             }
@@ -316,7 +314,7 @@ impl Client {
             let ask = |within| CallBody::Balance { account, read, seen, within_ms: millis(within) };
             match self.ask(Some(approval.origin), is_settled, SITE_WITHIN, ask).await {
                 Ok((_, ReplyBody::Balance(balance))) => return Some(balance.state),
-                Err(error) if error.code() == "unknown_account" => {}
+                Err(error) if error.is_unknown_account() => {}
                 _ => break,
             }
         }

@@ -325,5 +325,5 @@ pub(in crate::client) fn is_impossible_part(remote_part: AccountId, error: &Clie
 
 /// Returns true if a node has not responded. One that answers with a failure has.
 pub(in crate::client) fn is_unreachable(error: &ClientError) -> bool {
-    matches!(error.code(), "no_node" | "timed_out")
+    matches!(error, ClientError::NoNode(_)) || error.has_code(FailureCode::TimedOut)
 }

@@ -150,7 +150,7 @@ impl Client {
                 return self.ask_any(home, || question.clone(), left()).await;
             }
 
-            let is_unknown = error.code() == FailureCode::UnknownAccount.name();
+            let is_unknown = error.is_unknown_account();
             let can_help =
                 |home: &NodeId| *home != site && self.directory.knows_node(*home) && self.attempt.may_ask(*home);
             let home = match home.map(|home| self.directory.serving_node(home)).filter(can_help) {

@@ -85,7 +85,7 @@ impl Client {
 
     /// Fails if a node lacks the last account of the previous page. That page came from a longer chain then.
     async fn check_knows(&self, node: NodeId, account: AccountId, until: Instant) -> Result<(), ClientError> {
-        if !self.settled_at(node, account, until).await.is_err_and(|error| error.code() == "unknown_account") {
+        if !self.settled_at(node, account, until).await.is_err_and(|error| error.is_unknown_account()) {
             return Ok(());
         }
         let message = format!(

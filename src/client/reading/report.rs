@@ -13,7 +13,7 @@ use self::tally::{NameFilter, PeriodTally};
 use super::heights::Heights;
 use crate::client::{Client, ClientError, FromNode, Gaps, LastHeard, PeriodSums, moment_after};
 use crate::types::{Height, NodeId, Seq, Unit, UnitTable};
-use crate::wire::client::{CallBody, ReplyBody, ReportCall, ReportPage};
+use crate::wire::client::{CallBody, FailureCode, ReplyBody, ReportCall, ReportPage};
 
 /// A request for a report.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -130,7 +130,7 @@ impl Client {
             Err(error) => self
                 .tally_chain(node, query, page_within)
                 .await
-                .map_err(|other| if other.code() == "bad_call" { error } else { other })?,
+                .map_err(|other| if other.has_code(FailureCode::BadCall) { error } else { other })?,
         };
 
         let gaps = Gaps::during(&status, &query.period_ms);

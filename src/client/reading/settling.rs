@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use crate::client::{AccountsQuery, Client, ClientError, Gaps, ReadLevel, millis, moment_after};
 use crate::types::{Height, NodeId};
-use crate::wire::client::{CallBody, ReplyBody, State};
+use crate::wire::client::{CallBody, FailureCode, ReplyBody, State};
 
 /// The result of settling before a read.
 #[derive(Default)]
@@ -60,7 +60,7 @@ impl Client {
             match self.collect_logs(status.node, within).await {
                 Ok(collected) => collected,
                 // This client may neither read an account nor settle.
-                Err(error) if error.code() == "bad_call" => return Ok(PriorSettlement::default()),
+                Err(error) if error.has_code(FailureCode::BadCall) => return Ok(PriorSettlement::default()),
                 Err(_) => (Height(0), unsettled.clone()),
             }
         } else {

@@ -183,7 +183,7 @@ impl Client {
             Ok(ReplyBody::Statement(page)) => page.entries,
             Ok(_) => Vec::new(),
             // The account is so new that the chain of the site lacks it.
-            Err(ClientError::Failed(error)) => return Ok(error.code() == FailureCode::UnknownAccount.name()),
+            Err(ClientError::Failed(error)) => return Ok(error.has_code(FailureCode::UnknownAccount)),
             Err(error) => return Err(error.into()),
         };
         let payments = entries.iter().rev().filter(|entry| entry.other.is_none_or(|other| other.whole() != account));

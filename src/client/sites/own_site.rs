@@ -123,7 +123,7 @@ impl Client {
                     self.known_till().is_some_and(|till| till.site == node) && !status.reaches_majority();
                 return match self.try_once(node, until, ask).await {
                     Ok(told) => Some(Ok(FromNode { node, told })),
-                    Err((error, _)) if is_offline_till && error.code() == "unknown_account" => Some(Err(error)),
+                    Err((error, _)) if is_offline_till && error.is_unknown_account() => Some(Err(error)),
                     Err(_) => None,
                 };
             }
@@ -167,9 +167,7 @@ impl Client {
         let (settled, unknown) = match self.own_statement_page(query, within).await {
             Ok(settled) => (settled, None),
             // The opening of the account may be unsettled, too (A3).
-            Err(error) if error.code() == "unknown_account" => {
-                (self.empty_statement(query, within).await?, Some(error))
-            }
+            Err(error) if error.is_unknown_account() => (self.empty_statement(query, within).await?, Some(error)),
             Err(error) => return Err(error),
         };
         let entries = self.unsettled_entries(settled.node, query, settled.height, within).await?;

@@ -254,7 +254,7 @@ impl<S: Sites> Router<'_, S> {
         match self.sites.find_account(stand_in.home(), account, self.until()).await {
             Ok(()) => Route::To(stand_in),
             // If the account does not exist, somebody else's account may have the name of its remote part (S1).
-            Err(error) if error.code() == "unknown_account" => Route::To(named),
+            Err(error) if error.is_unknown_account() => Route::To(named),
             // This site still stands in for other clients, so a second stand-in could pay the reference again.
             Err(_) => Route::To(account),
         }
@@ -368,13 +368,12 @@ impl<S: Sites> Router<'_, S> {
         }
 
         let until = self.until();
-        let is_missing = |error: &ClientError| error.code() == FailureCode::UnknownAccount.name();
         let mut lacking = Vec::new();
         let mut is_any_behind = false;
         for site in self.survey.able_sites().collect::<Vec<_>>() {
             match self.sites.find_account(site, account, until).await {
-                Err(error) if is_missing(&error) => lacking.push(site),
-                Err(error) if error.code() == FailureCode::NotReady.name() => is_any_behind = true,
+                Err(error) if error.is_unknown_account() => lacking.push(site),
+                Err(error) if error.has_code(FailureCode::NotReady) => is_any_behind = true,
                 _ => return true,
             }
         }
@@ -390,7 +389,7 @@ impl<S: Sites> Router<'_, S> {
 
         // A site answers only if it has all blocks that this client has seen. So a later answer of the witness covers
         // the chains of the sites that were behind.
-        !self.sites.find_account(witness, account, until).await.is_err_and(|error| is_missing(&error))
+        !self.sites.find_account(witness, account, until).await.is_err_and(|error| error.is_unknown_account())
     }
 
     /// Finds the approval of an id for one of these parts, in the chains of the sites that can decide.

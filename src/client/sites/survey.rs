@@ -403,7 +403,7 @@ impl Client {
             let answer = self.recall(&connection, &ids, until).await;
             let is_temporary = match &answer {
                 Ok(report) => report.condition == Condition::Starting && preferred.contains(&site),
-                Err(error) => error.code() == FailureCode::Busy.name(),
+                Err(error) => error.has_code(FailureCode::Busy),
             };
 
             let delay = delays.next().unwrap_or(self.options.retry_delay_max);

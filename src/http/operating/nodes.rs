@@ -7,7 +7,7 @@ use actix_web::{get, post, web};
 use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, IntoResponses, ToSchema};
 
-use crate::client::{ClientError, Concern, NodeError};
+use crate::client::{ClientError, Concern};
 use crate::http::callers::clients::HttpCaller;
 use crate::http::orders::units::check_unambiguous;
 use crate::http::requests::answer::{Failed, Problem, Problems};
@@ -24,8 +24,7 @@ use crate::wire::client::FailureCode;
 pub(in crate::http) struct NotPossible(Failed);
 
 pub(in crate::http) fn not_possible(error: ClientError) -> Problem {
-    let code = error.node_error().as_deref().map(NodeError::code);
-    if code == Some(FailureCode::NotReady.name()) { Problem::conflict(&error) } else { error.into() }
+    if error.has_code(FailureCode::NotReady) { Problem::conflict(&error) } else { error.into() }
 }
 
 /// The status of all nodes.

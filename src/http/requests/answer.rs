@@ -151,7 +151,7 @@ impl From<ClientError> for Problem {
             (ClientError::Failed(_), Some(FailureCode::UnknownAccount)) => StatusCode::NOT_FOUND,
             (ClientError::Failed(_) | ClientError::Conflict(_), _) => StatusCode::FORBIDDEN,
             // A retry cannot help, whether a node or the format level is too old.
-            _ if error.code() == FailureCode::Version.name() => StatusCode::FORBIDDEN,
+            _ if error.has_code(FailureCode::Version) => StatusCode::FORBIDDEN,
             _ => StatusCode::SERVICE_UNAVAILABLE,
         };
         let problem = Self::new(status, &error, error.to_string());

@@ -3,7 +3,10 @@
 use std::sync::Arc;
 
 use paxos_banking::client::Refusal;
-use paxos_banking::ledger::{AccountState, Answer, Approval, Debt, DebtsPage, Details, End, ExpiryRule, LEVEL_FIRST, Operation, OrderKey, PartBalance, PaymentPart, ReferenceKind, Schedule, Split, Trace, Verdict, Wait, WholeBalance, Grounds};
+use paxos_banking::ledger::{
+    AccountState, Answer, Approval, Debt, DebtsPage, Details, End, ExpiryRule, Grounds, LEVEL_FIRST, Operation,
+    OrderKey, PartBalance, PaymentPart, ReferenceKind, Schedule, Split, Trace, Verdict, Wait, WholeBalance,
+};
 use paxos_banking::paxos::{Accept, Message};
 use paxos_banking::types::codec;
 use paxos_banking::types::{AccountId, Amount, Height, Incarnation, Seq, TransferId};

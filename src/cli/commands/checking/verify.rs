@@ -20,6 +20,7 @@ use crate::ledger::Genesis;
 use crate::output::render::wording::{UNREACHABLE, is_for_terminal};
 use crate::output::render::{agreement_text, chain_ends_json, chain_ends_text, two_histories_at};
 use crate::types::{Height, NodeId};
+use crate::wire::client::FailureCode;
 
 const EXAMPLES: &str = "Examples:
   paxbank verify
@@ -168,7 +169,7 @@ impl VerifyError {
     pub(in crate::cli::commands) fn of(node: NodeId, error: ClientError) -> Self {
         match error.node_error().as_deref() {
             Some(NodeError::Garbled { why, .. }) => Self::damage(format!("the chain of node {node}: {why}")),
-            Some(NodeError::Failed { failure, .. }) if error.code() == "store" => {
+            Some(NodeError::Failed { failure, .. }) if error.has_code(FailureCode::Store) => {
                 Self::damage(format!("the chain of node {node}: {failure}"))
             }
             _ => Self::NotHeard(error),

@@ -159,8 +159,7 @@ pub(super) fn schedule_text(end_ms: Option<u64>, is_expired: bool, refill: Optio
 pub(super) async fn warn_of_unknown(client: &Client, accounts: impl Iterator<Item = AccountId>) {
     let look_up = async |account| (account, client.whole_balance(account, ReadLevel::Settled, WARN_WITHIN).await.err());
     for (account, error) in join_all(accounts.map(look_up)).await {
-        if error.is_some_and(|error| matches!(error, ClientError::UnknownNode(_)) || error.code() == "unknown_account")
-        {
+        if error.is_some_and(|error| matches!(error, ClientError::UnknownNode(_)) || error.is_unknown_account()) {
             remark(format_args!("Unknown account: {account}."));
         }
     }

@@ -22,6 +22,7 @@ use crate::cli::{CommandFailure, remark};
 use crate::client::{Client, ClientError};
 use crate::types::AccountId;
 use crate::types::text::printable;
+use crate::wire::client::FailureCode;
 
 /// Number of searches in progress. A node answers one at a time.
 const SEARCHES_IN_FLIGHT: usize = 8;
@@ -64,7 +65,7 @@ impl SpellingGuard<'_> {
 
     /// Fails after an error that may pass. Only warns if the nodes have no lists, because they lack an index.
     fn tolerate_missing_list(&self, error: ClientError) -> Result<(), CommandFailure> {
-        if error.code() != "store" {
+        if !error.has_code(FailureCode::Store) {
             return Err(self.unchecked(error.into()));
         }
         remark(format_args!("the numbers in {} cannot be compared with their other spellings: {error}", self.file));

@@ -7,8 +7,10 @@ use futures_util::future::join_all;
 
 use crate::cli::CommandFailure;
 use crate::client::{Client, ReadLevel};
+use crate::output::json::Code;
 use crate::types::text::followed_by;
 use crate::types::{AccountId, NodeId, ShortName};
+use crate::wire::client::FailureCode;
 use crate::wire::remarks::names_unknown_account;
 
 /// Advice for a name without `@`, which is read as the account of a site with that name.
@@ -27,10 +29,12 @@ pub(in crate::cli::commands) async fn explain(
     failure: CommandFailure,
 ) -> CommandFailure {
     // The errors name their account or site, which tells which of several names was wrong.
-    let is_cause = |account: &AccountId| match (failure.code, ShortName(*account).in_full()) {
-        ("usage", Err(error)) => failure.message == error.to_string(),
-        ("unknown_node", _) => failure.message.contains(&format!("Unknown site: {}. ", account.home())),
-        ("unknown_account", _) => names_unknown_account(&failure.message, *account),
+    let is_cause = |account: &AccountId| match ShortName(*account).in_full() {
+        Err(error) if failure.has_code(Code::USAGE) => failure.message == error.to_string(),
+        _ if failure.has_code(Code::UNKNOWN_NODE) => {
+            failure.message.contains(&format!("Unknown site: {}. ", account.home()))
+        }
+        _ if failure.has_code(FailureCode::UnknownAccount) => names_unknown_account(&failure.message, *account),
         _ => false,
     };
     let Some(account) = typed.iter().copied().find(is_cause) else { return failure };

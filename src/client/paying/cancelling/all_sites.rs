@@ -146,7 +146,7 @@ impl Client {
             }
 
             let response = response.map_err(|(error, retry)| match error.node_error() {
-                Some(last) if last.code() == FailureCode::Version.name() => (ClientError::WrongPlace(last), retry),
+                Some(last) if last.has_code(FailureCode::Version) => (ClientError::WrongPlace(last), retry),
                 _ => (error, retry),
             })?;
             receipts.push((*part, self.read_cancellation(node, id, response)?.by(*part)));

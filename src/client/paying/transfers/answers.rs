@@ -27,7 +27,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         // smaller calls.
         let must_split = !self.is_group()
             && chunk.len() > 1
-            && final_failure.is_some_and(|error| error.code() == FailureCode::BadCall.name());
+            && final_failure.is_some_and(|error| error.has_code(FailureCode::BadCall));
         self.per_call = if must_split { chunk.len() / 2 } else { self.per_call.saturating_mul(2) };
         let stops_batch = |one: &HomeAnswer| matches!(one.answer, Answer::Busy | Answer::Expired);
         let defers_rest = self.client.attempt.is_at_once && answers.iter().flatten().any(stops_batch);

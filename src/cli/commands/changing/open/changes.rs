@@ -16,7 +16,7 @@ use crate::cli::{CommandFailure, remark};
 use crate::client::{AccountChange, ClientError, Order, ReadLevel, Receipt};
 use crate::input::genesis_table::GenesisTable;
 use crate::ledger::{End, Refill, Wait, WholeBalance};
-use crate::output::json::{self, AccountScheduleJson};
+use crate::output::json::{self, AccountScheduleJson, Code};
 use crate::output::render::refill_text;
 use crate::types::{AccountId, Amount, sum};
 
@@ -46,7 +46,7 @@ impl TableOpener {
             }
             match self.present(card.account, ReadLevel::Settled).await {
                 Ok(present) => self.foresee_load(&card, self.effects_on(schedule, &present)).await,
-                Err(error) if error.code() == "unknown_account" => new,
+                Err(error) if error.is_unknown_account() => new,
                 Err(error) => {
                     is_readable.set(false);
                     failure.set(Some(error));
@@ -199,7 +199,7 @@ impl TableOpener {
             is_set = match self.change(card, &once, self.wait).await {
                 Ok(receipt) => !receipt.was_paid_before(),
                 // An earlier table had another refill.
-                Err(failure) if failure.code == "conflict" && present.is_some() => false,
+                Err(failure) if failure.has_code(Code::CONFLICT) && present.is_some() => false,
                 Err(failure) => return Err(failure),
             };
         }

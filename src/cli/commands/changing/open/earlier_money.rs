@@ -8,6 +8,7 @@ use super::table::TableOpener;
 use crate::cli::CommandFailure;
 use crate::client::{ClientError, ReadLevel};
 use crate::types::{AccountId, Amount, Unit, nodes_text};
+use crate::wire::client::FailureCode;
 
 impl TableOpener {
     /// Returns true if an account without a load has had money. Fails if its load depends on an answer that cannot be
@@ -21,7 +22,7 @@ impl TableOpener {
         // Only a fresh read shows the money that another site has just paid in.
         let fresh = match self.present(account, ReadLevel::Fresh).await {
             // A node denies the read with this code. Only `--update` needs that permission.
-            Err(error) if error.code() == "bad_call" && !self.updates => return Ok(false),
+            Err(error) if error.has_code(FailureCode::BadCall) && !self.updates => return Ok(false),
             fresh => fresh?,
         };
         if self.find_money(account).await? {

@@ -23,7 +23,7 @@ impl TableOpener {
 
         let available = match self.client.whole_balance(from, ReadLevel::Local, self.within).await {
             Ok(balance) => balance.told.available(),
-            Err(error) if error.code() == "unknown_account" => {
+            Err(error) if error.is_unknown_account() => {
                 return remark(format_args!("the payer {from} does not exist. Correct --from"));
             }
             Err(_) => return,

@@ -56,7 +56,7 @@ impl TableOpener {
     pub(super) async fn is_in_ledger(&self, account: AccountId) -> Result<bool, CommandFailure> {
         match self.client.whole_balance(account, ReadLevel::Local, self.within).await {
             Ok(_) => Ok(true),
-            Err(error) if error.code() == "unknown_account" => Ok(false),
+            Err(error) if error.is_unknown_account() => Ok(false),
             // A client that may not read the account still finds its load among the payments of the payer.
             Err(ClientError::Failed(_)) => self.has_load(account).await,
             Err(error) => Err(error.into()),

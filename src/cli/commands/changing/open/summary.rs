@@ -7,6 +7,7 @@ use super::schedules::Schedules;
 use crate::cli::genesis::renamed_json;
 use crate::cli::{CommandFailure, Finished, Report};
 use crate::input::genesis_table::GenesisTable;
+use crate::output::json::Code;
 use crate::output::render::{set_amount, set_unit};
 use crate::types::{AccountId, Amount, Unit};
 
@@ -88,7 +89,7 @@ pub(super) fn summary(
     ));
     lines.extend(outlook.lines());
     // A repeat does not resolve a conflict, whose message has its own advice.
-    if failures.iter().any(|(_, failure)| failure.code != "conflict") {
+    if failures.iter().any(|(_, failure)| !failure.has_code(Code::CONFLICT)) {
         lines.push("Correct the cause, and repeat the command: no account is loaded twice.".to_owned());
     }
 

@@ -142,7 +142,7 @@ impl End {
             }
             // The home knows the id with other content, and did nothing for this line.
             Err(error @ ClientError::Conflict(_)) => Self::NotSent(undecided(error.code(), error.to_string(), false)),
-            Err(error) if error.code() == NOT_ALLOWED => {
+            Err(error) if error.has_code(FailureCode::BadCall) => {
                 Self::NotSent(undecided(error.code(), error.to_string(), false))
             }
             Err(error) => Self::NotSent(undecided(error.code(), error.to_string(), true)),
@@ -262,7 +262,7 @@ pub(super) fn is_deferred(reply: &Reply) -> bool {
         Err(ClientError::NotReady(error)) => Some(error),
         _ => None,
     };
-    error.is_some_and(|error| error.code() == FailureCode::Busy.name())
+    error.is_some_and(|error| error.has_code(FailureCode::Busy))
 }
 
 /// Returns true if the home answers, but needs a settlement to decide.

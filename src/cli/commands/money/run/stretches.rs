@@ -61,7 +61,7 @@ impl Stretches {
         while let Some((part, balance)) = reads.next().await {
             match balance {
                 Ok(balance) => drop(balances.insert(part, balance.told.spendable.unwrap_or_default())),
-                Err(error) if error.code() == "unknown_account" => {}
+                Err(error) if error.is_unknown_account() => {}
                 Err(ClientError::Failed(_)) => drop(self.unreadable.insert(part.home())),
                 // Each further read could take the whole time limit.
                 Err(_) => break,

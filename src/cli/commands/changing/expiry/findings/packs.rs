@@ -41,7 +41,7 @@ impl Search<'_> {
         let mut height = Height(1);
         loop {
             let blocks = match self.client.chain(None, height, Some(height), self.within).next().await {
-                Err(error) if error.code() == FailureCode::BadCall.name() => return Ok(None),
+                Err(error) if error.has_code(FailureCode::BadCall) => return Ok(None),
                 page => page?.unwrap_or_default(),
             };
 

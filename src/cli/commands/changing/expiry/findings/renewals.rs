@@ -91,7 +91,7 @@ impl Search<'_> {
     ) -> Result<Vec<(AccountId, Renewal)>, ClientError> {
         let blocks = match self.client.chain(None, height, Some(height), self.within).next().await {
             // A client that may not read the chain can still make the other repairs.
-            Err(error) if error.code() == FailureCode::BadCall.name() => Vec::new(),
+            Err(error) if error.has_code(FailureCode::BadCall) => Vec::new(),
             page => page?.unwrap_or_default(),
         };
 

@@ -42,7 +42,7 @@ impl RowEnd {
     pub(super) fn is_refused(&self) -> bool {
         match self {
             Self::Answered(_, receipt) => matches!(receipt.outcome, Outcome::Refused(_)),
-            Self::Failed(error) => error.code() == FailureCode::UnknownAccount.name(),
+            Self::Failed(error) => error.is_unknown_account(),
             _ => false,
         }
     }
@@ -70,9 +70,7 @@ impl RowEnd {
     pub(super) fn is_undecided(&self) -> bool {
         match self {
             Self::Answered(_, receipt) => matches!(receipt.outcome, Outcome::Unknown(_)),
-            Self::Failed(error) => {
-                !self.is_conflict() && !self.is_refused() && error.code() != FailureCode::BadCall.name()
-            }
+            Self::Failed(error) => !self.is_conflict() && !self.is_refused() && !error.has_code(FailureCode::BadCall),
             Self::Supplied | Self::Reduced(..) | Self::Needless(_) | Self::Overpaid(..) | Self::Expired => false,
             Self::HeldBack => true,
         }

@@ -13,7 +13,7 @@ use crate::input::approvals::ApprovalKind;
 use crate::ledger::split::refund_part_id;
 use crate::ledger::{AccountState, Details, PaymentPart, Price, Refill, Schedule, Wait};
 use crate::types::Amount;
-use crate::wire::client::ReadLevel;
+use crate::wire::client::{FailureCode, ReadLevel};
 
 type Answer = Result<Receipt, ClientError>;
 
@@ -170,7 +170,7 @@ impl RowSender {
         match (send(schedule).await, schedule) {
             // No node takes a next time that a wrong clock has given.
             (Err(error), Some(Schedule::Refill(refill @ Refill { wanted_next_ms: Some(_), .. })))
-                if error.code() == "bad_call" =>
+                if error.has_code(FailureCode::BadCall) =>
             {
                 send(Some(&Schedule::Refill(Refill { wanted_next_ms: None, ..refill.clone() }))).await
             }
@@ -185,7 +185,7 @@ impl RowSender {
         let answers = self.client.prepare_rows(&named, self.delivery().together(together)).send().await;
         match answers.first() {
             // Below format level 6, the reference of a hold is only a text (K2).
-            Some(Err(error)) if error.code() == "version" && named != legs => {
+            Some(Err(error)) if error.has_code(FailureCode::Version) && named != legs => {
                 self.client.prepare_rows(legs, self.delivery().together(together)).send().await
             }
             _ => answers,
