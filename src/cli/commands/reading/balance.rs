@@ -171,7 +171,7 @@ fn text(FromNode { node, told }: &FromNode<WholeBalance>, read: ReadLevel, is_ti
     let settled = told.settled();
     let height = told.height;
 
-    // A till's site may lend against unreachable funds. The till cannot tell, because it may not be allowed to see floats.
+    // A till's site may lend against unreachable funds. Most tills may not read the floats, so assume that it does.
     let may_borrow_all = is_till && told.can_spend() == Amount::ZERO && told.available() > Amount::ZERO;
     let is_known = told.state.is_open() && told.current_parts().next().is_some() && !may_borrow_all;
     let can_spend = is_known.then(|| told.can_spend());

@@ -206,8 +206,8 @@ impl LocalBank {
         self.debts_at(part).owed_by(part)
     }
 
-    /// Returns false if no part of an account owes anything. Unlike [`Self::known_debts`], this searches no sites, but it
-    /// also counts a debt whose repayment is still in the log.
+    /// Returns false if no part of an account owes anything. Unlike [`Self::known_debts`], this searches no sites, but
+    /// it also counts a debt whose repayment is still in the log.
     #[inline]
     pub(in crate::ledger::node::home) fn may_owe(&self, account: AccountId) -> bool {
         self.bank.marks().debts().has_debtor(account) || self.own_debts().has_debtor(account)

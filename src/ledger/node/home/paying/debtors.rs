@@ -17,8 +17,8 @@ use crate::types::{AccountId, Amount, sum};
 impl Judge<'_> {
     /// Returns true if the payer of a request may have debts, and these limit what it pays.
     ///
-    /// They do not limit the end of a hold, whose funds are reserved, nor a move, after which the account has as much as
-    /// before. The approval of a lost store was final, so it is repeated whatever the payer has borrowed since (R19).
+    /// They do not limit the end of a hold, whose funds are reserved, nor a move, after which the account has as much
+    /// as before. An approval of a lost store was final, so it is repeated whatever the payer has borrowed since (R19).
     pub(super) fn is_limited_by_debts(&self, request: &Request, details: Option<&Details>) -> bool {
         self.local.may_owe(request.from)
             && !details.is_some_and(Details::ends_hold)

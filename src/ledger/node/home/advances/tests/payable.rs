@@ -5,7 +5,7 @@ use crate::ledger::Split;
 use crate::ledger::node::home::tests::sites::outcomes;
 
 impl Site {
-    /// Returns the facts of the last leg of a refused order, after a collection that has missed C if the order needs one.
+    /// Returns the facts of the last leg of a refused order, after a collection that has missed C.
     fn facts_of_refusal(&mut self, legs: &[Leg]) -> Split {
         let mut effects = self.submit(legs);
         effects.extend(self.home.collection_done(u64::MAX - 1, Some(&[node("C")].into())));

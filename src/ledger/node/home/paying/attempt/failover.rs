@@ -1,5 +1,5 @@
-//! The rules of `--advance-also` for a till's order whose money is at unreachable sites: it does not wait (A11), and its
-//! payers pay in their order (A13). Changes nothing.
+//! The rules of `--advance-also` for a till's order whose money is at unreachable sites: it does not wait (A11), and
+//! its payers pay in their order (A13). Changes nothing.
 //!
 //! A *collection* gets the unsettled logs of all nodes for the next block. An order that lacks money normally waits for
 //! one, to learn what the other sites have. While a customer's own site is down, each of her orders would wait, and
@@ -46,7 +46,7 @@ impl Judge<'_> {
 
     /// Returns the entries with which the earlier payers of a list borrow before the later ones pay (A13).
     ///
-    /// Returns `None` unless that pays the whole price, and lets an earlier payer pay more than in the `usual` division.
+    /// Returns `None` unless that pays the whole price, and an earlier payer pays more than in the `usual` division.
     pub(super) fn plan_in_turn(
         &self,
         divided: &DividedOrder<'_>,

@@ -36,9 +36,9 @@ impl Judge<'_> {
     /// Returns the largest amount for which the leg at this position would be approved, after its order was refused
     /// because the sites in `not_heard` did not respond.
     ///
-    /// Tills offer this amount as a partial payment, so the result is `None` if it would be the whole price. That happens
-    /// if a refusal is repeated after funds have arrived. The client's `most` needs no check, because an order whose
-    /// payers could pay more than that is refused for this reason first.
+    /// Tills offer this amount as a partial payment, so the result is `None` if it would be the whole price. That
+    /// happens if a refusal is repeated after funds have arrived. The client's `most` needs no check, because an order
+    /// whose payers could pay more than that is refused for this reason first.
     pub(in crate::ledger::node::home::paying) fn payable(
         &self,
         legs: &[Leg],
