@@ -7,7 +7,7 @@ use crate::ledger::node::home::{Home, HomeAction, HomeLimits, HomeStart};
 use crate::ledger::requests::deadline::Deadline;
 use crate::ledger::requests::past::{Described, Paid, Past};
 use crate::ledger::{Action, Bank, Block, Extras, Genesis, Memory, Operation, RefusedRequest, Run, SettledAt, Wait};
-use crate::types::{Height, Incarnation, Seq, TransferId};
+use crate::types::{Incarnation, Seq, TransferId};
 
 fn account(text: &str) -> AccountId {
     text.parse().unwrap()
