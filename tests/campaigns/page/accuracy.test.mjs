@@ -225,7 +225,7 @@ test('refills that are not paid', async (test) => {
 });
 
 test('head office hears of a blocked refill at a shop without asking it', async (test) => {
-    const { hq, north } = await chain(test, { north: 500 }, ['"plans@north" = 0.00', '"card-1@north" = 0.00']);
+    const { hq, north } = await chain(test, { north: 500, south: 500 }, ['"plans@north" = 0.00', '"card-1@north" = 0.00']);
     await approve(north.at, '/v1/accounts/card-1@north/refill', { total: 3000, from: 'plans@north', every: 'month' });
     const page = await open(test, hq.at, { timezoneId });
     await says(attention(page), '1 refill is blocked at north');

@@ -107,5 +107,6 @@ test('head office sees which shops need attention', async (test) => {
     const page = await open(test, `${nodes.hq.at}/#/shops`, { timezoneId, locale: 'en-GB', viewport: { width: 1140, height: 690 } });
     await says(rows(page), /float@station.*12\.00\sEUR/);
     await says(rows(page), /^harbour.*500\.00/);
+    await says(page.locator('.notice'), /^harbour is unreachable/);
     await shoot(page, 'page', false);
 });
