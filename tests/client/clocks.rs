@@ -6,13 +6,13 @@ use std::time::Duration;
 use paxos_banking::client::{ClientError, Outcome, Why};
 use paxos_banking::ledger::{Answer, Request, Wait};
 use paxos_banking::types::{Amount, Height, TransferId};
-use paxos_banking::wire::client::{Call, CallBody, ReplyBody, State, Status};
+use paxos_banking::wire::client::{Call, CallBody, FailureCode, ReplyBody, State, Status};
 use paxos_banking::wire::wall_clock_ms;
 use serde_json::{Value, json};
 
 use crate::commands::{json_of, paxbank};
 use crate::common::orders::WithoutDeadline as _;
-use crate::node::{Act, Bank, Node, all, approved, client, node, request, status, transfers_in};
+use crate::node::{Act, Bank, Node, all, approved, client, failed, node, request, status, transfers_in};
 
 const HOUR: i64 = 3_600;
 
@@ -44,6 +44,7 @@ fn start(bank: &mut Bank, name: &'static str, ahead: i64, mut lost: usize) -> No
         }
         CallBody::Open { id, .. } => vec![take(call, *id)],
         CallBody::Trace { .. } => vec![Act::Send(ReplyBody::Traces { height: Height(1), traces: Vec::new() })],
+        CallBody::WholeBalance { .. } => vec![failed(FailureCode::BadCall)],
         ask => vec![take(call, transfers_in(ask).unwrap_or_else(|| panic!("{call:?}"))[0].0)],
     })
 }

@@ -11,7 +11,7 @@ use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use crate::common::ports::free_address;
-use crate::node::{Act, Bank, Node, all, approved, failed, genesis, node, transfers_in, whole_balance};
+use crate::node::{Act, Bank, Node, all, approved, each, failed, genesis, node, transfers_in, whole_balance};
 use crate::reads::{chain, operation, page};
 
 const ID: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
@@ -411,14 +411,8 @@ async fn a_signal_ends_a_transfer_at_once_and_its_id_is_told() {
 #[tokio::test]
 async fn a_signal_stops_a_run_which_prints_its_outcomes_and_how_to_resume() {
     let mut bank = Bank::new().await;
-    let home = bank.start("B", |call| {
-        let Some(transfers) = transfers_in(&call.ask) else { panic!("transfers") };
-        match transfers[0].3.units() {
-            1 => vec![all(call, &approved("B", 1, None))],
-            _ => vec![],
-        }
-    });
-    let first = bank.start("A", |call| vec![all(call, &approved("A", 1, None))]);
+    let home = bank.start("B", |call| each(call, |_| None));
+    let first = bank.start("A", |call| each(call, |_| Some(approved("A", 1, None))));
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("transfers.txt");
     std::fs::write(&file, "(A, B, 1)\n(B, C, 3)\n(A, B, 4)\n").unwrap();
@@ -589,13 +583,13 @@ async fn a_file_runs_in_order_stops_at_an_unknown_outcome_and_resumes_with_its_r
         (std::sync::Arc::new(std::sync::atomic::AtomicBool::new(true)), "01ARZ3NDEKTSV4RRFFQ69G5FAV");
     let quiet = silent.clone();
     let home = bank.start("A", move |call| {
-        let Some(transfers) = transfers_in(&call.ask) else { panic!("transfers") };
-        match transfers[0].3.units() {
-            99 => vec![all(call, &Answer::Refused(Grounds::new(Refusal::AmountZero, Height(0))))],
-            3 if quiet.load(std::sync::atomic::Ordering::Relaxed) => vec![],
-            units => vec![all(call, &approved("A", units, None))],
-        }
+        each(call, |transfer| match transfer.3.units() {
+            99 => Some(Answer::Refused(Grounds::new(Refusal::AmountZero, Height(0)))),
+            3 if quiet.load(std::sync::atomic::Ordering::Relaxed) => None,
+            units => Some(approved("A", units, None)),
+        })
     });
+    let other = bank.start("B", |call| each(call, |_| Some(approved("B", 1, None))));
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("transfers.txt");
     let nodes = ["--nodes", home.address.as_str(), "--deadline", "2s", "--run-id", run_id];
@@ -611,7 +605,7 @@ async fn a_file_runs_in_order_stops_at_an_unknown_outcome_and_resumes_with_its_r
     );
     assert!(home.transfers().is_empty(), "a file with a wrong line is not begun");
 
-    std::fs::write(&file, "(A, B, 1)\n(A, C, 99)\n(A, B, 3)\n(A, B, 4)\n").unwrap();
+    std::fs::write(&file, "(A, B, 1)\n(A, C, 99)\n(A, B, 3)\n(B, A, 4)\n").unwrap();
     let (status, value) = json_of(&run).await;
     let outcomes: Vec<_> = value["transfers"].as_array().unwrap().iter().map(|t| t["outcome"].clone()).collect();
     assert_eq!((status, outcomes), (4, ["approved", "refused", "unknown", "not_sent"].map(Value::from).to_vec()));
@@ -622,7 +616,7 @@ async fn a_file_runs_in_order_stops_at_an_unknown_outcome_and_resumes_with_its_r
         json!({ "code": "amount_zero", "message": "The amount must be at least 1." })
     );
     assert_eq!(value["transfers"][3]["reason"]["code"], "not_sent");
-    assert!(home.transfers().concat().iter().all(|transfer| transfer.3.units() != 4));
+    assert!(other.transfers().is_empty(), "the last line waits for the money of the undecided one");
 
     silent.store(false, std::sync::atomic::Ordering::Relaxed);
     let (status, again) = json_of(&[&run[..], &["--window", "4"]].concat()).await;

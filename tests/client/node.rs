@@ -253,6 +253,14 @@ pub fn all(call: &Call, answer: &Answer) -> Act {
     ))
 }
 
+/// Answers each transfer of a call as `answer` says, or leaves it undecided. Rejects calls that make no payments.
+pub fn each(call: &Call, answer: impl Fn(&Transfer) -> Option<Answer>) -> Vec<Act> {
+    let Some(transfers) = transfers_in(&call.ask) else { return vec![failed(FailureCode::BadCall)] };
+    let outcome = |(n, transfer): (usize, &Transfer)| Some(TransferOutcome::new(n.try_into().unwrap(), answer(transfer)?));
+    let outcomes: Vec<_> = transfers.iter().enumerate().filter_map(outcome).collect();
+    if outcomes.is_empty() { vec![] } else { vec![Act::Send(ReplyBody::Outcomes(outcomes))] }
+}
+
 /// Returns the balance of an account that has money only at its home, as that home reports it at height 2.
 pub fn whole_balance(account: AccountId, spendable: u64, settled: u64) -> WholeBalance {
     let mut part = PartBalance::new(account, account.home(), Amount::new(settled), Amount::ZERO, Seq(0));

@@ -14,7 +14,7 @@ use serde_json::json;
 use tokio::io::AsyncWriteExt as _;
 
 use crate::commands::{json_of, text_of};
-use crate::node::{Act, Bank, all, approved, failed, transfers_in};
+use crate::node::{Act, Bank, all, approved, each, failed, transfers_in};
 
 const ID: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
 
@@ -282,14 +282,16 @@ async fn r10_each_line_is_sent_under_the_smallest_of_its_ids_that_has_not_expire
     let horizon = TransferId::from_parts(run_ms + 5 * 86_400_000, REST / 2);
     let mut bank = Bank::new().await;
     let home = bank.start("A", move |call| {
-        let Some(transfers) = transfers_in(&call.ask) else { return vec![nothing_paid(call)] };
-        let Transfer(id, _, to, _) = transfers[0];
-        let unknown = Grounds::new(Refusal::UnknownAccount { account: to }, Height(0));
-        vec![match (id <= horizon, to.home().as_str()) {
-            (true, _) => all(call, &Answer::Expired),
-            (false, "B") => all(call, &approved("A", 1, None)),
-            (false, _) => all(call, &Answer::Refused(unknown)),
-        }]
+        if transfers_in(&call.ask).is_none() {
+            return vec![nothing_paid(call)];
+        }
+        each(call, |&Transfer(id, _, to, _)| {
+            Some(match (id <= horizon, to.home().as_str()) {
+                (true, _) => Answer::Expired,
+                (false, "B") => approved("A", 1, None),
+                (false, _) => Answer::Refused(Grounds::new(Refusal::UnknownAccount { account: to }, Height(0))),
+            })
+        })
     });
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("transfers.txt");
