@@ -4,7 +4,7 @@ use std::process::{Output, Stdio};
 use std::time::Duration;
 
 use paxos_banking::client::Refusal;
-use paxos_banking::ledger::{Answer, Approval, Grounds, Trace, Verdict};
+use paxos_banking::ledger::{Answer, Approval, Found, Grounds, Verdict};
 use paxos_banking::types::{Amount, Height, Seq};
 use paxos_banking::wire::client::{Call, CallBody, FailureCode, GenesisPage, LogEntry, ReplyBody, Welcome};
 use serde_json::{Value, json};
@@ -451,7 +451,7 @@ async fn lines_whose_home_is_not_reached_were_not_sent() {
 fn trace(call: &Call, verdict: Option<Verdict>) -> Act {
     let CallBody::Trace { id } = call.ask else { panic!("a trace is expected, not {call:?}") };
     let (from, to, amount) = ("A".parse().unwrap(), "B".parse().unwrap(), Amount::new(5));
-    let traces = verdict.map(|verdict| Trace { id, from, to, amount, verdict }.into());
+    let traces = verdict.map(|verdict| Found::of_parts(id, from, to, amount, verdict));
     Act::Send(ReplyBody::Traces { height: Height(4), traces: traces.into_iter().collect() })
 }
 
@@ -486,7 +486,7 @@ async fn the_outcome_of_an_opening_is_shown_as_an_opening() {
     let respond = move |call: &Call| {
         let CallBody::Trace { id } = call.ask else { panic!("a trace is expected, not {call:?}") };
         let (account, amount, verdict) = ("A".parse().unwrap(), Amount::ZERO, Verdict::Refused(exists()));
-        let traces = vec![Trace { id, from: account, to: account, amount, verdict }.into()];
+        let traces = vec![Found::of_parts(id, account, account, amount, verdict)];
         vec![Act::Send(ReplyBody::Traces { height: Height(4), traces })]
     };
     let a = bank.start("A", respond);

@@ -256,7 +256,8 @@ pub fn all(call: &Call, answer: &Answer) -> Act {
 /// Answers each transfer of a call as `answer` says, or leaves it undecided. Rejects calls that make no payments.
 pub fn each(call: &Call, answer: impl Fn(&Transfer) -> Option<Answer>) -> Vec<Act> {
     let Some(transfers) = transfers_in(&call.ask) else { return vec![failed(FailureCode::BadCall)] };
-    let outcome = |(n, transfer): (usize, &Transfer)| Some(TransferOutcome::new(n.try_into().unwrap(), answer(transfer)?));
+    let outcome =
+        |(n, transfer): (usize, &Transfer)| Some(TransferOutcome::new(n.try_into().unwrap(), answer(transfer)?));
     let outcomes: Vec<_> = transfers.iter().enumerate().filter_map(outcome).collect();
     if outcomes.is_empty() { vec![] } else { vec![Act::Send(ReplyBody::Outcomes(outcomes))] }
 }

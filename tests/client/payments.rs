@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use paxos_banking::client::{ClientError, Order, OrderError, OrderResult, Outcome, Refusal};
-use paxos_banking::ledger::{Answer, Approval, Grounds, Trace, Verdict};
+use paxos_banking::ledger::{Answer, Approval, Found, Grounds, Verdict};
 use paxos_banking::types::{AccountId, Amount, Height, Seq};
 use paxos_banking::wire::client::{Call, CallBody, Failure, FailureCode, ReplyBody, TransferOutcome, Welcome};
 use serde_json::json;
@@ -63,7 +63,7 @@ async fn a_forgotten_payment_of_a_part_is_unknown_until_a_search_finds_it() {
         searches += 1;
         let (from, to, amount) = ("A".parse().unwrap(), "B".parse().unwrap(), Amount::new(35));
         let approval = Approval { origin: node("A"), seq: Seq(2), height: Some(Height(4)) };
-        let traces = vec![Trace { id, from, to, amount, verdict: Verdict::Approved(approval) }.into()];
+        let traces = vec![Found::of_parts(id, from, to, amount, Verdict::Approved(approval))];
         vec![if searches == 1 {
             failed(FailureCode::BadCall)
         } else {
@@ -91,7 +91,7 @@ async fn a_forgotten_id_is_approved_if_a_block_contains_it_and_expired_otherwise
             CallBody::Trace { id } => {
                 let (from, to, amount) = ("A".parse().unwrap(), "B".parse().unwrap(), Amount::new(5));
                 let approval = Approval { origin: node("A"), seq: Seq(2), height: Some(Height(4)) };
-                let trace = Trace { id: *id, from, to, amount, verdict: Verdict::Approved(approval) }.into();
+                let trace = Found::of_parts(*id, from, to, amount, Verdict::Approved(approval));
                 let traces = if is_settled { vec![trace] } else { vec![] };
                 vec![Act::Send(ReplyBody::Traces { height: Height(4), traces })]
             }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use paxos_banking::client::{Balance, ClientError, PartBalance, ReadLevel, Refusal, State, WholeBalance};
 use paxos_banking::ledger::{
-    AccountState, Action, Approval, Bank as Ledger, Block, Grounds, Operation, Run, Trace, Verdict,
+    AccountState, Action, Approval, Bank as Ledger, Block, Found, Grounds, Operation, Run, Verdict,
 };
 use paxos_banking::types::{Amount, Height, Seq};
 use paxos_banking::wire::client::{Call, CallBody, FailureCode, GENESIS_PAGE_MAX, GenesisPage, LogEntry, ReplyBody};
@@ -205,8 +205,8 @@ async fn a_settled_trace_beats_an_unsettled_one_and_who_was_not_heard_is_named()
             let CallBody::Trace { id } = call.ask else { panic!("a trace is expected, not {call:?}") };
             let approval = Approval { origin: node("A"), seq: Seq(2), height: height.map(Height) };
             let (from, to, amount) = ("A".parse().unwrap(), "B".parse().unwrap(), Amount::new(5));
-            let trace = Trace { id, from, to, amount, verdict: Verdict::Approved(approval) };
-            vec![Act::Send(ReplyBody::Traces { height: Height(4), traces: vec![trace.into()] })]
+            let trace = Found::of_parts(id, from, to, amount, Verdict::Approved(approval));
+            vec![Act::Send(ReplyBody::Traces { height: Height(4), traces: vec![trace] })]
         }
     };
     let (a, _b) = (bank.start("A", respond(None)), bank.start("B", respond(Some(4))));
@@ -225,7 +225,7 @@ async fn a_trace_waits_for_no_node_that_cannot_change_it() {
         move |call: &Call| {
             let CallBody::Trace { id } = call.ask else { panic!("a trace is expected, not {call:?}") };
             let (from, to, amount) = ("A".parse().unwrap(), "B".parse().unwrap(), Amount::new(5));
-            let traces = verdict.iter().map(|verdict| Trace { id, from, to, amount, verdict: verdict.clone() }.into());
+            let traces = verdict.iter().map(|verdict| Found::of_parts(id, from, to, amount, verdict.clone()));
             vec![Act::Send(ReplyBody::Traces { height: Height(4), traces: traces.collect() })]
         }
     };

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use paxos_banking::client::{Order, OrderResult};
-use paxos_banking::ledger::{Answer, Approval, Details, Trace, Verdict};
+use paxos_banking::ledger::{Answer, Approval, Details, Found, Verdict};
 use paxos_banking::types::codec;
 use paxos_banking::types::{AccountId, Amount, Height, Seq, TransferId};
 use paxos_banking::wire::client::{Call, CallBody, Levels, Referred, ReplyBody, TransferOutcome};
@@ -70,8 +70,8 @@ async fn corrected(first: &str, refunded: Option<u64>) -> (i32, Value) {
             CallBody::Refer { .. } => ReplyBody::ReferredPage { entries: vec![referred(1_000, refunded)], next: None },
             CallBody::Trace { id } => {
                 let (from, to, amount) = (account("A"), account("B"), Amount::new(1_000));
-                let trace = Trace { id: *id, from, to, amount, verdict: Verdict::Approved(approval) };
-                ReplyBody::Traces { height: Height(1), traces: vec![trace.into()] }
+                let trace = Found::of_parts(*id, from, to, amount, Verdict::Approved(approval));
+                ReplyBody::Traces { height: Height(1), traces: vec![trace] }
             }
             _ => panic!("{call:?}"),
         })]

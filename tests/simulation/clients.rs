@@ -11,9 +11,7 @@ use paxos_banking::actors::ledger::SubmitChecked;
 use paxos_banking::actors::message::{StopWaiting, SubmitOrder};
 use paxos_banking::entropy::Entropy;
 use paxos_banking::history::BalanceRead;
-use paxos_banking::ledger::{
-    Answer, Answers, Approval, Deadline, Found, Opening, Order, Request, Trace, Verdict, Wait,
-};
+use paxos_banking::ledger::{Answer, Answers, Approval, Deadline, Found, Opening, Order, Request, Verdict, Wait};
 use paxos_banking::types::{AccountId, Amount, Height, NodeId, Seq, TransferId};
 use paxos_banking::wire::client::{Balance, CallBody, ReadLevel, ReplyBody};
 use tokio::time::{Instant, sleep, timeout};
@@ -390,7 +388,7 @@ impl Client {
             let result = properties::r10_approved_requests_are_found(&record, &request, (called, returned), &traces);
             record.report(result);
         }
-        for Found { trace: Trace { id, from, to, amount, verdict }, .. } in traces {
+        for Found { id, from, to, amount, verdict, .. } in traces {
             let traced = Request { id, from, to, amount, wait: Wait::Local };
             let answer = match verdict {
                 Verdict::Approved(Approval { origin, seq, height }) => {

@@ -12,7 +12,7 @@ use super::asking::{MoreAnswers, REMAINING_NODES_WITHIN};
 use crate::client::error::{ClientError, NodeError};
 use crate::client::{Client, Outcome, Payer, Receipt, moment_after};
 use crate::ledger::order_history::{Debit, OrderHistory, PaidEntry, divide_refunds};
-use crate::ledger::{Action, Found, Trace, Verdict};
+use crate::ledger::{Action, Found, Verdict};
 use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId, sum};
 use crate::wire::client::{CallBody, FailureFact, PaymentCursor, Referred, ReplyBody};
 
@@ -383,7 +383,7 @@ fn with_divided_refunds(mut found: Vec<Found>) -> Vec<Found> {
 }
 
 /// Returns the rank of a trace. The higher of two traces of a transfer has more information.
-fn weight(trace: &Trace) -> u8 {
+fn weight(trace: &Found) -> u8 {
     match &trace.verdict {
         Verdict::Approved(approval) if approval.height.is_some() => 3,
         Verdict::Approved(_) => 2,

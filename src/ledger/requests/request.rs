@@ -1,7 +1,5 @@
 //! Requests of clients, and the answers of a home.
 
-use std::ops::Deref;
-
 use serde::{Deserialize, Serialize};
 
 use super::grounds::{Grounds, codec};
@@ -112,7 +110,8 @@ impl Answer {
 ///
 /// The opening of an account has this account twice, and the amount 0.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-pub struct Trace {
+#[non_exhaustive]
+pub struct Found {
     /// The id.
     pub id: TransferId,
     /// The debit account, or the opened account.
@@ -124,40 +123,6 @@ pub struct Trace {
     /// The decision.
     #[serde(flatten, with = "codec::verdict")]
     pub verdict: Verdict,
-}
-
-impl Trace {
-    /// Returns the action that the id was used for. [`Found::action`] knows more about holds.
-    pub fn action(&self) -> Action {
-        self.action_of(false)
-    }
-
-    fn action_of(&self, is_hold: bool) -> Action {
-        let Self { from, to, amount, .. } = *self;
-        match &self.verdict {
-            Verdict::Refused(grounds) => grounds.action(from, to, amount, is_hold),
-            _ if is_hold => Action::Hold { from, to, amount },
-            Verdict::Approved(_) | Verdict::Pending => Action::of_parts(from, to, amount),
-        }
-    }
-
-    /// Returns the account if the id was used to open one.
-    pub fn opens(&self) -> Option<AccountId> {
-        opened_by(&self.action())
-    }
-}
-
-fn opened_by(action: &Action) -> Option<AccountId> {
-    if let Action::Open { account } = action { Some(*account) } else { None }
-}
-
-/// A [`Trace`] with more about the decision.
-#[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
-#[non_exhaustive]
-pub struct Found {
-    /// The outcome of the id.
-    #[serde(flatten)]
-    pub trace: Trace,
     /// The time of the approval, in milliseconds since 1970 by the clock of the home.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub time_ms: Option<u64>,
@@ -186,20 +151,42 @@ impl Found {
     /// Returns the outcome of an id that was used for this action.
     pub(crate) fn new(id: TransferId, action: &Action, verdict: Verdict) -> Self {
         let (from, to, amount) = action.parts();
-        Self { is_hold: matches!(action, Action::Hold { .. }), ..Trace { id, from, to, amount, verdict }.into() }
+        Self { is_hold: matches!(action, Action::Hold { .. }), ..Self::of_parts(id, from, to, amount, verdict) }
+    }
+
+    /// Returns an outcome without anything more about the decision. For tests that play a node.
+    #[doc(hidden)]
+    pub fn of_parts(id: TransferId, from: AccountId, to: AccountId, amount: Amount, verdict: Verdict) -> Self {
+        Self {
+            id,
+            from,
+            to,
+            amount,
+            verdict,
+            time_ms: None,
+            details: None,
+            refunded: None,
+            is_hold: false,
+            parts: Vec::new(),
+            has_hidden_payers: false,
+            hold_state: None,
+        }
     }
 
     /// Returns the action that the id was used for.
     pub fn action(&self) -> Action {
-        match self.verdict {
-            Verdict::Approved(_) if !self.is_hold => Action::of_parts_without_hold(self.from, self.to, self.amount),
-            _ => self.trace.action_of(self.is_hold),
+        let Self { from, to, amount, is_hold, .. } = *self;
+        match &self.verdict {
+            Verdict::Refused(grounds) => grounds.action(from, to, amount, is_hold),
+            _ if is_hold => Action::Hold { from, to, amount },
+            Verdict::Approved(_) => Action::of_parts_without_hold(from, to, amount),
+            Verdict::Pending => Action::of_parts(from, to, amount),
         }
     }
 
     /// Returns the account if the id was used to open one.
     pub fn opens(&self) -> Option<AccountId> {
-        opened_by(&self.action())
+        if let Action::Open { account } = self.action() { Some(account) } else { None }
     }
 
     /// Returns why the request was refused, or `None` if it is approved or pending.
@@ -219,7 +206,7 @@ impl Found {
         if matches!(self.action(), Action::Transfer { from, to, .. } if from == to) {
             grounds = grounds.without_payee();
         }
-        self.trace.verdict = Verdict::Refused(grounds);
+        self.verdict = Verdict::Refused(grounds);
         self
     }
 
@@ -241,29 +228,6 @@ impl Found {
     /// is forgotten.
     pub fn was_never_seen(&self) -> bool {
         matches!(self.refusal(), Some(Refusal::Cancelled | Refusal::Expired)) && self.opens().is_some()
-    }
-}
-
-impl From<Trace> for Found {
-    fn from(trace: Trace) -> Self {
-        Self {
-            trace,
-            time_ms: None,
-            details: None,
-            refunded: None,
-            is_hold: false,
-            parts: Vec::new(),
-            has_hidden_payers: false,
-            hold_state: None,
-        }
-    }
-}
-
-impl Deref for Found {
-    type Target = Trace;
-
-    fn deref(&self) -> &Trace {
-        &self.trace
     }
 }
 

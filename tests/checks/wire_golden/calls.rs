@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use paxos_banking::client::Refusal;
 use paxos_banking::ledger::{
-    AccountState, Answer, Approval, Debt, DebtsPage, Details, End, ExpiryRule, Grounds, LEVEL_FIRST, Operation,
-    OrderKey, PartBalance, PaymentPart, ReferenceKind, Schedule, Split, Trace, Verdict, Wait, WholeBalance,
+    AccountState, Answer, Approval, Debt, DebtsPage, Details, End, ExpiryRule, Found, Grounds, LEVEL_FIRST, Operation,
+    OrderKey, PartBalance, PaymentPart, ReferenceKind, Schedule, Split, Verdict, Wait, WholeBalance,
 };
 use paxos_banking::paxos::{Accept, Message};
 use paxos_banking::types::codec;
@@ -348,7 +348,7 @@ fn referred() -> Referred {
 
 fn replies() -> Vec<Example> {
     let reply = |name, told| Example::frame(name, Reply::new(7, told));
-    let trace = |verdict| Trace { id: id('V'), from: account("A"), to: account("B"), amount: Amount::new(60), verdict };
+    let trace = |verdict| Found::of_parts(id('V'), account("A"), account("B"), Amount::new(60), verdict);
     let outcomes = vec![
         TransferOutcome::new(0, Answer::Approved(approval(Some(1)))),
         TransferOutcome::new(1, Answer::Refused(insufficient_funds())),
@@ -376,7 +376,7 @@ fn replies() -> Vec<Example> {
         Welcome: "reply.welcome" => ReplyBody::Welcome(welcome),
         Outcomes: "reply.outcomes" => ReplyBody::Outcomes(outcomes),
         Traces: "reply.traces" => ReplyBody::Traces {
-            height: Height(1), traces: vec![trace(Verdict::Approved(approval(Some(1)))).into()],
+            height: Height(1), traces: vec![trace(Verdict::Approved(approval(Some(1))))],
         },
         Recalled: "reply.recalled" => ReplyBody::Recalled {
             condition: Condition::Ready, peers_up: [node("B")].into(), voters: [].into(), known: vec![Known::Approved],

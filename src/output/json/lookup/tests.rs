@@ -2,7 +2,7 @@ use std::sync::Arc;
 
 use super::*;
 use crate::client::{NodeError, Outcome};
-use crate::ledger::{Approval, Grounds, Trace};
+use crate::ledger::{Approval, Grounds};
 use crate::types::{Amount, Height, NodeId, Seq};
 
 const ID: u128 = 7;
@@ -26,7 +26,7 @@ fn lacks_money() -> Grounds {
 /// A payment of 5 to C.
 fn payment(from: &str, verdict: Verdict) -> Found {
     let (from, to, amount) = (account(from), account("C"), Amount::new(5));
-    Trace { id: ID.into(), from, to, amount, verdict }.into()
+    Found::of_parts(ID.into(), from, to, amount, verdict)
 }
 
 fn approved(site: &str) -> Verdict {
@@ -36,8 +36,7 @@ fn approved(site: &str) -> Verdict {
 /// An id that was cancelled before it was used.
 fn cancelled(from: &str) -> Found {
     let (from, amount) = (account(from), Amount::ZERO);
-    let trace = Trace { id: ID.into(), from, to: from, amount, verdict: refused_as(Refusal::Cancelled) };
-    trace.into()
+    Found::of_parts(ID.into(), from, from, amount, refused_as(Refusal::Cancelled))
 }
 
 fn outcome(found: Vec<Found>, silent: &[&str]) -> OutcomeJson {
@@ -107,8 +106,8 @@ fn an_approval_at_one_site_counts_more_than_refusals_at_others() {
 fn a_refused_opening_needs_no_other_site() {
     let (from, amount) = (account("alice@A"), Amount::ZERO);
     let reason = Grounds::new(Refusal::AccountExists { account: from }, Height(1));
-    let trace = Trace { id: ID.into(), from, to: from, amount, verdict: Verdict::Refused(reason) };
-    assert_eq!(outcome(vec![trace.into()], &["B"]).outcome, OutcomeCode::Refused);
+    let trace = Found::of_parts(ID.into(), from, from, amount, Verdict::Refused(reason));
+    assert_eq!(outcome(vec![trace], &["B"]).outcome, OutcomeCode::Refused);
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use paxos_banking::ledger::{AccountState, Answer, Approval, Details, Found, Trace, Verdict, Wait};
+use paxos_banking::ledger::{AccountState, Answer, Approval, Details, Found, Verdict, Wait};
 use paxos_banking::types::{Amount, NodeId, Unit};
 use paxos_banking::wire::client::{
     Balance, Call, CallBody, Failure, FailureCode, GenesisPage, Levels, LogEntry, PeerStatuses, ReadLevel, Reply,
@@ -126,8 +126,7 @@ fn found() -> impl Strategy<Value = Found> {
         Just(Verdict::Pending),
     ];
     let request = (id(), account(), account(), amount());
-    (request, verdict)
-        .prop_map(|((id, from, to, amount), verdict)| Found::from(Trace { id, from, to, amount, verdict }))
+    (request, verdict).prop_map(|((id, from, to, amount), verdict)| Found::of_parts(id, from, to, amount, verdict))
 }
 
 fn homes() -> impl Strategy<Value = BTreeMap<NodeId, Option<String>>> {

@@ -10,7 +10,7 @@ fn an_id_is_traced_wherever_it_was_used() {
     let mut home = home();
     let _ = home.submit([(ticket(0), request(7, "B", 10)), (ticket(1), request(8, "B", 500))]);
     let _ = home.submit([(ticket(2), request(9, "nobody@A", 1))]);
-    let verdicts = |id| traces(&home, id).into_iter().map(|found| found.trace.verdict).collect::<Vec<_>>();
+    let verdicts = |id| traces(&home, id).into_iter().map(|found| found.verdict).collect::<Vec<_>>();
     let approval = Approval { origin: node("A"), seq: Seq(1), height: None };
     assert_eq!(verdicts(7), [Verdict::Approved(approval)]);
     for (id, amount) in [(7, 10), (8, 500)] {
