@@ -182,6 +182,7 @@ export class Recording {
             const isComplete = hasEnded && unanswered(replay).length === 0;
             if (!isComplete && now_ms < replay.over_ms + ANSWERS_WITHIN_MS) break;
 
+            if (has(replay, 'COMMIT')) this.#dropForeignDecision(replay);
             replay.isTaken = true;
             this.#answers = this.#answers.filter((answer) => !found.includes(answer));
             taken.push(replay);
@@ -233,7 +234,7 @@ export class Recording {
             ? ({ own }) => named(own, 'ACCEPT').some(({ from, hash }) => from === message.from && hash === message.hash)
             : (round) => round === this.#roundByNode.get(message.from) && isSameSlot(round.own[0], message);
         const round = this.#replays.filter(isEnded).at(-1);
-        if (round) addOnce(round, message);
+        if (round && !round.isTaken) addOnce(round, message);
     }
 
     /** @type {(message: Message, voters: string[]) => void} */
@@ -254,15 +255,34 @@ export class Recording {
 
     /** @param {Replay} round */
     #isOver(round) {
-        const [first] = round.own;
         if (isClosed(round)) return true;
 
+        this.#findRival(round);
+        const isSuperseded = this.#roundByNode.get(round.own[0].from) !== round;
+        return isSuperseded || round.answers.some(endsBallot) || Boolean(round.rival && has(round.rival, 'COMMIT'));
+    }
+
+    /**
+     * Removes the COMMIT from a round without a majority. Its proposer also passes on a block that another ballot has
+     * decided, if it has proposed the same one.
+     * @param {Replay} round
+     */
+    #dropForeignDecision(round) {
+        const votes = named(round.answers, 'ACCEPTED').length + 1;
+        if (votes * 2 > round.voters.length) return;
+
+        this.#findRival(round);
+        if (round.rival || round.answers.some(endsBallot)) round.own = round.own.filter(({ name }) => name !== 'COMMIT');
+    }
+
+    /** @param {Replay} round */
+    #findRival(round) {
+        const [first] = round.own;
         const rivals = this.#replays.filter(({ kind, own: [other] }) => {
             return kind === 'round' && other.from !== first.from && other.height === first.height;
         });
         const winner = rivals.find((rival) => has(rival, 'COMMIT'));
         round.rival = winner ?? rivals.find(({ own: [other] }) => hasHigherBallot(other, first));
-        return Boolean(winner) || round.answers.some(endsBallot) || this.#roundByNode.get(first.from) !== round;
     }
 
     /** @param {Replay} round */

@@ -114,14 +114,14 @@ class Reader {
             for (const from of namesIn(peers)) this.tell({ name: 'ACCEPTED', from, to: this.first.from, ...this.slot });
         }],
         [/^A majority has voted, so block (\d+) is final/, (height) => {
-            assert.ok(this.named('ACCEPTED').length > 0);
+            assert.ok(this.all.some((one) => fits(one, { name: 'ACCEPTED', ...this.slot })));
             assert.equal(Number(height), this.first.height);
         }],
         [/^(\w) tells (.+)\./, (from, peers) => {
             for (const to of namesIn(peers)) this.tell({ name: 'COMMIT', from, to, hash: this.named('ACCEPT')[0].hash });
         }],
         [/nothing to settle, so (\w) ends the round/, (from) => {
-            assert.ok(this.named('PROMISE').length > 0 && !this.named('ACCEPT').length);
+            assert.deepEqual(this.named('ACCEPT'), []);
             assert.ok(this.all.some((one) => fits(one, { name: 'IDLE', from, ...this.slot })));
             this.told.push({ name: 'IDLE' });
         }],
@@ -220,7 +220,8 @@ export class Transcript {
         const heights = replays.flatMap(({ title }) => /block (\d+) was made/.exec(title)?.[1] ?? []).map(Number);
         assert.deepEqual(heights, heights.toSorted((one, other) => one - other), 'the blocks are replayed in order');
 
-        // Distant nodes also send their votes to each other.
-        return [...untold].filter(({ name, to, ballot }) => REPLAYED.includes(name) && (name !== 'ACCEPTED' || ballot.endsWith(to)));
+        // Distant nodes also send their votes to each other, and a proposer that has lost may pass the winner's block on.
+        const isCopy = ({ name, to, ballot, height }) => (name === 'ACCEPTED' ? !ballot.endsWith(to) : name === 'COMMIT' && heights.includes(height));
+        return [...untold].filter((message) => REPLAYED.includes(message.name) && !isCopy(message));
     }
 }

@@ -3,6 +3,8 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 
+import { narrate } from '../../../src/http/page/narration.js';
+import { Recording } from '../../../src/http/page/rounds.js';
 import { close, demo, get, open, post, says, shoot } from './bank.mjs';
 import { audit, fill, PHONE, press, until } from './clerk.mjs';
 import { Transcript } from './transcript.mjs';
@@ -69,7 +71,12 @@ test('the words of each replay agree with the real messages, through refusals, c
         await transfer(node, 1000);
     };
     const isAtRest = async () => {
-        const running = Object.entries((await get(at, '/v1/status')).nodes).filter(([, { state }]) => state !== 'unreachable');
+        const { running: names } = await get(at, '/demo');
+        const { nodes } = await get(at, '/v1/status');
+        const running = names.map((name) => [name, nodes?.[name]]);
+        // A busy node can miss the time limit of the status.
+        if (running.some(([, status]) => !status?.peers_up)) return false;
+
         const heightOf = Object.fromEntries(running.map(([name, { height }]) => [name, height]));
         const sent = await Promise.all(running.map(([name]) => get(at, `/v1/nodes/${name}/messages`)));
         transcript.add(sent.flatMap(({ messages }) => messages ?? []));
@@ -117,6 +124,19 @@ test('the words of each replay agree with the real messages, through refusals, c
     for (const part of ['was made', 'found nothing', 'failed', 'caught up', 'refuses, because', 'cannot reach', 'has restarted']) {
         assert.ok(words.includes(part), `SEED=${seed} has no replay with "${part}"`);
     }
+});
+
+test('a ballot without votes has failed, even if its proposer passes on the same block of the winner', () => {
+    const own = ['ACCEPT', 'COMMIT'].flatMap((name) => ['B', 'C'].map((to) => ({ name, from: 'A', to, hash: 'same' })));
+    const refusals = ['B', 'C'].map((from) => ({ name: 'NACK', from, to: 'A', why: 'outbid', promised: '7.C' }));
+    const recording = new Recording();
+    for (const sent of [own, [refusals[0]], [refusals[1]]]) {
+        recording.add(sent.map((message, at) => ({ ...message, number: at + 1, at_ms: at, ballot: '6.A', height: 6 })), NODES);
+    }
+
+    const [{ title, steps }] = recording.take(0).map(narrate);
+    assert.equal(title, 'how ballot 6.A failed');
+    assert.deepEqual(steps.map(({ name }) => name), ['ACCEPT', 'NACK', 'No decision']);
 });
 
 test('a refusal is a round without a block, and takes no part in the next replay', async (test) => {
