@@ -47,8 +47,8 @@ impl Service {
         }
     }
 
-    /// Raises the format level for the keys of these legs. A limited site below that level removes the keys that a leg can
-    /// do without: all but the reference of a hold (K5). A leg with metadata keeps all its details.
+    /// Raises the format level for the keys of these legs. A limited site below that level removes the keys that a leg
+    /// can do without: all but the reference of a hold (K5). A leg with metadata keeps all its details.
     pub(super) async fn allow_keys(&self, legs: &mut [Leg]) -> Result<(), Failure> {
         let has_keys = legs.iter().any(|leg| leg.level() >= LEVEL_WITH_KEYS);
         if has_keys && !self.allow_level_if_possible(LEVEL_WITH_KEYS).await? {

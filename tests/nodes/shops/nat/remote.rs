@@ -1,7 +1,7 @@
 //! Head office changes all that a chain of shops depends on, and nobody administers a box (D5, B8).
 //!
-//! The shop `old` runs the program in `PAXBANK_RELEASED`: `tests/campaigns.sh released` builds the last release. Without
-//! it, the shop runs this program.
+//! The shop `old` runs the program in `PAXBANK_RELEASED`: `tests/campaigns.sh released` builds the last release.
+//! Without it, the shop runs this program.
 
 use super::chain::{Chain, OFFICE};
 
