@@ -3,13 +3,13 @@
 //! - [`AcceptorActor`], [`LearnerActor`], [`ProposerActor`]: Paxos. [`LedgerActor`]: decides requests, applies blocks.
 //! - [`PersistenceActor`]: writes the store. [`ReconcileActor`]: fetches missing blocks. [`PeerLinkActor`]: one peer.
 //! - `liaison`: a shop asks the voters for settlements, and they serve it.
-//! - [`TcpNetwork`], [`Board`]: the sockets of peers, and the node's status. Clients are served by `src/service`.
+//! - `TcpNetwork`, `Board`: the sockets of peers, and the node's status. Clients are served by `src/service`.
 //! - [`message`]: what can be sent to them. [`crate::node`] starts them all, and [`crate::node::testing`] a single
 //!   role.
 //! - `shared`: the helpers that several actors use.
 //!
 //! Each role except Persistence passes its messages to its *core*, a state machine without I/O, which returns records
-//! to write and actions to perform. In the roles that write, `enqueue` puts these effects into the [`outbox`], and
+//! to write and actions to perform. In the roles that write, `enqueue` puts these effects into the `outbox`, and
 //! `perform` gets the actions once Persistence has confirmed the writes before them. Each file has the state, then the
 //! handlers, then the helpers.
 //!
@@ -17,11 +17,12 @@
 //! other only through messages. The actors that serve clients and sockets also share some state, such as the counters
 //! of the metrics, the rights of clients, the health of the index, and when each connection was last active.
 
-pub mod acceptor;
 #[doc(hidden)]
-pub mod board;
+pub mod acceptor;
+pub(crate) mod board;
 pub(crate) mod index;
-pub mod learner;
+pub(crate) mod learner;
+#[doc(hidden)]
 pub mod ledger;
 #[doc(hidden)]
 pub mod liaison;
@@ -30,20 +31,21 @@ pub mod message;
 pub mod narration;
 #[doc(hidden)]
 pub mod network;
-pub mod peer_link;
-pub mod persistence;
-pub mod proposer;
-pub mod reconcile;
+pub(crate) mod peer_link;
+pub(crate) mod persistence;
+pub(crate) mod proposer;
+pub(crate) mod reconcile;
 pub(crate) mod shared;
 
 pub use acceptor::AcceptorActor;
+#[doc(hidden)]
 pub use board::Board;
 pub use learner::LearnerActor;
 pub use ledger::LedgerActor;
-pub use network::TcpNetwork;
+pub(crate) use network::TcpNetwork;
 pub use peer_link::PeerLinkActor;
 pub use persistence::PersistenceActor;
 pub use proposer::ProposerActor;
 pub use reconcile::ReconcileActor;
 #[doc(hidden)]
-pub use shared::{distance, links, outbox, steady};
+pub use shared::{distance, steady};

@@ -157,6 +157,7 @@ struct LocationCheck {
 
 impl PersistenceActor {
     /// Creates the actor for a store that was recovered into `journal`.
+    #[doc(hidden)]
     pub fn new(store: Box<dyn StoreHost>, journal: Journal, node: Recipient<Halt>, timing: PersistenceTiming) -> Self {
         Self {
             damaged: store.damaged_blocks(),
@@ -186,7 +187,7 @@ impl PersistenceActor {
     /// Makes the actor inform `ledger` if the store goes missing. `has_only_copy` is true if no other node has the
     /// chain.
     #[must_use]
-    pub fn watching_for(mut self, ledger: Recipient<StoreMissing>, has_only_copy: bool) -> Self {
+    pub(crate) fn watching_for(mut self, ledger: Recipient<StoreMissing>, has_only_copy: bool) -> Self {
         self.location.ledger = Some(ledger);
         self.location.has_only_copy = has_only_copy;
         self

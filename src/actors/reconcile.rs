@@ -110,7 +110,7 @@ impl ReconcileActor {
 
     /// Makes the actor ask peers for copies of the blocks that are damaged in this node's store.
     #[must_use]
-    pub fn mending(mut self, damaged: DamagedBlocks) -> Self {
+    pub(crate) fn mending(mut self, damaged: DamagedBlocks) -> Self {
         self.repair.damaged = damaged;
         self
     }

@@ -19,7 +19,7 @@ pub enum Outcome {
 }
 
 /// A request whose result is unknown. Send it again with the same reference or id, or call
-/// [`Client::find`](super::Client::find) if the id has expired.
+/// [`Client::find_from`](super::Client::find_from) if the id has expired.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Unknown {
     /// Id of the transfer, for a retry or a search.

@@ -37,8 +37,7 @@
 //! [reference](Order::reference) to find out, which also works after your program has restarted. If you no
 //! longer want the order, [give it up](Order::give_up) instead.
 //!
-//! An `Err` from [`Client::send`] means that this call has executed nothing. [`render`](crate::render) formats
-//! results as text or JSON.
+//! An `Err` from [`Client::send`] means that this call has executed nothing.
 //!
 //! # Hold money, and charge it later
 //!
@@ -132,7 +131,8 @@ pub(crate) use administration::members;
 #[cfg(feature = "cli")]
 pub(crate) use administration::rule_resets::{RuleResets, RuleSetting};
 pub(crate) use administration::shops::Concern;
-pub use administration::status::{ClockLead, STATUS_WITHIN, StatusReport};
+pub(crate) use administration::status::STATUS_WITHIN;
+pub use administration::status::{ClockLead, StatusReport};
 use attempt::Attempt;
 pub(crate) use connections::connection::{OwnNode, locked};
 use connections::directory::Directory;
@@ -168,7 +168,7 @@ pub(crate) use reading::journal::{Coverage, GUESSED_TIME, MovementPages};
 pub use reading::pages::{ChainPages, LogPages};
 pub use reading::reads::FromNode;
 pub use reading::report::{PeriodReport, ReportLine, ReportQuery};
-pub use reading::statements::{PastBalance, StatementPages, WholeStatement};
+pub use reading::statements::{PastBalance, WholeStatement};
 pub use reading::totals::{PaymentTotals, TotalsError, TotalsLine};
 pub(crate) use short::Lookup;
 pub(crate) use sites::payer::Payer;
@@ -182,11 +182,13 @@ pub use crate::ledger::{
     WholeBalance, ZoneName,
 };
 pub use crate::wire::client::{
-    AccountsPage, AccountsQuery, Balance, CursorError, FloatReport, Gaps, Hold, HoldPage, LastHeard, ListedAccount,
-    ListedPayment, MemberStatus, PaymentCursor, PaymentsPage, PaymentsQuery, PeerStatus, PeriodSums, ReadLevel,
-    Referred, Sellers, SiteReport, State, StatementEntry, StatementPage, Status, Transfer, Turnover, TurnoverLine,
-    TurnoverPage, TurnoverQuery,
+    AccountsPage, AccountsQuery, Balance, CursorError, Gaps, Hold, HoldPage, LastHeard, ListedAccount, ListedPayment,
+    MemberStatus, PaymentCursor, PaymentsPage, PaymentsQuery, PeerStatus, PeriodSums, ReadLevel, Referred, State,
+    StatementEntry, StatementPage, Status,
 };
+pub(crate) use crate::wire::client::{Sellers, SiteReport, Turnover};
+#[doc(hidden)]
+pub use crate::wire::client::{Transfer, TurnoverLine, TurnoverPage, TurnoverQuery};
 
 use crate::types::entropy::Entropy;
 use crate::types::{AccountId, Hash, Height, NodeId, TransferId};
@@ -194,7 +196,7 @@ use crate::wire::access::Identity;
 use crate::wire::client::TRANSFERS_MAX;
 
 /// Maximum number of addresses that a client accepts.
-pub const ADDRESSES_MAX: usize = 64;
+pub(crate) const ADDRESSES_MAX: usize = 64;
 
 /// A client of one bank, which is a cluster of nodes. Clones are cheap, and share the connections.
 ///
@@ -288,24 +290,23 @@ impl Client {
     }
 
     /// Replaces the source of ids and pauses, so that a simulation can repeat them.
-    #[doc(hidden)]
     #[must_use]
+    #[doc(hidden)]
     pub fn with_entropy(self, entropy: Entropy) -> Self {
         Self { entropy: Arc::new(Mutex::new(entropy)), ..self }
     }
 
     /// Returns a client whose orders repeat approvals that a lost store has made at `time_ms`. They need their first
     /// ids, and the right `members`. Their refusals are not final.
-    #[doc(hidden)]
     #[must_use]
+    #[doc(hidden)]
     pub fn repeating(&self, time_ms: u64) -> Self {
         self.with_attempt(|attempt| attempt.repeated_ms = Some(time_ms))
     }
 
     /// Like [`Client::repeating`], for the payment of a refill.
-    #[doc(hidden)]
     #[must_use]
-    pub fn repeating_refill(&self, time_ms: u64) -> Self {
+    pub(crate) fn repeating_refill(&self, time_ms: u64) -> Self {
         self.repeating(time_ms).with_attempt(|attempt| attempt.repeats_refill = true)
     }
 
@@ -343,7 +344,7 @@ impl Client {
     }
 
     /// Returns the nodes that answered at the addresses that this client was given.
-    pub fn given_nodes(&self) -> BTreeSet<NodeId> {
+    pub(crate) fn given_nodes(&self) -> BTreeSet<NodeId> {
         self.directory.given_nodes()
     }
 
@@ -354,11 +355,13 @@ impl Client {
     }
 
     /// Returns the id of the bank, or `None` until a node was reached.
+    #[doc(hidden)]
     pub fn cluster(&self) -> Option<Hash> {
         self.directory.cluster()
     }
 
     /// Returns the id of the bank with those that it had before it was restored, or `None` until a node was reached.
+    #[doc(hidden)]
     pub fn lineage(&self) -> Option<crate::ledger::Lineage> {
         self.directory.lineage()
     }
@@ -375,6 +378,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError::NoNode`] and [`ClientError::WrongPlace`].
+    #[doc(hidden)]
     pub async fn nodes(&self, deadline: Duration) -> Result<BTreeMap<NodeId, Option<String>>, ClientError> {
         let until = self.attempt.limit(moment_after(Instant::now(), deadline));
         self.directory.connection(None, until).await.map_err(|missing| ClientError::of(missing.error))?;
@@ -382,6 +386,7 @@ impl Client {
     }
 
     /// Returns the nodes that have left the bank, each with its successor. The map is empty until a node was reached.
+    #[doc(hidden)]
     pub fn heirs(&self) -> BTreeMap<NodeId, NodeId> {
         self.directory.heirs()
     }

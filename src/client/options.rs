@@ -19,7 +19,7 @@ pub struct ClientOptions {
     pub retry_delay_max: Duration,
     /// Maximum number of simultaneous calls with transfers, for each home.
     pub calls_in_flight: usize,
-    /// Maximum number of transfers in one call, up to [`TRANSFERS_MAX`](crate::wire::client::TRANSFERS_MAX).
+    /// Maximum number of transfers in one call, up to 8,192.
     pub transfers_per_call: usize,
 }
 

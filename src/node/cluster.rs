@@ -3,7 +3,7 @@
 //! - [`Cluster::start`] starts the nodes of a [`ClusterConfig`]. A [`Tap`] sees, and may drop, each message.
 //! - [`Cluster::client`] returns a [`Client`], as for a remote bank. [`Cluster::node`] returns a node to inspect.
 //! - [`Cluster::kill`], [`Cluster::revive`] and [`Cluster::partition`] cause faults.
-//! - [`Cluster::ready`], [`Cluster::wait_until_connected`] and [`Cluster::applied`] wait for the nodes.
+//! - [`Cluster::wait_until_connected`] and [`Cluster::applied`] wait for the nodes.
 //!
 //! Each node runs on its own `LocalSet`. Dropping this simulates a crash: the node's actors and queues are lost, and
 //! only its store is left. `examples/embedded.rs` is a complete program.
@@ -34,6 +34,7 @@ use crate::wire::clock::machine_clock_ms;
 use network::{AttachNode, Cut, DetachNode, InProcessNetwork};
 #[cfg(feature = "cli")]
 pub(crate) use running::Apart;
+#[doc(hidden)]
 pub use running::RunningNode;
 use serving::{ClientQueues, address_of};
 
@@ -144,6 +145,7 @@ impl Cluster {
     }
 
     /// Returns the running nodes.
+    #[doc(hidden)]
     pub fn nodes(&self) -> BTreeSet<NodeId> {
         self.running.keys().copied().collect()
     }
@@ -206,6 +208,7 @@ impl Cluster {
     }
 
     /// Returns true if messages can pass between two nodes.
+    #[doc(hidden)]
     pub fn hears(&self, one: NodeId, other: NodeId) -> bool {
         self.cut.lets_pass(one, other)
     }
@@ -214,6 +217,7 @@ impl Cluster {
     ///
     /// # Errors
     /// [`ClusterError::Halted`] or [`ClusterError::NotRunning`] if the node has stopped.
+    #[doc(hidden)]
     pub async fn ready(&self, id: NodeId) -> Result<(), ClusterError> {
         self.wait_for(id, NodeCondition::Ready).await
     }

@@ -1,17 +1,20 @@
-//! Assembles a node from its roles. The command, the example and the tests all start nodes here.
+//! A running [`Node`], and its [configuration](NodeConfig).
 //!
-//! - [`Node::start`] recovers a node from its store, with a [`NodeConfig`] and the [`Seams`] to the world.
-//! - [`Node::transfer`], [`Node::open`] and [`Node::collect`] ask the bank; [`Node::bank`] and [`Node::blocks`] read.
-//! - [`server::Server`] is a node with sockets, and [`monitor::Monitor`] has its figures.
-//! - [`cluster`] runs several nodes in one process, and [`testing`] one role between recorders.
-//! - `demo` is a bank whose nodes can be killed and cut off.
-//!
-//! `start.rs` creates the roles, `wiring.rs` connects them, and `root.rs` stops them together.
-//!
-//! A node with a new store is a *baby*: it neither votes nor approves until the bank has *admitted* that store. The
-//! reason is that a new store may replace a lost one, whose promises it lacks. An admitted node starts as a *zombie*,
-//! which fetches missed blocks before it serves clients. A *limited site* is a shop whose entries the voters settle
-//! only within its limits.
+//! [`cluster`] runs several nodes in one process, and [`testing`] runs one actor of a node between recorders.
+
+// This module assembles a node from its roles. The command, the examples and the tests all start nodes here.
+//
+// - `Node::start` recovers a node from its store, with a `NodeConfig` and the `Seams` to the world.
+// - `Node::transfer`, `Node::open` and `Node::collect` ask the bank; `Node::bank` and `Node::blocks` read.
+// - `server::Server` is a node with sockets, and `monitor::Monitor` has its figures.
+// - `demo` is a bank whose nodes can be killed and cut off.
+//
+// `start.rs` creates the roles, `wiring.rs` connects them, and `root.rs` stops them together.
+//
+// A node with a new store is a *baby*: it neither votes nor approves until the bank has *admitted* that store. The
+// reason is that a new store may replace a lost one, whose promises it lacks. An admitted node starts as a *zombie*,
+// which fetches missed blocks before it serves clients. A *limited site* is a shop whose entries the voters settle
+// only within its limits.
 
 pub mod cluster;
 #[cfg(feature = "cli")]
@@ -19,12 +22,12 @@ pub(crate) mod demo;
 mod floats;
 mod index_place;
 mod links;
-#[doc(hidden)]
-pub mod monitor;
+pub(crate) mod monitor;
 #[cfg(feature = "cli")]
 pub(crate) mod port;
 mod reporter;
 mod root;
+#[doc(hidden)]
 pub mod server;
 #[doc(hidden)]
 pub mod simulated;
@@ -52,9 +55,10 @@ use crate::actors::message::{
 };
 use crate::actors::narration::{narrate, start_text};
 use crate::actors::network::Acquainted;
-use crate::actors::persistence::PersistenceTiming;
-use crate::actors::proposer::ProposerTiming;
-use crate::actors::reconcile::ReconcileTiming;
+pub use crate::actors::persistence::PersistenceTiming;
+pub use crate::actors::proposer::ProposerTiming;
+pub use crate::actors::reconcile::ReconcileTiming;
+#[doc(hidden)]
 pub use crate::actors::shared::links::LinkPort;
 use crate::actors::shared::steady::SteadyClock;
 use crate::actors::shared::store_health::StoreHealth;
@@ -101,7 +105,7 @@ pub struct NodeConfig {
     pub no_new_bank: bool,
     /// True for a site without a vote that accepts no peers. It has links only to the voters and to `other_nodes` (D2).
     pub dials_out: bool,
-    /// True for a limited site, which also dials out. A [`server::Server`] takes this from its certificate (T1).
+    /// True for a limited site, which also dials out. A `server::Server` takes this from its certificate (T1).
     pub is_limited: bool,
     /// The limits in the access file. The ledger needs them before it forwards any money (T6).
     pub site_limits: BTreeMap<NodeId, SiteLimits>,
@@ -129,6 +133,7 @@ impl NodeConfig {
     }
 
     /// Returns the other nodes of the genesis.
+    #[doc(hidden)]
     pub fn peers(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.genesis.nodes().iter().copied().filter(|node| *node != self.id)
     }
@@ -186,6 +191,7 @@ impl Default for Timing {
 }
 
 /// The connections of a node to the world. It has no others, so that a simulation can replace them.
+#[doc(hidden)]
 pub struct Seams {
     /// The store.
     pub store: Box<dyn StoreHost>,
@@ -203,6 +209,7 @@ pub struct Seams {
 ///
 /// Otherwise an actor with a panic would disappear while the rest of its node continues. A supervisor can restart a
 /// node that has ended.
+#[doc(hidden)]
 pub fn abort_on_panic() {
     let report = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
@@ -252,6 +259,7 @@ impl Node {
     ///
     /// # Errors
     /// Errors of the store, for example if it is damaged, in use, or belongs to another bank.
+    #[doc(hidden)]
     pub async fn start(config: NodeConfig, mut seams: Seams) -> Result<Self, StoreError> {
         let options = RecoverOptions {
             me: config.id,
@@ -282,16 +290,19 @@ impl Node {
     }
 
     /// Returns the incarnation of the node's store: the random number that identifies it.
+    #[doc(hidden)]
     pub fn incarnation(&self) -> Incarnation {
         self.incarnation
     }
 
     /// Returns the epoch of this process, which tells it from earlier processes with the same store.
+    #[doc(hidden)]
     pub fn epoch(&self) -> Epoch {
         self.epoch
     }
 
     /// Returns the receiver of transfers.
+    #[doc(hidden)]
     pub fn submit(&self) -> Recipient<Submit> {
         self.ledger.clone().recipient()
     }
@@ -300,6 +311,7 @@ impl Node {
     ///
     /// # Errors
     /// [`NotRunning`] if the node stops before it answers. The outcome is unknown then.
+    #[doc(hidden)]
     pub fn transfer(&self, request: Request) -> impl Future<Output = Result<Answer, NotRunning>> + use<> {
         self.transfer_until(request, Deadline::NEVER)
     }
@@ -309,6 +321,7 @@ impl Node {
     ///
     /// # Errors
     /// Like [`Node::transfer`].
+    #[doc(hidden)]
     pub fn transfer_until(
         &self,
         request: Request,
@@ -321,6 +334,7 @@ impl Node {
     ///
     /// # Errors
     /// Like [`Node::transfer`].
+    #[doc(hidden)]
     pub fn pay(&self, described: Described) -> impl Future<Output = Result<Answer, NotRunning>> + use<> {
         self.ask(Order::Legs { legs: vec![described.into()], together: false })
     }
@@ -329,6 +343,7 @@ impl Node {
     ///
     /// # Errors
     /// Like [`Node::transfer`].
+    #[doc(hidden)]
     pub fn cancel(
         &self,
         id: TransferId,
@@ -341,6 +356,7 @@ impl Node {
     ///
     /// # Errors
     /// Like [`Node::transfer`].
+    #[doc(hidden)]
     pub fn open(&self, opening: Opening) -> impl Future<Output = Result<Answer, NotRunning>> + use<> {
         self.ask(Order::open(opening))
     }
@@ -373,6 +389,7 @@ impl Node {
     }
 
     /// Returns the links to peers, for the network.
+    #[doc(hidden)]
     pub fn links(&self) -> &BTreeMap<NodeId, LinkPort> {
         &self.links
     }
@@ -397,6 +414,7 @@ impl Node {
     ///
     /// # Errors
     /// [`NotRunning`] if the node has stopped. The inner result has errors of the store.
+    #[doc(hidden)]
     pub async fn blocks(&self, from: Height, to: Height, bytes_max: usize) -> Result<BlocksRead, NotRunning> {
         let (reply_to, blocks) = oneshot::channel();
         let request = BlocksRequest { from, to };
@@ -408,22 +426,25 @@ impl Node {
 
     /// Sets the wall clock, in milliseconds since 1970. Without one, as in a simulation, the node accepts ids of any
     /// time.
+    #[doc(hidden)]
     pub fn use_clock(&self, wall_ms: fn() -> u64) {
         self.ledger.do_send(UseClock(wall_ms));
     }
 
     /// Sets the floats out of which the node advances money (A5), one for each unit. The chain needs format
-    /// level 5 for advances; a [`server::Server`] raises it by itself.
+    /// level 5 for advances; a `server::Server` raises it by itself.
+    #[doc(hidden)]
     pub fn use_floats(&self, floats: Vec<Float>) {
         self.ledger.do_send(UseFloats(floats));
     }
 
     /// Lets the floats also lend to holds or to pack accounts (A5, P8).
+    #[doc(hidden)]
     pub fn advance_also(&self, also: AdvanceAlso) {
         self.ledger.do_send(UseAdvanceAlso(also));
     }
 
-    /// Sets the limits of the limited sites (T3). A [`server::Server`] takes them from its access file.
+    /// Sets the limits of the limited sites (T3). A `server::Server` takes them from its access file.
     #[doc(hidden)]
     pub fn use_site_limits(&self, limits: BTreeMap<NodeId, SiteLimits>) {
         self.ledger.do_send(UseSiteLimits(limits));
@@ -444,24 +465,28 @@ impl Node {
 
     /// Sets the steady (monotonic) clock for the deadlines of clients. Call it before any client connects. The default
     /// is the clock of the runtime.
+    #[doc(hidden)]
     pub fn use_steady_clock(&mut self, clock: SteadyClock) {
         self.steady = clock;
         self.ledger.do_send(UseSteadyClock(clock));
     }
 
     /// Returns the clock for the deadlines of clients.
+    #[doc(hidden)]
     pub fn steady_clock(&self) -> SteadyClock {
         self.steady
     }
 
     /// Returns the receiver of queries for the time by which clients create ids.
+    #[doc(hidden)]
     pub fn clock(&self) -> Recipient<ReadClock> {
         self.ledger.clone().recipient()
     }
 
     /// Returns the receivers of client requests. `status` is the node's Board.
     ///
-    /// The ports that lead outside the node's roles, such as `network`, are `None`. A [`server::Server`] sets them.
+    /// The ports that lead outside the node's roles, such as `network`, are `None`. A `server::Server` sets them.
+    #[doc(hidden)]
     pub fn client_ports(&self, status: Recipient<ReadStatus>) -> Arc<ClientPorts> {
         Arc::new(ClientPorts {
             orders: self.ledger.clone().recipient(),
@@ -524,6 +549,7 @@ impl Node {
     ///
     /// # Errors
     /// [`NotRunning`] if the node has stopped.
+    #[doc(hidden)]
     pub async fn settle(&self) -> Result<(), NotRunning> {
         self.ledger.send(SettleNow).await.map_err(|_| NotRunning(self.id))
     }
@@ -532,6 +558,7 @@ impl Node {
     ///
     /// # Errors
     /// [`NotRunning`] if the node has stopped.
+    #[doc(hidden)]
     pub async fn collect(&self) -> Result<Collected, NotRunning> {
         let (reply_to, collected) = oneshot::channel();
         self.ledger.send(Collect(reply_to)).await.map_err(|_| NotRunning(self.id))?;
@@ -542,6 +569,7 @@ impl Node {
     ///
     /// # Errors
     /// [`NotRunning`] if the node has stopped, or the time is over.
+    #[doc(hidden)]
     pub async fn raise(&self, level: u8, within: Duration) -> Result<Collected, NotRunning> {
         self.change(AdminCommand::Level(level), within).await
     }
@@ -550,6 +578,7 @@ impl Node {
     ///
     /// # Errors
     /// [`NotRunning`] if the node has stopped, or the time is over.
+    #[doc(hidden)]
     pub async fn change(&self, command: AdminCommand, within: Duration) -> Result<Collected, NotRunning> {
         let (reply_to, collected) = oneshot::channel();
         self.ledger.send(ChangeBank { wish: command, within, reply_to }).await.map_err(|_| NotRunning(self.id))?;
@@ -560,6 +589,7 @@ impl Node {
     ///
     /// # Errors
     /// Like [`Node::change`].
+    #[doc(hidden)]
     pub async fn propose(&self, change: Change, within: Duration) -> Result<Collected, NotRunning> {
         let (reply_to, collected) = oneshot::channel();
         self.ledger.send(ProposeChange { change, within, reply_to }).await.map_err(|_| NotRunning(self.id))?;
@@ -574,6 +604,7 @@ impl Node {
     ///
     /// # Errors
     /// [`NotRunning`] if the node has stopped.
+    #[doc(hidden)]
     pub async fn let_in(&self) -> Result<BTreeSet<NodeId>, NotRunning> {
         let (reply_to, let_in) = oneshot::channel();
         self.root.send(WhenLetIn(reply_to)).await.map_err(|_| NotRunning(self.id))?;
@@ -584,13 +615,14 @@ impl Node {
     ///
     /// # Errors
     /// [`NotRunning`] if the node has stopped.
-    pub async fn close_store(&self) -> Result<(), NotRunning> {
+    pub(crate) async fn close_store(&self) -> Result<(), NotRunning> {
         let (reply_to, closed) = oneshot::channel();
         self.persistence.send(CloseStore(reply_to)).await.map_err(|_| NotRunning(self.id))?;
         closed.await.map_err(|_| NotRunning(self.id))
     }
 
     /// Stops all roles. No client was promised anything that is not durable.
+    #[doc(hidden)]
     pub fn stop(&self) {
         self.root.do_send(Stop);
     }

@@ -10,16 +10,18 @@ pub(crate) mod wording;
 
 use std::collections::{BTreeMap, BTreeSet};
 
+#[doc(hidden)]
 pub use reasons::refusal_text;
 pub(crate) use reasons::{explain_refusal, new_ids_advice, no_quorum_text, obstacle_text};
 #[cfg(feature = "cli")]
 pub(crate) use schedules::{packs_text, refill_text, rule_text};
+#[doc(hidden)]
 pub use values::{
-    balance_json, balances_json, block_json, entry_json, genesis_json, refusal_json, replays_json, set_amount,
-    set_balances, settled_json,
+    balance_json, balances_json, block_json, entry_json, genesis_json, refusal_json, replays_json, settled_json,
 };
 #[cfg(feature = "cli")]
 pub(crate) use values::{chain_ends_json, set_totals, set_unit};
+pub(crate) use values::{set_amount, set_balances};
 
 use self::wording::{RESPONDED, UNREACHABLE};
 use crate::ledger::{
@@ -27,14 +29,15 @@ use crate::ledger::{
     Totals,
 };
 use crate::output::json::{self, HeldMoney, OutcomeCode};
-pub use crate::types::nodes_text;
+#[doc(hidden)]
+pub use crate::types::names::nodes_text;
 use crate::types::text::printable;
 use crate::types::{AccountId, Amount, Hash, Height, NodeId, Unit};
 
 /// Returns the details of a payment as text that follows the payment: ` for R-1042 (thank you)`.
 ///
 /// References and notes come from strangers, so invisible characters and control characters are escaped.
-pub fn details_text(details: Option<&Details>) -> String {
+pub(crate) fn details_text(details: Option<&Details>) -> String {
     let Some(details) = details else { return String::new() };
     let reference = details.reference.as_deref().map(|text| format!(" for {}", printable(text)));
     let refund = details.refund_of.map(|id| format!(" refund of {id}"));
@@ -68,6 +71,7 @@ pub(crate) fn metadata_value_text(value: &str) -> String {
 }
 
 /// Returns the genesis as one line of text.
+#[doc(hidden)]
 pub fn genesis_text(genesis: &Genesis) -> String {
     format!("{:>6}  {}  genesis: {}", 0, genesis.id().short(), balances_text(genesis.opening()))
 }
@@ -85,6 +89,7 @@ pub(crate) fn many_accounts_text(balances: &Accounts<Amount>) -> Option<String> 
 const ENTRIES_SHOWN: usize = 20;
 
 /// Returns a block as one line of text.
+#[doc(hidden)]
 pub fn block_text(block: &Block) -> String {
     let count: usize = block.runs().iter().map(|run| run.operations.len()).sum();
     let entry = |(entry, _, details): (Entry, _, _)| entry_text(&entry) + &details_text(details);
@@ -123,11 +128,13 @@ pub(crate) fn change_text(block: &Block) -> Option<String> {
 }
 
 /// Returns an entry of a log and its id as one line of text.
+#[doc(hidden)]
 pub fn log_text(entry: &Entry) -> String {
     format!("{:<28}  id {}", entry_text(entry), entry.operation.id)
 }
 
 /// Returns the balance of an account as text. `spendable` is `None` unless the account's home reported the balance.
+#[doc(hidden)]
 pub fn balance_text(
     account: AccountId,
     spendable: Option<Amount>,
@@ -142,6 +149,7 @@ pub fn balance_text(
 }
 
 /// Returns the result of a settlement as text.
+#[doc(hidden)]
 pub fn settled_text(height: Height, not_heard: &BTreeSet<NodeId>, node: NodeId) -> String {
     let mut text = format!("settled up to height {height} (from node {node})");
     if !not_heard.is_empty() {
@@ -168,6 +176,7 @@ fn ends_of(replays: &BTreeMap<NodeId, Replay>) -> BTreeMap<NodeId, ChainEnd> {
 }
 
 /// Returns the results of replayed chains as text.
+#[doc(hidden)]
 pub fn replays_text(replays: &BTreeMap<NodeId, Replay>) -> String {
     chain_ends_text(&ends_of(replays))
 }
@@ -200,6 +209,7 @@ fn common_height(ends: &BTreeMap<NodeId, ChainEnd>) -> Height {
 }
 
 /// Returns a message if the chain of `node` has another block than one of the others at the same height.
+#[doc(hidden)]
 pub fn two_histories(node: NodeId, replay: &Replay, others: &BTreeMap<NodeId, Replay>) -> Option<String> {
     others.iter().find_map(|(other, known)| {
         let height = known.differs_from(replay)?;
@@ -212,6 +222,7 @@ pub(crate) fn two_histories_at(one: NodeId, other: NodeId, height: Height) -> St
 }
 
 /// Returns all entries of a block in their order.
+#[doc(hidden)]
 pub fn entries(block: &Block) -> impl Iterator<Item = Entry> {
     block.runs().iter().flat_map(|run| run.entries())
 }
@@ -220,6 +231,7 @@ pub fn entries(block: &Block) -> impl Iterator<Item = Entry> {
 ///
 /// A remote part appears as its account and its site: `alice@A→shop@B 5 at B`, or `move alice@A 5 from A to B` for a
 /// transfer between the sites of one account.
+#[doc(hidden)]
 pub fn transfer_text(from: AccountId, to: AccountId, amount: Amount) -> String {
     let payer = from.whole();
     let payee = to.whole();
@@ -241,11 +253,13 @@ fn site_text(prefix: &str, account: AccountId) -> String {
 }
 
 /// Returns the opening of an account as text: `open alice@A`.
+#[doc(hidden)]
 pub fn opening_text(account: AccountId) -> String {
     format!("open {account}")
 }
 
 /// Returns the action of an entry as text: `A→C 20`.
+#[doc(hidden)]
 pub fn action_text(entry: &Entry) -> String {
     action_text_of(&entry.operation.action)
 }
@@ -270,6 +284,7 @@ pub fn entry_text(entry: &Entry) -> String {
 }
 
 /// Returns balances by account as text: `A 80, B 100, alice@A at B 5`.
+#[doc(hidden)]
 pub fn balances_text<'a>(balances: impl IntoIterator<Item = (&'a AccountId, &'a Amount)>) -> String {
     balances
         .into_iter()

@@ -30,6 +30,7 @@ pub struct PrepareView {
 
 impl PrepareView {
     /// Returns the writes that must be durable first. A promise for the next height needs the log, but no block (R3).
+    #[doc(hidden)]
     pub fn waits_for(&self, prepare: &Prepare) -> WaitsFor {
         if prepare.height == self.height.next() { WaitsFor::Log } else { WaitsFor::All }
     }
@@ -48,6 +49,7 @@ pub struct BlockVerdict {
 
 impl BlockVerdict {
     /// Returns the writes that must be durable first. A vote only depends on chosen blocks (R3).
+    #[doc(hidden)]
     pub fn waits_for(&self) -> WaitsFor {
         if self.fault.is_none() { WaitsFor::Nothing } else { WaitsFor::All }
     }

@@ -56,7 +56,7 @@ pub struct Promise {
     pub ballot: Ballot,
     /// The height of the PREPARE.
     pub height: Height,
-    /// The collection of the PREPARE, or [`CollectionNumber::UNASKED`] if there was none: then the sender offers its
+    /// The collection of the PREPARE, or `CollectionNumber::UNASKED` if there was none: then the sender offers its
     /// log to the node with this ballot.
     pub collection: CollectionNumber,
     /// The acceptor's vote at this height, if there is one.
@@ -199,6 +199,7 @@ pub enum SentBlock {
 
 impl SentBlock {
     /// Returns the height, as the sender states it.
+    #[doc(hidden)]
     pub fn height(&self) -> Height {
         match self {
             Self::Known(block) => block.height(),
@@ -207,6 +208,7 @@ impl SentBlock {
     }
 
     /// Returns the encoded block.
+    #[doc(hidden)]
     pub fn bytes(&self) -> &[u8] {
         match self {
             Self::Known(block) => block.bytes(),
@@ -218,6 +220,7 @@ impl SentBlock {
     ///
     /// # Errors
     /// Like [`Block::from_bytes`].
+    #[doc(hidden)]
     pub fn block(&self) -> Result<Arc<Block>, BlockBytesError> {
         match self {
             Self::Known(block) => Ok(block.clone()),
@@ -279,9 +282,9 @@ pub struct KnownOfYou {
 /// HELLO: the first message on a connection in both directions. It is repeated regularly.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Hello {
-    /// [`HELLO_VERSION`] of the sender.
+    /// `HELLO_VERSION` of the sender.
     pub version: u32,
-    /// [`PROTOCOL_NEWEST`] of the sender. Without this field, the sender is refused as too old.
+    /// `PROTOCOL_NEWEST` of the sender. Without this field, the sender is refused as too old.
     #[serde(default)]
     pub newest: u32,
     /// The cluster id.

@@ -1,26 +1,25 @@
-//! Paxos without IO. Each role is a struct whose functions return what to write and what to send.
-//!
-//! - [`Message`]: all messages between nodes.
-//! - [`Acceptor`] promises and votes, [`Proposer`] collects logs and proposes blocks, and [`Learner`] counts votes.
-//! - Each has `new`, and an `on_` function for each event, which returns its actions. `roles/cores.rs` calls these.
-//! - `handshake` opens a link, `reconcile` catches a node up, and `roles` routes the messages inside a node.
-//! - `liaison` lets a voter settle for a shop, which may have no link to other shops.
-//!
-//! There is one instance of Paxos for each height, and one height is in progress at a time. A ballot is valid for all
-//! heights, and a proposer keeps it until it is outbid (Lamport, *Paxos Made Simple*, section 3). In reading order:
-//! [`message`], [`acceptor`], [`proposer`], [`learner`].
+//! The Paxos messages that nodes exchange. [`Message`] lists them, and a [test](crate::testing) sends them to an actor.
 
-#[doc(hidden)]
-pub mod acceptor;
+// Paxos without IO. Each role is a struct whose functions return what to write and what to send.
+//
+// - `Acceptor` promises and votes, `Proposer` collects logs and proposes blocks, and `Learner` counts votes.
+// - Each has `new`, and an `on_` function for each event, which returns its actions. `roles/cores.rs` calls these.
+// - `handshake` opens a link, `reconcile` catches a node up, and `roles` routes the messages inside a node.
+// - `liaison` lets a voter settle for a shop, which may have no link to other shops.
+//
+// There is one instance of Paxos for each height, and one height is in progress at a time. A ballot is valid for all
+// heights, and a proposer keeps it until it is outbid (Lamport, *Paxos Made Simple*, section 3). In reading order:
+// `message`, `acceptor`, `proposer`, `learner`.
+
+pub(crate) mod acceptor;
 #[doc(hidden)]
 pub mod handshake;
-#[doc(hidden)]
-pub mod learner;
+pub(crate) mod learner;
 #[doc(hidden)]
 pub mod liaison;
-pub mod message;
 #[doc(hidden)]
-pub mod proposer;
+pub mod message;
+pub(crate) mod proposer;
 #[doc(hidden)]
 pub mod reconcile;
 #[doc(hidden)]
@@ -31,8 +30,9 @@ pub use acceptor::{Acceptor, AcceptorAction, BlockVerdict, PrepareView};
 #[doc(hidden)]
 pub use learner::{Learner, LearnerAction};
 pub use message::{
-    Accept, Accepted, BlocksRequest, BlocksResponse, Commit, EntryFailed, Hello, Idle, KnownOfYou, Message, Nack,
-    NackKind, Prepare, Promise, ReconcileAck, ReconcileRequest, Refused, SentBlock,
+    Accept, Accepted, BlocksRequest, BlocksResponse, Clocks, Commit, EntryFailed, Hello, Idle, KnownOfYou, Message,
+    Nack, NackKind, Prepare, Promise, ReconcileAck, ReconcileRequest, Refused, SentBlock,
 };
+pub(crate) use proposer::CollectionOutcome;
 #[doc(hidden)]
-pub use proposer::{CollectionOutcome, Proposer, ProposerAction, ProposerTimer};
+pub use proposer::{Proposer, ProposerAction, ProposerTimer};

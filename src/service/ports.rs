@@ -61,7 +61,7 @@ pub struct ClientPorts {
     pub add_unit: Recipient<AddUnit>,
     pub(crate) account_of_unit: Recipient<FindAccountOf>,
     pub use_level: Recipient<UseLevel>,
-    /// The facts about the bank, under their released name.
+    /// The facts about the bank with which calls are checked.
     pub ordinary: BankFacts,
     /// The Ledger, which knows the nodes of the bank.
     pub members: Recipient<ReadMembers>,

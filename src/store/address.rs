@@ -101,6 +101,7 @@ impl fmt::Display for StoreAddress {
 impl StoreAddress {
     /// Accepts a Redis that may lose acknowledged writes. The node then logs a warning instead of refusing to start.
     #[must_use]
+    #[doc(hidden)]
     pub fn accept_unsafe(mut self) -> Self {
         if let Self::Redis(address) = &mut self {
             address.accept_unsafe = true;
@@ -110,7 +111,7 @@ impl StoreAddress {
 
     /// Sets user and password for a Redis. Has no effect on other stores.
     #[must_use]
-    pub fn with_credentials(mut self, credentials: Option<RedisCredentials>) -> Self {
+    pub(crate) fn with_credentials(mut self, credentials: Option<RedisCredentials>) -> Self {
         if let Self::Redis(address) = &mut self {
             address.credentials = credentials;
         }
@@ -119,7 +120,7 @@ impl StoreAddress {
 
     /// Sets certificates and authorities for TLS with a Redis. Has no effect on other stores.
     #[must_use]
-    pub fn with_tls(mut self, tls: RedisTls) -> Self {
+    pub(crate) fn with_tls(mut self, tls: RedisTls) -> Self {
         if let Self::Redis(address) = &mut self {
             address.tls = tls;
         }
@@ -130,6 +131,7 @@ impl StoreAddress {
     ///
     /// # Errors
     /// [`NoArchive`] if a directory is given and the store is not a Redis.
+    #[doc(hidden)]
     pub fn with_archive(mut self, archive: Option<PathBuf>) -> Result<Self, NoArchive> {
         match (&mut self, archive) {
             (Self::Redis(address), archive) => address.archive = archive.map(expand_home),
@@ -152,6 +154,7 @@ impl StoreAddress {
     ///
     /// # Errors
     /// Errors of the store.
+    #[doc(hidden)]
     pub fn open(&self, node: NodeId, disk: &Disk) -> Result<Box<dyn Store>, StoreError> {
         match self {
             Self::Redb(_) => Ok(Box::new(RedbStore::open(self.file(node))?)),
@@ -164,7 +167,7 @@ impl StoreAddress {
     ///
     /// # Errors
     /// Errors of the store.
-    pub fn open_with_replicas(
+    pub(crate) fn open_with_replicas(
         &self,
         node: NodeId,
         disk: &Disk,
@@ -182,6 +185,7 @@ impl StoreAddress {
     ///
     /// # Errors
     /// The last error of the store.
+    #[doc(hidden)]
     pub async fn open_patiently(
         &self,
         node: NodeId,
@@ -195,6 +199,7 @@ impl StoreAddress {
     ///
     /// # Errors
     /// [`StoreError::OtherBank`] if it belongs to another bank or node, and errors of the store.
+    #[doc(hidden)]
     pub fn check(&self, node: NodeId, cluster: Hash) -> Result<(), StoreError> {
         let mut store: Box<dyn Store> = match self {
             Self::Redb(_) if self.file(node).exists() => Box::new(RedbStore::inspect(&self.file(node))?),

@@ -137,6 +137,7 @@ impl Disk {
     }
 
     /// Opens the disk for one process. The process that takes the epoch last owns it.
+    #[doc(hidden)]
     pub fn open(&self) -> MemoryStore {
         MemoryStore { disk: self.clone() }
     }
@@ -145,11 +146,13 @@ impl Disk {
     ///
     /// # Errors
     /// Like [`Store::write`], but without the faults of [`Disk::fail_next`].
+    #[doc(hidden)]
     pub fn apply(&self, write: &Write) -> Result<(), StoreError> {
         self.state().apply(write)
     }
 
     /// Makes all applied writes durable: the second half of [`Store::write`].
+    #[doc(hidden)]
     pub fn flush(&self) {
         self.state().flush();
     }
@@ -165,32 +168,37 @@ impl Disk {
         state.cached = state.durable.clone();
     }
 
-    /// Makes the next [`Store::write`] fail.
+    /// Makes the next write fail.
     pub fn fail_next(&self, fault: Fault) {
         self.state().next_fault = Some(fault);
     }
 
     /// Returns the number of applied writes, without repetitions.
+    #[doc(hidden)]
     pub fn writes(&self) -> u64 {
         self.state().writes
     }
 
     /// Returns the content that a running process sees.
+    #[doc(hidden)]
     pub fn snapshot(&self) -> Image {
         self.state().cached.clone()
     }
 
     /// Returns the content that remains after a crash in which all unsynced writes are lost.
+    #[doc(hidden)]
     pub fn durable(&self) -> Image {
         self.state().durable.clone()
     }
 
     /// Returns a field of the [durable content](Disk::durable).
+    #[doc(hidden)]
     pub fn durable_field(&self, name: &str) -> Option<Vec<u8>> {
         self.state().durable.fields.get(name).cloned()
     }
 
     /// Replaces the content, for example by an older or damaged copy, as restoring a backup does.
+    #[doc(hidden)]
     pub fn restore(&self, image: Image) {
         let mut state = self.state();
         state.unsynced.clear();
@@ -199,6 +207,7 @@ impl Disk {
     }
 
     /// Flips one bit in a byte of a record. Returns false if there is no such byte.
+    #[doc(hidden)]
     pub fn flip(&self, key: &str, byte: usize) -> bool {
         let mut image = self.snapshot();
         let Some(mut bytes) = image.get(key).cloned() else { return false };
@@ -210,6 +219,7 @@ impl Disk {
     }
 
     /// Removes a record or a field.
+    #[doc(hidden)]
     pub fn remove(&self, key: &str) {
         let mut image = self.snapshot();
         image.put(key, None);
@@ -217,6 +227,7 @@ impl Disk {
     }
 
     /// Removes the last `count` records of a stream, or all if it has fewer.
+    #[doc(hidden)]
     pub fn truncate(&self, stream: Stream, count: usize) {
         let mut image = self.snapshot();
         let records = image.streams.entry(stream).or_default();

@@ -1,51 +1,52 @@
-//! Stores: where a node keeps its data, in which format, and how it loads the data at its start.
+//! Stores: where a node keeps its data.
 //!
-//! - [`StoreAddress`] selects and opens a [`Store`]: a [`RedbStore`], a [`RedisStore`] or a [`MemoryStore`].
-//! - [`recover()`] takes a store over. It returns the node's state, and a [`Journal`] that makes its writes.
-//! - [`StoreThread`] runs a store on its own thread. A node calls it as a [`StoreHost`].
-//! - [`read_blocks`] reads the chain, and [`audit()`] verifies a store. All failures are a [`StoreError`].
-//!
-//! A store is an ordered container of bytes that checks each write; all stores have one encoding and one loader. In
-//! reading order:
-//!
-//! - this file: the [`Store`] trait
-//! - [`record`]: the format of stored values
-//! - [`journal`]: turns the records of the core into one atomic write
-//! - [`plan`]: a write whose records are not encoded yet
-//! - [`mod@recover`] and `replay`: load a node and its chain from a store
-//! - `reader`: shows the chain and the log of a store, even while its node runs
-//! - `survivor` reads the store of a lost bank, and `loader` fills one of the restored bank
-//! - [`memory`], [`redb`] and [`redis`]: the stores
-//! - [`address`]: selects a store
-//! - `index`: the file from which statements and lists are read; `index_folder`: its place if the store has no directory
-//! - `durable`: files that survive a power failure
-//!
-//! This module implements the word "durable" in the rules R3, R7, R8, R10, R11 and R13 of `docs/internals/protocol.md`.
+//! A [`StoreAddress`] selects the store of a [cluster](crate::cluster). A test of one actor has a [`Disk`] in memory,
+//! which can crash or have a [`Fault`].
+
+// - `StoreAddress` selects and opens a `Store`: a `RedbStore`, a `RedisStore` or a `MemoryStore`.
+// - `recover()` takes a store over. It returns the node's state, and a `Journal` that makes its writes.
+// - `StoreThread` runs a store on its own thread. A node calls it as a `StoreHost`.
+// - `read_blocks` reads the chain, and `audit()` verifies a store. All failures are a `StoreError`.
+//
+// A store is an ordered container of bytes that checks each write; all stores have one encoding and one loader. In
+// reading order:
+//
+// - this file: the `Store` trait
+// - `record`: the format of stored values
+// - `journal`: turns the records of the core into one atomic write
+// - `plan`: a write whose records are not encoded yet
+// - `recover` and `replay`: load a node and its chain from a store
+// - `reader`: shows the chain and the log of a store, even while its node runs
+// - `survivor` reads the store of a lost bank, and `loader` fills one of the restored bank
+// - `memory`, `redb` and `redis`: the stores
+// - `address`: selects a store
+// - `index`: the file from which statements and lists are read; `index_folder`: its place if the store has no directory
+// - `durable`: files that survive a power failure
+//
+// This module implements the word "durable" in the rules R3, R7, R8, R10, R11 and R13 of `docs/internals/protocol.md`.
 
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 use crate::types::{Epoch, Hash, Height, NodeId};
 
-pub mod address;
+pub(crate) mod address;
 #[doc(hidden)]
 pub mod audit;
 mod check;
 mod damage;
 pub(crate) mod durable;
 mod horizons;
-#[doc(hidden)]
-pub mod host;
+pub(crate) mod host;
 pub(crate) mod id_ranges;
 pub(crate) mod index;
 pub(crate) mod index_folder;
-#[doc(hidden)]
-pub mod journal;
+pub(crate) mod journal;
 #[cfg(feature = "cli")]
 pub(crate) mod loader;
-pub mod memory;
 #[doc(hidden)]
-pub mod plan;
+pub mod memory;
+pub(crate) mod plan;
 #[cfg(feature = "cli")]
 pub(crate) mod reader;
 #[doc(hidden)]
@@ -54,30 +55,44 @@ pub mod record;
 pub mod recover;
 #[doc(hidden)]
 pub mod redb;
-#[doc(hidden)]
-pub mod redis;
+pub(crate) mod redis;
 mod replay;
 pub(crate) mod room;
 #[cfg(feature = "cli")]
 pub(crate) mod survivor;
 
-pub use address::{NoArchive, STORE_WAIT, StoreAddress, StoreAddressError, patiently};
-pub use audit::{Audit, audit};
-pub use damage::DamagedBlocks;
-pub use host::{StoreFuture, StoreHost, StoreThread};
+pub(crate) use address::STORE_WAIT;
+#[doc(hidden)]
+pub use address::patiently;
+pub use address::{StoreAddress, StoreAddressError};
+pub(crate) use audit::Audit;
+#[doc(hidden)]
+pub use audit::audit;
+pub(crate) use damage::DamagedBlocks;
+pub(crate) use host::StoreThread;
+#[doc(hidden)]
+pub use host::{StoreFuture, StoreHost};
 #[doc(hidden)]
 pub use journal::{Head, Journal, Saved, StoredVote};
-pub use memory::{Disk, Fault, MemoryStore};
+#[doc(hidden)]
+pub use memory::MemoryStore;
+pub use memory::{Disk, Fault};
 #[doc(hidden)]
 pub use plan::Plan;
-pub use recover::{RecoverOptions, Recovered, check_owner, read_blocks, read_stored, recover};
+pub use recover::Recovered;
+pub(crate) use recover::check_owner;
+#[doc(hidden)]
+pub use recover::{RecoverOptions, read_blocks, read_stored, recover};
+#[doc(hidden)]
 pub use redb::RedbStore;
-pub use redis::{
-    ArchivedRedis, RedisAddress, RedisCredentials, RedisMemory, RedisPlace, RedisStore, RedisTls, RedisTlsError,
-};
+pub use redis::RedisAddress;
+#[doc(hidden)]
+pub use redis::{ArchivedRedis, RedisCredentials, RedisStore};
+pub(crate) use redis::{RedisMemory, RedisPlace, RedisTls};
 
 /// An ordered sequence of records with ascending ids.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+#[doc(hidden)]
 pub enum Stream {
     /// The genesis has id 0. Then follows one block for each id, which is its height.
     Chain,
@@ -129,6 +144,7 @@ pub mod field {
 
 /// A record to append. `B` is its encoded bytes, or the value to encode.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct Append<B = Vec<u8>> {
     /// The stream that gets the record.
     pub stream: Stream,
@@ -142,6 +158,7 @@ pub struct Append<B = Vec<u8>> {
 
 /// An atomic change of a store (R8). Appends are done before trims, so a trim can remove a record of the same write.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[doc(hidden)]
 pub struct Write<B = Vec<u8>> {
     /// The epoch under which this process owns the store.
     pub epoch: Epoch,
@@ -159,12 +176,12 @@ pub struct Write<B = Vec<u8>> {
 }
 
 /// A function that takes the name and the value of a field.
-#[doc(hidden)]
-pub type VisitField<'a> = dyn FnMut(&str, &[u8]) -> Result<(), StoreError> + 'a;
+pub(crate) type VisitField<'a> = dyn FnMut(&str, &[u8]) -> Result<(), StoreError> + 'a;
 
 /// A container of bytes that one process owns at a time.
 ///
 /// All calls block. A node therefore runs its store on a separate thread, behind [`StoreHost`].
+#[doc(hidden)]
 pub trait Store: Send {
     /// Takes the store over: raises its epoch durably, and rejects the writes of all earlier owners from then on.
     ///
@@ -498,12 +515,13 @@ fn settings_advice(settings: &[UnsafeSetting]) -> &'static str {
 
 impl StoreError {
     /// Returns true if the caller may repeat the identical call.
+    #[doc(hidden)]
     pub const fn may_be_retried(&self) -> bool {
         matches!(self, Self::NotWritten(_) | Self::Unknown(_) | Self::Unread(_))
     }
 
     /// Returns true if stored data is damaged or missing. All other errors can be solved when the node is started.
-    pub const fn is_damage(&self) -> bool {
+    pub(crate) const fn is_damage(&self) -> bool {
         matches!(
             self,
             Self::Corrupt { .. } | Self::Conflict { .. } | Self::WentBack { .. } | Self::Gap { archive: Some(_), .. }

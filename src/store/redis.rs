@@ -54,7 +54,7 @@ use connection::{CallKind, RedisConnection, code};
 use failover::Watchers;
 use replicas::REPLICA_TIMEOUT;
 pub use safety::RedisMemory;
-pub use tls::{RedisTls, RedisTlsError};
+pub use tls::RedisTls;
 
 const EPOCH_SCRIPT: &str = include_str!("redis/epoch.lua");
 const READ_SCRIPT: &str = include_str!("redis/read.lua");

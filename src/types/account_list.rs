@@ -10,7 +10,7 @@ use super::{AccountId, NameError, ShortList, ShortName};
 /// Maximum number of accounts that pay one price.
 pub const PAYERS_MAX: usize = 8;
 
-/// A list of 1 to [`PAYERS_MAX`] different accounts. People write them with commas, and programs as an array.
+/// A list of 1 to 8 different accounts. People write them with commas, and programs as an array.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AccountList {
     first: AccountId,

@@ -59,16 +59,18 @@ pub struct CollectionNumber(pub u64);
 
 impl CollectionNumber {
     /// The number in a PROMISE that answers no PREPARE. No collection has it.
+    #[doc(hidden)]
     pub const UNASKED: Self = Self(0);
 
     /// Returns the number before the first collection of a process.
     #[must_use]
-    pub const fn before_all_of(epoch: Epoch) -> Self {
+    pub(crate) const fn before_all_of(epoch: Epoch) -> Self {
         Self(epoch.number << 32)
     }
 
     /// Returns the number of the next collection.
     #[must_use]
+    #[doc(hidden)]
     pub const fn next(self) -> Self {
         Self(self.0.wrapping_add(1))
     }

@@ -1,6 +1,6 @@
 //! The basic types of the bank: names, amounts, ids, ballots and hashes.
 //!
-//! - [`NodeId`], [`AccountId`], [`ClientName`]: names. [`TransferId`]: the id of a request.
+//! - [`NodeId`], [`AccountId`], `ClientName`: names. [`TransferId`]: the id of a request.
 //! - [`Amount`]: money in its smallest unit. [`Unit`] and [`Sum`]: money as people write it.
 //! - [`UnitTable`], [`FurtherUnit`], [`UnitWord`]: the units of a bank, and which accounts count in each.
 //! - [`Height`], [`Seq`], [`Hash`](struct@Hash): the position of a block and of an entry, and the identity of a block.
@@ -37,21 +37,23 @@ mod transfer_id;
 pub(crate) mod unit;
 mod unit_table;
 
-pub use account_list::{AccountList, ListError, PAYERS_MAX};
+pub(crate) use account_list::PAYERS_MAX;
+pub use account_list::{AccountList, ListError};
 pub(crate) use amount::sum;
 pub use amount::{Amount, AmountError};
 pub use ballot::{Ballot, CollectionNumber, Epoch, Height, Incarnation, Seq};
-pub use hash::{Hash, HashError, Hasher};
-pub(crate) use names::packed::{NamePacker, PackedName};
-pub use names::{
-    ACCOUNT_NAME_BYTES_MAX, AccountId, ClientName, NODE_NAME_BYTES_MAX, NameError, NodeId, PART_NAME_BYTES_MAX,
-    nodes_text,
-};
-pub(crate) use names::{unreachable_text, unresponsive_text};
 #[doc(hidden)]
-pub use pattern::AccountPattern;
+pub use hash::Hasher;
+pub use hash::{Hash, HashError};
+pub(crate) use names::packed::{NamePacker, PackedName};
+#[doc(hidden)]
+pub use names::{ACCOUNT_NAME_BYTES_MAX, NODE_NAME_BYTES_MAX};
+pub use names::{AccountId, NameError, NodeId};
+pub(crate) use names::{ClientName, PART_NAME_BYTES_MAX, nodes_text};
+pub(crate) use names::{unreachable_text, unresponsive_text};
+pub(crate) use pattern::AccountPattern;
 pub use remote_parts::NoPart;
 pub(crate) use short_names::{ShortList, ShortName};
 pub use transfer_id::{TransferId, TransferIdError};
 pub use unit::{Sum, SumError, Unit, UnitError};
-pub use unit_table::{FURTHER_UNITS_MAX, FurtherUnit, UnitTable, UnitTableError, UnitWord};
+pub use unit_table::{FurtherUnit, UnitTable, UnitTableError, UnitWord};

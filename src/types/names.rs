@@ -28,7 +28,7 @@ pub const PART_NAME_BYTES_MAX: usize = ACCOUNT_NAME_BYTES_MAX + 2 + NODE_NAME_BY
 /// Longest client name, in bytes.
 const CLIENT_NAME_BYTES_MAX: usize = 32;
 
-/// The name of a node, at most [`NODE_NAME_BYTES_MAX`] bytes. Nodes are ordered by name.
+/// The name of a node, at most 16 bytes. Nodes are ordered by name.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct NodeId(Name<NODE_NAME_BYTES_MAX>);
 

@@ -64,7 +64,7 @@ pub enum UnitTableError {
     /// The bank has a unit with this name.
     #[error("the bank has the unit {0} already; choose another name")]
     NameTaken(Unit),
-    /// The bank has [`FURTHER_UNITS_MAX`] further units.
+    /// The bank has the maximum of 100 further units.
     #[error("a bank has at most {FURTHER_UNITS_MAX} units besides its own")]
     Full,
 }

@@ -48,6 +48,7 @@ pub struct Gaps {
 
 impl Gaps {
     /// Returns the gaps in the answers of a node, or `None` if it hears all sites, and has all blocks that it knows of.
+    #[doc(hidden)]
     pub fn of(status: &Status) -> Option<Self> {
         let Status { node, state, peers_up, behind, .. } = status;
         let unlinked = status.unlinked_sites();
@@ -62,6 +63,7 @@ impl Gaps {
 
     /// Like [`Gaps::of`], for an answer about the time from `from_ms` until now. A site that has stopped in that time
     /// with everything settled is no gap, if it did so today (V10).
+    #[doc(hidden)]
     pub fn since(status: &Status, from_ms: u64) -> Option<Self> {
         Self::during(status, &(from_ms..u64::MAX))
     }
@@ -83,6 +85,7 @@ impl Gaps {
     }
 
     /// Returns a sentence for people about the answer of this node.
+    #[doc(hidden)]
     pub fn text(&self, node: NodeId) -> String {
         let mut clauses = Vec::new();
         let explained = [&self.waiting, &self.replaying, &self.slow, &self.unasked];

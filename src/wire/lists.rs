@@ -33,7 +33,7 @@ pub struct AccountsQuery {
     pub prefix: Box<str>,
     /// Account after which the page begins: [`AccountsPage::next`] of the previous page.
     pub after: Option<AccountId>,
-    /// Maximum number of accounts, from 1 to [`LIST_PAGE_MAX`].
+    /// Maximum number of accounts, from 1 to 1,000.
     pub count: u64,
     /// Greatest height that the client has seen. A node whose index is below it answers `not_ready`.
     pub seen: Height,
@@ -181,7 +181,7 @@ pub struct PaymentsQuery {
     pub max_amount: Amount,
     /// Point before which the page begins: [`PaymentsPage::next`] of the previous page.
     pub before: Option<PaymentCursor>,
-    /// Maximum number of payments, from 1 to [`LIST_PAGE_MAX`].
+    /// Maximum number of payments, from 1 to 1,000.
     pub count: u64,
     /// Greatest height that the client has seen. A node whose index is below it answers `not_ready`.
     pub seen: Height,

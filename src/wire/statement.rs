@@ -60,7 +60,7 @@ pub struct StatementPage {
     pub account: AccountId,
     /// Height of the chain that the page covers.
     pub height: Height,
-    /// Sum of the entries before [`StatementQuery::to_ms`], on the first page.
+    /// Sum of the entries before `StatementQuery::to_ms`, on the first page.
     pub settled: Option<Amount>,
     /// Amount by which that sum is negative, on the first page. Credits with a later time cover it. `settled` is 0
     /// then.

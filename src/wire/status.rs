@@ -93,7 +93,7 @@ pub struct Status {
     /// Heir of each node that has left: the node that serves its customers now.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub heirs: BTreeMap<NodeId, NodeId>,
-    /// The node without a vote, if there is one, in a bank without [`Status::named_voters`].
+    /// The node without a vote, if there is one, in a bank without `Status::named_voters`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub voteless: Option<NodeId>,
     /// Access settings of the node.
@@ -107,22 +107,24 @@ impl Status {
     }
 
     /// Returns the voters, if a block has named them. A node that has stopped for good does not report them.
-    pub fn named_voters(&self) -> Option<&BTreeSet<NodeId>> {
+    pub(crate) fn named_voters(&self) -> Option<&BTreeSet<NodeId>> {
         self.levels.as_ref().map(|levels| &levels.voters).filter(|voters| !voters.is_empty())
     }
 
     /// Returns true if a node is a shop, that is, a site without a vote.
+    #[doc(hidden)]
     pub fn is_shop(&self, node: NodeId) -> bool {
         self.named_voters().is_some_and(|voters| !voters.contains(&node))
     }
 
     /// Returns true if the node is a limited site.
+    #[doc(hidden)]
     pub fn is_limited(&self) -> bool {
         self.access.as_ref().is_some_and(|access| access.limited)
     }
 
     /// Returns the allowances of a limited site, if this node is a voter.
-    pub fn allowance_of(&self, site: NodeId) -> Option<&SiteAllowance> {
+    pub(crate) fn allowance_of(&self, site: NodeId) -> Option<&SiteAllowance> {
         self.access.as_ref()?.allowances.get(&site)
     }
 
@@ -133,7 +135,7 @@ impl Status {
     }
 
     /// Returns the limited sites whose entries wait for their limits. They are not heard, even with a link.
-    pub fn waiting_sites(&self) -> BTreeSet<NodeId> {
+    pub(crate) fn waiting_sites(&self) -> BTreeSet<NodeId> {
         self.access.as_ref().map(|access| access.waiting.clone()).unwrap_or_default()
     }
 
@@ -167,17 +169,18 @@ impl Status {
     }
 
     /// Returns the last contact with a peer to which the node has no link, if it remembers any.
-    pub fn last_heard(&self, peer: NodeId) -> Option<LastHeard> {
+    pub(crate) fn last_heard(&self, peer: NodeId) -> Option<LastHeard> {
         self.peers.get(&peer)?.last_heard
     }
 
     /// Returns how many nodes must take part in a settlement.
+    #[doc(hidden)]
     pub fn majority(&self) -> usize {
         self.voters().majority()
     }
 
     /// Returns true if these nodes are enough for a settlement.
-    pub fn are_a_majority<'a>(&self, nodes: impl IntoIterator<Item = &'a NodeId>) -> bool {
+    pub(crate) fn are_a_majority<'a>(&self, nodes: impl IntoIterator<Item = &'a NodeId>) -> bool {
         let there: BTreeSet<_> = nodes.into_iter().collect();
         self.voters().are_enough(self.homes.keys().filter(|node| there.contains(node)))
     }

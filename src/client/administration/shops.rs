@@ -39,6 +39,7 @@ impl StatusReport {
     }
 
     /// Returns the newest report that any voter has of a shop.
+    #[doc(hidden)]
     pub fn report_of(&self, site: NodeId) -> Option<&SiteReport> {
         self.news_of(site).filter_map(|news| news.report.as_ref()).max_by_key(|report| report.received_ms)
     }

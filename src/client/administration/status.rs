@@ -55,6 +55,7 @@ pub struct StatusReport {
 
 impl StatusReport {
     /// Returns the voters, if a block has named them, according to the node with the longest chain.
+    #[doc(hidden)]
     pub fn voters(&self) -> Option<&BTreeSet<NodeId>> {
         let named = self.nodes.values().flatten().filter_map(|status| Some((status.height, status.named_voters()?)));
         named.max().map(|(_, voters)| voters)
@@ -88,7 +89,7 @@ impl StatusReport {
     }
 
     /// Returns how much of its daily limits a shop has used, according to the voter that reports the most.
-    pub fn allowance_of(&self, site: NodeId) -> Option<&SiteAllowance> {
+    pub(crate) fn allowance_of(&self, site: NodeId) -> Option<&SiteAllowance> {
         let allowances = self.nodes.values().flatten().filter_map(|status| status.allowance_of(site));
         allowances.max_by_key(|allowance| {
             (allowance.waiting, allowance.reason.is_some(), allowance.percent(), allowance.entries.used)
@@ -108,7 +109,7 @@ impl StatusReport {
     }
 
     /// Returns when any node was last in contact with `node`, or `None` if one is connected to it now.
-    pub fn last_heard(&self, node: NodeId) -> Option<LastHeard> {
+    pub(crate) fn last_heard(&self, node: NodeId) -> Option<LastHeard> {
         last_heard_by(self.nodes.values().flatten(), node)
     }
 
@@ -300,7 +301,12 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError`].
-    pub async fn sent_by(&self, node: NodeId, after: u64, deadline: Duration) -> Result<Vec<SentMessage>, ClientError> {
+    pub(crate) async fn sent_by(
+        &self,
+        node: NodeId,
+        after: u64,
+        deadline: Duration,
+    ) -> Result<Vec<SentMessage>, ClientError> {
         let (node, response) = self.ask(Some(node), false, deadline, |_| CallBody::Sent { after }).await?;
         let ReplyBody::Sent(messages) = response else {
             return Err(self.unexpected_response(node, "the messages that it sent"));

@@ -25,6 +25,7 @@ impl Client {
     /// has the level when the call returns.
     ///
     /// # Errors
+    #[doc(hidden)]
     pub async fn upgrade(
         &self,
         without: &BTreeSet<NodeId>,
@@ -71,6 +72,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError`]; [`ClientError::NotReady`] if no node has caught up.
+    #[doc(hidden)]
     pub async fn unit(&self, deadline: Duration) -> Result<Unit, ClientError> {
         let until = moment_after(Instant::now(), deadline);
         if self.directory.has_no_connection() {
@@ -174,6 +176,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError`].
+    #[doc(hidden)]
     pub async fn expiry_rules(&self, deadline: Duration) -> Result<Vec<ExpiryRule>, ClientError> {
         Ok(self.ready_levels(deadline).await?.map(|levels| levels.expiry_rules).unwrap_or_default())
     }

@@ -76,7 +76,7 @@ impl Client {
     /// The table has the unit of every account that an earlier answer to this client was about.
     ///
     /// # Errors
-    /// As [`Client::unit`].
+    /// [`ClientError`] if no node answers in time.
     pub async fn units(&self, deadline: Duration) -> Result<UnitTable, ClientError> {
         self.unit(deadline).await?;
         let known = &self.directory.units;
@@ -96,7 +96,7 @@ impl Client {
     /// is newer than the returned table. This ensures that `20.00`, parsed as money, never moves 2,000 points.
     ///
     /// # Errors
-    /// As [`Client::unit`].
+    /// [`ClientError`] if no node answers in time.
     pub async fn units_for_parsing(&self, deadline: Duration) -> Result<UnitTable, ClientError> {
         let units = self.units(deadline).await?;
         *locked(&self.parsed_with) = u8::try_from(units.further().len()).ok();

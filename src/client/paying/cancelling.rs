@@ -40,7 +40,7 @@ impl Client {
     /// If the search for the entries of an approval fails, [`Receipt::outcome`] is still approved, but the receipt lacks
     /// [`Receipt::amount`], and [`Receipt::result`] is unknown. Repeat the call to get the amount.
     ///
-    /// Other accounts may have used the same id, and [`Client::find`] finds their payments. For a payment with several
+    /// Other accounts may have used the same id for payments of their own. For a payment with several
     /// payers, see [`Client::cancel_list`].
     ///
     /// # Errors

@@ -15,6 +15,7 @@ const WITHIN: Duration = Duration::from_secs(2);
 impl Client {
     /// Returns whether a hold that [`Client::find`] has found is open, charged or ended. Returns `None` if the entry is
     /// not a hold, or if no reachable node can tell.
+    #[doc(hidden)]
     pub async fn state_of_hold(&self, hold: &Found, within: Duration) -> Option<HoldState> {
         self.state_of_entries(vec![hold], within.min(WITHIN)).await
     }

@@ -29,6 +29,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError`].
+    #[doc(hidden)]
     pub async fn holds(&self, account: AccountId, deadline: Duration) -> Result<FromNode<Vec<Hold>>, ClientError> {
         let (node, response) = self.ask(Some(account.home()), true, deadline, |_| CallBody::Holds { account }).await?;
         let ReplyBody::Holds(holds) = response else { return Err(self.unexpected_response(node, "holds")) };

@@ -151,6 +151,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError`] if no node could be reached.
+    #[doc(hidden)]
     pub async fn find(&self, id: TransferId, deadline: Duration) -> Result<Findings, ClientError> {
         self.find_of(id, &[Payer::Any], deadline).await
     }
@@ -159,10 +160,10 @@ impl Client {
     /// several payers has an entry for each payer, and [`Findings::receipt`] adds them up.
     ///
     /// An approval is final. A refusal is final only if [`Findings::not_heard`] is empty, because each site decides for
-    /// itself. [`Client::find_at`] needs only one site.
+    /// itself.
     ///
     /// # Errors
-    /// Fails like [`Client::find`].
+    /// [`ClientError`] if no node could be reached.
     pub async fn find_from(
         &self,
         id: TransferId,
@@ -175,7 +176,7 @@ impl Client {
     /// Finds a payment with several payers. From format level 5, [`Client::find_from`] with any one of them does too.
     ///
     /// # Errors
-    /// Fails like [`Client::find`].
+    /// [`ClientError`] if no node could be reached.
     pub async fn find_from_list(
         &self,
         id: TransferId,
@@ -189,7 +190,8 @@ impl Client {
     /// [`AccountId::at`] returns. A payment with a reference is also found if another reachable site made it instead.
     ///
     /// # Errors
-    /// Fails like [`Client::find`].
+    /// [`ClientError`] if no node could be reached.
+    #[doc(hidden)]
     pub async fn find_at(&self, id: TransferId, part: AccountId, deadline: Duration) -> Result<Findings, ClientError> {
         self.find_of(id, &[Payer::Part(part)], deadline).await
     }

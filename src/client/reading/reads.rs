@@ -113,6 +113,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError`].
+    #[doc(hidden)]
     pub async fn settle(
         &self,
         node: Option<NodeId>,
@@ -143,6 +144,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError`]; [`ClientError::Failed`] if the node has left the bank.
+    #[doc(hidden)]
     pub async fn drain(
         &self,
         node: NodeId,
@@ -173,6 +175,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError`] if no node could be reached.
+    #[doc(hidden)]
     pub async fn geneses(
         &self,
         deadline: Duration,

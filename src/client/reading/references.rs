@@ -31,7 +31,8 @@ impl Client {
     /// finds unsettled ones, and reports whether there are more.
     ///
     /// # Errors
-    /// As [`Client::balance_at`].
+    /// [`ClientError`] if no node with an index answers in time.
+    #[doc(hidden)]
     pub async fn referred(&self, reference: &str, deadline: Duration) -> Result<FromNode<Vec<Referred>>, ClientError> {
         let mut heard = self.referred_at(None, reference, deadline).await?;
         heard.told.retain(Referred::is_settled);
@@ -46,7 +47,7 @@ impl Client {
     /// search does not wait for a node that has left earlier requests unanswered.
     ///
     /// # Errors
-    /// As [`Client::balance_at`].
+    /// [`ClientError`] if no node with an index answers in time.
     pub async fn find_referred(&self, reference: &str, deadline: Duration) -> Result<Findings<Referred>, ClientError> {
         self.search_reference_for(None, reference, &ReferOptions::default(), &|_| true, deadline).await
     }
@@ -55,7 +56,7 @@ impl Client {
     /// in both.
     ///
     /// # Errors
-    /// As [`Client::balance_at`].
+    /// [`ClientError`] if no node with an index answers in time.
     pub async fn find_referred_before(
         &self,
         reference: &str,

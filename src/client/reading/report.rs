@@ -106,7 +106,7 @@ impl PeriodReport {
 impl Client {
     /// Returns the sums of a period for the accounts that this client may read. Each page may take `page_within`.
     ///
-    /// The report covers settled entries, so call [`Client::settle`] first to include the latest payments.
+    /// The report covers settled entries, so it lacks the payments of the last seconds.
     ///
     /// If the node has no index, the client reads its whole chain, which needs the permission to read all accounts.
     ///

@@ -54,11 +54,11 @@ pub struct WholeStatement {
 }
 
 impl Client {
-    /// Returns the settled entries of an account at all sites, like [`Client::statement`]. Any node with an index can
-    /// answer. If you pass a site balance, you get only the entries of that site.
+    /// Returns the settled entries of an account at all sites whose time is in `period`, in milliseconds since 1970.
+    /// Each page may take `page_within`. For a site balance, you get only the entries of that site.
     ///
     /// # Errors
-    /// As [`Client::balance_at`].
+    /// [`ClientError`] if no node with an index answers in time, or if the client may not read the account.
     pub async fn whole_statement(
         &self,
         account: AccountId,
@@ -93,7 +93,7 @@ impl Client {
         Ok(WholeStatement { head, unsettled_change: change, pages, entries })
     }
 
-    /// Returns a past balance like [`Client::balance_at`], for all sites together.
+    /// Returns the settled balance of an account at a past time, for all sites together.
     ///
     /// # Errors
     /// As [`Client::whole_statement`].
@@ -111,6 +111,7 @@ impl Client {
     ///
     /// Each page may take `page_within`. All pages have the height of the first one, even if more entries are settled
     /// meanwhile.
+    #[doc(hidden)]
     pub fn statement(&self, account: AccountId, period: Range<u64>, page_within: Duration) -> StatementPages {
         let query = StatementQuery { from_ms: period.start, to_ms: period.end, ..StatementQuery::new(account) };
         StatementPages { client: self.clone(), query: Some(query), height: None, node: account.home(), page_within }
@@ -120,6 +121,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError`]; [`ClientError::Failed`] if the account does not exist, or if no node has an index.
+    #[doc(hidden)]
     pub async fn balance_at(
         &self,
         account: AccountId,
@@ -224,7 +226,8 @@ impl WholeStatement {
     /// Returns the next entry, or `None` after the last one.
     ///
     /// # Errors
-    /// As [`Client::balance_at`]. The call can be repeated for the same entry.
+    /// [`ClientError`] if no node with an index answers in time, or if the client may not read the account.
+    /// The call can be repeated for the same entry.
     pub async fn next(&mut self) -> Result<Option<StatementEntry>, ClientError> {
         if self.entries.is_empty()
             && let Some(page) = self.pages.next().await?
@@ -252,7 +255,8 @@ impl StatementPages {
     /// The first page always exists, even without entries, because it has the balance at the end of the period.
     ///
     /// # Errors
-    /// As [`Client::balance_at`]. The call can be repeated for the same page.
+    /// [`ClientError`] if no node with an index answers in time, or if the client may not read the account.
+    /// The call can be repeated for the same page.
     pub async fn next(&mut self) -> Result<Option<FromNode<StatementPage>>, ClientError> {
         while let Some(query) = &self.query {
             let heard = self.client.statement_page_from(self.node, query, self.page_within).await?;

@@ -12,6 +12,7 @@ impl Client {
     /// # Errors
     /// [`ClientError`]; [`ClientError::Failed`] if the query has a [mistake](TurnoverQuery::mistake), or if the nodes
     /// have no index.
+    #[doc(hidden)]
     pub async fn turnover(
         &self,
         query: &TurnoverQuery,

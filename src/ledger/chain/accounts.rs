@@ -236,17 +236,6 @@ impl<V> Accounts<V> {
         place
     }
 
-    /// Returns the position of an account. Inserts the default value if the account is missing.
-    pub fn place_or_default(&mut self, account: AccountId) -> Place
-    where
-        V: Default,
-    {
-        self.place(account).unwrap_or_else(|| {
-            self.insert(account, V::default());
-            Place::new(self.len() - 1)
-        })
-    }
-
     /// Iterates over all positions, in account order.
     pub(in crate::ledger) fn in_order(&self) -> impl ExactSizeIterator<Item = Place> + Clone {
         let places = self.order.iter(|one, other| self.names.compare(one, other).is_lt());
@@ -304,8 +293,8 @@ impl<V> Accounts<V> {
         self.unpacked.get_or_init(|| self.names().collect())
     }
 
-    /// Like [`Accounts::place_or_default`], without the cost of the account order. Nothing may iterate over the table
-    /// in that order afterwards.
+    /// Returns the position of an account, and appends `value` if it is missing. This saves the cost of the account
+    /// order, so nothing may iterate over the table in that order afterwards.
     pub(crate) fn place_or_push(&mut self, account: &AccountId, value: impl FnOnce() -> V) -> Place {
         self.find(account).unwrap_or_else(|| self.append(account, value()))
     }

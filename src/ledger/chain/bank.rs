@@ -146,42 +146,50 @@ impl Bank {
     }
 
     /// Returns the watermarks of all nodes, including those that have left.
+    #[doc(hidden)]
     pub fn watermarks(&self) -> &BTreeMap<NodeId, Seq> {
         &self.watermarks
     }
 
     /// Returns the format level of the chain, which limits what the next block may contain.
+    #[doc(hidden)]
     pub fn level(&self) -> u8 {
         self.rules.level
     }
 
     /// Returns the bank's own unit, such as `EUR:2`.
+    #[doc(hidden)]
     pub fn unit(&self) -> Unit {
         self.units().own()
     }
 
     /// Returns all units of the bank.
+    #[doc(hidden)]
     pub fn units(&self) -> &UnitTable {
         self.rules.totals.units()
     }
 
     /// Returns the total of all balances in the bank's own unit (R12).
+    #[doc(hidden)]
     pub fn total(&self) -> Amount {
         self.rules.totals.own()
     }
 
     /// Returns the total of all balances in each unit (U3).
+    #[doc(hidden)]
     pub fn totals(&self) -> &Totals {
         &self.rules.totals
     }
 
     /// Returns the nodes whose stores are recorded in the chain. There are none until a block changes the nodes or a
     /// store.
+    #[doc(hidden)]
     pub fn members(&self) -> &Members {
         &self.members
     }
 
     /// Returns the open holds and debts, and the accounts that are frozen or closed.
+    #[doc(hidden)]
     pub fn marks(&self) -> &Encumbrances {
         &self.marks
     }
@@ -212,11 +220,12 @@ impl Bank {
 
     /// Returns the node that has no vote at the next height (R17). `None` if all nodes vote, or if the voters are
     /// named.
-    pub fn voteless(&self) -> Option<NodeId> {
+    pub(crate) fn voteless(&self) -> Option<NodeId> {
         self.members.voteless()
     }
 
     /// Returns the current nodes of the bank.
+    #[doc(hidden)]
     pub fn nodes(&self) -> impl Iterator<Item = NodeId> + '_ {
         self.watermarks.keys().copied().filter(|node| !self.members.heirs().contains_key(node))
     }
@@ -231,13 +240,13 @@ impl Bank {
     /// A remote part is the money of an account that another node can spend: `alice..A@B` is the remote part of
     /// `alice@A` at node B. The name alone does not make a remote part, because earlier releases opened ordinary
     /// accounts with such names.
-    pub fn whole_of_remote_part(&self, account: AccountId) -> Option<AccountId> {
+    pub(crate) fn whole_of_remote_part(&self, account: AccountId) -> Option<AccountId> {
         let whole = account.whole();
         (whole != account && self.balances.place(whole).is_some()).then_some(whole)
     }
 
     /// Returns the account that a remote part belongs to. Any other account belongs to itself.
-    pub fn whole_of(&self, account: AccountId) -> AccountId {
+    pub(crate) fn whole_of(&self, account: AccountId) -> AccountId {
         self.whole_of_remote_part(account).unwrap_or(account)
     }
 
@@ -275,6 +284,7 @@ impl Bank {
 
     /// Returns true if an action opens a remote part, or moves money within an account. Nodes do that without a request
     /// from a client (S4, S6).
+    #[doc(hidden)]
     pub fn is_within_an_account(&self, action: &Action) -> bool {
         let (from, to, _) = action.parts();
         [from, to].into_iter().any(|account| self.whole_of_remote_part(account).is_some())
@@ -283,27 +293,32 @@ impl Bank {
 
     /// Returns the node that approves payments out of an account.
     #[inline]
+    #[doc(hidden)]
     pub fn home_of(&self, account: AccountId) -> NodeId {
         self.members.home_of(account.home())
     }
 
     /// Returns the voters of the next height.
+    #[doc(hidden)]
     pub fn voters(&self) -> Voters {
         self.members.voters_among(self.nodes().count())
     }
 
     /// Returns how many votes decide the next height: more than half.
+    #[doc(hidden)]
     pub fn majority(&self) -> usize {
         self.voters().majority()
     }
 
     /// Returns the number of entries in the chain. The seqs that were skipped when a node got a new store do not count.
+    #[doc(hidden)]
     pub fn entries(&self) -> u64 {
         let seqs = self.watermarks.values().fold(0_u64, |sum, seq| sum.saturating_add(seq.0));
         seqs.saturating_sub(self.members.skipped_seqs())
     }
 
     /// Checks a block on this state, without changing it (R5).
+    #[doc(hidden)]
     pub fn check(&self, block: &Block) -> Result<Delta, BlockFault> {
         if block.height() != self.height.next() {
             return Err(BlockFault::Height { found: block.height(), next: self.height.next() });
@@ -332,6 +347,7 @@ impl Bank {
     ///
     /// # Panics
     /// If `delta` was computed on another state. That would be a bug.
+    #[doc(hidden)]
     pub fn advance(&mut self, delta: Delta) {
         assert_eq!(delta.height, self.height.next(), "a delta fits only the state that it was computed on");
         self.height = delta.height;

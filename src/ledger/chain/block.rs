@@ -27,7 +27,7 @@ pub use super::voters::{NODES_EVER_MAX, NODES_MAX, SITES_MAX};
 /// The hash covers the content and the position, but no ballot. So a block stays the same if it is proposed again under
 /// another ballot.
 ///
-/// Messages and stores contain the encoded [`Block::bytes`]. Only the node that composed the block encodes it.
+/// Messages and stores contain the encoded block. Only the node that composed the block encodes it.
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Block {
     height: Height,
@@ -111,6 +111,7 @@ impl Block {
     }
 
     /// Creates a block with metadata for the entries of each run, for chains of level 2 and higher.
+    #[doc(hidden)]
     pub fn with_extras(
         height: Height,
         parent: Hash,
@@ -122,6 +123,7 @@ impl Block {
     }
 
     /// Creates a block that changes the bank itself, and has no entries.
+    #[doc(hidden)]
     pub fn of_change(height: Height, parent: Hash, state: Hash, change: Change) -> Result<Self, BlockError> {
         Self::from_content(
             height,
@@ -156,6 +158,7 @@ impl Block {
     }
 
     /// Returns the hash of the state after the previous block.
+    #[doc(hidden)]
     pub fn state(&self) -> Hash {
         self.state
     }
@@ -179,17 +182,20 @@ impl Block {
     }
 
     /// Returns the entries of one origin, if there are any.
+    #[doc(hidden)]
     pub fn run_of(&self, origin: NodeId) -> Option<&Run> {
         self.runs.iter().find(|run| run.origin == origin)
     }
 
     /// Returns the metadata of the entries of one origin.
+    #[doc(hidden)]
     pub fn extras_of(&self, origin: NodeId) -> &Extras {
         let run = self.runs.iter().position(|run| run.origin == origin);
         run.and_then(|run| self.extras.get(run)).unwrap_or(&BLANK)
     }
 
     /// Returns all entries, each with the time of its approval and its details, if known.
+    #[doc(hidden)]
     pub fn entries(&self) -> impl Iterator<Item = (Entry, Option<u64>, Option<&Details>)> {
         self.runs.iter().flat_map(|run| {
             let extras = self.extras_of(run.origin);
@@ -217,11 +223,13 @@ impl Block {
     }
 
     /// Returns the change of the bank itself, if the block is one.
+    #[doc(hidden)]
     pub fn change(&self) -> Option<&Change> {
         self.change.as_ref()
     }
 
     /// Returns the lowest level of a chain that may contain the block.
+    #[doc(hidden)]
     pub fn level(&self) -> u8 {
         self.level
     }
@@ -237,11 +245,13 @@ impl Block {
     }
 
     /// Returns the number of entries.
+    #[doc(hidden)]
     pub fn entry_count(&self) -> usize {
         self.runs.iter().map(|run| run.operations.len()).sum()
     }
 
     /// Returns an upper bound for the length of [`Block::bytes`].
+    #[doc(hidden)]
     pub fn bytes_bound(&self) -> usize {
         let extras = self.extras.iter().map(Extras::bytes_bound).sum::<usize>();
         let change = self.change.as_ref().map_or(0, Change::bytes_bound);

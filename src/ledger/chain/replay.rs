@@ -38,6 +38,7 @@ impl Replay {
     }
 
     /// Returns the hashes of all blocks, from the genesis on.
+    #[doc(hidden)]
     pub fn hashes(&self) -> &[Hash] {
         &self.hashes
     }
@@ -48,17 +49,19 @@ impl Replay {
     }
 
     /// Returns the hash of the last block.
+    #[doc(hidden)]
     pub fn tip(&self) -> Hash {
         self.verified.tip()
     }
 
     /// Returns the total of all balances in the bank's own unit.
+    #[doc(hidden)]
     pub fn total(&self) -> Amount {
         self.bank().total()
     }
 
     /// Returns the first height at which another chain has another block, as far as both go.
-    pub fn differs_from(&self, other: &Self) -> Option<usize> {
+    pub(crate) fn differs_from(&self, other: &Self) -> Option<usize> {
         self.hashes.iter().zip(&other.hashes).position(|(ours, theirs)| ours != theirs)
     }
 }

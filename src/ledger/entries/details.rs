@@ -121,6 +121,7 @@ impl Details {
     /// # Errors
     ///
     /// [`DetailsError`], also if the reference has only invisible characters, such as a zero-width space.
+    #[doc(hidden)]
     pub fn new(reference: &str, note: &str, refund_of: Option<TransferId>) -> Result<Self, DetailsError> {
         check_visible(reference)?;
         Self::as_stored(reference.trim(), note.trim(), refund_of)
@@ -135,12 +136,14 @@ impl Details {
     }
 
     /// Returns true if there are no details.
+    #[doc(hidden)]
     pub fn is_empty(&self) -> bool {
         self.reference.is_none() && *self == Self::default()
     }
 
     /// Returns the details of a hold with this end time, in milliseconds since 1970.
     #[must_use]
+    #[doc(hidden)]
     pub fn held_until(self, until_ms: u64) -> Self {
         // The stored form uses 0 for "no end time".
         Self { until_ms: Some(until_ms.max(1)), ..self }
@@ -148,6 +151,7 @@ impl Details {
 
     /// Returns the details of an entry that ends a hold.
     #[must_use]
+    #[doc(hidden)]
     pub fn out_of(self, hold: TransferId) -> Self {
         Self { from_hold: Some(hold), ..self }
     }
@@ -157,7 +161,7 @@ impl Details {
     /// # Errors
     ///
     /// [`SiteError`] if the payment cannot name a site.
-    pub fn payer_at(&self, from: AccountId, to: AccountId, site: NodeId) -> Result<AccountId, SiteError> {
+    pub(crate) fn payer_at(&self, from: AccountId, to: AccountId, site: NodeId) -> Result<AccountId, SiteError> {
         match self {
             _ if from.whole() == to.whole() => Err(SiteError::SameAccount),
             Self { refund_of: Some(_), .. } if site != from.home() => Err(SiteError::Refund),

@@ -209,12 +209,6 @@ impl Encumbrances {
         self.holds.iter().map(|(id, held)| (*id, held))
     }
 
-    /// Returns the open holds that one account pays.
-    pub fn holds_of(&self, account: AccountId) -> impl Iterator<Item = (HoldId, &Held)> {
-        let all = (account, TransferId::from(0))..=(account, TransferId::from(u128::MAX));
-        self.holds.range(all).map(|(id, held)| (*id, held))
-    }
-
     /// Returns an open hold.
     pub fn hold(&self, id: HoldId) -> Option<&Held> {
         self.holds.get(&id)

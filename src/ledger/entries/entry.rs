@@ -88,6 +88,7 @@ impl Action {
     /// the parts of one account. A *remote part* is the part at another site than the home, such as `alice..A@B`.
     ///
     /// [`Bank::is_within_an_account`](crate::ledger::Bank::is_within_an_account) also knows which accounts are remote parts.
+    #[doc(hidden)]
     pub fn is_within_an_account(&self) -> bool {
         let (from, to, _) = self.parts();
         (from.is_remote_part() || to.is_remote_part()) && from.whole() == to.whole()
@@ -97,6 +98,7 @@ impl Action {
     ///
     /// This is exact for approved operations, except that the beginning of a hold has the parts of a transfer, and a
     /// transfer of 0 those of a release. Refused requests may have any parts.
+    #[doc(hidden)]
     pub fn of_parts(from: AccountId, to: AccountId, amount: Amount) -> Self {
         match (from == to, amount.units()) {
             (true, 0) => Self::Open { account: from },
@@ -147,6 +149,7 @@ impl Action {
     }
 
     /// Returns the account whose home must approve the action.
+    #[doc(hidden)]
     pub fn account(&self) -> AccountId {
         *self.accounts()[0]
     }
@@ -164,6 +167,7 @@ impl Action {
     ///
     /// Openings and state changes have their account twice. The amount is 0 for an opening, and the number of the new
     /// state for a change.
+    #[doc(hidden)]
     pub fn parts(&self) -> (AccountId, AccountId, Amount) {
         let [from, to] = self.accounts();
         (*from, *to, self.amount())
@@ -201,11 +205,13 @@ pub(crate) const EXPIRY_ID: u128 = 0;
 
 impl Operation {
     /// Returns the account whose home must approve the operation.
+    #[doc(hidden)]
     pub fn account(&self) -> AccountId {
         self.action.account()
     }
 
     /// Returns the [`Action::parts`].
+    #[doc(hidden)]
     pub fn parts(&self) -> (AccountId, AccountId, Amount) {
         self.action.parts()
     }

@@ -82,14 +82,15 @@ impl Serialize for Extras {
 
 impl Extras {
     /// No times and no details.
-    pub const BLANK: Self = Self { times: VecDeque::new(), timed: 0, details: VecDeque::new() };
+    pub(crate) const BLANK: Self = Self { times: VecDeque::new(), timed: 0, details: VecDeque::new() };
 
     /// Returns true if there are no times and no details.
-    pub fn is_blank(&self) -> bool {
+    pub(crate) fn is_blank(&self) -> bool {
         self.times.is_empty() && self.details.is_empty()
     }
 
     /// Returns the time of the entry at this position, if it is known.
+    #[doc(hidden)]
     pub fn time_ms(&self, place: usize) -> Option<u64> {
         let (begin, mut runs) = self.runs_from(place);
         runs.next().filter(|run| place - begin < run.count as usize && run.time_ms > 0).map(|run| run.time_ms)
@@ -104,12 +105,14 @@ impl Extras {
     }
 
     /// Returns the times of all entries, followed by `None` without an end.
+    #[doc(hidden)]
     pub fn times_ms(&self) -> impl Iterator<Item = Option<u64>> {
         let known = self.times.iter().flat_map(|run| std::iter::repeat_n(run.time_ms, run.count as usize));
         known.chain(std::iter::repeat(0)).map(|time| (time > 0).then_some(time))
     }
 
     /// Returns the details of an entry.
+    #[doc(hidden)]
     pub fn details(&self, seq: Seq) -> Option<&Details> {
         self.details.get(self.count_before(seq)).filter(|(own, _)| *own == seq).map(|(_, details)| &**details)
     }
@@ -153,11 +156,12 @@ impl Extras {
     }
 
     /// Returns all entries with details.
-    pub fn all_details(&self) -> impl Iterator<Item = (Seq, &Details)> {
+    pub(crate) fn all_details(&self) -> impl Iterator<Item = (Seq, &Details)> {
         self.details.iter().map(|(seq, details)| (*seq, &**details))
     }
 
     /// Adds a time for `count` entries that follow `before` others.
+    #[doc(hidden)]
     pub fn push(&mut self, before: usize, count: usize, time_ms: u64) {
         if self.times.is_empty() && time_ms == 0 {
             return;
@@ -185,6 +189,7 @@ impl Extras {
     }
 
     /// Adds the details of an entry.
+    #[doc(hidden)]
     pub fn put(&mut self, seq: Seq, details: Details) {
         self.put_shared(seq, details.into());
     }
@@ -206,7 +211,7 @@ impl Extras {
     }
 
     /// Removes the first `count` entries. `next` is the first one that remains.
-    pub fn drop_front(&mut self, mut count: usize, next: Seq) {
+    pub(crate) fn drop_front(&mut self, mut count: usize, next: Seq) {
         while let Some(run) = self.times.front_mut() {
             let taken = run.count.min(u32::try_from(count).unwrap_or(u32::MAX));
             count -= taken as usize;
@@ -224,6 +229,7 @@ impl Extras {
 
     /// Returns the times and details of the entries at these positions. `first` is the entry at position 0.
     #[must_use]
+    #[doc(hidden)]
     pub fn of(&self, first: Seq, places: Range<usize>) -> Self {
         let mut slice = Self::default();
         let (mut begin, runs) = self.runs_from(places.start);
@@ -245,6 +251,7 @@ impl Extras {
     }
 
     /// Appends the times and details of `count` entries that follow `before` others.
+    #[doc(hidden)]
     pub fn append(&mut self, before: usize, count: usize, more: Self) {
         if more.times.is_empty() {
             self.push(before, count, 0);
@@ -270,6 +277,7 @@ impl Extras {
 
     /// Counts the entries from `first` on that fit into the room of `room` plain entries. At least one fits if there is
     /// any room.
+    #[doc(hidden)]
     pub fn within(&self, first: Seq, count: usize, room: usize) -> usize {
         let mut fitting = count.min(room);
         let mut left = room;
@@ -295,7 +303,7 @@ impl Extras {
     }
 
     /// Returns the room that `count` entries from `first` on need.
-    pub fn room(&self, first: Seq, count: usize) -> usize {
+    pub(crate) fn room(&self, first: Seq, count: usize) -> usize {
         if count == 0 || self.details.is_empty() {
             return count;
         }
@@ -303,7 +311,7 @@ impl Extras {
     }
 
     /// Returns true if this is the proper form for `count` entries from `first` on.
-    pub fn fits(&self, first: Seq, count: usize) -> bool {
+    pub(crate) fn fits(&self, first: Seq, count: usize) -> bool {
         let mut entries = 0;
         let mut before = None;
         for TimeRun { count, time_ms: time, .. } in &self.times {
@@ -326,6 +334,7 @@ impl Extras {
     }
 
     /// Returns an upper bound of the encoded length.
+    #[doc(hidden)]
     pub fn bytes_bound(&self) -> usize {
         16 + 15 * self.times.len() + self.details.iter().map(|(_, details)| 10 + details.bytes_bound()).sum::<usize>()
     }

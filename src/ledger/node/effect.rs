@@ -1,8 +1,10 @@
-//! Effects: what the core asks the rest of the node to do. They are values, so that tests can check their order.
-//!
-//! - [`Effect`]: a [`Record`] to write, an action of a role, or a [`HaltReason`].
-//! - [`ReleaseQueue`]: holds each action back until the records before it are durable.
-//! - [`Urgency`] and [`WaitsFor`]: how soon a record must be written, and for which writes an action waits.
+//! The [`Record`]s that the actors of a node write, and their [`Urgency`].
+
+// Effects are what the core asks the rest of the node to do. They are values, so that tests can check their order.
+//
+// - `Effect`: a `Record` to write, an action of a role, or a `HaltReason`.
+// - `ReleaseQueue`: holds each action back until the records before it are durable.
+// - `Urgency` and `WaitsFor`: how soon a record must be written, and for which writes an action waits.
 
 mod queue;
 
@@ -18,11 +20,14 @@ use crate::ledger::chain::block::Block;
 use crate::ledger::entries::entry::Operation;
 use crate::ledger::entries::extras::Extras;
 use crate::types::{AccountId, Ballot, Hash, Height, Incarnation, NodeId, Seq, TransferId};
-pub use queue::{ReleaseQueue, Released, Write};
+pub(crate) use queue::Write;
+#[doc(hidden)]
+pub use queue::{ReleaseQueue, Released};
 
 /// An effect. The order matters: effects after a `Persist` happen when its record is durable (R3).
 #[must_use = "an effect that is dropped is a promise broken or a client left waiting"]
 #[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[doc(hidden)]
 pub enum Effect<A> {
     /// Writes a record durably.
     Persist(Record),
@@ -34,6 +39,7 @@ pub enum Effect<A> {
 
 /// The writes that an action has to wait for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[doc(hidden)]
 pub enum WaitsFor {
     /// No writes. The action only depends on data that is durable elsewhere, or reports nothing.
     Nothing,
@@ -120,6 +126,7 @@ pub enum Record {
 
 impl Record {
     /// Returns the number of requests that wait for this record: one for each entry and refusal.
+    #[doc(hidden)]
     pub fn requests(&self) -> usize {
         match self {
             Self::Log { operations, .. } => operations.len(),

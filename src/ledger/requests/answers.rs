@@ -91,6 +91,7 @@ impl AnswerRun {
 impl Answers {
     /// Adds an answer.
     #[inline]
+    #[doc(hidden)]
     pub fn push(&mut self, number: u64, answer: Answer) {
         if let Answer::Approved(approval) = answer {
             return self.push_approved(number, approval);
@@ -110,7 +111,7 @@ impl Answers {
     }
 
     /// Adds the approval of an earlier payment.
-    pub fn push_paid_before(&mut self, number: u64, approval: Approval, paid: TransferId) {
+    pub(crate) fn push_paid_before(&mut self, number: u64, approval: Approval, paid: TransferId) {
         self.len += 1;
         let answer = Answer::Approved(approval);
         self.runs.push(AnswerRun { number, count: 1, answer, earlier_id: Some(paid) });
@@ -152,21 +153,24 @@ impl Answers {
     }
 
     /// Returns the sum that the request with this number has paid, if that is less than its amount.
+    #[doc(hidden)]
     pub fn paid_by(&self, number: u64) -> Option<Amount> {
         self.facts.iter().find(|(other, _)| *other == number)?.1.paid
     }
 
     /// Returns the parts of the request with this number, the money that was out of its reach, and its payers' balance.
-    pub fn split_of(&self, number: u64) -> Option<&Split> {
+    pub(crate) fn split_of(&self, number: u64) -> Option<&Split> {
         self.facts.iter().find(|(other, _)| *other == number)?.1.split.as_deref()
     }
 
     /// Like [`Answers::paid_by`], for a batch with one request.
+    #[doc(hidden)]
     pub fn paid(&self) -> Option<Amount> {
         self.paid_by(self.runs.first()?.number)
     }
 
     /// Like [`Answers::split_of`], for a batch with one request.
+    #[doc(hidden)]
     pub fn split(&self) -> Option<&Split> {
         self.split_of(self.runs.first()?.number)
     }
@@ -193,7 +197,7 @@ impl Answers {
     }
 
     /// Like [`Answers::iter`], with the id of the earlier payment if a request has repeated its reference.
-    pub fn with_earlier_ids(&self) -> impl Iterator<Item = (u64, Answer, Option<TransferId>)> {
+    pub(crate) fn with_earlier_ids(&self) -> impl Iterator<Item = (u64, Answer, Option<TransferId>)> {
         self.runs
             .iter()
             .flat_map(|run| (0..run.count).map(|index| (run.number + index, run.answer_to(index), run.earlier_id)))
@@ -201,7 +205,7 @@ impl Answers {
 
     /// Adds `offset` to all numbers.
     #[must_use]
-    pub fn numbered_from(mut self, offset: u64) -> Self {
+    pub(crate) fn numbered_from(mut self, offset: u64) -> Self {
         for run in &mut self.runs {
             run.number += offset;
         }
@@ -218,7 +222,7 @@ impl Answers {
     }
 
     /// Groups consecutive answers of the same batch. Returns each batch with its answers by the index of their tickets.
-    pub fn by_batch(answers: impl IntoIterator<Item = (Ticket, Answer)>) -> Vec<(u64, Self)> {
+    pub(crate) fn by_batch(answers: impl IntoIterator<Item = (Ticket, Answer)>) -> Vec<(u64, Self)> {
         Self::by_batch_with_facts(answers.into_iter().map(|(ticket, answer)| (ticket, answer, None)))
     }
 

@@ -1,7 +1,6 @@
 //! Requests of clients, and the answers that a node gives them.
 
-#[doc(hidden)]
-pub mod answers;
+pub(crate) mod answers;
 pub(crate) mod card_sale;
 pub(super) mod deadline;
 pub(super) mod due_work;
@@ -20,8 +19,7 @@ pub(super) mod past;
 pub(crate) mod payment_parts;
 pub(super) mod receipt;
 pub(crate) mod refusal;
-#[doc(hidden)]
-pub mod request;
+pub(crate) mod request;
 #[cfg(feature = "client")]
 pub(crate) mod same_request;
 pub(super) mod site_limits;

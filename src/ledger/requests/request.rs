@@ -78,7 +78,7 @@ pub struct Approval {
     pub height: Option<Height>,
 }
 
-/// The answer of a home to a [`Request`] or an [`Opening`].
+/// The answer of a home to a [`Request`] or an opening.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum Answer {
@@ -174,6 +174,7 @@ impl Found {
     }
 
     /// Returns the action that the id was used for.
+    #[doc(hidden)]
     pub fn action(&self) -> Action {
         let Self { from, to, amount, is_hold, .. } = *self;
         match &self.verdict {
@@ -185,7 +186,7 @@ impl Found {
     }
 
     /// Returns the account if the id was used to open one.
-    pub fn opens(&self) -> Option<AccountId> {
+    pub(crate) fn opens(&self) -> Option<AccountId> {
         if let Action::Open { account } = self.action() { Some(account) } else { None }
     }
 
@@ -196,6 +197,7 @@ impl Found {
 
     /// Returns the same outcome with the time and the details of an approval.
     #[must_use]
+    #[doc(hidden)]
     pub fn described(self, time_ms: Option<u64>, details: Option<&Details>) -> Self {
         Self { time_ms, details: details.cloned(), ..self }
     }
@@ -226,6 +228,7 @@ impl Found {
 
     /// Returns true if the id is refused, and its home does not know any request with it. It was cancelled before, or
     /// is forgotten.
+    #[doc(hidden)]
     pub fn was_never_seen(&self) -> bool {
         matches!(self.refusal(), Some(Refusal::Cancelled | Refusal::Expired)) && self.opens().is_some()
     }

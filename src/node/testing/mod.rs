@@ -24,7 +24,9 @@ mod values;
 
 pub use recorder::{Recorder, Sent, to};
 pub use test_node::{Role, TestNode};
-pub use values::{ballot, bank, block, chain, genesis, node, prepare, transfer};
+pub use values::{ballot, chain, genesis, node, prepare, transfer};
+#[doc(hidden)]
+pub use values::{bank, block};
 
 // Types that only occur in the messages between roles.
 #[doc(inline)]

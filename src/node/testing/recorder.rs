@@ -29,7 +29,7 @@ pub enum Sent {
     Persist(Vec<Record>),
     /// Like `Persist`, for records of [`Urgency::Later`].
     PersistLater(Vec<Record>),
-    /// A request for stored blocks, up to this number of bytes. The role waits for [`Recorder::answer_read`].
+    /// A request for stored blocks, up to this number of bytes. The role waits for `Recorder::answer_read`.
     ReadBlocks(BlocksRequest, usize),
     /// Answers of the Ledger to a client.
     Answers(Answers),
@@ -85,7 +85,7 @@ impl Recorder {
     /// Like [`Recorder::recipient`], for further senders that a role must tell apart, such as a second client.
     ///
     /// Messages to named recipients are listed after the others, in the order of the names.
-    pub fn recipient_named<M>(&self, name: &str) -> Recipient<M>
+    pub(crate) fn recipient_named<M>(&self, name: &str) -> Recipient<M>
     where
         M: actix::Message<Result = ()> + Into<Sent> + Send + 'static,
     {
@@ -130,6 +130,7 @@ impl Recorder {
 
     /// Like [`Recorder::confirm_write`], for all unconfirmed writes together.
     #[track_caller]
+    #[doc(hidden)]
     pub fn confirm_all_writes(&self) {
         let (reply_to, ticket) = self.log.borrow_mut().writes.drain(..).next_back().expect("an unconfirmed write");
         reply_to.do_send(Durable(ticket));
@@ -137,6 +138,7 @@ impl Recorder {
 
     /// Answers the oldest [`Sent::ReadBlocks`].
     #[track_caller]
+    #[doc(hidden)]
     pub fn answer_read(&self, blocks: StoredRead) {
         let reply_to = self.log.borrow_mut().reads.pop_front().expect("an unanswered read");
         reply_to.send(blocks).expect("a role that waits for the blocks");

@@ -35,6 +35,7 @@ pub struct TestNode {
     /// The seed of the proposer's random delays.
     pub seed: u64,
     /// The blocks that the store has found damaged.
+    #[doc(hidden)]
     pub damaged: DamagedBlocks,
 }
 
@@ -50,14 +51,14 @@ impl TestNode {
     }
 
     /// Like [`TestNode::baby`], in another bank with a node A.
-    pub fn baby_of(genesis: Genesis) -> Self {
+    pub(crate) fn baby_of(genesis: Genesis) -> Self {
         let config = NodeConfig::new(node("A"), genesis);
         let epoch = Epoch { number: 0, token: 0 };
         Self { config, disk: Disk::new(), epoch, seed: 1, damaged: DamagedBlocks::default() }
     }
 
     /// Like [`TestNode::zombie`], in another bank with a node A.
-    pub fn zombie_of(genesis: Genesis) -> Self {
+    pub(crate) fn zombie_of(genesis: Genesis) -> Self {
         let node = Self::baby_of(genesis);
         node.write(vec![Record::Admitted]);
         node
@@ -136,13 +137,13 @@ impl TestNode {
     }
 
     /// Starts Persistence on [`TestNode::disk`], which can fail on request. It takes
-    /// [`Persist`](crate::actors::message::Persist) and [`ReadBlocks`](crate::actors::message::ReadBlocks).
+    /// [`Persist`](crate::actors::message::Persist) and `ReadBlocks`.
     pub fn persistence(&self, recorder: &Recorder) -> Addr<PersistenceActor> {
         self.persistence_on(Box::new(InlineStore(Box::new(self.disk.open()))), recorder)
     }
 
     /// Like [`TestNode::persistence`], with a store that the test controls.
-    pub fn persistence_on(&self, store: Box<dyn StoreHost>, recorder: &Recorder) -> Addr<PersistenceActor> {
+    pub(crate) fn persistence_on(&self, store: Box<dyn StoreHost>, recorder: &Recorder) -> Addr<PersistenceActor> {
         let (start, _, journal) = self.start();
         start.run_persistence(Context::new(), (recorder.recipient(), recorder.recipient()), store, journal)
     }

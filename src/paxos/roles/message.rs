@@ -154,7 +154,7 @@ pub enum RoleMessage {
 impl RoleMessage {
     /// Returns true if a full mailbox drops this message. Nodes repeat what matters, and a flood of their messages must
     /// not fill this node's memory.
-    pub fn may_be_dropped(&self) -> bool {
+    pub(crate) fn may_be_dropped(&self) -> bool {
         matches!(
             self,
             Self::Transmit(..)
@@ -188,6 +188,7 @@ pub enum Examined {
 
 impl Examined {
     /// Returns the writes that must be durable before the acceptor gets this answer.
+    #[doc(hidden)]
     pub fn waits_for(&self) -> WaitsFor {
         match self {
             Self::Prepare(_, prepare, view) => view.waits_for(prepare),

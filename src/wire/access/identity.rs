@@ -225,29 +225,31 @@ impl Identity {
     }
 
     /// Returns the party that the certificate names. `None` for a client with a token.
-    pub fn party(&self) -> Option<Party> {
+    pub(crate) fn party(&self) -> Option<Party> {
         self.own.as_ref().map(|own| own.party)
     }
 
     /// Returns true if the certificate names a limited site.
+    #[doc(hidden)]
     pub fn is_limited(&self) -> bool {
         self.own.as_ref().is_some_and(|own| own.is_limited)
     }
 
     /// Returns the fingerprint of the certificate.
+    #[doc(hidden)]
     pub fn fingerprint(&self) -> Option<Fingerprint> {
         self.own.as_ref().map(|own| own.fingerprint)
     }
 
     /// Returns the last second in which the certificate is valid, since 1970.
-    pub fn ends_s(&self) -> Option<u64> {
+    pub(crate) fn ends_s(&self) -> Option<u64> {
         self.own.as_ref().map(|own| own.dates[1])
     }
 
     /// Returns true if this identity belongs to the same bank as `before`: an authority that `before` trusts has signed
     /// it, or both trust the same authority. False also for the last step to a new authority, if the steps between were
     /// missed.
-    pub fn follows(&self, before: &Self) -> bool {
+    pub(crate) fn follows(&self, before: &Self) -> bool {
         let is_signed = |own: &OwnCertificate| tls::dates(&own.chain[0], &own.chain[1..], &before.authorities).is_ok();
         self.own().is_some_and(is_signed)
             || self.authorities.roots.iter().any(|root| before.authorities.roots.contains(root))
@@ -262,12 +264,13 @@ impl Identity {
     }
 
     /// Returns the path of the file.
+    #[doc(hidden)]
     pub fn path(&self) -> &Path {
         &self.path
     }
 
     /// Returns a reminder for the owner if the certificate is not valid now, or expires soon.
-    pub fn reminder(&self) -> Option<String> {
+    pub(crate) fn reminder(&self) -> Option<String> {
         let OwnCertificate { dates: [begins, ends], .. } = &**self.own.as_ref()?;
         let now = wall_clock_ms() / 1_000;
         let file = self.path.display();

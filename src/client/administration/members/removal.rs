@@ -52,6 +52,7 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError`]; [`ClientError::Failed`] if the site has a vote.
+    #[doc(hidden)]
     pub async fn shut_out(
         &self,
         node: NodeId,

@@ -14,6 +14,7 @@ use crate::types::{AccountId, Amount, FurtherUnit, NodeId, Seq};
 
 impl Bank {
     /// Returns true if the balances in each unit add up to its total (R12, U3).
+    #[doc(hidden)]
     pub fn is_conserved(&self) -> bool {
         Totals::add_up(self.units().clone(), self.balances.entries()).as_ref() == Some(self.totals())
     }

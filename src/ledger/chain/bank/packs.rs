@@ -231,6 +231,7 @@ impl Schedules {
 impl Bank {
     /// Returns the settled packs of an account that have credits left, the earliest first, or `None` if it is no pack
     /// account. Those that have expired by `now_ms` are marked.
+    #[doc(hidden)]
     pub fn packs_of(&self, account: AccountId, now_ms: u64) -> Option<Vec<Pack>> {
         let loads = self.loads_of(account)?;
         let total = sum(self.parts_of(account).map(|(_, at)| *self.balances.at(at)));

@@ -174,6 +174,7 @@ pub(super) fn put<V>(table: &mut Accounts<V>, account: AccountId, value: V) {
 
 impl Bank {
     /// Returns the expiry rules, ordered by their beginnings.
+    #[doc(hidden)]
     pub fn expiry_rules(&self) -> &[ExpiryRule] {
         &self.rules.expiry.present
     }
@@ -189,17 +190,19 @@ impl Bank {
     }
 
     /// Returns the rule that covers an account. An end counts only while a rule covers its account.
-    pub fn expiry_rule_for(&self, account: AccountId) -> Option<&ExpiryRule> {
+    pub(crate) fn expiry_rule_for(&self, account: AccountId) -> Option<&ExpiryRule> {
         ExpiryRule::covering(self.expiry_rules(), self.units(), account)
     }
 
     /// Returns the settled end of an account, in milliseconds since 1970.
+    #[doc(hidden)]
     pub fn expires_ms(&self, account: AccountId) -> Option<u64> {
         let EndRecord(end, _) = self.schedules.ends.get(&account)?;
         self.expiry_rule_for(account).and(end.ms())
     }
 
     /// Returns the settled refill of an account, which may be stopped.
+    #[doc(hidden)]
     pub fn refill_of(&self, account: AccountId) -> Option<&Refill> {
         self.schedules.refills.get(&account)
     }

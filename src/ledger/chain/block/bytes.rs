@@ -42,6 +42,7 @@ impl Block {
     ///
     /// # Errors
     /// Returns an error if the bytes are no valid block.
+    #[doc(hidden)]
     pub fn from_bytes(bytes: &[u8]) -> Result<Self, BlockBytesError> {
         let record = match ValueReader::read(bytes, BlockRecord::read) {
             Some(record) => record,
@@ -56,6 +57,7 @@ impl Block {
     }
 
     /// Returns the encoded block.
+    #[doc(hidden)]
     pub fn bytes(&self) -> &[u8] {
         self.bytes.0.get_or_init(|| {
             let mut bytes = Vec::new();

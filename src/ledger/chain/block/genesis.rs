@@ -62,6 +62,7 @@ impl Genesis {
     }
 
     /// Creates the genesis of a bank with these units. The sum of the balances in each must fit an [`Amount`] (U3).
+    #[doc(hidden)]
     pub fn with_units(
         nodes: impl IntoIterator<Item = NodeId>,
         opening: impl IntoIterator<Item = (AccountId, Amount)>,
@@ -93,6 +94,7 @@ impl Genesis {
 
     /// Sets the bank's own unit. Without effect if a further unit has that name.
     #[must_use]
+    #[doc(hidden)]
     pub fn in_unit(self, unit: Unit) -> Self {
         let further: Vec<_> = self.totals.further().collect();
         let Ok(totals) = Totals::stated((unit, self.total()), &further) else { return self };
@@ -128,26 +130,31 @@ impl Genesis {
     }
 
     /// Returns the sum of all balances in the bank's own unit, which only a block with new money changes (R12).
+    #[doc(hidden)]
     pub fn total(&self) -> Amount {
         self.totals.own()
     }
 
     /// Returns the sum of all balances in each unit.
+    #[doc(hidden)]
     pub fn totals(&self) -> &Totals {
         &self.totals
     }
 
     /// Returns the bank's own unit.
+    #[doc(hidden)]
     pub fn unit(&self) -> Unit {
         self.units().own()
     }
 
     /// Returns all units. The further ones are sorted by their words.
+    #[doc(hidden)]
     pub fn units(&self) -> &UnitTable {
         self.totals.units()
     }
 
     /// Returns the format level that the chain begins with.
+    #[doc(hidden)]
     pub fn level(&self) -> u8 {
         match self.units().further() {
             _ if self.units().iter().any(Unit::is_extended) => LEVEL_WITH_EXTENDED_UNITS,
@@ -159,6 +166,7 @@ impl Genesis {
     }
 
     /// Returns the number of nodes that are a majority.
+    #[doc(hidden)]
     pub fn majority(&self) -> usize {
         self.nodes.len() / 2 + 1
     }
@@ -170,11 +178,13 @@ impl Genesis {
 
     /// Returns this genesis for the nodes and stores of the restored bank with the id `cluster` (B2).
     #[must_use]
+    #[doc(hidden)]
     pub fn restored_as(&self, cluster: Hash) -> Self {
         Self { cluster, ..self.clone() }
     }
 
     /// Returns the id by which nodes, stores and clients recognize the bank; see [`Genesis::restored_as`].
+    #[doc(hidden)]
     pub fn cluster(&self) -> Hash {
         self.cluster
     }

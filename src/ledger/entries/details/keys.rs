@@ -187,6 +187,7 @@ impl Details {
     /// Returns the same details, whose reference names this kind of request. Without a reference, nothing changes.
     #[inline]
     #[must_use]
+    #[doc(hidden)]
     pub fn naming(self, kind: ReferenceKind) -> Self {
         Self { reference_kind: if self.reference.is_some() { kind } else { ReferenceKind::Payment }, ..self }
     }

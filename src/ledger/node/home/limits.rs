@@ -6,7 +6,7 @@
 /// from filling the memory with blocks.
 pub const BLOCKS_AHEAD_MAX: usize = 1;
 
-/// Limits of a [`Home`](super::Home).
+/// Limits of a `Home`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct HomeLimits {
     /// Number of unsettled entries. Beyond it, new transfers are answered with `busy`.
