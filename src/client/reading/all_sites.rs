@@ -19,6 +19,19 @@ use crate::wire::client::{CallBody, FailureCode, ReplyBody};
 /// Maximum number of times that the sites are asked again because their answers are from different chains.
 pub(super) const REPETITIONS_MAX: usize = 8;
 
+/// The balance according to one node's chain and log, with the peers that this node reaches.
+struct FirstAnswer {
+    balance: FromNode<WholeBalance>,
+    peers_up: BTreeSet<NodeId>,
+}
+
+impl FirstAnswer {
+    fn of(node: NodeId, reply: ReplyBody) -> Option<Self> {
+        let ReplyBody::WholeBalance { balance, peers_up } = reply else { return None };
+        Some(Self { balance: FromNode { node, told: balance }, peers_up })
+    }
+}
+
 /// The latest balance that each node has reported.
 struct SiteBalances {
     /// The node whose unsettled entries are never left out: the home, if it has answered.
@@ -85,23 +98,9 @@ impl Client {
         read: ReadLevel,
         deadline: Duration,
     ) -> Result<(FromNode<WholeBalance>, bool), ClientError> {
-        let ask = |within| CallBody::WholeBalance { account, read, seen: self.seen(), within_ms: millis(within) };
-        // A fresh read waits for a settlement, which may take longer.
-        let head_start = if read == ReadLevel::Fresh { deadline } else { head_start_within(deadline) };
-        let (node, first, peers_up) = match self.ask_first_or_own_site(account.home(), head_start, deadline, ask).await
-        {
-            Ok((node, ReplyBody::WholeBalance { balance, peers_up })) => (node, balance, peers_up),
-            Ok((node, _)) => return Err(self.unexpected_response(node, "a balance")),
-            Err(error) if read == ReadLevel::Local => self.balance_of_new_account(account, error, deadline).await?,
-            Err(error) => return Err(error),
-        };
+        let FirstAnswer { balance: first, peers_up } = self.first_balance(account, read, deadline).await?;
+        let node = first.node;
         self.record_height_of(node, first.height);
-
-        // Only a site itself knows the unsettled payments out of its part.
-        let sites = first.parts.iter().map(|part| part.site).chain(self.sites_with_new_parts(node, &peers_up));
-        // A till reaches its own site even if the other nodes do not.
-        let till_site = self.known_till().map(|till| till.site).filter(|site| *site != node);
-        let sites = sites.filter(|site| peers_up.contains(site)).chain(till_site).collect();
 
         // An offline site cannot catch up with the blocks that this client has seen, but its log may still continue
         // them. Only the home must have them, because its answer replaces the first one.
@@ -110,26 +109,68 @@ impl Client {
             let seen = if site == home || peers_up.contains(&site) || site == node { self.seen() } else { Height(0) };
             CallBody::WholeBalance { account, read: ReadLevel::Local, seen, within_ms: millis(within) }
         };
-        let mut answers = SiteBalances { first: FromNode { node, told: first }, others: BTreeMap::new(), home };
-        answers.add(self, self.ask_sites(sites, deadline, &ask).await);
-        let mut balance = answers.combine();
 
-        // A block may have changed the account between two answers.
-        let until = Instant::now() + deadline.min(SITES_WITHIN);
-        for _ in 0..REPETITIONS_MAX {
-            let left = until.saturating_duration_since(Instant::now());
-            if answers.count_left_out(&balance) == 0 || left.is_zero() {
-                break;
-            }
-            answers.add(self, self.ask_sites(answers.nodes(), left, &ask).await);
-            let again = answers.combine();
-            if answers.count_left_out(&again) <= answers.count_left_out(&balance) {
-                balance = again;
-            }
-        }
+        // Only a site itself knows the unsettled payments out of its part.
+        let sites = self.sites_to_ask(&first, &peers_up);
+        let mut answers = SiteBalances { first, others: BTreeMap::new(), home };
+        answers.add(self, self.ask_sites(sites, deadline, &ask).await);
+        let balance = self.combine_at_one_height(&mut answers, deadline, &ask).await;
 
         self.record_height_of(answers.first.node, balance.height);
         Ok((FromNode { node: answers.first.node, told: balance }, self.misses_a_site(node, &peers_up)))
+    }
+
+    /// Returns the balance as one node knows it, which is the home if that answers in time.
+    async fn first_balance(
+        &self,
+        account: AccountId,
+        read: ReadLevel,
+        deadline: Duration,
+    ) -> Result<FirstAnswer, ClientError> {
+        let ask = |within| CallBody::WholeBalance { account, read, seen: self.seen(), within_ms: millis(within) };
+        // A fresh read waits for a settlement, which may take longer.
+        let head_start = if read == ReadLevel::Fresh { deadline } else { head_start_within(deadline) };
+
+        match self.ask_first_or_own_site(account.home(), head_start, deadline, ask).await {
+            Ok((node, reply)) => FirstAnswer::of(node, reply).ok_or_else(|| self.unexpected_response(node, "a balance")),
+            Err(error) if read == ReadLevel::Local => self.balance_of_new_account(account, error, deadline).await,
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Returns the sites that may have unsettled entries of the account, and are likely to answer.
+    fn sites_to_ask(&self, first: &FromNode<WholeBalance>, peers_up: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
+        let with_parts = first.parts.iter().map(|part| part.site).chain(self.sites_with_new_parts(first.node, peers_up));
+
+        // A till reaches its own site even if the other nodes do not.
+        let till_site = self.known_till().map(|till| till.site).filter(|site| *site != first.node);
+        with_parts.filter(|site| peers_up.contains(site)).chain(till_site).collect()
+    }
+
+    /// Combines the answers of the sites. If a block has changed the account between two answers, they do not fit
+    /// together, so all nodes are asked again for a limited time. The result is the one that leaves out the fewest sites.
+    async fn combine_at_one_height(
+        &self,
+        answers: &mut SiteBalances,
+        deadline: Duration,
+        ask: &impl Fn(NodeId, Duration) -> CallBody,
+    ) -> WholeBalance {
+        let until = Instant::now() + deadline.min(SITES_WITHIN);
+        let mut best = answers.combine();
+
+        for _ in 0..REPETITIONS_MAX {
+            let left = until.saturating_duration_since(Instant::now());
+            if answers.count_left_out(&best) == 0 || left.is_zero() {
+                break;
+            }
+
+            answers.add(self, self.ask_sites(answers.nodes(), left, ask).await);
+            let again = answers.combine();
+            if answers.count_left_out(&again) <= answers.count_left_out(&best) {
+                best = again;
+            }
+        }
+        best
     }
 
     /// Asks the home again, if it is one of the given nodes and another node does not know the account. Otherwise
@@ -142,7 +183,7 @@ impl Client {
         account: AccountId,
         error: ClientError,
         within: Duration,
-    ) -> Result<(NodeId, WholeBalance, BTreeSet<NodeId>), ClientError> {
+    ) -> Result<FirstAnswer, ClientError> {
         let home = self.directory.serving_node(account.home());
         let is_unknown_elsewhere = matches!(
             error.node_error().as_deref(),
@@ -152,10 +193,8 @@ impl Client {
             return Err(error);
         }
         let ask = CallBody::WholeBalance { account, read: ReadLevel::Local, seen: Height(0), within_ms: 0 };
-        match self.try_once(home, Instant::now() + within.min(SITES_WITHIN), ask).await {
-            Ok(ReplyBody::WholeBalance { balance, peers_up }) => Ok((home, balance, peers_up)),
-            _ => Err(error),
-        }
+        let reply = self.try_once(home, Instant::now() + within.min(SITES_WITHIN), ask).await;
+        reply.ok().and_then(|reply| FirstAnswer::of(home, reply)).ok_or(error)
     }
 
     /// Returns the sites to ask for remote parts that no block has yet (A3): the client's own site, whose last sale
