@@ -1,17 +1,15 @@
 //! Decides when the Ledger asks for a settlement.
 //!
-//! Such a request may be deferred until applied blocks are written, or until clients that were just answered have sent
-//! their next payments (`pacing.rs`).
+//! A request that a payment needs is sent at once, unless applied blocks are still being written. Three timers cover the
+//! other cases:
 //!
-//! An entry that nobody waits for is settled by its age:
-//!
-//! | node | age of the oldest entry | step |
-//! |---|---|---|
-//! | a shop | the maximum, less the beat and a margin | it asks a voter to collect its log on the next beat (D9) |
-//! | a shop | the maximum | it asks for a settlement at once, because the beat has failed |
-//! | any other node, or a shop whose maximum is too short for a beat | the maximum, or less if its peers are far away | it asks for a settlement |
-//!
-//! The *beat* is a round in which a voter settles the logs of many shops together.
+//! - The *age timer* settles entries that nobody waits for. It runs while the log has entries, and ends when the oldest
+//!   one reaches the maximum age, or earlier if the node's peers are far away.
+//! - The *beat timer* runs only at a shop, and ends well before the age timer. The shop then asks a voter to collect its
+//!   log on the next *beat*, a round that settles the logs of many shops together (D9). So a shop's age timer finds
+//!   unsettled entries only if that beat has failed, or if the maximum age is too short for a beat.
+//! - The *client timer* delays a request briefly, so that the clients that were just answered can send their next
+//!   payments into the same round. `pacing.rs` decides how long that is worth waiting.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -41,14 +39,14 @@ pub(super) struct Settlements {
     pub(super) pacing: SettlementPacing,
     /// A request that waits for applied blocks to become durable.
     deferred: Option<DeferredSettlement>,
-    /// True while a request waits for the clients that `pacing` expects.
+    /// True while the client timer holds a request back.
     is_waiting_for_clients: bool,
     /// Maximum age of an unsettled entry. With `None`, only a lack of money or the size of the log starts a settlement.
     age_max: Option<Duration>,
     is_age_timer_running: bool,
     oldest: Option<OldestEntry>,
-    /// The last entry for which a shop has set a timer to ask for the beat.
-    beat_for: Option<Seq>,
+    /// The last entry for which the beat timer was started.
+    beat_timer_for: Option<Seq>,
     /// The network, which records the cause of each round with its messages.
     observer: Option<Recipient<Settling>>,
 }
@@ -67,7 +65,7 @@ struct OldestEntry {
     since: Instant,
 }
 
-/// A timer that the actor has to set for the first entry of the log.
+/// The age timer that the actor has to start for the first entry of the log.
 struct AgeTimer {
     seq: Seq,
     delay: Duration,
@@ -84,7 +82,7 @@ impl Settlements {
             age_max,
             is_age_timer_running: false,
             oldest: None,
-            beat_for: None,
+            beat_timer_for: None,
             observer: None,
         }
     }
@@ -181,18 +179,19 @@ impl LedgerActor {
     pub(super) fn request_own_settlement(&mut self, ctx: &mut Context<Self>) -> bool {
         let left = self.settlements.pacing.remaining_wait(self.core.waiting_len());
         match left {
-            Some(left) => self.wait_for_clients(left, ctx),
+            Some(left) => self.run_client_timer(left, ctx),
             None => self.settlements.request(&self.core, None),
         }
         left.is_none()
     }
 
-    fn wait_for_clients(&mut self, left: Duration, ctx: &mut Context<Self>) {
+    /// Starts the client timer, which sends the request for a settlement when it ends.
+    fn run_client_timer(&mut self, left: Duration, ctx: &mut Context<Self>) {
         self.settlements.is_waiting_for_clients = true;
         ctx.run_later(left, |actor, ctx| {
             // Further clients may have been answered in the meantime.
             match actor.settlements.remaining_wait(&actor.core) {
-                Some(left) => actor.wait_for_clients(left, ctx),
+                Some(left) => actor.run_client_timer(left, ctx),
                 None => actor.settlements.request_if_clients_are_back(&actor.core, actor.outbox.held().blocks),
             }
         });
@@ -208,15 +207,15 @@ impl LedgerActor {
         }
     }
 
-    /// Has a shop ask for the beat, once for each entry that stays the first of its log.
-    pub(super) fn schedule_shop_settlement(&mut self, ctx: &mut Context<Self>) {
+    /// Starts the beat timer at a shop, once for each entry that becomes the first of its log.
+    pub(super) fn run_beat_timer(&mut self, ctx: &mut Context<Self>) {
         let Some(age) = self.settlements.age_for_beat() else { return };
         if self.core.log().len() == 0 {
             return;
         }
 
         let seq = self.core.log_first();
-        if self.settlements.beat_for.replace(seq) == Some(seq) {
+        if self.settlements.beat_timer_for.replace(seq) == Some(seq) {
             return;
         }
         ctx.run_later(age, move |actor, _| {
@@ -226,9 +225,8 @@ impl LedgerActor {
         });
     }
 
-    /// Keeps a timer running while the log has entries, so that a settlement starts when the oldest one reaches its
-    /// maximum age, or earlier if peers are far away.
-    pub(super) fn schedule_settlement(&mut self, ctx: &mut Context<Self>) {
+    /// Starts the age timer, if the log has entries and the timer is not running.
+    pub(super) fn run_age_timer(&mut self, ctx: &mut Context<Self>) {
         let Some(AgeTimer { seq, delay }) = self.settlements.start_age_timer(&self.core) else { return };
         ctx.run_later(delay, move |actor, ctx| {
             let is_due = actor.settlements.end_age_timer(&actor.core, seq);
