@@ -175,7 +175,9 @@ fn json_of(grants: &Grants) -> Value {
         "members": members, "supply": supply, "freeze": freeze_all, "tokens": tokens.len(),
         "except": texts(grants.except()),
     });
-    set_amount(&mut json, "most", grants.most_in_parts());
+    // Programs take a missing `most` for no limit, so it is 0 for a client that has only written limits.
+    let written_only = (!grants.written_most.is_empty()).then(Default::default);
+    set_amount(&mut json, "most", grants.most.or(written_only));
     match &grants.written_most[..] {
         [] => {}
         [written] => json["most_in_unit"] = json!(written),

@@ -8,27 +8,29 @@ use crate::types::{AccountId, Amount, SumError, Unit, UnitTable};
 use crate::wire::access::bank_facts::BankFacts;
 use crate::wire::client::Transfer;
 
+/// The largest amount in a unit that none of a client's limits covers.
+const NOT_COVERED: Amount = Amount::ZERO;
+
 impl Grants {
-    /// Returns the limit in smallest parts, which is 0 if the client has only written ones, and `None` if it has none.
-    pub(crate) fn most_in_parts(&self) -> Option<Amount> {
-        if self.written_most.is_empty() { self.most } else { Some(self.most.unwrap_or_default()) }
+    /// Returns true if the client has a limit in any unit. It may then pay only in the units that its limits cover.
+    fn has_limits(&self) -> bool {
+        self.most.is_some() || !self.written_most.is_empty()
     }
 
-    /// Returns the largest amount of one transfer in the bank's own unit. Zero if no limit is an amount in this unit.
+    /// Returns the largest amount of one transfer in the bank's own unit, or `None` if the client has no limits.
     pub fn most_in(&self, unit: Unit) -> Option<Amount> {
         let written = self.written_most.iter().filter_map(|written| read_limit(unit, written).ok());
-        let in_parts = self.most.filter(|parts| *parts > Amount::ZERO);
-        written.chain(in_parts).min().or(self.most_in_parts())
+        self.has_limits().then(|| written.chain(self.most).min().unwrap_or(NOT_COVERED))
     }
 
-    /// Returns the largest amount of one transfer in a further unit. Zero if the client has limits, and none names this
-    /// unit (U6).
+    /// Returns the largest amount of one transfer in a further unit, or `None` if the client has no limits. Only a limit
+    /// that names this unit covers it.
     pub fn most_in_further(&self, unit: Unit) -> Option<Amount> {
         let naming = self.written_most.iter().filter(|written| {
             written.trim_matches(|c: char| !c.is_ascii_alphabetic()).eq_ignore_ascii_case(unit.name())
         });
-        let least = naming.filter_map(|written| read_limit(unit, written).ok()).min();
-        self.most_in_parts().map(|_| least.unwrap_or_default())
+        let written = naming.filter_map(|written| read_limit(unit, written).ok());
+        self.has_limits().then(|| written.min().unwrap_or(NOT_COVERED))
     }
 
     /// Returns the largest amount of one transfer out of an account.
@@ -49,14 +51,15 @@ impl Grants {
     /// Explains why the limit `most` in this unit does not allow an amount.
     fn limit_text(&self, units: &UnitTable, unit: Unit, most: Amount, amount: Amount) -> String {
         let is_invalid = |written: &str| units.iter().all(|unit| read_limit(unit, written).is_err());
-        let has_no_limit = || unit != units.own() || self.written_most.iter().any(|one| read_limit(unit, one).is_err());
-        if most > Amount::ZERO || !has_no_limit() {
+        let is_covered = most != NOT_COVERED || unit == units.own() && self.most == Some(most);
+        if is_covered {
             return format!(
                 "may transfer at most {} at a time, but the request is for {}",
                 unit.show(most),
                 unit.show(amount)
             );
         }
+
         match self.written_most.iter().find(|written| unit == units.own() && is_invalid(written)) {
             Some(written) => format!(
                 "may transfer nothing, because its limit {written:?} in the access file is not an amount in the unit \
