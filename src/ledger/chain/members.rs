@@ -211,10 +211,14 @@ impl Member {
     }
 }
 
+/// The height of the last change of the members, while there was none since the genesis or the last restore. No change
+/// has this height, because it is that of the genesis.
+const UNCHANGED: Height = Height(0);
+
 /// The nodes and their stores, as the chain records them. Empty until the first change of members, which records all.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 pub struct Members {
-    /// Height of the last change, or 0 if there was none since the genesis or the last restore.
+    /// Height of the last change, or [`UNCHANGED`].
     changed: Height,
     nodes: BTreeMap<NodeId, Member>,
     /// The node that was added last, if the bank has had an even number of nodes since.
@@ -323,7 +327,7 @@ impl Members {
 
     /// Returns true if the bank still has the nodes and stores with which it began.
     pub(in crate::ledger) fn is_first(&self) -> bool {
-        self.changed == Height(0) && self.restored.is_none()
+        self.changed == UNCHANGED && self.restored.is_none()
     }
 
     /// Returns the number of skipped seqs of all nodes together.

@@ -7,11 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
-use super::{Member, Members, SEQS_LEFT_OUT};
+use super::{Member, Members, SEQS_LEFT_OUT, UNCHANGED};
 use crate::ledger::chain::lineage::{Fork, Lineage};
 use crate::types::{Hash, Hasher, Height, Incarnation, NodeId, Seq, TransferId};
 
-/// The incarnation that stands for a store that a restore has ended.
+/// The incarnation of a member whose store a restore has ended, until a block records its new store. The block format
+/// requires an incarnation for each member, and no real store has this one.
 pub(crate) const ENDED_STORE: Incarnation = Incarnation(0);
 
 /// A lost bank continues under a new cluster id, which is the hash of the block with this change.
@@ -72,7 +73,7 @@ impl Members {
 
     /// Returns the nodes that begin a restored bank, until a block changes its members.
     pub(crate) fn founders_after_restore(&self) -> Option<&BTreeSet<NodeId>> {
-        if self.changed == Height(0) { self.restored_founders() } else { None }
+        if self.changed == UNCHANGED { self.restored_founders() } else { None }
     }
 
     /// Returns true if the node has begun a restored bank with a store that no block names yet.
@@ -98,12 +99,13 @@ impl Members {
 
         // Changes of the members count from this block on, as they do from a genesis (B3).
         let mut next =
-            Self { changed: Height(0), restored, voters: change.voters.clone(), voteless: None, ..self.clone() };
+            Self { changed: UNCHANGED, restored, voters: change.voters.clone(), voteless: None, ..self.clone() };
 
         for (node, watermark) in watermarks {
             let member = next.nodes.entry(*node).or_insert_with(|| Member::new(ENDED_STORE));
-            // The earlier stores need not be remembered: they have another cluster id.
             member.incarnation = ENDED_STORE;
+
+            // The earlier stores need not be remembered, because they have another cluster id.
             member.before = BTreeSet::new();
             member.lost_after = *watermark;
             member.since = if change.voters.contains(node) { height } else { member.joined };
