@@ -146,15 +146,6 @@ impl Status {
     }
 }
 
-#[cfg(feature = "node")]
-impl super::client::SiteReport {
-    /// Returns true if the shop has sales to replay. Up to release 0.10.0, only its reason says so.
-    pub(crate) fn shows_replay(&self) -> bool {
-        let reason = self.reason.as_deref().unwrap_or_default();
-        self.is_replaying || reason.contains(REPEATING) || reason.contains(NOT_REPEATED)
-    }
-}
-
 impl Failure {
     /// Returns the failure of a node that cannot answer yet because of its index. `state` continues "The index is".
     pub(crate) fn index_is(state: &str) -> Self {

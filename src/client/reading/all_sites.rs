@@ -132,7 +132,9 @@ impl Client {
         let head_start = if read == ReadLevel::Fresh { deadline } else { head_start_within(deadline) };
 
         match self.ask_first_or_own_site(account.home(), head_start, deadline, ask).await {
-            Ok((node, reply)) => FirstAnswer::of(node, reply).ok_or_else(|| self.unexpected_response(node, "a balance")),
+            Ok((node, reply)) => {
+                FirstAnswer::of(node, reply).ok_or_else(|| self.unexpected_response(node, "a balance"))
+            }
             Err(error) if read == ReadLevel::Local => self.balance_of_new_account(account, error, deadline).await,
             Err(error) => Err(error),
         }
@@ -140,7 +142,8 @@ impl Client {
 
     /// Returns the sites that may have unsettled entries of the account, and are likely to answer.
     fn sites_to_ask(&self, first: &FromNode<WholeBalance>, peers_up: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
-        let with_parts = first.parts.iter().map(|part| part.site).chain(self.sites_with_new_parts(first.node, peers_up));
+        let with_parts =
+            first.parts.iter().map(|part| part.site).chain(self.sites_with_new_parts(first.node, peers_up));
 
         // A till reaches its own site even if the other nodes do not.
         let till_site = self.known_till().map(|till| till.site).filter(|site| *site != first.node);

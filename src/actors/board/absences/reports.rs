@@ -51,8 +51,7 @@ impl Contact {
 
     /// Records a report. Returns true if it is worth saving at once.
     fn record_report(&mut self, site: NodeId, report: SiteReport) -> bool {
-        let is_replaying = report.shows_replay();
-        let mut report = SiteReport { received_ms: wall_clock_ms(), is_replaying, ..report.bounded(site) };
+        let mut report = SiteReport { received_ms: wall_clock_ms(), ..report.bounded(site) };
         let earlier = self.news.report.take();
 
         // A shop that has stopped can neither read its floats, nor have finished its replay.
