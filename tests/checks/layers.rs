@@ -47,12 +47,10 @@ fn each_folder_uses_only_those_before_it() {
         let has_no_store = ["client", "output", "history"].contains(&layer);
         let may_use = |root: &str| LAYERS[..=place].contains(&root) && !(has_no_store && root == "store");
         for file in rust_files(&source().join(layer)) {
-            // A released path may lead to an item that has since moved to a later layer.
-            let is_released_path = |line: &str| file.ends_with("released.rs") && line.starts_with("pub use ");
             for (index, line) in
                 fs::read_to_string(&file).unwrap().lines().take_while(|line| !line.ends_with("mod tests {")).enumerate()
             {
-                if !roots(line).all(may_use) && !is_released_path(line) {
+                if !roots(line).all(may_use) {
                     faults.push(format!("{}:{}: {}", file.display(), index + 1, line.trim()));
                 }
             }
