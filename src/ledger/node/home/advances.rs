@@ -84,7 +84,7 @@ pub(crate) enum FloatFault {
     Second(AccountId),
     #[error("its limit is not an amount in its unit: {0}")]
     Limit(SumError),
-    #[error("the chain needs format level 5, which requires all nodes; run paxbank upgrade if this persists")]
+    #[error("the chain needs a higher format level, which it gets as soon as this site reaches a quorum")]
     Level,
 }
 

@@ -89,8 +89,7 @@ Next steps:
 1. Make sure that the old head office is off, and repeat any revocation that this copy of the keys lacks.
 2. Start head office. Each shop then stops selling until step 4.
      {start}
-3. Run paxbank doctor. If it asks for paxbank upgrade, first update the backup and the shops that it names. Then run
-   the upgrade, with --without for each shop.
+3. Upgrade any shop that runs a release before 0.15.0. It cannot connect, so it keeps selling on the lost chain.
 4. Readmit the shops, and check that nothing is missing:
      paxbank members replace --waiting --deadline 5m
      paxbank doctor
