@@ -48,8 +48,13 @@ impl Answerer {
         }
         let search = ReferenceSearch::new(reference, options);
         let log = self.service.matches_in_log(&search).await?;
-        let SearchPage { entries, next } = self.complete_search(search, &log, reads).await?;
-        Ok(if is_paged { ReplyBody::ReferredPage { entries, next } } else { ReplyBody::Referred(entries) })
+
+        let SearchPage { mut entries, next } = self.complete_search(search, &log, reads).await?;
+        if is_paged {
+            return Ok(ReplyBody::ReferredPage { entries, next });
+        }
+        entries.truncate(REFERRED_MAX);
+        Ok(ReplyBody::Referred(entries))
     }
 
     /// Returns a page that begins with the results of the log, and is filled from the index.
