@@ -111,7 +111,7 @@ impl Client {
         };
 
         // Only a site itself knows the unsettled payments out of its part.
-        let sites = self.sites_to_ask(&first, &peers_up);
+        let sites = self.sites_with_unsettled_entries(&first, &peers_up);
         let mut answers = SiteBalances { first, others: BTreeMap::new(), home };
         answers.add(self, self.ask_sites(sites, deadline, &ask).await);
         let balance = self.combine_at_one_height(&mut answers, deadline, &ask).await;
@@ -141,7 +141,7 @@ impl Client {
     }
 
     /// Returns the sites that may have unsettled entries of the account, and are likely to answer.
-    fn sites_to_ask(&self, first: &FromNode<WholeBalance>, peers_up: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
+    fn sites_with_unsettled_entries(&self, first: &FromNode<WholeBalance>, peers_up: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
         let with_parts =
             first.parts.iter().map(|part| part.site).chain(self.sites_with_new_parts(first.node, peers_up));
 
