@@ -141,7 +141,11 @@ impl Client {
     }
 
     /// Returns the sites that may have unsettled entries of the account, and are likely to answer.
-    fn sites_with_unsettled_entries(&self, first: &FromNode<WholeBalance>, peers_up: &BTreeSet<NodeId>) -> BTreeSet<NodeId> {
+    fn sites_with_unsettled_entries(
+        &self,
+        first: &FromNode<WholeBalance>,
+        peers_up: &BTreeSet<NodeId>,
+    ) -> BTreeSet<NodeId> {
         let with_parts =
             first.parts.iter().map(|part| part.site).chain(self.sites_with_new_parts(first.node, peers_up));
 

@@ -36,6 +36,17 @@ fn a14_payable_counts_the_funds_at_connected_sites_and_the_advance_on_top() {
 }
 
 #[test]
+fn a14_payable_omits_the_funds_that_are_on_their_way_to_an_unreachable_site() {
+    let mut site = Site::new();
+    site.pay("A", ANN, 10, Details::default());
+    site.pay(ANN, "ann@B", 4, Details::default());
+
+    let [refused, payable] = [500, 26].map(|amount| site.sale(ANN, amount));
+    assert_eq!(site.payable_of(refused), 26);
+    assert!(site.approves(&payable));
+}
+
+#[test]
 fn a14_a_partial_payment_waits_for_funds_that_only_free_the_limit() {
     const POOR: &str = "poor..B@A";
     let mut site = Site::beside_dead_funds().owed_by(POOR);

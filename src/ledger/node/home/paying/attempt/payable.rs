@@ -14,7 +14,7 @@ use crate::ledger::node::home::paying::AdmittedOrder;
 use crate::ledger::node::home::paying::bill::{Bill, ZeroTransfers, divide};
 use crate::ledger::node::home::paying::rules::Judge;
 use crate::ledger::{Leg, Split};
-use crate::types::{Amount, NodeId};
+use crate::types::{AccountId, Amount, NodeId, sum};
 
 impl Judge<'_> {
     /// Returns true if an order would be approved with more than now, once the connected sites have sent their funds
@@ -61,7 +61,8 @@ impl Judge<'_> {
     /// Returns the funding with which an order ends if the `silent` sites send nothing. As in an attempt, the funds
     /// within reach come first, then advances alone, and then both.
     fn expected_funding(&self, bills: &[Bill<'_>], silent: &BTreeSet<NodeId>) -> Funding {
-        let fetched = Funding::from(divide(self.local, bills, |payer| self.reachable(bills, payer, silent)));
+        let free = |payer| self.funds_after_fetching(bills, payer, silent).free;
+        let fetched = Funding::from(divide(self.local, bills, free));
         if !fetched.division.is_partial {
             return fetched;
         }
@@ -77,11 +78,24 @@ impl Judge<'_> {
 
     /// Lends what the payers of an order will lack when all sites but the `silent` ones have sent their funds.
     fn lend_after_fetching(&self, bills: &[Bill<'_>], silent: &BTreeSet<NodeId>) -> Option<Funding> {
-        self.floats.lend_shortfall(self.local, bills, |payer| {
-            let not_asked = silent.iter().copied().chain([self.local.me]).collect();
-            let incoming = self.local.whole_spendable(payer, &not_asked);
-            LocalFunds { free: self.reachable(bills, payer, silent), repaid: incoming.min(self.local.owed_by(payer)) }
-        })
+        self.floats.lend_shortfall(self.local, bills, |payer| self.funds_after_fetching(bills, payer, silent))
+    }
+
+    /// Returns the funds of a payer at this site, once all sites but the `silent` ones have sent theirs.
+    fn funds_after_fetching(&self, bills: &[Bill<'_>], payer: AccountId, silent: &BTreeSet<NodeId>) -> LocalFunds {
+        let local = self.local;
+
+        // Money that the log moves to a silent site cannot come back.
+        let silent_parts = local.usable_parts(payer).filter(|(part, _)| silent.contains(&local.bank.home_of(*part)));
+        let gone = sum(silent_parts.map(|(part, _)| local.book.rebalanced(part)));
+        let without = |sites: &BTreeSet<NodeId>| local.whole_spendable(payer, sites).saturating_sub(gone);
+
+        let not_asked = silent.iter().copied().chain([local.me]).collect();
+        let most = without(silent).max(local.spendable(payer).unwrap_or_default());
+        LocalFunds {
+            free: self.reachable(bills, payer, silent).min(most),
+            repaid: without(&not_asked).min(local.owed_by(payer)),
+        }
     }
 
     /// Returns the largest amount up to `funded` with which a leg fits into the daily limits of this site (T3).
