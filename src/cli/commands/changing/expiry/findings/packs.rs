@@ -173,16 +173,24 @@ fn lost_credits(account: AccountId, loads: &WrongLoads, payments: &[ListedPaymen
     };
     let (reloads, others): (Vec<_>, Vec<_>) =
         after.iter().filter(is_load).partition(|load| lost.iter().any(|sweep| is_reload(load, sweep)));
-    lost.retain(|sweep| !reloads.iter().any(|load| is_reload(load, sweep)));
 
-    // A purchase has an order number. One of exactly the lost amount looks like a compensation too.
+    // A compensation by hand has the amount of one sweep, of all, or of those that are left.
+    let mut lost_amounts: Vec<_> = lost.iter().map(|sweep| sweep.amount).collect();
+    lost_amounts.push(sum(lost_amounts.iter().copied()));
+    lost.retain(|sweep| !reloads.iter().any(|load| is_reload(load, sweep)));
     let total = sum(lost.iter().map(|sweep| sweep.amount));
-    let is_purchase = |load: &ListedPayment| sells_packs && load.details.reference.is_some() && load.amount != total;
-    let reloaded = sum(others.into_iter().filter(|load| !is_purchase(load)).map(net_amount));
+    lost_amounts.push(total);
+
+    // A purchase has an order number.
+    let has_number = |load: &ListedPayment| load.details.reference.is_some();
+    let is_purchase = |load: &ListedPayment| sells_packs && has_number(load) && !lost_amounts.contains(&load.amount);
+    let unclear: Vec<_> = others.into_iter().filter(|load| !is_purchase(load)).collect();
+    let may_be_bought = sells_packs || unclear.iter().any(|load| has_number(load));
+    let reloaded = sum(unclear.into_iter().map(net_amount));
 
     match reloaded {
         Amount::ZERO => lost.into_iter().map(Harm::SweptPack).collect(),
-        _ if reloaded == total && !sells_packs => Vec::new(),
+        _ if reloaded == total && !may_be_bought => Vec::new(),
         _ => lost.into_iter().map(|sweep| Harm::DoubtfulPack { sweep, reloaded }).collect(),
     }
 }
@@ -276,6 +284,7 @@ mod tests {
             (RELOADED, 200, None, "doubtful"),
             (RELOADED, 200, Some(reload.as_str()), "made up"),
             (SOLD, 200, Some("order-2"), "doubtful"),
+            (SOLD, 500, Some("order-2"), "doubtful"),
         ] {
             let mut payments = payments_of(&[(first, 500, 0), (SWEPT, 500, 0), (RELOADED, amount, 0)]);
             payments[2].details.reference = reference.map(Into::into);
@@ -288,6 +297,13 @@ mod tests {
             };
             assert_eq!(found, expected, "{first:?}, and then {amount} with {reference:?}");
         }
+    }
+
+    #[test]
+    fn p13_a_load_of_the_amount_of_one_of_several_sweeps_stops_the_repair() {
+        let mut payments = payments_of(&[(RELOADED, 500, 0), (SWEPT, 300, 0), (SWEPT, 200, 0), (RELOADED, 300, 0)]);
+        payments[3].details.reference = Some("sorry-1".into());
+        assert!(matches!(harms(&payments)[..], [Harm::DoubtfulPack { .. }, Harm::DoubtfulPack { .. }]));
     }
 
     #[test]
