@@ -24,6 +24,7 @@ use crate::types::{AccountId, Amount, Seq, TransferId, sum};
 
 /// The fate of an earlier request with the same id or reference.
 #[derive(Clone, Debug, PartialEq, Eq)]
+#[expect(clippy::large_enum_variant, reason = "it lives only while one retry is answered")]
 pub(in crate::ledger::node::home) enum Earlier {
     /// The id belongs to the leg at this position of a pending order.
     Pending(ArrivalNumber, usize),
