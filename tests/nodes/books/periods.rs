@@ -40,7 +40,8 @@ async fn v11_an_absent_site_is_missing_only_from_the_periods_that_ended_after_it
     let mut bank = Bank::start(Stores::Redb, 1_000).await;
     succeeds(&bank, "transfer C A 1 --wait settled").await;
     let january = end_period().await;
-    succeeds(&bank, "transfer C A 2 --wait settled").await;
+    // A reference raises the format level, so the entry has a time, from which both other nodes learn the mark.
+    succeeds(&bank, "transfer C A 2 --reference late --wait settled").await;
     bank.settled().await;
 
     bank.set_around("C", Way::Cut);

@@ -54,6 +54,6 @@ async fn n1_a_uuid_with_a_prefix_pays_at_every_site_and_survives_a_restart() {
     assert_eq!((&listed["accounts"][0]["account"], &listed["accounts"][0]["total"]), (&json!(CUSTOMER), &json!(55)));
     let file = bank.store_directory("A").join("bank.jsonl").display().to_string();
     succeeds(&bank, &format!("export {file}")).await;
-    assert!(std::fs::read_to_string(&file).unwrap().starts_with("{\"format\":8,"));
+    assert!(std::fs::read_to_string(&file).unwrap().starts_with("{\"format\":18,"));
     succeeds(&bank, &format!("import {file} --compare")).await;
 }

@@ -156,7 +156,7 @@ async fn d5_a_shop_follows_its_only_voter_to_an_address_that_was_announced() {
     office.ok("paxbank members add north --deadline 50s").await;
     let moved = crate::common::ports::free_address();
     office.ok(&format!("paxbank invite keys --all --peer A={moved} | grep 'settings.north'")).await;
-    office.until(&format!("grep {moved} north/north.voters.json")).await;
+    office.until(&format!("grep {moved} north/north.access.toml")).await;
 
     // The shop knows the address behind the line, and does not dial it.
     line.abort();

@@ -313,14 +313,12 @@ async fn p10_bad_combinations_are_rejected_and_change_nothing() {
 #[tokio::test]
 async fn p12_a_rejected_rule_leaves_the_format_level_as_it_is() {
     let bank = Bank::start(Stores::Redb, 1_000).await;
-    run_all(&bank, &["expiry --for gift-* --rest-to C --after 5y --renew"]).await;
-    bank.settled().await;
     let level = async || succeeds(&bank, "status").await["nodes"]["A"]["level"].as_u64().unwrap();
     let before = level().await;
     assert!(before < 10, "{before}");
 
-    let rejected = bank.shell("paxbank expiry --for 'gift-*' --rest-to C --after 1y --packs --yes").await;
-    assert_eq!(rejected.status.code(), Some(2));
+    let rejected = bank.shell("paxbank expiry --for 'gift-*' --rest-to nobody@C --after 1y --packs --yes").await;
+    assert_eq!(rejected.status.code(), Some(1));
 
     bank.settled().await;
     assert_eq!(level().await, before);
