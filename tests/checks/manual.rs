@@ -192,7 +192,10 @@ fn the_table_of_codes_has_those_of_the_source() {
     let used: BTreeSet<_> = sources.flat_map(|file| codes(file)).collect();
     let page = read("docs/reference/codes.md");
     let cells = page.lines().filter_map(|row| row.strip_prefix("| `")?.split_once("` |"));
-    let listed: BTreeSet<_> = cells.flat_map(|(cell, _)| cell.split("`, `")).map(str::to_owned).collect();
+    let mut listed: BTreeSet<_> = cells.flat_map(|(cell, _)| cell.split("`, `")).map(str::to_owned).collect();
+
+    // This row describes a field of approvals, which the source never writes as a code.
+    assert!(listed.remove("paid_before"));
     let (missing, unused): (Vec<_>, Vec<_>) = (used.difference(&listed).collect(), listed.difference(&used).collect());
     assert!(
         missing.is_empty() && unused.is_empty(),

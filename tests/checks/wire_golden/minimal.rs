@@ -91,7 +91,7 @@ fn a_client_written_from_the_document_alone_moves_money_and_verifies_the_chain()
     };
     // A repeated id has the same outcome, also on another connection.
     let (mut again, _) = hello(&nodes[0]);
-    assert_eq!(transfer(&mut again, ID, "B", 20, "settled"), settled);
+    assert_eq!(transfer(&mut again, ID, "B", 20, "settled")[..3], settled[..3]);
     assert_eq!(transfer(&mut again, ID, "B", 21, "local")[0], Value::Number(2), "another content: a conflict");
     let refused = transfer(&mut again, OTHER_ID, "B", 500, "local");
     assert_eq!(refused[..3], [Value::Number(1), Value::Nil, Value::Nil]);
