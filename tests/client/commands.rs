@@ -709,5 +709,6 @@ async fn a_node_of_an_older_protocol_version_is_asked_nothing_and_is_named_for_a
         assert!(status == 2 && value["error"]["code"] == "version", "{value}");
         assert!(message.contains(&home.address) && message.contains("Upgrade the node to paxbank 0.15.0"), "{message}");
     }
-    assert_eq!(home.calls.lock().unwrap().len(), home.hellos());
+    let calls = home.calls.lock().unwrap().len();
+    assert_eq!(calls, home.hellos());
 }
