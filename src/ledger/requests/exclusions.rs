@@ -101,7 +101,9 @@ mod tests {
         let row = |Exclusion { subject, excluded, reason, .. }: &_| format!("| {subject} | {excluded} | {reason} |\n");
         let rows: String = EXCLUSIONS.iter().map(row).collect();
         let table = format!("| Option | Excluded option | Reason |\n|---|---|---|\n{rows}\n");
-        let page = std::fs::read_to_string("docs/reference/payments.md").unwrap();
+
+        // The table may be the end of the page.
+        let page = std::fs::read_to_string("docs/reference/payments.md").unwrap() + "\n";
         assert!(page.contains(&table), "docs/reference/payments.md must have this table:\n\n{table}");
     }
 }
