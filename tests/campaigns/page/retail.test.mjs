@@ -91,7 +91,7 @@ test('the retail demo', async (test) => {
     await test.test('Shops and the counter ignore the selector', async () => {
         await visit(page, 'Shops');
         await says(tile(page, 'Net sales'), `sales${(await reported(SITES, dayAgo(0), dayAgo(0))).net}at all sites`);
-        for (const [row, site] of SITES.entries()) await says(rows(page).nth(row), `now${(await reported([site], dayAgo(0), dayAgo(0))).gross}`);
+        for (const [row, site] of SITES.entries()) await says(rows(page).nth(row), `now${(await reported([site], dayAgo(0), dayAgo(0))).net}`);
         await visit(page, 'Counter');
         await says(page.locator('summary'), 'Paid to sales@A');
     });
