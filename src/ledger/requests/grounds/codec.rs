@@ -154,7 +154,14 @@ impl<'de> Deserialize<'de> for Grounds {
         let GroundsRecord { reason, cause } = GroundsRecord::<AnyReason>::deserialize(deserializer)?;
         Ok(match reason {
             AnyReason::Known(reason) => reason.decode(cause),
-            AnyReason::Unknown { code } => Self::new(Refusal::from_code(&cause.unwrap_or(code).0), Height(0)),
+            AnyReason::Unknown { code } => {
+                let no_data = Reason::InsufficientFunds {
+                    height: Height(0),
+                    spendable: Amount::ZERO,
+                    not_heard: BTreeSet::new(),
+                };
+                no_data.decode(cause.or(Some(code)))
+            }
         })
     }
 }
