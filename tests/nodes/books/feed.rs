@@ -202,10 +202,12 @@ async fn until<T>(check: impl AsyncFn() -> Result<T, String>) -> T {
 
 /// Pays each of these amounts once, and settles them.
 async fn pay(bank: &Bank, amounts: std::ops::RangeInclusive<u64>) {
-    let file = tempfile::NamedTempFile::new().unwrap();
+    // A run looks for the records of unfinished runs in its folder, so other tests must not share that.
+    let directory = tempfile::tempdir().unwrap();
+    let file = directory.path().join("payments.csv");
     let rows: Vec<_> = amounts.map(|amount| format!("A,B,{amount}")).collect();
     std::fs::write(&file, format!("from,to,amount\n{}\n", rows.join("\n"))).unwrap();
-    succeeds(bank, &format!("run {} --window 1000", file.path().display())).await;
+    succeeds(bank, &format!("run {} --window 1000", file.display())).await;
     bank.settled().await;
 }
 
