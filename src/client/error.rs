@@ -142,6 +142,11 @@ impl ClientError {
         matches!(&**error, NodeError::Failed { failure, .. } if failure.fact() == Some(FailureFact::IdAhead))
     }
 
+    /// Returns true if a node has rejected the client's certificate only because their clocks differ.
+    pub(crate) fn is_caused_by_clock(&self) -> bool {
+        matches!(self.node_error().as_deref(), Some(NodeError::Version { is_caused_by_clock: true, .. }))
+    }
+
     /// Returns true if an account is unknown, but its home site could not confirm that.
     pub(crate) fn may_be_new(&self) -> bool {
         let Self::Failed(error) = self else { return false };
@@ -245,6 +250,8 @@ pub enum NodeError {
         address: String,
         /// The reason why the client cannot talk to the node.
         why: String,
+        /// True if the node rejects the dates of a certificate that is valid by the clock of this machine.
+        is_caused_by_clock: bool,
     },
     /// The bank has no node of that name.
     #[error("Unknown site: {node}. This bank has {known}{}.", .node.advice_if_domain())]

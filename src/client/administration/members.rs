@@ -23,7 +23,6 @@ use crate::client::sites::survey::Ability;
 use crate::client::{Client, millis, moment_after};
 use crate::ledger::home::HORIZON_AHEAD;
 use crate::types::{Height, Incarnation, NodeId, nodes_text};
-use crate::wire::access::tls::OTHER_CLOCK;
 use crate::wire::client::{CallBody, Failure, FailureCode, MemberStatus, ReplyBody, State, Status};
 use crate::wire::members::{how_to_return, name_is_used_up};
 use crate::wire::remarks::Conditions;
@@ -201,7 +200,7 @@ impl Client {
                 // The node restarts, or the others do not know its new address yet.
                 Err((ClientError::NoNode(_), _)) if other == node => Err(silent()),
                 // A shop server without a clock rejects all certificates until the voters have told it the time (D7).
-                Err((error, _)) if other == node && error.to_string().contains(OTHER_CLOCK) => {
+                Err((error, _)) if other == node && error.is_caused_by_clock() => {
                     Err((error, Retry::Later))
                 }
                 Err(missed) => Err(missed),

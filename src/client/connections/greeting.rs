@@ -115,15 +115,21 @@ impl Greeter {
         Hop { forward_to, is_given }: Hop,
     ) -> Result<(BufReader<ReadHalf>, WriteHalf, Greeting), NodeError> {
         let unreachable = |why: String| NodeError::Unreachable { address: address.to_owned(), why };
-        let version = |why| NodeError::Version { address: address.to_owned(), why };
+        let version = |why| NodeError::Version { address: address.to_owned(), why, is_caused_by_clock: false };
+        let tls_failure = |error: &io::Error, identity: &Identity| NodeError::Version {
+            address: address.to_owned(),
+            why: tls::trouble(error, identity),
+            is_caused_by_clock: tls::is_caused_by_clock(error, identity),
+        };
+
         let tls_identity = self.current_identity();
         let (socket, shown) = match (&tls_identity, socket) {
             (None, socket) => (socket, None),
             (Some((identity, config)), Socket::Plain(stream)) => {
                 let config = config.as_ref().map_err(|why| version(why.clone()))?;
                 let secured = tls::dial(config.clone(), stream).await;
-                let (stream, shown) = secured.map_err(|error| match is_tls_error(&error) {
-                    true => version(tls::trouble(&error, identity)),
+                let (stream, shown) = secured.map_err(|error| match tls::is_tls_error(&error) {
+                    true => tls_failure(&error, identity),
                     // The node may be starting or stopping.
                     false => unreachable(tls::trouble(&error, identity)),
                 })?;
@@ -149,8 +155,8 @@ impl Greeter {
         written.map_err(|error| unreachable(error.to_string()))?;
         let frame = read_frame(&mut reader, &REPLY_LIMITS).await.map_err(|error| match (&tls_identity, error) {
             // A node that rejects this client's certificate says so in place of an answer.
-            (Some((identity, _)), FrameError::Io(error)) if is_tls_error(&error) => {
-                version(tls::trouble(&error, identity))
+            (Some((identity, _)), FrameError::Io(error)) if tls::is_tls_error(&error) => {
+                tls_failure(&error, identity)
             }
             (_, error) => unreachable(explain_missing_welcome(&error)),
         })?;
@@ -206,10 +212,6 @@ fn decode_reply(frame: &[u8]) -> Result<Reply, DecodeError> {
 #[inline(never)]
 fn decode_forwarded(frame: &[u8]) -> Result<Forwarded, DecodeError> {
     codec::decode(frame)
-}
-
-fn is_tls_error(error: &io::Error) -> bool {
-    error.get_ref().is_some_and(|error| error.is::<rustls::Error>())
 }
 
 /// Returns the reason why there is no first answer, with a guess about what listens at that port.

@@ -27,9 +27,6 @@ use super::identity::{Fingerprint, Identity, day};
 use super::party::{Party, is_limited};
 use crate::wire::wall_clock_ms;
 
-/// The end of the message about a node that rejects a valid certificate for its dates.
-pub(crate) const OTHER_CLOCK: &str = "is good by the clock of this machine, and not by the node's; compare the clocks";
-
 const NO_PARTY: &str = "its certificate names no node or client. For details, run paxbank certs show";
 
 /// Returns the cryptography of all TLS connections.
@@ -309,12 +306,32 @@ impl ClientCertVerifier for Verifier {
     }
 }
 
+fn tls_error(error: &io::Error) -> Option<&Error> {
+    error.get_ref()?.downcast_ref()
+}
+
+/// Returns true if TLS has failed, and not the connection below it.
+pub(crate) fn is_tls_error(error: &io::Error) -> bool {
+    tls_error(error).is_some()
+}
+
+/// Returns the end of the own certificate in seconds since 1970, if it has passed by the clock of this machine.
+fn passed_end_s(identity: &Identity) -> Option<u64> {
+    identity.own().map(|own| own.dates[1]).filter(|end_s| *end_s < wall_clock_ms() / 1_000)
+}
+
+/// Returns true if the other side has rejected a certificate for its dates, although this machine's clock accepts them.
+pub(crate) fn is_caused_by_clock(error: &io::Error, identity: &Identity) -> bool {
+    let is_about_dates = matches!(tls_error(error), Some(Error::AlertReceived(AlertDescription::CertificateExpired)));
+    is_about_dates && passed_end_s(identity).is_none()
+}
+
 /// Returns the cause of a TLS error in words, with advice. The other side's reasons arrive as an alert, at the first
 /// read after the handshake.
 pub(crate) fn trouble(error: &io::Error, identity: &Identity) -> String {
     let file = identity.path().display();
     let no_tls = "it does not use TLS, because it has no --identity";
-    let Some(found) = error.get_ref().and_then(|error| error.downcast_ref::<Error>()) else {
+    let Some(found) = tls_error(error) else {
         return match error.kind() {
             io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset | io::ErrorKind::BrokenPipe => {
                 "it closed the connection, probably because it runs without --identity".to_owned()
@@ -335,11 +352,9 @@ pub(crate) fn trouble(error: &io::Error, identity: &Identity) -> String {
         Error::AlertReceived(AlertDescription::UnknownCA | AlertDescription::DecryptError) => {
             format!("it does not trust the authority that signed {file}. Ask the bank's operator")
         }
-        Error::AlertReceived(AlertDescription::CertificateExpired) => match identity.own() {
-            Some(own) if own.dates[1] < wall_clock_ms() / 1_000 => {
-                format!("{file} expired on {}; renew it", day(own.dates[1]))
-            }
-            _ => format!("{file} {OTHER_CLOCK}"),
+        Error::AlertReceived(AlertDescription::CertificateExpired) => match passed_end_s(identity) {
+            Some(end_s) => format!("{file} expired on {}; renew it", day(end_s)),
+            None => format!("{file} is good by the clock of this machine, and not by the node's; compare the clocks"),
         },
         Error::AlertReceived(AlertDescription::CertificateRequired) => {
             "it requires a certificate. Pass --identity".to_owned()

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 
 use crate::cli::CommandFailure;
-use crate::client::{Client, ReadLevel};
+use crate::client::{Client, ClientError, OrderError, ReadLevel};
 use crate::output::json::Code;
 use crate::types::text::followed_by;
 use crate::types::{AccountId, NodeId, ShortName};
@@ -28,16 +28,7 @@ pub(in crate::cli::commands) async fn explain(
     typed: &[AccountId],
     failure: CommandFailure,
 ) -> CommandFailure {
-    // The errors name their account or site, which tells which of several names was wrong.
-    let is_cause = |account: &AccountId| match ShortName(*account).in_full() {
-        Err(error) if failure.has_code(Code::USAGE) => failure.message == error.to_string(),
-        _ if failure.has_code(Code::UNKNOWN_NODE) => {
-            failure.message.contains(&format!("Unknown site: {}. ", account.home()))
-        }
-        _ if failure.has_code(FailureCode::UnknownAccount) => names_unknown_account(&failure.message, *account),
-        _ => false,
-    };
-    let Some(account) = typed.iter().copied().find(is_cause) else { return failure };
+    let Some(account) = find_cause(client, typed, &failure).await else { return failure };
 
     let message = match did_you_mean(client, account).await {
         question if account.is_short() => {
@@ -48,6 +39,29 @@ pub(in crate::cli::commands) async fn explain(
         None => return failure,
     };
     CommandFailure { message, ..failure }
+}
+
+/// Returns the first of the `typed` accounts that is wrong in the way that a failure reports.
+async fn find_cause(client: &Client, typed: &[AccountId], failure: &CommandFailure) -> Option<AccountId> {
+    for &account in typed {
+        if is_cause(client, account, failure).await {
+            return Some(account);
+        }
+    }
+    None
+}
+
+async fn is_cause(client: &Client, account: AccountId, failure: &CommandFailure) -> bool {
+    let full_name = client.full_name(ShortName(account), LOOK_UP_WITHIN);
+
+    if failure.has_code(Code::USAGE) {
+        account.lacks_home() && matches!(full_name.await, Err(OrderError::Name(_)))
+    } else if failure.has_code(Code::UNKNOWN_NODE) {
+        let Ok(account) = full_name.await else { return false };
+        matches!(client.check_node(account.home(), LOOK_UP_WITHIN).await, Err(ClientError::UnknownNode(_)))
+    } else {
+        failure.has_code(FailureCode::UnknownAccount) && names_unknown_account(&failure.message, account)
+    }
 }
 
 /// Returns a question that lists the existing accounts with the name of `account`, as typed or in lower case.

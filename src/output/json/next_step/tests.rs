@@ -52,7 +52,7 @@ fn other_codes() -> Vec<Code<'static>> {
         NodeError::NoAddress { node: node() },
         NodeError::WrongNode { address: String::new(), expected: node(), found: node() },
         NodeError::WrongCluster { address: String::new(), expected: hash, found: hash },
-        NodeError::Version { address: String::new(), why: String::new() },
+        NodeError::Version { address: String::new(), why: String::new(), is_caused_by_clock: false },
         NodeError::Broken { node: node(), why: String::new() },
         NodeError::Garbled { node: node(), why: String::new() },
     ];
