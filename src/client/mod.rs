@@ -171,6 +171,8 @@ pub use reading::report::{PeriodReport, ReportLine, ReportQuery};
 pub use reading::statements::{PastBalance, WholeStatement};
 pub use reading::totals::{PaymentTotals, TotalsError, TotalsLine};
 pub(crate) use short::Lookup;
+#[cfg(feature = "http")]
+pub(crate) use short::recent_holds::RecentHolds;
 pub(crate) use sites::payer::Payer;
 #[doc(hidden)]
 pub use sites::payer::parts_at;
@@ -423,6 +425,12 @@ impl Client {
     #[cfg(feature = "http")]
     pub(crate) fn in_process_of(self, own_node: OwnNode) -> Self {
         Self { own_node: Some(own_node), ..self }
+    }
+
+    /// Returns true if the client has found this node in its own process, and is connected with it.
+    #[cfg(feature = "http")]
+    fn is_in_process_of(&self, node: NodeId) -> bool {
+        self.directory.live(Some(node)).is_some_and(|connection| connection.has_shortcut())
     }
 
     /// Shares the greatest seen height with other clients.

@@ -233,6 +233,12 @@ impl NodeConnection {
         self.calls.has_abandoned_call()
     }
 
+    /// Returns true if an earlier call has found the node in this process.
+    #[cfg(feature = "http")]
+    pub(in crate::client) fn has_shortcut(&self) -> bool {
+        matches!(self.shortcut.get(), Some(Some(_)))
+    }
+
     /// Sends a call with one answer. `ask` gets the time that the node may take.
     pub(in crate::client) async fn ask(
         &self,

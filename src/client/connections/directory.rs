@@ -37,6 +37,9 @@ pub(in crate::client) struct Directory {
     pub(in crate::client) clocks: Clocks,
     known: Mutex<KnownNodes>,
     pub(in crate::client) units: Arc<KnownUnits>,
+    /// Only the clients of an HTTP server have this.
+    #[cfg(feature = "http")]
+    pub(in crate::client) recent_holds: std::sync::OnceLock<crate::client::short::recent_holds::CallerHolds>,
     /// Name resolutions by address, until a caller has used their results. A resolution may take longer than one
     /// attempt to connect; the next attempt then continues with it.
     lookups: Mutex<BTreeMap<String, Lookup>>,
@@ -119,6 +122,8 @@ impl Directory {
             clocks: Clocks::default(),
             known,
             units: Arc::default(),
+            #[cfg(feature = "http")]
+            recent_holds: std::sync::OnceLock::new(),
             lookups: Mutex::default(),
             searches: Mutex::default(),
             link_queries: Mutex::default(),

@@ -235,6 +235,10 @@ impl PreparedLeg<'_> {
             .instrument(span.clone())
             .await;
 
+        #[cfg(feature = "http")]
+        if let (id, Ok(receipt)) = &sent {
+            client.remember_hold(&leg, *id, receipt);
+        }
         log_result(span, sent.0, None, &sent.1);
         Ok((leg, sent))
     }

@@ -5,7 +5,17 @@ use crate::client::paying::holds::holders;
 use crate::client::{Client, Delivery, Findings, OneLeg, OrderError, Payer};
 use crate::ledger::payment_parts::position_in;
 use crate::ledger::{Found, Verdict};
-use crate::types::{AccountId, AccountList, TransferId};
+use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId};
+
+/// The properties of a hold that the leg which ends it must name.
+pub(super) struct KnownHold {
+    pub(super) site: NodeId,
+    /// All listed payers in their order, as whole accounts.
+    pub(super) payers: AccountList,
+    pub(super) payee: AccountId,
+    /// The approved amount of all payers together.
+    pub(super) amount: Amount,
+}
 
 impl Client {
     /// Gives a leg the site and the accounts of its hold, which may have ended: the leg may be a retry.
@@ -17,6 +27,25 @@ impl Client {
         till: Option<&Till>,
         delivery: Delivery,
     ) -> Result<(), OrderError> {
+        #[cfg(feature = "http")]
+        if let Some(hold) = self.take_recent_hold(id, leg) {
+            hold.complete(leg, lacks_amount);
+            return Ok(());
+        }
+
+        let hold = Box::pin(self.find_hold_to_end(leg, id, till, delivery)).await?;
+        hold.complete(leg, lacks_amount);
+        Ok(())
+    }
+
+    /// Searches for the hold that a leg ends. A replacement gets the expiry time and the note that it leaves out.
+    async fn find_hold_to_end(
+        &self,
+        leg: &mut OneLeg,
+        id: TransferId,
+        till: Option<&Till>,
+        delivery: Delivery,
+    ) -> Result<KnownHold, OrderError> {
         let mut findings = self.search_hold(leg.site, id, Payer::Any, search_time(leg.site, delivery)).await?;
         // A till that may order at other sites also ends their unsettled holds.
         let may_go_on = till.is_some_and(|till| leg.site == Some(till.site)) && self.directory.bound_to().is_none();
@@ -46,16 +75,26 @@ impl Client {
             leg.details.until_ms = leg.details.until_ms.or(old.until_ms);
             leg.details.note = leg.details.note.take().or(old.note);
         }
-        if lacks_amount {
-            leg.amount = findings.receipt_with(hold).and_then(|whole| whole.amount).unwrap_or(hold.amount);
-        }
 
-        leg.from = AccountList::new(listed_payers(&findings, hold).into_iter().map(|part| part.whole()))?;
-        leg.to = hold.to.into();
-        leg.site = Some(hold.from.home());
+        Ok(KnownHold {
+            site: hold.from.home(),
+            payers: AccountList::new(listed_payers(&findings, hold).into_iter().map(|part| part.whole()))?,
+            payee: hold.to,
+            amount: findings.receipt_with(hold).and_then(|whole| whole.amount).unwrap_or(hold.amount),
+        })
+    }
+}
+
+impl KnownHold {
+    fn complete(self, leg: &mut OneLeg, lacks_amount: bool) {
+        if lacks_amount {
+            leg.amount = self.amount;
+        }
+        leg.from = self.payers;
+        leg.to = self.payee.into();
+        leg.site = Some(self.site);
         leg.payee_site = None;
         leg.knows_hold = true;
-        Ok(())
     }
 }
 

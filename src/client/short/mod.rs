@@ -5,6 +5,7 @@
 //!
 //! - `till.rs` adds what a till names only once. It asks no node.
 //! - `refunds.rs` and `holds.rs` take the accounts from the payment or the hold that a leg names.
+//! - `recent_holds.rs` saves an HTTP server the search for a hold that it has just made.
 //! - `refund_plan.rs` decides what a refund means, and `voids.rs` repeats one whose amount was outdated.
 //! - `awaiting.rs` holds a refund back until its site knows the sale.
 //! - `opening.rs` opens payees before their payments are sent.
@@ -12,6 +13,8 @@
 mod awaiting;
 mod holds;
 mod opening;
+#[cfg(feature = "http")]
+pub(super) mod recent_holds;
 mod refund_plan;
 mod refunds;
 mod sale;

@@ -19,7 +19,7 @@ use std::time::Duration;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, timeout};
 
-use crate::client::{Client, ClientOptions, OwnNode, StalledSites, locked};
+use crate::client::{Client, ClientOptions, OwnNode, RecentHolds, StalledSites, locked};
 use crate::http::requests::answer::Problem;
 use crate::platform::process::files_max;
 use crate::service::listener::CLIENTS_MAX;
@@ -60,6 +60,7 @@ pub(in crate::http) struct ClientPool {
     /// The source from which each client gets its own random numbers.
     entropy: Mutex<Entropy>,
     stalled: StalledSites,
+    recent_holds: RecentHolds,
 }
 
 struct PooledClient {
@@ -170,6 +171,7 @@ impl ClientPool {
             seen,
             entropy: Mutex::new(entropy),
             stalled: StalledSites::default(),
+            recent_holds: RecentHolds::default(),
         })
     }
 
@@ -226,6 +228,9 @@ impl ClientPool {
         let client = Client::with_optional_identity(&self.nodes_at, ClientOptions::default(), identity)?;
         let client = client.with_entropy(locked(&self.entropy).split());
         let client = client.sharing_stalled_sites(self.stalled.clone());
+
+        let login = login.as_ref().map(|(token, trusted)| (&**token, trusted));
+        let client = client.remembering(self.recent_holds.of_caller(login));
         Ok(client.in_process_of(self.own_node.clone()).sharing_seen_height(self.seen.clone()).adopting_bank_unit())
     }
 }

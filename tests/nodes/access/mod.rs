@@ -6,4 +6,4 @@ mod old_authority;
 mod renewed;
 pub mod rights;
 mod stolen;
-mod told;
+pub mod told;

@@ -32,7 +32,7 @@ async fn pay(known: &SecuredBank, amount: u64) -> TransferId {
     paid["id"].as_str().unwrap().parse().unwrap()
 }
 
-async fn http_as(known: &SecuredBank, name: &str) -> Http {
+pub async fn http_as(known: &SecuredBank, name: &str) -> Http {
     let mut http = Http::of(&known.bank, "A").await;
     http.more = ["--cacert".to_owned(), known.file("bank.pem")].into();
     http.more.extend(["--header".to_owned(), format!("Authorization: Bearer {}", token(name))]);

@@ -7,6 +7,7 @@ mod monitored;
 mod next_steps;
 mod openapi;
 mod payments;
+mod recent_holds;
 pub mod requests;
 mod safeguards;
 mod slow_orders;
