@@ -18,6 +18,7 @@ use super::{Client, ClientError, locked, moment_after};
 use crate::types::NodeId;
 use crate::wire::client::CallLeg;
 use crate::wire::reach::{Awaited, Budget};
+use crate::wire::shortcut::KeyQuestions;
 
 /// Time after an order's deadline in which the client still gets the site's decision, and completes the receipt.
 pub(super) const GRACE: Duration = Duration::from_secs(5);
@@ -47,6 +48,8 @@ pub(super) struct Attempt {
     pub(super) repeats_refill: bool,
     /// The legs that will pay the account which this attempt opens.
     pub(super) followed_by: Option<Arc<[CallLeg]>>,
+    /// The questions about the key of a payment, if nobody has asked them yet. Each call of the payment has them (K6).
+    pub(super) key_questions: Option<Arc<KeyQuestions>>,
 }
 
 impl Attempt {

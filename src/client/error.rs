@@ -142,6 +142,13 @@ impl ClientError {
         matches!(&**error, NodeError::Failed { failure, .. } if failure.fact() == Some(FailureFact::IdAhead))
     }
 
+    /// Returns true if a payment was not decided, because the questions about its key must be asked first (K6).
+    #[cfg(feature = "http")]
+    pub(crate) fn needs_key_check(&self) -> bool {
+        let Self::Failed(error) = self else { return false };
+        matches!(&**error, NodeError::Failed { failure, .. } if failure.fact() == Some(FailureFact::KeyMayBeUsed))
+    }
+
     /// Returns true if a node has rejected the client's certificate only because their clocks differ.
     pub(crate) fn is_caused_by_clock(&self) -> bool {
         matches!(self.node_error().as_deref(), Some(NodeError::Version { is_caused_by_clock: true, .. }))

@@ -11,6 +11,7 @@ use super::client::{CallBody, CallLeg, ReplyBody, TransferOutcome};
 use crate::ledger::Fork;
 use crate::types::codec::{self, DecodeError, ValueReader};
 use crate::types::{FurtherUnit, NodeId};
+use crate::wire::shortcut::KeyQuestions;
 
 /// A call of a client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -40,6 +41,9 @@ pub struct Call {
     /// The arrival of the till's request that has caused this call (A10). Only a shortcut carries it.
     #[serde(skip)]
     pub(crate) budget_from: Option<Instant>,
+    /// With a single payment: the node decides it only if its key is new (K6). Only a shortcut carries this.
+    #[serde(skip)]
+    pub(crate) key_questions: Option<Arc<KeyQuestions>>,
 }
 
 /// A reply of a node.
@@ -81,6 +85,7 @@ impl Call {
             followed_by: None,
             overdue: false,
             budget_from: None,
+            key_questions: None,
         }
     }
 

@@ -32,6 +32,8 @@ pub(crate) enum FailureFact {
     IndexBehind,
     /// The time in an id is too far ahead of the node's clock. The client finds that out itself.
     IdAhead,
+    /// The order was not decided, because its key may have been used (K6). Only a shortcut carries this fact.
+    KeyMayBeUsed,
     /// A fact of a later version.
     #[serde(other)]
     Unknown,

@@ -6,15 +6,17 @@
 //! the same end.
 
 use std::cell::Cell;
+use std::collections::BTreeSet;
 use std::io;
 use std::net::SocketAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::sync::{mpsc, oneshot};
 
-use super::client::{Call, CallBody, Failure, ReplyBody, TransferOutcome};
+use super::client::{Call, CallBody, Failure, FailureCode, FailureFact, ReplyBody, TransferOutcome};
 use super::delays::Delays;
-use crate::types::FurtherUnit;
+use crate::ledger::Details;
+use crate::types::{AccountId, FurtherUnit};
 
 /// Number of gathered requests at which they leave at once. The node then decides them while the client's thread reads
 /// the next ones. Otherwise all callers would move in one convoy, and each thread would idle while the other works.
@@ -71,6 +73,23 @@ pub(crate) struct DirectReply {
     pub(crate) further_units: Vec<FurtherUnit>,
     /// The causes of the order's delay at the node.
     pub(crate) delays: Delays,
+}
+
+/// The questions whether a key is used, if a payment carries them instead of waiting for their answers (K6).
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct KeyQuestions {
+    /// The parts that may pay. The node that gets the payment has them all.
+    pub(crate) parts: BTreeSet<AccountId>,
+    /// The forms in which one of these parts may have used the key.
+    pub(crate) keys: Vec<Details>,
+}
+
+impl KeyQuestions {
+    /// Returns the failure that tells a client to ask the questions itself. The Ledger has not seen the payment.
+    pub(crate) fn failure() -> Failure {
+        Failure::new(FailureCode::BadCall, "the idempotency key may have been used, and is checked first")
+            .with_fact(FailureFact::KeyMayBeUsed)
+    }
 }
 
 impl CallBody {

@@ -200,9 +200,7 @@ impl Client {
                 // The node restarts, or the others do not know its new address yet.
                 Err((ClientError::NoNode(_), _)) if other == node => Err(silent()),
                 // A shop server without a clock rejects all certificates until the voters have told it the time (D7).
-                Err((error, _)) if other == node && error.is_caused_by_clock() => {
-                    Err((error, Retry::Later))
-                }
+                Err((error, _)) if other == node && error.is_caused_by_clock() => Err((error, Retry::Later)),
                 Err(missed) => Err(missed),
                 Ok(_) => Err(silent()),
             }

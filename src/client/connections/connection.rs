@@ -30,7 +30,7 @@ use crate::wire::client::{Call, CallBody, REPLY_BYTES_MAX, ReplyBody};
 use crate::wire::connect::{connect_any, is_dial_out};
 use crate::wire::delays::{self, Delay, DelayTimer};
 use crate::wire::frame::{FrameLimits, frame_of};
-use crate::wire::shortcut::{DirectReply, Shortcut, ShortcutEntrance, SocketEnds};
+use crate::wire::shortcut::{DirectReply, KeyQuestions, Shortcut, ShortcutEntrance, SocketEnds};
 use crate::wire::socket::Socket;
 
 /// Limits for the frames of a node. Silence has no limit here, because each call has its own deadline.
@@ -310,12 +310,19 @@ impl NodeConnection {
             call.repeated_ms = attempt.repeated_ms;
             call.repeats_refill = attempt.repeats_refill;
             call.followed_by.clone_from(&attempt.followed_by);
+            call.key_questions.clone_from(&attempt.key_questions);
             call.overdue = attempt.is_wanted && call.passed_deadline().is_some();
             call.budget_from = attempt.budget_at(self.node()).map(|budget| budget.arrived);
             call
         };
-        let Some(shortcut) = self.shortcut(client, until).await else {
-            return self.submit_to_socket(until, count, call).await;
+        let shortcut = match self.shortcut(client, until).await {
+            Some(shortcut) => shortcut,
+            // The socket would lose the questions, for example after another node has taken over the accounts.
+            None if attempt.key_questions.is_some() => {
+                let error = NodeError::Failed { node: self.node(), failure: KeyQuestions::failure() };
+                return BatchResult::unsent(count, Arc::new(error));
+            }
+            None => return self.submit_to_socket(until, count, call).await,
         };
 
         let began = Instant::now();

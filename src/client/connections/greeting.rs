@@ -155,9 +155,7 @@ impl Greeter {
         written.map_err(|error| unreachable(error.to_string()))?;
         let frame = read_frame(&mut reader, &REPLY_LIMITS).await.map_err(|error| match (&tls_identity, error) {
             // A node that rejects this client's certificate says so in place of an answer.
-            (Some((identity, _)), FrameError::Io(error)) if tls::is_tls_error(&error) => {
-                tls_failure(&error, identity)
-            }
+            (Some((identity, _)), FrameError::Io(error)) if tls::is_tls_error(&error) => tls_failure(&error, identity),
             (_, error) => unreachable(explain_missing_welcome(&error)),
         })?;
         if let Some(wanted) = forward_to

@@ -3,6 +3,8 @@
 
 #[cfg(feature = "http")]
 mod known;
+#[cfg(feature = "http")]
+mod single;
 
 use std::collections::BTreeSet;
 use std::pin::pin;
@@ -58,57 +60,6 @@ impl Client {
                 true
             }
         }
-    }
-
-    /// Gives a single payment or hold its key. Returns false if one of its payers has used the key for another request,
-    /// be it as the reference of that request, or beside it. If a site cannot tell yet, the leg gets a fault.
-    #[cfg(feature = "http")]
-    pub(super) async fn claim_key(&self, key: &str, leg: &mut OneLeg, within: Duration) -> bool {
-        if !leg.can_record_key() {
-            return true;
-        }
-        let kind = if leg.kind.is_hold() { OrderKind::Hold } else { OrderKind::Payment };
-        // The fast path: the home compares the key, so nothing is asked before.
-        if leg.details.reference.as_deref().is_some_and(|own| canonical(own) == canonical(key)) {
-            leg.details.order_key = Some(OrderKey::new(kind, key, OrderKey::AS_REFERENCE));
-            return true;
-        }
-        let hash = hash_of(std::slice::from_ref(leg));
-        leg.details.order_key = Some(OrderKey::new(kind, key, hash));
-        let beside = [Details { order_key: leg.details.order_key, ..Details::default() }];
-        let instead = leg.uses_of_reference(key);
-        let parts = leg.possible_parts().collect();
-        let deciding_site = self.only_deciding_site(leg);
-        let uses = futures_util::future::join(
-            self.find_uses(&parts, &beside, deciding_site, within),
-            self.find_uses(&parts, &instead, deciding_site, within),
-        );
-        match Box::pin(uses).await {
-            (Ok(hashes), _) if !hashes.is_empty() => hashes.iter().all(|legs| legs.units() == hash),
-            (Ok(_), Ok(amounts)) => amounts.is_empty(),
-            (Err(error), _) | (_, Err(error)) => {
-                leg.record_fault(Err(error.into()));
-                true
-            }
-        }
-    }
-
-    /// Returns the node for which a single leg would wait, unless another site could answer it (S10).
-    #[cfg(feature = "http")]
-    fn only_deciding_site(&self, leg: &OneLeg) -> Option<NodeId> {
-        use super::leg::LegKind;
-
-        let checked = leg.check(|_| TransferId::from(0)).ok()?;
-        let has_choice = match leg.kind {
-            _ if leg.manner.is_alone || leg.knows_hold => false,
-            // Any site can find the id of a retried hold in its chain.
-            LegKind::Hold => leg.id.is_some(),
-            _ => checked.has_choice_of_site(),
-        };
-
-        let site_of = |payer: AccountId| self.directory.serving_node(payer.home());
-        let site = site_of(checked.from);
-        (!has_choice && checked.payers().all(|payer| site_of(payer) == site)).then_some(site)
     }
 
     /// Returns the amounts of the entries for which these parts have used these keys. Waits for `deciding_site`, and

@@ -171,6 +171,37 @@ impl<L> Order<L> {
 
 impl Order {
     pub(crate) async fn prepare(&self, client: &Client) -> PreparedLeg<'_> {
+        #[cfg_attr(not(feature = "http"), expect(unused_mut, reason = "only HTTP has keys"))]
+        let mut prepared = self.expand(client).await;
+
+        #[cfg(feature = "http")]
+        if let Some(key) = self.keys.first() {
+            let PreparedLeg { leg, client, delivery, .. } = &mut prepared;
+            let leg = leg.to_mut();
+
+            // The key counts for the amount as it was sent, because the retry of a refund may find another one.
+            let amount = std::mem::replace(&mut leg.amount, self.legs.amount);
+            if !client.claim_key(key, leg, delivery.left()).await {
+                let id = *leg.id.get_or_insert_with(|| client.new_id());
+                leg.record_fault(Err(ClientError::Conflict(id).into()));
+            }
+            leg.amount = amount;
+        }
+        prepared
+    }
+
+    /// Like [`Order::prepare`], for a sale that carries the questions about its key, which is either in `keys` or is
+    /// its id. Returns `None` if the client must ask them first (K6).
+    #[cfg(feature = "http")]
+    pub(crate) async fn prepare_with_questions(&self, client: &Client, key: &str) -> Option<PreparedLeg<'_>> {
+        let mut prepared = self.expand(client).await;
+        let questions = prepared.client.questions_to_carry(key, self.keys.is_empty(), prepared.leg.to_mut())?;
+        prepared.client.attempt.key_questions = Some(questions.into());
+        Some(prepared)
+    }
+
+    /// Starts the deadline, and gives the leg its long form.
+    async fn expand(&self, client: &Client) -> PreparedLeg<'_> {
         let (mut client, delivery) = self.begin(client);
         client.attempt.budget.take_if(|budget| !self.legs.is_local_to(budget.site));
         client.follow_test_clock(delivery.left()).await;
@@ -183,18 +214,6 @@ impl Order {
             if client.attempt.own_site().is_some_and(|site| !leg.is_local_to(site)) {
                 client.forward_for_till();
             }
-        }
-
-        #[cfg(feature = "http")]
-        if let Some(key) = self.keys.first() {
-            // The key counts for the amount as it was sent, because the retry of a refund may find another one.
-            let leg = leg.to_mut();
-            let amount = std::mem::replace(&mut leg.amount, self.legs.amount);
-            if !client.claim_key(key, leg, delivery.left()).await {
-                let id = *leg.id.get_or_insert_with(|| client.new_id());
-                leg.record_fault(Err(ClientError::Conflict(id).into()));
-            }
-            leg.amount = amount;
         }
 
         PreparedLeg { leg, delivery, first_id: None, client, span }

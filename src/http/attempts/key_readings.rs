@@ -40,6 +40,15 @@ impl KeyReadings {
         Ok(Self { present, other })
     }
 
+    /// Returns the key and its text if a sale needs questions about it, which the sale itself can carry (K6).
+    pub(in crate::http) fn to_check_in_order(&self, sale: &NewPayment) -> Option<(&Key, &str)> {
+        match (&self.present, &self.other) {
+            (Some(key @ Key::Id(_)), Some(Key::Reference(text))) if is_named_by_key(sale) => Some((key, text)),
+            (Some(key @ Key::Reference(text)), None) if sale.own_reference().is_some() => Some((key, text)),
+            _ => None,
+        }
+    }
+
     /// Returns the reading under which the bank knows one of these payments, or else the present one.
     ///
     /// # Errors
@@ -52,8 +61,6 @@ impl KeyReadings {
         within: Duration,
     ) -> Result<Option<Key>, Problem> {
         let Some(other) = self.other else { return Ok(self.present) };
-        // Its own id or reference, or the end of its hold, keeps any other payment from being made twice.
-        let is_named_by_key = |new: &NewPayment| new.id.or(new.from_hold).is_none() && new.own_reference().is_none();
         let mut legs = Vec::new();
         for (new, index) in payments.iter().zip(0..).filter(|(new, _)| is_named_by_key(new)).take(RECORDING_LEGS) {
             let key = if key_use == KeyUse::Batch { other.at(index) } else { other.clone() };
@@ -63,4 +70,9 @@ impl KeyReadings {
         }
         Ok(if client.knows_any(legs, within).await? { Some(other) } else { self.present })
     }
+}
+
+/// Returns false if its own id or reference, or the end of its hold, keeps a payment from being made twice.
+fn is_named_by_key(payment: &NewPayment) -> bool {
+    payment.id.or(payment.from_hold).is_none() && payment.own_reference().is_none()
 }

@@ -165,6 +165,11 @@ impl NewPayment {
         self.of.is_some() || self.refund_of.is_some()
     }
 
+    /// Returns true unless the payment is a refund or ends a hold.
+    pub(in crate::http) fn is_sale(&self) -> bool {
+        !self.is_refund() && self.from_hold.is_none()
+    }
+
     /// Returns the reference in the body, unless it is blank.
     pub(in crate::http) fn own_reference(&self) -> Option<&str> {
         self.reference.as_deref().filter(|text| !text.trim().is_empty())

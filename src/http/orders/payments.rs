@@ -9,7 +9,7 @@ use actix_web::{HttpRequest, HttpResponse, get, post, web};
 use serde::{Deserialize, Serialize};
 use utoipa::IntoParams;
 
-use super::new_payment::{NewPayment, unsendable};
+use super::new_payment::{NewPayment, Sendable, unsendable};
 use super::repeats;
 use super::units::{check_unambiguous, check_units};
 use crate::client::{self, AccountChange, CheckedLeg, Client, ClientError, Details, Order, PreparedLeg, Receipt};
@@ -85,27 +85,57 @@ pub(in crate::http) async fn pay(
     let sharing = sharing_for(&payment, key.as_ref());
     let readings = KeyReadings::new(request, key)?;
     let pay = async move |client: Borrowed, refusals: &mut Refusals| {
+        // The fast path of a sale with a key. An attempt that may be given up has more steps than one call.
+        let may_be_given_up = terms.gives_up || !refusals.of_others.is_empty();
+        if let Some((key, text)) = readings.to_check_in_order(&payment)
+            && payment.is_sale()
+            && !payment.open
+            && !may_be_given_up
+            && let Ok(order) = payment_order(&mut payment.clone(), Some(key.clone()), &client, terms)
+            && let Some(mut prepared) = order.prepare_with_questions(&client, text).await
+        {
+            match decide(&client, refusals, &payment, &order, &mut prepared).await {
+                Err(problem) if problem.needs_key_check() => {}
+                result => return result,
+            }
+        }
+
         let key = readings.choose(&client, std::slice::from_ref(&payment), KeyUse::Payment, terms.left()).await?;
-        let order = match payment.take_leg(key.as_ref(), &client) {
-            Ok(leg) => terms.order(leg, Vec::from_iter(key.and_then(Key::into_reference))),
+        let order = match payment_order(&mut payment, key, &client, terms) {
+            Ok(order) => order,
             Err(outcome) => return Ok(Recorded::invalid(outcome)),
         };
-
         let mut prepared = order.prepare(&client).await;
-        check_units(&client, payment.unit.as_deref().map(|unit| (unit, &*prepared.leg)).as_slice()).await?;
-        refusals.decide(&order, &mut prepared, async |prepared| send(&client, prepared).await).await
+        decide(&client, refusals, &payment, &order, &mut prepared).await
     };
     let outcome = caller.run_order(timed, sharing, |client| turn.run(client, pay)).await??;
     check_given_up(terms, &outcome)?;
     Ok(outcome_response(&outcome))
 }
 
+fn payment_order(payment: &mut NewPayment, key: Option<Key>, client: &Client, terms: OrderTerms) -> Sendable<Order> {
+    let leg = payment.take_leg(key.as_ref(), client)?;
+    Ok(terms.order(leg, Vec::from_iter(key.and_then(Key::into_reference))))
+}
+
+/// Checks the unit of a prepared payment, and sends the payment or gives it up.
+async fn decide(
+    client: &Client,
+    refusals: &mut Refusals,
+    payment: &NewPayment,
+    order: &Order,
+    prepared: &mut PreparedLeg<'_>,
+) -> Result<Recorded<Box<OutcomeJson>>, Problem> {
+    check_units(client, payment.unit.as_deref().map(|unit| (unit, &*prepared.leg)).as_slice()).await?;
+    refusals.decide(order, prepared, async |prepared| send(client, prepared).await).await
+}
+
 /// Lets a sale or a new hold share its client. Other orders may search the chain, which would delay the questions of a
 /// shared client.
 pub(super) fn sharing_for(payment: &NewPayment, key: Option<&Key>) -> Sharing {
-    let is_recent = payment.id.is_none_or(|id| id.unix_ms() + RECENT_ID_MS > wall_clock_ms());
-    let is_sale = is_recent && !payment.is_refund() && payment.from_hold.is_none() && !matches!(key, Some(Key::Id(_)));
-    if is_sale { Sharing::Always } else { Sharing::IfNeeded }
+    let id = if let Some(Key::Id(id)) = key { Some(*id) } else { payment.id };
+    let is_recent = id.is_none_or(|id| id.unix_ms() + RECENT_ID_MS > wall_clock_ms());
+    if is_recent && payment.is_sale() { Sharing::Always } else { Sharing::IfNeeded }
 }
 
 /// Fails if a request to give up differs from the attempts that it should end. The caller would take that refusal for

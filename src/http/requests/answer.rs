@@ -26,6 +26,7 @@ pub(in crate::http) struct Problem {
     allow: Option<String>,
     is_id_ahead: bool,
     may_be_new: bool,
+    needs_key_check: bool,
 }
 
 /// An error response, in the format of `paxbank --output json`.
@@ -73,6 +74,7 @@ impl Problem {
             allow: None,
             is_id_ahead: false,
             may_be_new: false,
+            needs_key_check: false,
         }
     }
 
@@ -125,6 +127,11 @@ impl Problem {
         Self::new(StatusCode::SERVICE_UNAVAILABLE, FailureCode::Busy, message)
     }
 
+    /// Returns true if nothing was decided, and the server must ask about the key before it sends the payment (K6).
+    pub(in crate::http) fn needs_key_check(&self) -> bool {
+        self.needs_key_check
+    }
+
     /// Returns true if the same request may succeed later.
     pub(in crate::http) fn is_temporary(&self) -> bool {
         self.status == StatusCode::SERVICE_UNAVAILABLE
@@ -155,7 +162,12 @@ impl From<ClientError> for Problem {
             _ => StatusCode::SERVICE_UNAVAILABLE,
         };
         let problem = Self::new(status, &error, error.to_string());
-        Self { is_id_ahead: error.is_id_ahead(), may_be_new: error.may_be_new(), ..problem }
+        Self {
+            is_id_ahead: error.is_id_ahead(),
+            may_be_new: error.may_be_new(),
+            needs_key_check: error.needs_key_check(),
+            ..problem
+        }
     }
 }
 

@@ -97,7 +97,7 @@ impl ClientConnection {
             *until_ms = Deadline::OVERDUE.0;
         }
 
-        let Call { ask, units_known, repeated_ms, repeats_refill, followed_by, budget_from, .. } = call;
+        let Call { ask, units_known, repeated_ms, repeats_refill, followed_by, budget_from, key_questions, .. } = call;
         let can_be_repeated = || ask.row().route.requests_len().is_some() && !matches!(ask, CallBody::Cancel { .. });
         let repeated_ms = repeated_ms.filter(|_| can_be_repeated());
         let known_units = CallerUnits::of_call(units_known);
@@ -151,7 +151,7 @@ impl ClientConnection {
                     (Ok(order), _) if followed_by.is_some() => {
                         self.take_opening(slot, order, followed_by.as_deref().unwrap_or_default(), ctx);
                     }
-                    (order, _) => self.take_order(slot, order, ctx),
+                    (order, _) => self.take_order(slot, order, key_questions, ctx),
                 }
             }
         }

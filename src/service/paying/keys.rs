@@ -1,4 +1,4 @@
-//! Prepares the requests whose keys need format level 6, and answers the question whether a key is used (K1 to K5).
+//! Prepares the requests whose keys need format level 6, and answers the question whether a key is used (K1 to K6).
 //!
 //! A *key* is a text that an account may use only once: the reference of a hold, an opening or a change of state, or
 //! the *call key* of everything that one call sends. A *leg* is one payment, hold, charge, release or refund, and has a
@@ -7,6 +7,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use tokio::time::timeout;
 
 use super::preparing::AwaitedSettlement;
@@ -15,18 +16,48 @@ use crate::actors::message::{FindUse, HaveOtherSites};
 use crate::ledger::home::PATIENCE_MS;
 use crate::ledger::{
     AccountOrder, Deadline, Described, Details, LEVEL_WITH_KEYS, LEVEL_WITH_METADATA, Leg, OrderKey, Past,
-    ReferenceKind,
+    ReferenceKind, Used,
 };
 use crate::service::reading::questions::Answerer;
 use crate::service::{Service, stopped};
 use crate::store::index::PastQuery;
 use crate::types::AccountId;
 use crate::wire::client::{Failure, ReplyBody};
+use crate::wire::shortcut::KeyQuestions;
 
 /// Time limit for the look-up of an opening or a change of state. A freeze is urgent.
 const LOOKUP_WITHIN: Duration = Duration::from_secs(1);
 
+/// Time limit for the questions that a payment carries. Later orders wait behind it, and its client can wait longer.
+const KEY_QUESTIONS_WITHIN: Duration = Duration::from_millis(100);
+
 impl Service {
+    /// Answers the questions that a payment carries, and fails unless its key is certainly new (K6). The client then
+    /// asks them itself, and decides what the answers mean.
+    pub(super) async fn check_key_is_new(&self, index: &Statements, questions: &KeyQuestions) -> Result<(), Failure> {
+        let is_new = async |(part, key): (AccountId, &Details)| match self.find_use(index, part, key.clone()).await {
+            Ok(None) => true,
+            // The client may repeat a call whose first copy has recorded the key, with the same hash of the legs.
+            Ok(Some(used)) => key.order_key.is_some_and(|OrderKey(_, legs)| legs == used.amount.units()),
+            Err(_) => false,
+        };
+
+        let pairs = questions.parts.iter().flat_map(|part| questions.keys.iter().map(|key| (*part, key)));
+        match timeout(KEY_QUESTIONS_WITHIN, join_all(pairs.map(is_new).collect::<Vec<_>>())).await {
+            Ok(answers) if !answers.contains(&false) => Ok(()),
+            _ => Err(KeyQuestions::failure()),
+        }
+    }
+
+    /// Finds the entry for which an account has used a key, in the log of this node or in its chain.
+    async fn find_use(&self, index: &Statements, account: AccountId, key: Details) -> Result<Option<Used>, Failure> {
+        let past = self.past_of(index, account, &key).await?;
+
+        // The Ledger has the entries that the index lacks, and notices if some blocks are in neither of them.
+        let found = self.ports.find_use.send(FindUse { account, key, past }).await.map_err(|_| stopped())?;
+        found.map_err(|_| Failure::index_is("behind the chain. Try again."))
+    }
+
     /// Handles an order key that is also the reference of its leg. Such a key is not recorded, but only looked up (K4).
     pub(super) fn ask_about_key(&self, leg: &mut Leg) {
         let order_key = leg.payment.details.order_key.filter(|key| key.1 == OrderKey::AS_REFERENCE);
@@ -105,14 +136,8 @@ impl Service {
 }
 
 impl Answerer {
-    /// Finds the entry for which an account has used a key, in the log of this node or in its chain.
     pub(in crate::service) async fn used(&self, account: AccountId, key: Details) -> Result<ReplyBody, Failure> {
-        let past = self.service.past_of(&self.statements, account, &key).await?;
-
-        // The Ledger has the entries that the index lacks, and notices if some blocks are in neither of them.
-        match self.service.ports.find_use.send(FindUse { account, key, past }).await.map_err(|_| stopped())? {
-            Ok(used) => Ok(ReplyBody::Used(used.map(|used| (used.id, used.amount)))),
-            Err(_) => Err(Failure::index_is("behind the chain. Try again.")),
-        }
+        let used = self.service.find_use(&self.statements, account, key).await?;
+        Ok(ReplyBody::Used(used.map(|used| (used.id, used.amount))))
     }
 }

@@ -6,6 +6,7 @@
 //! A *leg* is one payment, hold, charge, release or refund, and has a *request* for each of its payers (`parts`). A
 //! *slot* is the number of an open call on this connection. [`Reads`] has the client's rights.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use actix::dev::SendError;
@@ -26,6 +27,7 @@ use crate::service::{ClientConnection, WITHIN_MAX, bad_call, request_number, sto
 use crate::types::{AccountId, Amount, PAYERS_MAX};
 use crate::wire::client::{CallBody, CallLeg, DESCRIBED_MAX, Failure, Transfer};
 use crate::wire::delays::Delay;
+use crate::wire::shortcut::KeyQuestions;
 
 /// A call whose order has not gone to the Ledger yet.
 pub(in crate::service) struct QueuedOrder {
@@ -192,7 +194,13 @@ impl Reads {
 
 impl ClientConnection {
     /// Sends the order of an open call to the Ledger: at once, or after it and the orders before it are prepared.
-    pub(in crate::service) fn take_order(&mut self, slot: u32, order: Result<Order, Failure>, ctx: &mut Context<Self>) {
+    pub(in crate::service) fn take_order(
+        &mut self,
+        slot: u32,
+        order: Result<Order, Failure>,
+        key_questions: Option<Arc<KeyQuestions>>,
+        ctx: &mut Context<Self>,
+    ) {
         let mut order = match order {
             Ok(order) if order.is_empty() => {
                 self.ready.push_back(slot);
@@ -209,11 +217,17 @@ impl ClientConnection {
 
         // Orders reach the Ledger in the order of their calls, so one that is being prepared keeps its place in the
         // queue. A cancellation does not wait behind it.
-        if self.service.needs_preparation(&order) {
+        if key_questions.is_some() || self.service.needs_preparation(&order) {
             self.queued.push_back(QueuedOrder { slot, order: None });
             let service = self.service.clone();
             let index = self.statements.clone();
-            let mut prepared = Box::pin(async move { service.prepare(&index, order).await });
+            let mut prepared = Box::pin(async move {
+                if let Some(questions) = key_questions {
+                    service.check_key_is_new(&index, &questions).await?;
+                }
+                service.prepare(&index, order).await
+            });
+
             // Most preparations wait for nothing.
             if let Some(prepared) = prepared.as_mut().now_or_never() {
                 return self.on_prepared(slot, prepared, ctx);
@@ -238,15 +252,15 @@ impl ClientConnection {
         ctx: &mut Context<Self>,
     ) {
         match self.check_announced(legs) {
-            Ok(level) if level <= self.service.ports.facts().level() => self.take_order(slot, Ok(opening), ctx),
+            Ok(level) if level <= self.service.ports.facts().level() => self.take_order(slot, Ok(opening), None, ctx),
             Ok(level) => {
                 let service = self.service.clone();
                 let checked = async move { service.must_rise_for(level).await.map(|_| opening) };
                 ctx.spawn(
-                    checked.into_actor(self).map(move |opening, actor, ctx| actor.take_order(slot, opening, ctx)),
+                    checked.into_actor(self).map(move |opening, actor, ctx| actor.take_order(slot, opening, None, ctx)),
                 );
             }
-            Err(failure) => self.take_order(slot, Err(failure), ctx),
+            Err(failure) => self.take_order(slot, Err(failure), None, ctx),
         }
     }
 

@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use crate::common::bank::account;
 use crate::common::commands::ends;
 use crate::common::proxy::Way;
-use crate::http::requests::{Http, Response, transfer};
+use crate::http::requests::{self, Http, Response, new_id, transfer};
 use crate::shops::cards::bank;
 
 const UUID: &str = "3f2b8c1e-5a47-4d09-9c6e-71d0a4b5e8f2";
@@ -218,6 +218,47 @@ fn with_reference(body: &Value, reference: &str) -> Value {
     let mut body = body.clone();
     body["reference"] = json!(reference);
     body
+}
+
+#[tokio::test]
+async fn k6_a_sale_that_carries_the_questions_about_its_key_is_answered_like_one_that_asks_first() {
+    // A is the payer's home, so only its server lets the sales carry their questions.
+    let mut bank = requests::bank(100, &["A", "B"]).await;
+    let sale = |reference: Option<&str>, amount: u64| json!({ "from": "A", "to": "C", "amount": amount, "reference": reference });
+    let keys = ["A", "B"].map(|node| (node, ["beside", "alone"].map(|form| format!("{form}-{node}")), new_id()));
+
+    for round in 0..3 {
+        for (node, [beside, alone], id) in &keys {
+            let http = Http::of(&bank, node).await;
+            let id = id.to_string();
+            let reference = format!("R-{node}");
+            let other = format!("S-{node}");
+
+            // The first request also opens the way to the node of the server.
+            twice(&http, "/v1/transfers", alone, &sale(None, 1)).await;
+            twice(&http, "/v1/transfers", beside, &sale(Some(&reference), 1)).await;
+            for (key, reference, amount) in [(alone, &other, 1), (beside, &other, 1), (beside, &reference, 2)] {
+                let (status, answer) = post(&http, "/v1/transfers", key, &sale(Some(reference), amount)).await;
+                assert_eq!((status, &answer["reason"]["code"]), (409, &json!("conflict")), "{key} {round}: {answer}");
+            }
+
+            // A clock that was behind has read this key as a reference, so its sale is paid, and is no conflict.
+            let (_, paid) = http.post("/v1/transfers", &sale(Some(&id), 1)).await;
+            let (status, again) = post(&http, "/v1/transfers", &id, &sale(None, 1)).await;
+            assert_eq!((status, &again["paid_before"]), (200, &paid["id"]), "{node} {round}: {again}");
+        }
+        let (_, payer) = Http::of(&bank, "A").await.get("/v1/accounts/A?read=fresh").await;
+        assert_eq!(payer["total"], 94, "{round}");
+
+        // In the second round the keys are settled, and in the third only the index has them.
+        bank.settled().await;
+        if round == 1 {
+            bank.kill("A").await;
+            let arguments = [bank.arguments("A"), vec!["--http-listen".to_owned(), "127.0.0.1:0".to_owned()]].concat();
+            bank.run_with("A", &arguments).await;
+            bank.all_ready().await;
+        }
+    }
 }
 
 #[tokio::test]

@@ -72,6 +72,7 @@ impl Closing<'_> {
         self.race_a_batch_with_its_row().await;
         self.deliver_a_void_again_after_its_sale().await;
         self.read_a_key_in_both_ways().await;
+        self.reuse_a_key_beside_another_reference().await;
         self.sell_without_permission().await;
         self.sell_during_a_stall().await;
         settle_all(self.world).await;
@@ -228,6 +229,21 @@ impl Closing<'_> {
         skip_time(DAY_MS + 60_000);
         let second = self.send(request, false).await.verdict(&name);
         self.expect(matches!(first, Some(Verdict::Approved(_))) && first == second, &name, "changes with the clock");
+    }
+
+    /// Sends two sales with one key to their home, so that each carries the questions about that key (K6).
+    async fn reuse_a_key_beside_another_reference(&mut self) {
+        let [card, shop] = ["line", "shop"].map(|name| account(name, self.node));
+        let names = [self.courier.new_name(), self.courier.new_name()];
+        let key = format!("key-{}", names[0]);
+
+        for (name, is_first) in names.into_iter().zip([true, false]) {
+            let mut request = Request::new(TRANSFERS, vec![Row::payment(name.clone(), card, shop, 1)], Place::Home);
+            request.key = Some(key.clone());
+            let verdict = self.send(request.into(), false).await.verdict(&name);
+            let is_paid = matches!(verdict, Some(Verdict::Approved(_)));
+            self.expect(is_paid == is_first, &name, "shares its key with another sale, and only the first may be paid");
+        }
     }
 
     /// Sells a card from an account that the till may not debit. The rejected attempt must not open the card.
