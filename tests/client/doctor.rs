@@ -1,9 +1,7 @@
 //! Tests of `paxbank doctor`, with scripted nodes and on this machine.
 
 use paxos_banking::types::{Hash, Height};
-use paxos_banking::wire::client::{
-    CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION, CallBody, Failure, FailureCode, ReplyBody, State, Status,
-};
+use paxos_banking::wire::client::{CLIENT_PROTOCOL_NEWEST, CallBody, Failure, FailureCode, ReplyBody, State, Status};
 use serde_json::{Value, json};
 
 use crate::commands::{json_of, text_of};
@@ -42,7 +40,7 @@ async fn a_bank_in_order_is_ok_line_by_line() {
     assert_eq!(status, 0, "{text}");
     let version = env!("CARGO_PKG_VERSION");
     let expected = format!(
-        "ok       paxbank: version {version}, supports client protocol versions {CLIENT_PROTOCOL_VERSION} to {CLIENT_PROTOCOL_NEWEST}\n\
+        "ok       paxbank: version {version}, client protocol {CLIENT_PROTOCOL_NEWEST}\n\
          ok       node A: ready at height 3\n\
          ok       node B: ready at height 3\n\
          ok       node C: ready at height 3\n\

@@ -1,6 +1,6 @@
 //! The last message of a site that stops with everything settled (V10).
 //!
-//! It is a REFUSED, which ends a connection in every version of the protocol.
+//! The message is a REFUSED, which ends a connection in every version of the protocol.
 
 use actix::{Context, Handler, Message as ActixMessage, Recipient};
 

@@ -28,7 +28,7 @@ struct HoldTable {
     by_id: BTreeMap<(TransferId, Option<Fingerprint>), Box<KnownHold>>,
 }
 
-/// One caller's view of the recent holds. The caller may read them all, because the right to debit includes reading.
+/// The recent holds of one caller. The caller may read them all, because the right to debit includes reading.
 pub(crate) struct CallerHolds {
     all: RecentHolds,
     token: Option<Fingerprint>,

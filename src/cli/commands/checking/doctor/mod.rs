@@ -23,7 +23,7 @@ use crate::client::Fault;
 use crate::store::StoreAddress;
 use crate::types::text::followed_by;
 use crate::types::{NodeId, nodes_text};
-use crate::wire::client::{CLIENT_PROTOCOL_NEWEST, CLIENT_PROTOCOL_VERSION};
+use crate::wire::client::CLIENT_PROTOCOL_NEWEST;
 
 const EXAMPLES: &str = "Examples:
   paxbank doctor --nodes 127.0.0.1:8001,127.0.0.1:8002      a running bank
@@ -207,8 +207,8 @@ impl Doctor {
     pub(in crate::cli::commands) async fn run(self) -> Result<Finished, CommandFailure> {
         let mut findings = CheckResults::default();
         let version = env!("CARGO_PKG_VERSION");
-        let protocols = format!("{CLIENT_PROTOCOL_VERSION} to {CLIENT_PROTOCOL_NEWEST}");
-        findings.ok("paxbank", format!("version {version}, supports client protocol versions {protocols}"));
+        findings.ok("paxbank", format!("version {version}, client protocol {CLIENT_PROTOCOL_NEWEST}"));
+
         if self.nodes.is_given() {
             nodes::check_all(&self.nodes.client()?, &mut findings).await;
         }
