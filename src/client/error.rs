@@ -151,7 +151,7 @@ impl ClientError {
 
     /// Returns true if a node has rejected the client's certificate only because their clocks differ.
     pub(crate) fn is_caused_by_clock(&self) -> bool {
-        matches!(self.node_error().as_deref(), Some(NodeError::Version { is_caused_by_clock: true, .. }))
+        matches!(self.node_error().as_deref(), Some(NodeError::Version { cause: RejectionCause::Clock, .. }))
     }
 
     /// Returns true if an account is unknown, but its home site could not confirm that.
@@ -257,8 +257,8 @@ pub enum NodeError {
         address: String,
         /// The reason why the client cannot talk to the node.
         why: String,
-        /// True if the node rejects the dates of a certificate that is valid by the clock of this machine.
-        is_caused_by_clock: bool,
+        #[doc(hidden)]
+        cause: RejectionCause,
     },
     /// The bank has no node of that name.
     #[error("Unknown site: {node}. This bank has {known}{}.", .node.advice_if_domain())]
@@ -304,6 +304,17 @@ pub enum NodeError {
         /// The reported reason.
         failure: Failure,
     },
+}
+
+/// The step at which a client and a node have failed to accept each other.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RejectionCause {
+    /// The greeting, which checks the versions and the access file.
+    Greeting,
+    /// TLS, or the identity in a certificate.
+    Tls,
+    /// The node rejects the dates of a certificate that is valid by the clock of this machine.
+    Clock,
 }
 
 impl NodeError {

@@ -138,6 +138,7 @@ pub(crate) use connections::connection::{OwnNode, locked};
 use connections::directory::Directory;
 use connections::greeting::Greeter;
 pub(crate) use connections::stalled::StalledSites;
+pub(crate) use error::RejectionCause;
 pub use error::{ClientError, NodeError, Outcome, Unknown, Why};
 pub use options::ClientOptions;
 pub(crate) use paying::checked_leg::CheckedLeg;

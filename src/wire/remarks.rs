@@ -79,9 +79,9 @@ pub(crate) struct WriteFailure<'a> {
     pub(crate) other_reasons: Option<&'a str>,
 }
 
-/// Returns true if a connection was rejected because of the client's credentials, and not because of its version.
+/// Returns true if a node has rejected a greeting because of the client's credentials, and not because of its version.
 pub(crate) fn is_about_credentials(rejection: &str) -> bool {
-    let words = ["TLS", "certificate", "authority", "[client.", "token", "renew it", "clocks"];
+    let words = ["TLS", "certificate", "[client.", "token"];
     words.iter().any(|word| rejection.contains(word))
 }
 

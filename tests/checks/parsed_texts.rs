@@ -77,25 +77,10 @@ const READERS: &[(&str, &[Text])] = &[
         ],
     ),
     (
-        "`doctor` looks for words of its own connection errors, and `members add` waits for a shop without a clock",
-        &[
-            ("wire/access/tls.rs", "it does not use TLS"),
-            ("wire/access/tls.rs", "its certificate is signed by an authority"),
-            ("wire/access/tls.rs", "it did not present the certificate"),
-            ("wire/access/tls.rs", "it does not trust the authority"),
-            ("wire/access/tls.rs", "it requires a certificate"),
-            ("wire/access/tls.rs", "; renew it"),
-            ("wire/access/tls.rs", "; compare the clocks"),
-            ("wire/access/tls.rs", r#""{file} {OTHER_CLOCK}""#),
-            ("wire/access/tls.rs", "TLS failed"),
-        ],
-    ),
-    (
-        "Released commands suggest a similar name after an unknown account, and this binary also after an unknown site",
+        "Released commands suggest a similar name after an unknown account",
         &[
             ("service/reading/accounts.rs", r#""Unknown account: {account}.""#),
             ("store/index/thread.rs", r#""Unknown account: {}.""#),
-            ("client/error.rs", r#""Unknown site: {node}. "#),
         ],
     ),
     (

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex};
 use tokio::io::{BufReader, DuplexStream};
 
 use super::connection::{REPLY_LIMITS, locked};
-use crate::client::error::NodeError;
+use crate::client::error::{NodeError, RejectionCause};
 use crate::client::short::Till;
 use crate::ledger::Fork;
 use crate::types::codec::{self, DecodeError};
@@ -115,18 +115,18 @@ impl Greeter {
         Hop { forward_to, is_given }: Hop,
     ) -> Result<(BufReader<ReadHalf>, WriteHalf, Greeting), NodeError> {
         let unreachable = |why: String| NodeError::Unreachable { address: address.to_owned(), why };
-        let version = |why| NodeError::Version { address: address.to_owned(), why, is_caused_by_clock: false };
-        let tls_failure = |error: &io::Error, identity: &Identity| NodeError::Version {
-            address: address.to_owned(),
-            why: tls::trouble(error, identity),
-            is_caused_by_clock: tls::is_caused_by_clock(error, identity),
+        let rejection = |cause, why| NodeError::Version { address: address.to_owned(), why, cause };
+        let version = |why| rejection(RejectionCause::Greeting, why);
+        let tls_failure = |error: &io::Error, identity: &Identity| match tls::is_caused_by_clock(error, identity) {
+            true => rejection(RejectionCause::Clock, tls::trouble(error, identity)),
+            false => rejection(RejectionCause::Tls, tls::trouble(error, identity)),
         };
 
         let tls_identity = self.current_identity();
         let (socket, shown) = match (&tls_identity, socket) {
             (None, socket) => (socket, None),
             (Some((identity, config)), Socket::Plain(stream)) => {
-                let config = config.as_ref().map_err(|why| version(why.clone()))?;
+                let config = config.as_ref().map_err(|why| rejection(RejectionCause::Tls, why.clone()))?;
                 let secured = tls::dial(config.clone(), stream).await;
                 let (stream, shown) = secured.map_err(|error| match tls::is_tls_error(&error) {
                     true => tls_failure(&error, identity),
@@ -179,7 +179,8 @@ impl Greeter {
 
         match shown {
             Some(Shown { party, .. }) if party != Party::Node(welcome.node) => {
-                Err(version(format!("it claims to be {}, but presents the certificate of {party}", welcome.node)))
+                let why = format!("it claims to be {}, but presents the certificate of {party}", welcome.node);
+                Err(rejection(RejectionCause::Tls, why))
             }
             _ => Ok((
                 reader,

@@ -52,7 +52,11 @@ fn other_codes() -> Vec<Code<'static>> {
         NodeError::NoAddress { node: node() },
         NodeError::WrongNode { address: String::new(), expected: node(), found: node() },
         NodeError::WrongCluster { address: String::new(), expected: hash, found: hash },
-        NodeError::Version { address: String::new(), why: String::new(), is_caused_by_clock: false },
+        NodeError::Version {
+            address: String::new(),
+            why: String::new(),
+            cause: crate::client::RejectionCause::Greeting,
+        },
         NodeError::Broken { node: node(), why: String::new() },
         NodeError::Garbled { node: node(), why: String::new() },
     ];

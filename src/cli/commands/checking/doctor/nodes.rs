@@ -6,7 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::{CheckResults, Subject, access, due, lending, lost_blocks};
 use crate::cli::commands::shared::clocks::{SKEW_MAX_MS, local_clock_error, seconds};
-use crate::client::{Client, Concern, Fault, LastHeard, NodeError, STATUS_WITHIN, State, Status, StatusReport};
+use crate::client::{
+    Client, Concern, Fault, LastHeard, NodeError, RejectionCause, STATUS_WITHIN, State, Status, StatusReport,
+};
 use crate::ledger::LEVEL_NEWEST;
 use crate::ledger::members::ENDED_STORE;
 use crate::types::shell::paxbank;
@@ -211,7 +213,8 @@ fn blocks_behind(behind: u64) -> String {
 /// Reports a node that gave no answer.
 fn report_unreachable(subject: impl Into<Subject>, error: &NodeError, findings: &mut CheckResults) {
     let (fault, advice) = match error {
-        // A node that rejects the client's credentials also gives advice.
+        // The messages about credentials have their own advice.
+        NodeError::Version { cause: RejectionCause::Tls | RejectionCause::Clock, .. } => (Fault::CheckIncomplete, None),
         NodeError::Version { why, .. } if remarks::is_about_credentials(why) => (Fault::CheckIncomplete, None),
         NodeError::Unreachable { why, .. } if remarks::lacks_access_file(why) => (Fault::AccessFileInvalid, None),
         NodeError::Version { .. } => (Fault::CheckIncomplete, Some(VERSION_ADVICE)),
