@@ -48,7 +48,7 @@ pub(super) struct Attempt {
     pub(super) repeats_refill: bool,
     /// The legs that will pay the account which this attempt opens.
     pub(super) followed_by: Option<Arc<[CallLeg]>>,
-    /// The questions about the key of a payment, if nobody has asked them yet. Each call of the payment has them (K6).
+    /// The questions about the key of a payment, if nobody has asked them yet. Its calls carry them (K6).
     pub(super) key_questions: Option<Arc<KeyQuestions>>,
 }
 

@@ -302,15 +302,17 @@ impl NodeConnection {
         client: &Client,
         until: Instant,
         count: usize,
+        key_questions: Option<Arc<KeyQuestions>>,
         ask: impl FnOnce(Duration) -> CallBody,
     ) -> BatchResult {
         let attempt = &client.attempt;
+        let has_key_questions = key_questions.is_some();
         let call = |tag| {
             let mut call = call_with_units(tag, ask(within(until)), client.parsed_with());
             call.repeated_ms = attempt.repeated_ms;
             call.repeats_refill = attempt.repeats_refill;
             call.followed_by.clone_from(&attempt.followed_by);
-            call.key_questions.clone_from(&attempt.key_questions);
+            call.key_questions = key_questions;
             call.overdue = attempt.is_wanted && call.passed_deadline().is_some();
             call.budget_from = attempt.budget_at(self.node()).map(|budget| budget.arrived);
             call
@@ -318,7 +320,7 @@ impl NodeConnection {
         let shortcut = match self.shortcut(client, until).await {
             Some(shortcut) => shortcut,
             // The socket would lose the questions, for example after another node has taken over the accounts.
-            None if attempt.key_questions.is_some() => {
+            None if has_key_questions => {
                 let error = NodeError::Failed { node: self.node(), failure: KeyQuestions::failure() };
                 return BatchResult::unsent(count, Arc::new(error));
             }

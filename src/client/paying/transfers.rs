@@ -36,6 +36,7 @@ use crate::ledger::{Deadline, Wait};
 use crate::types::{Height, NodeId, TransferId};
 use crate::wire::client::FailureCode;
 use crate::wire::reach::{Awaited, Budget};
+use crate::wire::shortcut::KeyQuestions;
 pub(crate) use orders::AccountRequest;
 pub(in crate::client) use orders::{Cancelling, ClientOrder, LegRequest, Terms};
 
@@ -100,6 +101,8 @@ struct RequestQueue<'a, T> {
     problem: Option<String>,
     /// The greatest height in an answer of the home.
     reported: Height,
+    /// The questions that each call carries, until an answer shows that the key is new (K6).
+    key_questions: Option<Arc<KeyQuestions>>,
 }
 
 impl Client {
@@ -209,6 +212,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
             was_ready: false,
             problem: None,
             reported: Height(0),
+            key_questions: client.attempt.key_questions.clone(),
         }
     }
 
@@ -369,6 +373,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         let is_enforced = self.is_enforced;
         let client = self.client;
         let is_too_late = self.is_too_late();
+        let key_questions = self.key_questions.clone();
         debug!(site = %connection.node(), requests = chunk.len(), "sending to the deciding site");
 
         async move {
@@ -384,7 +389,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
                 let within = if is_enforced && wait == Wait::Settled { within.min(left) } else { within };
                 T::ask(&orders, Terms { wait, within_ms: millis(within), until_ms })
             };
-            let batch = connection.submit(client, attempt_until, orders.len(), ask).await;
+            let batch = connection.submit(client, attempt_until, orders.len(), key_questions, ask).await;
             (chunk, batch)
         }
     }

@@ -5,6 +5,7 @@
 //! as it would any other. A hold that is missing here is searched.
 
 use std::collections::BTreeMap;
+use std::collections::btree_map::Entry;
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use super::holds::KnownHold;
@@ -25,7 +26,13 @@ struct HoldTable {
     /// The access file under which the holds were made, or `None` if the node has none.
     credentials: Option<Arc<Credentials>>,
     /// An id begins with its time, so the oldest hold comes first.
-    by_id: BTreeMap<(TransferId, Option<Fingerprint>), Box<KnownHold>>,
+    by_id: BTreeMap<TransferId, Box<RecentHold>>,
+}
+
+struct RecentHold {
+    /// The token of the caller who has made the hold.
+    token: Option<Fingerprint>,
+    hold: KnownHold,
 }
 
 /// The recent holds of one caller. The caller may read them all, because the right to debit includes reading.
@@ -58,14 +65,17 @@ impl CallerHolds {
 
     fn insert(&self, id: TransferId, hold: KnownHold) {
         let mut table = self.table();
-        table.by_id.insert((id, self.token), Box::new(hold));
+        table.by_id.insert(id, Box::new(RecentHold { token: self.token, hold }));
         if table.by_id.len() > HOLDS_MAX {
             table.by_id.pop_first();
         }
     }
 
     fn remove(&self, id: TransferId) -> Option<KnownHold> {
-        self.table().by_id.remove(&(id, self.token)).map(|hold| *hold)
+        match self.table().by_id.entry(id) {
+            Entry::Occupied(entry) if entry.get().token == self.token => Some(entry.remove().hold),
+            _ => None,
+        }
     }
 }
 
@@ -78,11 +88,16 @@ impl Client {
 
     /// Remembers a leg if it is a new hold that the node of this process has just approved.
     pub(in crate::client) fn remember_hold(&self, leg: &CheckedLeg, id: TransferId, receipt: &Receipt) {
-        // Several holds can share an id that their callers have chosen, and only a search finds them all.
-        if leg.kind != LegKind::Hold || leg.is_id_given {
+        if leg.kind != LegKind::Hold {
             return;
         }
         let Some(holds) = self.directory.recent_holds.get() else { return };
+
+        // Several holds can share an id that a caller has chosen, and only a search finds them all.
+        if leg.is_id_given {
+            holds.table().by_id.remove(&id);
+            return;
+        }
 
         // The hold of a retry may have other payers, or be at another site.
         let is_new = receipt.is_approved() && !receipt.is_repeated && !receipt.was_paid_before();

@@ -151,7 +151,9 @@ pub(super) async fn make_hold(
     check_unambiguous(&caller, payment.units().into_iter()).await?;
 
     let has_reference = payment.own_reference().is_some();
-    let sharing = if instead_of.is_none() { sharing_for(&payment, key.as_ref()) } else { Sharing::IfNeeded };
+    // The questions about a key that is an id would delay those of a shared client.
+    let may_share = instead_of.is_none() && !matches!(key, Some(Key::Id(_)));
+    let sharing = if may_share { sharing_for(&payment, key.as_ref()) } else { Sharing::IfNeeded };
     let readings = KeyReadings::new(request, key)?;
     let is_offline = cut_off::is_offline(request);
     let hold = async move |client: Borrowed, refusals: &mut Refusals| {

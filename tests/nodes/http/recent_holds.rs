@@ -106,6 +106,11 @@ async fn q4_a_hold_is_remembered_only_for_its_caller_and_until_the_rights_change
     let with_given_id = hold(&payer, &named("id", json!(new_id())), &[]).await;
     assert_eq!(charge(&known, &payer, &with_given_id).await, (Value::Null, true));
 
+    let shared = hold(&payer, &named("reference", json!("R-4")), &[]).await;
+    let namesake = json!({ "from": "B", "to": "A", "amount": 2, "id": shared });
+    hold(&http_as(&known, "clerk").await, &namesake, &[]).await;
+    assert_eq!(charge(&known, &payer, &shared).await, (json!("several"), true));
+
     // A caller who may read neither account does not learn that the hold exists.
     let hidden = hold(&payer, &named("reference", json!("R-2")), &[]).await;
     assert_eq!(charge(&known, &http_as(&known, "nobody").await, &hidden).await, (json!("not_held"), true));

@@ -18,6 +18,10 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
     /// Processes the result of one call.
     pub(super) fn handle_batch(&mut self, chunk: Vec<usize>, batch: BatchResult) {
         let BatchResult { mut answers, sent, error } = batch;
+        if answers.iter().any(Option::is_some) {
+            self.key_questions = None;
+        }
+
         // The home's rejection of the whole call, if sending the same call again cannot help.
         let final_failure = error.as_ref().filter(|error| match &***error {
             NodeError::Failed { failure, .. } => !failure.code.may_be_retried(),
@@ -29,8 +33,10 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
             && chunk.len() > 1
             && final_failure.is_some_and(|error| error.has_code(FailureCode::BadCall));
         self.per_call = if must_split { chunk.len() / 2 } else { self.per_call.saturating_mul(2) };
+
         let stops_batch = |one: &HomeAnswer| matches!(one.answer, Answer::Busy | Answer::Expired);
         let defers_rest = self.client.attempt.is_at_once && answers.iter().flatten().any(stops_batch);
+
         let mut to_retry = Vec::new();
         let mut retry_reason = None;
         for (index, answer) in chunk.into_iter().zip(&mut answers) {
@@ -53,6 +59,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
             }
             to_retry.push(index);
         }
+
         self.last_error = error
             .or_else(|| retry_reason.map(|(code, why)| NodeError::undecided(self.home, code, why)))
             .or(self.last_error.take());
