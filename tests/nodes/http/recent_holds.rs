@@ -26,9 +26,11 @@ async fn end(http: &Http, hold: &str, (path, body): &(&str, Value), headers: &[&
 /// Returns the parts of a response that do not depend on ids, on the time or on earlier payments.
 fn essence((status, answer): &Response) -> Value {
     let outcome = answer.get("outcomes").map_or(answer, |outcomes| &outcomes[0]);
-    let fields = ["outcome", "origin", "from", "to", "amount", "hold", "parts", "next_step"];
+    let fields = ["outcome", "origin", "from", "to", "amount", "hold", "next_step"].map(|name| &outcome[name]);
+    let parts = outcome["parts"].as_array().into_iter().flatten();
+    let shares: Vec<_> = parts.map(|part| [&part["from"], &part["amount"]]).collect();
     let is_repeated = outcome["paid_before"].is_string();
-    json!([status, outcome["reason"]["code"], outcome["error"]["code"], is_repeated, fields.map(|name| &outcome[name])])
+    json!([status, outcome["reason"]["code"], outcome["error"]["code"], is_repeated, fields, shares])
 }
 
 #[tokio::test]
