@@ -577,7 +577,10 @@ test('refunds and second cards', async (test) => {
 
         await card.tap();
         await phone.keyboard.type(`${BEN}7\n`);
-        await card.tap();
+
+        // On a fast machine, a second tap at the same spot would be a double tap, after which Chromium sets no caret.
+        const { width, height } = await card.boundingBox();
+        await card.tap({ position: { x: width - 10, y: height / 2 } });
         await phone.keyboard.press('End');
         await tap(phone, 'Delete', 'Enter');
         await says(phone.getByRole('status'), 'Added •••• 0931 and •••• 9302.');
