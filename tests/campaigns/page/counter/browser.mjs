@@ -4,6 +4,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 
 import { explained, positionOf } from './cashier.mjs';
 
+/** Two taps at one place are a double tap for Chromium, unless they are this far apart. */
+const BETWEEN_TAPS_MS = 500;
+
 /** Lets a cashier work on a page that shows the counter. Returns the page that she has open at the end. */
 export async function runShift(page, cashier, shift, readMovements) {
     const desk = new Desk(page);
@@ -26,6 +29,7 @@ class Desk {
     #slowRoutes = [];
     #lostRequests = [];
     #keyboard;
+    #nextTapMs = 0;
 
     constructor(page) {
         this.page = page;
@@ -89,7 +93,12 @@ class Desk {
 
     async click(name) {
         const button = this.page.getByRole('button', { name, exact: true }).last();
-        await (await this.page.evaluate(() => navigator.maxTouchPoints) ? button.tap() : button.click());
+        if (!await this.page.evaluate(() => navigator.maxTouchPoints)) return button.click();
+
+        // The counter ignores the second half of a double tap, which the cashier never means to make.
+        await sleep(Math.max(0, this.#nextTapMs - performance.now()));
+        await button.tap();
+        this.#nextTapMs = performance.now() + BETWEEN_TAPS_MS;
     }
 
     async reopen() {
