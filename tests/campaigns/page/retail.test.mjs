@@ -21,11 +21,11 @@ test('the retail demo', async (test) => {
     const said = page.locator('.said:not(.past)');
     const selector = page.getByLabel('Site', { exact: true });
 
-    /** Returns the sales of some sites according to the command line. */
+    /** Returns the net sales of some sites according to the command line. */
     const reported = async (sites, from, to) => {
         const { lines } = JSON.parse(await paxbank('report', '--from', from, '--to', to, '--zone', timezoneId, '--nodes', nodes, '--output', 'json'));
         const total = (name) => lines.filter(({ account }) => sites.some((site) => account === `sales@${site}`)).reduce((all, line) => all + line[name], 0);
-        return { gross: euros(total('credits')), net: euros(total('credits') - total('debits')) };
+        return { net: euros(total('credits') - total('debits')) };
     };
     const outstanding = async (status = 0) => {
         const filter = ['--by', 'site', '--contains', 'card-'];
