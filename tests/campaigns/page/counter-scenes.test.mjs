@@ -282,6 +282,21 @@ test('the void of a recovered sale counts its refunds, and takes none of them fo
     assert.equal(headline, 'Voided 7.00 EUR It is back on the card. Hand out no cash.');
 });
 
+test('a refund leaves nothing to pay of a sale whose answer was lost', () => {
+    for (const button of ['Keep it', 'Check again']) {
+        const { desk, type, click } = counter();
+        desk.perform('network', 'loses answers');
+        type(`${ANN}\n9\tN-1\n`);
+        desk.perform('network', 'up');
+        desk.perform('elsewhere', { of: 'N-1', amount: '200' });
+        if (button === 'Keep it') desk.perform('reopen');
+
+        const [{ kind, headline, warning }] = click(button).results;
+        assert.deepEqual([kind, headline.trim()], ['yes', 'Paid 7.00 EUR'], button);
+        assert.match(warning, /^Another 2\.00\sEUR was paid, and has been refunded\.$/, button);
+    }
+});
+
 test('a shop’s account is not sold as a card, but can be opened without cash', () => {
     const { desk, type, click } = counter({ floats: ['lend@A'] });
     click('New card');

@@ -229,8 +229,7 @@ const alreadyRefunded = (order, { prefixes }) => ({
 function* voidPayment(delivery, setup) {
     const { order, outcome: paid } = delivery;
     const { at = setup.site, from, reference, note } = order.body;
-    // A refunded part was not collected in cash.
-    const due = order.kind === 'sale' ? leftToPay(order, paid) - BigInt(paid.refunded_text ?? 0) : 0n;
+    const due = order.kind === 'sale' ? leftToPay(order, paid) : 0n;
     const rest = due > 0n ? String(due) : undefined;
     const original = { ...originalOf({ ...paid, reference, note }, order.kind === 'load'), isVoid: true, rest };
     const body = { id: yield* call('newId'), of: paid.id, from, reference: `refund ${paid.id}`, at, to_at: at };

@@ -56,11 +56,11 @@ export function cardsOf({ kind, body, original }) {
 export const isEarlier = ({ body }, { paid_before: id = body.id }) => id !== body.id;
 
 /**
- * Returns the part of a sale's price that its cards have not paid.
+ * Returns the part of a sale's price that its cards have not paid. A later refund does not add to it.
  * @type {(order: Counter.Order, approval: Outcome) => bigint}
  */
 export function leftToPay({ price, body }, approval) {
-    return BigInt(price ?? body.amount ?? 0) - BigInt(approval.kept_text ?? 0);
+    return BigInt(price ?? body.amount ?? 0) - BigInt(approval.amount_text ?? 0);
 }
 
 // Refusals
@@ -179,8 +179,13 @@ function soldResult(order, approval, { prefixes }) {
         const share = sum(shareOf(approval, 'from', card), card);
         return [{ account: card }, ` has paid ${share}${left && `, and has ${left}`}. `];
     });
-    const warning = approval.kept_may_be_outdated ? 'It may have been refunded at an unreachable site.' : undefined;
-    const common = { ...summaryOf(approval, cards, prefixes, warning), text };
+
+    const refunded = BigInt(approval.amount_text ?? 0) - BigInt(approval.kept_text ?? 0);
+    const warning = [
+        refunded > 0n && `Another ${sum(refunded, String(body.to))} was paid, and has been refunded.`,
+        approval.kept_may_be_outdated && 'It may have been refunded at an unreachable site.',
+    ].filter(Boolean).join(' ');
+    const common = { ...summaryOf(approval, cards, prefixes, warning || undefined), text };
 
     const paid = sum(approval.kept_text, String(body.to));
     const due = leftToPay(order, approval);
