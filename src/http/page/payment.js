@@ -68,7 +68,7 @@ function article(one, user, level) {
             showRefunds({ ...known, refunded_text: String(back + BigInt(refund.amount_text)) }, [refund, ...made]);
         };
         const drawer = refundActions(now, user, said, done);
-        drawer.querySelector('.actions').append(copyButton(now) || '');
+        drawer.querySelector('.actions').append(copyButton(now, user) || '');
         put(head, header(now, user.rights, level), notice(answer));
         put(actions, drawer);
         put(refundSection, back > 0n && [subheading('Refunds'), refundList(one, refunds, back - listed)]);
@@ -79,13 +79,18 @@ function article(one, user, level) {
         el('section', {}, subheading('Details'), details(one), successorRemarks(one, user)));
 }
 
+/** Returns the balances of the replaced cards to which a refund has gone, as far as they can be read. */
+async function readReplacedPayees(one, user) {
+    const payees = one.refund_of && verdictOf(one) === 'paid' ? accountsOn(one, 'to') : [];
+    const balances = await Promise.all(payees.map((payee) => readBalance(payee, user).catch(() => ({}))));
+    return balances.filter((balance) => balance.replaced_by);
+}
+
 /** Returns an element that will name the successor of each replaced card to which a refund has gone. */
 function successorRemarks(one, user) {
     const element = el('div');
-    const payees = one.refund_of && verdictOf(one) === 'paid' ? accountsOn(one, 'to') : [];
-
-    Promise.all(payees.map((payee) => readBalance(payee, user).catch(() => ({})))).then((balances) => {
-        for (const { account, replaced_by: successor } of balances.filter((balance) => balance.replaced_by)) {
+    readReplacedPayees(one, user).then((balances) => {
+        for (const { account, replaced_by: successor } of balances) {
             const words = [accountLink(account), ' was replaced, so its money went to ', accountLink(successor), '.'];
             element.append(el('p', { class: 'remarks' }, words));
         }
@@ -94,11 +99,12 @@ function successorRemarks(one, user) {
 }
 
 /** Returns the button that prints the receipt of a payment again. */
-function copyButton(one) {
+function copyButton(one, user) {
     const click = async () => {
         // The receipt of a refund has the order number of its payment.
         const original = one.refund_of && await lookUpPayment({ id: one.refund_of }).catch(() => undefined);
-        printSlip(copyOf(one, original, till.prefixes(), till.account('cash')));
+        const accounts = await readReplacedPayees(one, user);
+        printSlip(copyOf({ ...one, accounts }, original, till.prefixes(), till.account('cash')));
     };
     const hasMovedMoney = (one.outcome ?? 'approved') === 'approved' && BigInt(one.amount_text ?? 0) > 0n;
     return hasMovedMoney && el('button', { click }, 'Print a copy');

@@ -638,6 +638,10 @@ test('refunds and second cards', async (test) => {
         await atB.getByText(`so its money went to card-${NEW}@A`).waitFor();
         await look(atB, 'replaced-page');
         await audit(atB);
+
+        const copy = await printed(atB, 'Print a copy');
+        assertHas(copy, 'Refund (Copy)', 'Card •••• 7744', 'Refunded 0.50');
+        assert.doesNotMatch(copy.join(), /•••• 0931|Balance/);
     });
 
     await test.test('a recovered pay-out of everything leaves no rest', async () => {

@@ -116,7 +116,8 @@ export function receiptOf({ kind, body, original }, outcome, prefixes) {
 }
 
 /**
- * Returns the copy of a receipt, from a payment that was looked up. A refund needs its `original` payment.
+ * Returns the copy of a receipt, from a payment that was looked up. A refund needs its `original` payment, and
+ * its replaced payees in `accounts`.
  * @type {(payment: Outcome, original: Outcome | undefined, prefixes: string[], cash: string) => Counter.Slip}
  */
 export function copyOf(payment, original, prefixes, cash) {
@@ -128,7 +129,9 @@ export function copyOf(payment, original, prefixes, cash) {
     /** @type {Counter.Order} */
     const order = { kind, path: '', body: { id: '', from, to, reference } };
     if (refunded) order.original = { reference: original?.reference, isLoad: loads, cards };
-    return receiptOf(order, { ...payment, kept_text: String(keptOf(payment)), accounts: undefined }, prefixes);
+
+    const accounts = refunded ? payment.accounts : undefined;
+    return receiptOf(order, { ...payment, kept_text: String(keptOf(payment)), accounts }, prefixes);
 }
 
 /**
