@@ -67,7 +67,10 @@ export class Bank {
         return [[one, other], [other, one]].every(([from, to]) => this.nodes[from].peers_up?.includes(to));
     }
 
-    /** Looks once more, after whoever looks already. `standing` tells which nodes of a demo run. */
+    /**
+     * Looks once more, after whoever looks already. `standing` tells which nodes of a demo run. Returns true if
+     * messages were missed since the last look.
+     */
     look(standing) {
         const turn = this.#turn.catch(() => {}).then(() => this.#look(standing));
         this.#turn = turn;
@@ -87,8 +90,9 @@ export class Bank {
         for (const [name, { height }] of Object.entries(this.nodes)) if (height != null) this.#heights.set(name, height);
 
         for (const name of standing?.nodes ?? []) if (!standing.running.includes(name)) this.recording.markOff(name);
-        this.recording.add(now.messages ?? [], this.#votersOfNewestBlock);
+        const hasMissed = this.recording.add(now.messages ?? [], this.#votersOfNewestBlock) && !this.#isFirst;
         if (this.#isFirst) this.recording.keepNewest();
         this.#isFirst = false;
+        return hasMissed;
     }
 }

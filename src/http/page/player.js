@@ -16,6 +16,7 @@ export class Player {
     #played = [];
 
     #skipped = 0;
+    #hasGap = false;
     #isPlaying = false;
     #isPaused = false;
 
@@ -34,6 +35,12 @@ export class Player {
         this.#waiting.push(...shows);
         this.#skipped += this.#waiting.splice(0, this.#waiting.length - WAITING_MAX).length;
         if (!this.#isPlaying && this.#waiting.length) this.#playAll();
+        this.#draw();
+    }
+
+    /** Says that rounds may be missing, until the next replays have ended. */
+    reportGap() {
+        this.#hasGap = true;
         this.#draw();
     }
 
@@ -65,6 +72,7 @@ export class Player {
 
         this.#isPlaying = false;
         this.#skipped = 0;
+        this.#hasGap = false;
         this.#draw();
     }
 
@@ -86,6 +94,7 @@ export class Player {
         const text = [
             this.#waiting.length > 0 && `${count(this.#waiting.length, 'more replay is', 'more replays are')} waiting.`,
             this.#skipped > 0 && `${count(this.#skipped, 'replay was', 'replays were')} skipped, because there were too many.`,
+            this.#hasGap && 'Rounds may have been skipped, because this tab was hidden or could not keep up.',
         ].filter(Boolean).join(' ');
         if (this.backlog.textContent !== text) this.backlog.textContent = text;
     }

@@ -121,10 +121,12 @@ export class Recording {
     #restarted = new Set();
 
     /**
-     * Adds the messages that are new. Those of each sender must be in their order.
-     * @type {(messages: Message[], voters: string[]) => void}
+     * Adds the messages that are new. Those of each sender must be in their order. Returns true if earlier messages
+     * of a voter were missed, which happens because only those of its last ten seconds are listed.
+     * @type {(messages: Message[], voters: string[]) => boolean}
      */
     add(messages, voters) {
+        let hasGap = false;
         for (const message of messages) {
             const { from, name, number, at_ms } = message;
             const last = this.#lastByNode.get(from);
@@ -138,6 +140,7 @@ export class Recording {
             }
             const followsGap = number > 1 && number !== (last?.number ?? 0) + 1;
             if (followsGap) this.#forget(from);
+            hasGap ||= followsGap && voters.includes(from);
 
             if (name === 'PREPARE' || name === 'ACCEPT') this.#addRequest(message, voters, followsGap);
             else if (name === 'COMMIT' || name === 'IDLE') this.#addEnd(message);
@@ -147,6 +150,7 @@ export class Recording {
 
         this.#replays.splice(0, this.#replays.length - REPLAYS_MAX);
         this.#answers.splice(0, this.#answers.length - ANSWERS_MAX);
+        return hasGap;
     }
 
     /**

@@ -48,7 +48,7 @@ export function watch(root, { rights, demo, site }) {
             if (demo) standing = await ask('/demo');
             // The console of a killed site can show nothing, not even the button that brings the site back.
             if (demo && site !== FIRST_SITE && !standing.running.includes(site)) location.replace(consoleOf(FIRST_SITE, 'watch'));
-            await bank.look(standing);
+            if (await bank.look(standing)) player.reportGap();
         }, demo && 'The demo has ended. Start it again, and open the address that it prints.');
         // Without an answer, the page is outdated and its buttons would do nothing.
         root.inert = !answers;

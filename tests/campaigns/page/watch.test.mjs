@@ -208,6 +208,35 @@ test('a paused step keeps its messages, a click between replays is forgotten, an
     for (const title of titles.slice(0, 2)) await says(page.locator('.talk h2'), title);
 });
 
+test('a tab that has missed rounds says so', async (test) => {
+    const { at } = await demo(test);
+    const page = await open(test, at);
+    await press(page, 'Pause');
+
+    // Like a hidden tab, the page reads nothing until the first round is too old to be listed.
+    let resume;
+    const resumed = new Promise((resolve) => { resume = resolve; });
+    await new Promise((stopped) => {
+        page.route('**/page/now.json*', async (route) => {
+            stopped();
+            await resumed;
+            await route.continue();
+        });
+    });
+    assert.equal(await page.locator('.backlog').textContent(), '');
+    await post(at, '/v1/transfers?wait=settled', { from: 'A', to: 'B', amount: 1 });
+    await post(at, '/v1/demo/advance', { by: '1m' });
+    await post(at, '/v1/transfers?wait=settled', { from: 'A', to: 'B', amount: 1 });
+    resume();
+
+    await says(page.locator('.backlog'), 'Rounds may have been skipped');
+    await page.unrouteAll({ behavior: 'ignoreErrors' });
+
+    await pay(page, 'A', 'B', 1000);
+    await press(page, 'Go on');
+    await page.locator('.backlog:empty').waitFor({ state: 'attached' });
+});
+
 test('each node shows its height, and the balances add up after a payment at another site', async (test) => {
     const { at } = await demo(test);
     const page = await open(test, at);
