@@ -69,6 +69,8 @@ test('downloads, forms and messages', async (test) => {
     });
 
     await test.test('Shops has the net sales of Today', async () => {
+        // The offline sale above must not be settled between the two views.
+        await post(at, '/v1/settlements', {});
         await visit(page, 'Today');
         await page.locator('[name=site]').selectOption('A');
         await says(tile(page, 'Net sales'), /at A,/);

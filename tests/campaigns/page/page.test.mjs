@@ -81,10 +81,14 @@ test('on a laptop the form, the diagram and each step of Paxos are on the screen
         const messages = json.messages.flatMap((one) => (one.height === 2 && one.name === 'PROMISE' ? [one, ...refusals(one)] : [one]));
         await route.fulfill({ json: { ...json, messages } });
     });
+    // A request that began before the route could still bring the round without its refusals.
+    await page.waitForRequest('**/page/now.json*');
     await post(at, '/v1/transfers', { from: 'B', to: 'C', amount: 1 });
     await post(at, '/v1/transfers', { from: 'C', to: 'A', amount: 101 });
-    await press(page, 'Go on');
-    await says(page.locator('.round .now'), 'block 2 is final');
+
+    // The player stays paused, so that the last step cannot end while it is measured.
+    const now = page.locator('.round .now');
+    while (!(await now.textContent()).includes('block 2 is final')) await press(page, 'Next step');
     assert.ok(await page.locator('.round').evaluate((list) => list.scrollTop > 0));
     await assertOnScreen(page, [...parts, '.round .now']);
     await page.unrouteAll({ behavior: 'ignoreErrors' });

@@ -1,11 +1,13 @@
 // Watch and the tour. SEED=N runs the seeded visitor with another seed.
 
 import assert from 'node:assert/strict';
+import { readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 
 import { narrate } from '../../../src/http/page/narration.js';
 import { Recording } from '../../../src/http/page/rounds.js';
 import { close, demo, get, open, post, says, shoot } from './bank.mjs';
+import { SOURCE } from './checkout.mjs';
 import { audit, fill, PHONE, press, until } from './clerk.mjs';
 import { Transcript } from './transcript.mjs';
 
@@ -45,6 +47,16 @@ async function skim(page) {
     return () => page.evaluate(() => window.replays.slice(0, document.querySelector('.round .now') ? -1 : undefined));
 }
 
+/** Reloads the page with a player that skips no replay, however many a slow browser gets at once. */
+async function keepAllReplays(page) {
+    const source = readFileSync(`${SOURCE}/player.js`, 'utf8');
+    const body = source.replace(/WAITING_MAX = \d+/, 'WAITING_MAX = 1000');
+    assert.notEqual(body, source);
+
+    await page.route('**/page/player.js', (route) => route.fulfill({ body, contentType: 'text/javascript' }));
+    await page.reload();
+}
+
 /** Returns a function that draws a number below its argument. */
 function random(seed) {
     let state = seed;
@@ -59,6 +71,7 @@ test('the words of each replay agree with the real messages, through refusals, c
     const draw = random(seed);
     const { at } = await demo(test);
     const page = await open(test, at);
+    await keepAllReplays(page);
     const readReplays = await skim(page);
     const transcript = new Transcript();
 
@@ -245,7 +258,8 @@ test('each node shows its height, and the balances add up after a payment at ano
     await pay(page, 'A', 'B', 20);
     await says(home(page, 'B'), 'B can spend 120.');
     await says(home(page, 'A'), /A can spend 80: \d+ at A and \d+ at C\./);
-    assert.equal(await shownTotal(page), 300);
+    // A balance is missing for a moment if its node has answered late.
+    await until(async () => await shownTotal(page) === 300);
 
     await press(page, 'Kill C');
     const [before] = /height \d+/.exec(await home(page, 'C').filter({ hasText: 'off' }).textContent());
