@@ -52,7 +52,7 @@ pub(crate) use amounts::{Amounts, CellAmountError};
 pub(crate) use column_uses::ColumnUses;
 pub(crate) use columns::{CellContent, CellRole, Column, ColumnCount, ColumnKind, Fallback, Layout};
 pub(crate) use date_columns::{DateColumns, split_date_title};
-pub(crate) use dates::{DateOrder, Dates, day_in, is_never};
+pub(crate) use dates::{DateOrder, Dates, day_in, is_never, possible_day};
 pub(crate) use denomination::Denomination;
 pub(crate) use header::{Header, heading};
 pub(crate) use identifier_form::check_not_destroyed;
@@ -169,7 +169,9 @@ impl Separator {
 /// # Errors
 /// A quote is opened and not closed, or a cell has the error of a formula instead of its value.
 pub(crate) fn cells(row: &str, separator: Separator, is_text: impl Fn(usize) -> bool) -> Result<Vec<Cell<'_>>, String> {
-    let mut cells = Vec::new();
+    const USUAL_CELLS: usize = 8;
+    let mut cells = Vec::with_capacity(USUAL_CELLS);
+
     // Several blanks are a single separator. Blanks at both ends of the row are not separators.
     let mut rest = if separator == Separator::Blanks { row.trim() } else { row };
     loop {

@@ -11,16 +11,19 @@ use jiff::tz::TimeZone;
 
 use super::columns::{GenesisColumnKind, is_expiry_title};
 use super::rows::without_apostrophe;
-use crate::input::table::{Cell, DateOrder, Header, TableOptions, day_in, is_never};
+use crate::input::table::{Cell, DateOrder, Header, TableOptions, day_in, is_never, possible_day};
 use crate::types::AccountId;
 use crate::types::shell::option;
 use crate::types::text::brief;
 
 /// States of a card that must not be spent, in lower case.
-const DEAD_STATES: &str = "disabled blocked frozen closed inactive deactivated suspended locked cancelled canceled \
-    void voided revoked terminated deleted expired invalid lost stolen \
-    gesperrt deaktiviert inaktiv storniert abgelaufen geschlossen bloqué bloquée désactivé désactivée \
-    bloqueado bloqueada desactivado desactivada bloccato bloccata geblokkeerd";
+#[rustfmt::skip]
+const DEAD_STATES: &[&str] = &[
+    "disabled", "blocked", "frozen", "closed", "inactive", "deactivated", "suspended", "locked", "cancelled",
+    "canceled", "void", "voided", "revoked", "terminated", "deleted", "expired", "invalid", "lost", "stolen",
+    "gesperrt", "deaktiviert", "inaktiv", "storniert", "abgelaufen", "geschlossen", "bloqué", "bloquée", "désactivé",
+    "désactivée", "bloqueado", "bloqueada", "desactivado", "desactivada", "bloccato", "bloccata", "geblokkeerd",
+];
 
 /// Titles of columns in which a no marks such a card.
 const LIVE_TITLES: [&str; 3] = ["active", "enabled", "valid"];
@@ -50,6 +53,8 @@ struct LeftOutColumn {
     filled: u64,
     /// The dates in each of [`ORDERS`].
     dates: [DateRange; 3],
+    /// The days of earlier cells in each of [`ORDERS`]. Most days occur in many rows, and reading one is slow.
+    readings_by_day: BTreeMap<Box<str>, [Option<Date>; 3]>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -124,6 +129,11 @@ impl LeftOutColumns {
     }
 }
 
+fn is_dead(word: &str) -> bool {
+    // A file in Windows-1252 is accepted if only left-out columns have accents, which are then undecodable.
+    DEAD_STATES.contains(&word) || !word.is_ascii() && DEAD_STATES.contains(&word.replace('\u{fffd}', "é").as_str())
+}
+
 /// Returns the flag that leaves out a column on purpose.
 pub(crate) fn ignore_flag(title: &str) -> String {
     // The flag takes a list, and titles are compared without their commas.
@@ -134,7 +144,7 @@ impl LeftOutColumn {
     fn new(title: &str) -> Self {
         let letters: String = title.to_lowercase().chars().filter(|c| c.is_alphabetic()).collect();
         let key = letters.strip_prefix("is").unwrap_or(&letters).to_owned();
-        Self { key, filled: 0, dates: Default::default() }
+        Self { key, filled: 0, dates: Default::default(), readings_by_day: BTreeMap::new() }
     }
 
     /// Counts a cell, and returns true if it is a date.
@@ -149,26 +159,37 @@ impl LeftOutColumn {
             return false;
         }
 
-        let mut is_date = false;
-        for (order, range) in ORDERS.into_iter().zip(&mut self.dates) {
-            let Some(day) = day_in(text, order) else { continue };
+        let Some(day) = possible_day(text) else { return false };
+        let readings = self.readings_of(day);
+        for (reading, range) in readings.into_iter().zip(&mut self.dates) {
+            let Some(day) = reading else { continue };
             range.count += 1;
             range.earliest = Some(range.earliest.unwrap_or(day).min(day));
             range.latest = range.latest.max(Some(day));
-            is_date = true;
         }
-        is_date
+        readings != [None; 3]
+    }
+
+    fn readings_of(&mut self, day: &str) -> [Option<Date>; 3] {
+        if let Some(readings) = self.readings_by_day.get(day) {
+            return *readings;
+        }
+
+        let readings = ORDERS.map(|order| day_in(day, order));
+        if readings != [None; 3] {
+            self.readings_by_day.insert(day.into(), readings);
+        }
+        readings
     }
 
     fn is_dead_state(&self, text: &str, is_date: bool) -> bool {
-        // A file in Windows-1252 is accepted if only such columns have accents, which are then undecodable.
-        let is_undecoded =
-            |word: &str, state: &str| word.contains('\u{fffd}') && word.replace('\u{fffd}', "é") == state;
-        let is_dead = |word: &str| DEAD_STATES.split(' ').any(|state| state == word || is_undecoded(word, state));
         let text = text.to_lowercase();
 
         // A reason may follow the state, as in `Blocked (fraud)`. `Frozen Foods` is a customer.
-        let state = text.split(" - ").flat_map(|part| part.split(['(', ':', ',', ';'])).next().unwrap_or_default();
+        let bytes = text.as_bytes();
+        let end = (0..bytes.len())
+            .find(|at| matches!(bytes[*at..], [b'(' | b':' | b',' | b';', ..] | [b' ', b'-', b' ', ..]));
+        let state = &text[..end.unwrap_or(text.len())];
 
         // The state may also be the title of a flag, or of a date such as `Disabled at`.
         let is_dead_since = || ["at", "on", "date"].iter().filter_map(|end| self.key.strip_suffix(end)).any(is_dead);

@@ -87,7 +87,9 @@ impl<'a> TableReader<'a> {
 
         while let Some(row) = rows.next_row(self.header.as_ref())? {
             let read = self.read_row(&row, &mut rows);
-            rows.decoding.check(&row, self.header.as_ref())?;
+            if !self.options.only_finds_marks {
+                rows.decoding.check(&row, self.header.as_ref())?;
+            }
             if let Err(error) = read {
                 rows.decoding.check_cause(&row, &error.what, self.header.is_some())?;
                 return Err(error);

@@ -8,9 +8,12 @@ use jiff::civil::{Date, Time};
 use crate::input::moment::{Moment, moment};
 use crate::types::text::brief;
 
-/// Texts that say that a card does not expire, in lower case and with `|` between them.
-const NEVER: &str =
-    "|-|0|n/a|na|no|none|null|nil|never|never expires|no expiry|no expiration|does not expire|unlimited";
+/// Texts that say that a card does not expire.
+#[rustfmt::skip]
+const NEVER: &[&str] = &[
+    "", "-", "0", "n/a", "na", "no", "none", "null", "nil", "never", "never expires", "no expiry", "no expiration",
+    "does not expire", "unlimited",
+];
 
 /// Beginnings of the days that databases write instead of none.
 const NEVER_DAYS: [&str; 3] = ["0000-", "0001-", "9999-"];
@@ -148,12 +151,19 @@ impl Dates {
 
 /// Returns true if a cell is empty, or says that there is no end.
 pub(crate) fn is_never(text: &str) -> bool {
-    NEVER.split('|').any(|never| text.eq_ignore_ascii_case(never))
+    NEVER.iter().any(|never| text.eq_ignore_ascii_case(never))
 }
 
 /// Returns true if a cell is a date in some order.
 pub(super) fn is_date(text: &str) -> bool {
     DateOrder::value_variants().iter().any(|order| reading(text, *order).is_some())
+}
+
+/// Returns a cell without its time, or `None` if the rest can be a day in no order.
+pub(crate) fn possible_day(text: &str) -> Option<&str> {
+    let (day, _) = split_time(text);
+    let has_only_digits = text.bytes().all(|byte| byte.is_ascii_digit());
+    (has_only_digits || (3..=4).contains(&day_fields(day).count())).then_some(day)
 }
 
 /// Returns the day that a cell has in one order, without its time.
@@ -197,17 +207,27 @@ fn iso_text(text: &str, order: DateOrder) -> Option<String> {
             _ => None,
         };
     }
-    // The time begins with the digits before the first colon.
+
+    let (day, time) = split_time(text);
+    Some(iso_day(day, order)? + &iso_time(time)?)
+}
+
+/// Splits a cell into its day and its time, which begins with the digits before the first colon.
+fn split_time(text: &str) -> (&str, &str) {
     let day_length = text
         .split_once(':')
         .map_or(text.len(), |(before, _)| before.trim_end_matches(|c: char| c.is_ascii_digit()).len());
     let (day, time) = text.split_at(day_length);
-    Some(iso_day(day.trim_end_matches('T'), order)? + &iso_time(time)?)
+    (day.trim_end_matches('T'), time)
+}
+
+fn day_fields(day: &str) -> impl Iterator<Item = &str> {
+    let fields = day.split(|c: char| c.is_whitespace() || matches!(c, '-' | '/' | '.' | ',' | '年' | '月' | '日'));
+    fields.filter(|field| !field.is_empty() && !FILLERS.contains(field))
 }
 
 fn iso_day(text: &str, order: DateOrder) -> Option<String> {
-    let fields = text.split(|c: char| c.is_whitespace() || "-/.,年月日".contains(c));
-    let fields: Vec<_> = fields.filter(|field| !field.is_empty() && !FILLERS.contains(field)).collect();
+    let fields: Vec<_> = day_fields(text).collect();
     let (weekday, [first, second, third]) = match fields.split_last_chunk::<3>()? {
         ([], date) => (None, *date),
         ([weekday], date) => (Some(*weekday), *date),

@@ -175,8 +175,7 @@ fn day(text: &str) -> Option<Form> {
     let is_year = |part: &str| matches!(part.len(), 2 | 4) && part.bytes().all(|byte| byte.is_ascii_digit());
 
     let is_changed = match parts[..] {
-        [month, year] if is_month(month) => is_year(year) && year.len() == 2,
-        [day, month] => is_day(day) && is_month(month),
+        [first, second] => is_day(first) && is_month(second) || second.len() == 2 && is_year(second) && is_month(first),
         [day, month, year] => is_day(day) && is_month(month) && is_year(year),
         _ => false,
     };
