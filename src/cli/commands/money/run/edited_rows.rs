@@ -47,12 +47,11 @@ pub(super) fn confirm_edits(
 /// Returns the numbers of the lines that may repeat an earlier row under another id or at another site.
 fn edited_lines(earlier: &Rows, lines: &mut TransferLines) -> Result<BTreeSet<u64>, CommandFailure> {
     let mut edited = BTreeSet::new();
-    let mut gone = earlier.clone();
     let mut new = Vec::new();
     for line in lines.by_ref() {
         let line = line.map_err(|error| temp_file_error(&error))?;
         let key = RowKey::of(&line);
-        match gone.remove(&key) {
+        match earlier.get(&key) {
             None => new.push((line.number, key.payment.accounts, line.has_reference())),
             // The payer's home may have paid the row, and without the reference only the named site is asked.
             Some(RowState::Referenced) if !line.has_reference() && line.triplet.from.is_remote_part() => {
@@ -63,17 +62,34 @@ fn edited_lines(earlier: &Rows, lines: &mut TransferLines) -> Result<BTreeSet<u6
     }
     lines.rewind()?;
 
-    let mut by_accounts = BTreeMap::new();
-    for (key, state) in gone {
-        let riskiest = by_accounts.entry(key.payment.accounts).or_insert(state);
-        *riskiest = state.max(*riskiest);
+    // The fast path: the file has no new row.
+    if new.is_empty() || earlier.is_empty() {
+        return Ok(edited);
     }
+
+    let by_accounts = riskiest_of_gone_rows(earlier, lines)?;
     for (number, accounts, has_reference) in new {
         if by_accounts.get(&accounts).is_some_and(|state| state.is_at_risk(has_reference)) {
             edited.insert(number);
         }
     }
     Ok(edited)
+}
+
+/// Returns the riskiest state among the earlier rows that the file lacks, by the hash of their accounts.
+fn riskiest_of_gone_rows(earlier: &Rows, lines: &mut TransferLines) -> Result<BTreeMap<u64, RowState>, CommandFailure> {
+    let mut gone = earlier.clone();
+    for line in lines.by_ref() {
+        gone.remove(&RowKey::of(&line.map_err(|error| temp_file_error(&error))?));
+    }
+    lines.rewind()?;
+
+    let mut by_accounts = BTreeMap::new();
+    for (key, state) in gone {
+        let riskiest = by_accounts.entry(key.payment.accounts).or_insert(state);
+        *riskiest = state.max(*riskiest);
+    }
+    Ok(by_accounts)
 }
 
 impl Homes {

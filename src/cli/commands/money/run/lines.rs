@@ -183,9 +183,14 @@ impl Checked {
         }
         self.count += 1;
         self.has_order_at_site |= details.reference.is_some() && from.is_remote_part();
-        self.repeats.add(content(triplet), LineLabel::new(details, others))?;
+
+        let content = content(triplet);
+        self.repeats.add(content, LineLabel::new(details, others))?;
         self.references.add(*from, details)?;
         self.with_metadata.add(number, *from, details);
+
+        // The lines are read up to four times, so their hashes are kept too.
+        self.spool.write_all(&content.to_le_bytes())?;
         rmp_serde::encode::write(&mut self.spool, &(number, from, to, amount, details, others))
             .map_err(io::Error::other)
     }
@@ -210,11 +215,13 @@ impl Checked {
             };
             return Ok(Some((*number, format!("{why}{advice}"))));
         }
+
         let Some(uses) = self.references.uses.take() else { return Ok(None) };
         let mut numbers = uses.count()?;
         if numbers.summary.greatest < 2 {
             return Ok(None);
         }
+
         // A payer uses a reference twice. Read the lines again for the second use, then for the first, to name both.
         let mut used = None;
         let second = self.find(|from, details| {
@@ -227,6 +234,7 @@ impl Checked {
         })?;
         let first = self.find(|from, details| Ok(use_of(from, details) == used))?;
         let (Some((second, from, details)), Some((first, ..))) = (second, first) else { return Ok(None) };
+
         let reference = details.reference.as_deref().map(printable).unwrap_or_default();
         let why = format!(
             "{from} already pays the reference {reference} in line {first}, and an account can use a reference only \
@@ -244,7 +252,7 @@ impl Checked {
         let mut spool = BufReader::new(self.spool.get_mut());
         spool.rewind()?;
         for _ in 0..self.count {
-            let (number, Triplet { from, .. }, details, _) = read_spooled_line(&mut spool)?;
+            let SpooledLine { number, triplet: Triplet { from, .. }, details, .. } = SpooledLine::read(&mut spool)?;
             if predicate(from, &details)? {
                 return Ok(Some((number, from, details)));
             }
@@ -295,10 +303,32 @@ impl Checked {
     }
 }
 
-/// Reads the next line back from the temporary file: its number, transfer, details and further payers.
-fn read_spooled_line(spool: &mut impl Read) -> io::Result<(u64, Triplet, Details, Vec<AccountId>)> {
-    let (number, from, to, amount, details, others) = rmp_serde::decode::from_read(spool).map_err(io::Error::other)?;
-    Ok((number, Triplet { from, to, amount }, details, others))
+/// A line in the temporary file.
+struct SpooledLine {
+    /// The hash of `triplet`.
+    content: u128,
+    number: u64,
+    triplet: Triplet,
+    details: Details,
+    /// The further payers.
+    others: Vec<AccountId>,
+}
+
+impl SpooledLine {
+    fn read(spool: &mut impl Read) -> io::Result<Self> {
+        let mut content = [0; size_of::<u128>()];
+        spool.read_exact(&mut content)?;
+
+        let (number, from, to, amount, details, others) =
+            rmp_serde::decode::from_read(spool).map_err(io::Error::other)?;
+        Ok(Self {
+            content: u128::from_le_bytes(content),
+            number,
+            triplet: Triplet { from, to, amount },
+            details,
+            others,
+        })
+    }
 }
 
 /// Returns the error for an invalid line of the file that messages call `shown`.
@@ -329,8 +359,8 @@ impl TransferLines {
     }
 
     fn read(&mut self) -> io::Result<TransferLine> {
-        let (number, triplet, details, others) = read_spooled_line(&mut self.spool)?;
-        let place = self.numbers.next(content(&triplet))?;
+        let SpooledLine { content, number, triplet, details, others } = SpooledLine::read(&mut self.spool)?;
+        let place = self.numbers.next(content)?;
         let key = self.ids.line(&triplet, place.number);
         let balancing = self.flags.balancing(triplet, &details, others);
         Ok(TransferLine { number, place, triplet, details, key, balancing })

@@ -15,9 +15,10 @@ use super::kept_refusals::{EndedRun, NEW_FILE_ADVICE, UNCHANGED_LINES};
 use super::lines::TransferLine;
 use super::run_files::BegunFiles;
 use super::sender::ResultSink;
-use crate::cli::{Finished, Output, Printed, Report, conclude as print_line, print, remark};
+use crate::cli::{Finished, Output, Printed, Report, print, remark};
 use crate::client::{Receipt, Transfer};
 use crate::ledger::Price;
+use crate::platform::streams::PIPE_WRITE_BYTES;
 use crate::types::{Amount, TransferId, Unit};
 use crate::wire::wall_clock_ms;
 
@@ -32,7 +33,7 @@ pub(super) struct Results {
     history: Option<HistoryWriter>,
     /// The result of the last write. After a failure or a closed pipe, no further line is written.
     printed: Printed,
-    /// JSON that is not written yet.
+    /// Output that is not written yet.
     buffer: String,
     approved: u64,
     /// Number of approved lines that were paid before.
@@ -65,7 +66,10 @@ impl Results {
         referenced: Referenced,
         is_resumed: bool,
     ) -> Self {
-        let buffer = format!("{{\"run_id\":\"{run}\",\"transfers\":[");
+        let buffer = match output {
+            Output::Json => format!("{{\"run_id\":\"{run}\",\"transfers\":["),
+            Output::Human => String::new(),
+        };
         Self {
             run,
             output,
@@ -123,6 +127,7 @@ impl Results {
         let left = receipt.balance.filter(|left| left.amount > Amount::ZERO);
         if let Some(left) = left {
             let amount = Unit::of(from).show(left.amount);
+            self.flush();
             self.bar.suspend(|| remark(format_args!("{} still has {amount}", from.whole())));
         }
         let is_unread = receipt.balance.is_some_and(|left| left.is_incomplete);
@@ -131,6 +136,15 @@ impl Results {
 
     fn result_count(&self) -> u64 {
         self.approved + self.refused + self.unknown + self.not_sent
+    }
+
+    /// Adds a line of text. Lines share a write as long as a pipe takes it at once, so that no line is ever torn.
+    fn add_line(&mut self, text: &str) {
+        if self.buffer.len() + text.len() >= PIPE_WRITE_BYTES.min(BUFFER_BYTES) {
+            self.flush();
+        }
+        self.buffer.push_str(text);
+        self.buffer.push('\n');
     }
 
     fn flush_buffer(&mut self) {
@@ -193,6 +207,7 @@ impl Results {
 
     /// Prints the summary of `total` lines. Lines without a result were not sent.
     pub(super) fn finish(mut self, total: u64, seconds: f64) -> Finished {
+        self.flush();
         self.bar.finish_and_clear();
         if let Some(history) = self.history.take() {
             history.finish();
@@ -292,9 +307,7 @@ impl ResultSink for Results {
             }
             // After an interrupt, the summary counts the unsent lines, which are not printed one by one.
             Output::Human if *end == End::HeldBack(HeldBackReason::Interrupt) => {}
-            Output::Human if self.printed == Printed::Yes => {
-                self.printed = self.bar.suspend(|| print_line(&end.text(transfer, leg)));
-            }
+            Output::Human if self.printed == Printed::Yes => self.add_line(&end.text(transfer, leg)),
             Output::Human => {}
         }
 
@@ -308,5 +321,11 @@ impl ResultSink for Results {
             self.note_money_left(transfer, receipt);
         }
         self.bar.set_position(self.result_count());
+    }
+
+    fn flush(&mut self) {
+        if self.output == Output::Human && !self.buffer.is_empty() {
+            self.bar.clone().suspend(|| self.flush_buffer());
+        }
     }
 }

@@ -35,6 +35,9 @@ const SLICE_MAX: usize = 1_024;
 pub(super) trait ResultSink {
     /// `transfer` has the last id with which the line was sent.
     fn record(&mut self, transfer: Transfer, line: &TransferLine, end: &End, times: CallTimes);
+
+    /// Shows the results so far, because the next one may take a while.
+    fn flush(&mut self) {}
 }
 
 pub(super) struct Sender<'a> {
@@ -227,6 +230,7 @@ impl<'a> Sender<'a> {
             }
             sink.record(slice.transfer(index), line, &end, times);
         }
+        sink.flush();
     }
 
     fn now(&self) -> u64 {
