@@ -336,6 +336,12 @@ pub fn canonical(reference: &str) -> Cow<'_, str> {
         c if c.is_whitespace() => ' ',
         c => c,
     };
+
+    // Latin letters with their accents are in normal form, because the first combining mark is U+0300.
+    if reference.chars().all(|c| c < '\u{300}' && !is_invisible(c) && plain(c) == c) {
+        return reference.into();
+    }
+
     let visible: String = reference.chars().filter(|c| !is_invisible(*c)).map(plain).nfc().collect();
     // The rest may be an id, or end with a blank.
     if visible.is_ascii() { canonical(&visible).into_owned().into() } else { visible.trim().to_owned().into() }
@@ -493,6 +499,14 @@ mod tests {
         let details = |reference| Details::new(reference, "", None).unwrap();
         assert_eq!(details(capital).reference.as_deref(), Some(capital), "it stays as it was written");
         assert!(details(capital).repeats(&details(small)));
+    }
+
+    #[test]
+    fn a_latin_reference_has_the_same_canonical_form_with_and_without_the_fast_path() {
+        for character in '\u{80}'..='\u{310}' {
+            let reference = format!("a{character}e{character}1");
+            assert_eq!(canonical(&reference), canonical(&format!("{reference}\u{200b}")), "{character:?}");
+        }
     }
 
     #[test]
