@@ -11,7 +11,7 @@ use tokio::task::spawn_local;
 use tokio::time::sleep;
 
 use super::judge::{Facts, describe};
-use super::requests::{Approval, BATCHES, DAY_MS, Earlier, Place, Request, Row, TRANSFERS, account};
+use super::requests::{Approval, BATCHES, CHARGE, DAY_MS, Earlier, HOLDS, Place, Request, Row, TRANSFERS, account};
 use super::till::{Attempt, Courier, Delivery, Verdict, WITHIN_MS_MAX};
 use crate::advances::{now_ms, skip_time};
 use crate::stories::draw::{Dice, Kind};
@@ -73,6 +73,9 @@ impl Closing<'_> {
         self.deliver_a_void_again_after_its_sale().await;
         self.read_a_key_in_both_ways().await;
         self.reuse_a_key_beside_another_reference().await;
+        for is_remembered in [true, false] {
+            self.charge_a_shared_hold(is_remembered).await;
+        }
         self.sell_without_permission().await;
         self.sell_during_a_stall().await;
         settle_all(self.world).await;
@@ -244,6 +247,38 @@ impl Closing<'_> {
             let is_paid = matches!(verdict, Some(Verdict::Approved(_)));
             self.expect(is_paid == is_first, &name, "shares its key with another sale, and only the first may be paid");
         }
+    }
+
+    /// Charges all of a hold that two payers share, and repeats that. The server must search for the hold if the caller
+    /// has chosen its id, and for the repetition (Q4).
+    async fn charge_a_shared_hold(&mut self, is_remembered: bool) {
+        let [line, shop] = ["line", "shop"].map(|name| account(name, self.node));
+        let [sale, hold, charge] = [(); 3].map(|()| self.courier.new_name());
+        let card = account(&format!("card-{sale}"), self.node);
+
+        let mut sale = Row::payment(sale, line, card, 1);
+        sale.body["open"] = json!(true);
+        self.send(Request::new(TRANSFERS, vec![sale], Place::Home).into(), false).await;
+        settle_all(self.world).await;
+
+        let mut row = Row { kind: Kind::Hold, from: vec![card, line], ..Row::payment(hold.clone(), card, shop, 2) };
+        if !is_remembered {
+            row.body["id"] = json!(row.id.insert(TransferId::from_parts(now_ms(), self.dice.0.wide())));
+        }
+        let held = self.send(Request::new(HOLDS, vec![row.clone().in_full()], Place::Home).into(), false).await;
+        let Some(Verdict::Approved(held)) = held.verdict(&hold) else {
+            return self.expect(false, &hold, "is not held");
+        };
+
+        let body = json!({ "amount": 2, "reference": charge });
+        let reference = Some(charge.clone());
+        let row =
+            Row { name: charge.clone(), kind: Kind::Charge, hold: Some(held.id), id: None, reference, body, ..row };
+        let request = Rc::new(Request::new(CHARGE, vec![row], Place::Home));
+        let first = self.send(request.clone(), false).await.verdict(&charge);
+        let second = self.send(request, false).await.verdict(&charge);
+        let is_whole = matches!(first, Some(Verdict::Approved(Approval { amount: 2, .. })));
+        self.expect(is_whole && first == second, &charge, "does not charge its whole hold once");
     }
 
     /// Sells a card from an account that the till may not debit. The rejected attempt must not open the card.

@@ -10,9 +10,9 @@ use crate::stories::sites;
 pub const TRANSFERS: &str = "/v1/transfers";
 pub const BATCHES: &str = "/v1/batches";
 pub const RELEASE: &str = "/v1/holds/{id}/release";
+pub const HOLDS: &str = "/v1/holds";
+pub const CHARGE: &str = "/v1/holds/{id}/charge";
 const REFUNDS: &str = "/v1/refunds";
-const HOLDS: &str = "/v1/holds";
-const CHARGE: &str = "/v1/holds/{id}/charge";
 const REPLACE: &str = "/v1/holds/{id}/replace";
 
 pub const DAY_MS: u64 = 24 * 3_600 * 1_000;
