@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{INTERRUPTED, Remove, loss_warning, stopped_following, unless_interrupted};
+use super::{INTERRUPTED, Remove, loss_warning, unless_interrupted};
 use crate::cli::consent::Consent;
 use crate::cli::{CommandFailure, Finished, Output, Report};
 use crate::client::FromNode;
@@ -26,7 +26,12 @@ impl Remove {
             format!("It leaves {} frozen accounts, {} holds and {} debts.", frozen.len(), holds.len(), debts.len()),
         ];
         lines.extend(list(&told, &units));
-        lines.extend((!successors.is_empty()).then(|| stopped_following(gone)));
+        if !successors.is_empty() {
+            lines.push(format!(
+                "Keep [site.{gone}] in the access file, so that no money is forwarded to a card that the thief has \
+                 named. To confirm a genuine replacement, repeat its paxbank replace."
+            ));
+        }
         let json = json!({
             "removed": gone, "heir": successor, "height": height, "node": node, "frozen": frozen, "holds": holds,
             "debts": debts, "successors": successors,

@@ -201,8 +201,9 @@ pub(super) fn check_forwarding(statuses: &[&Status], findings: &mut CheckResults
         if statuses.iter().any(|status| status.heirs.contains_key(&site)) {
             let message =
                 format!("has left, so funds are no longer forwarded from the cards that it replaced: {accounts}");
-            let advice =
-                "Delete its section in the voters' access file, or repeat paxbank replace as an administrator.";
+            // The site may have been stolen, and deleting its section would confirm the thief's replacements too.
+            let advice = "If a replacement is genuine, repeat its paxbank replace as an administrator. Otherwise, run \
+                          paxbank reopen.";
             findings.warning(Fault::ForwardingWaits, &subject, message, advice);
         } else {
             let message =
