@@ -430,12 +430,14 @@ pub enum StoreError {
         path: String,
     },
     /// The server may lose acknowledged writes, or lacks a feature that a store needs.
-    #[error("{address} is not a safe store: {}; {}", list_settings(settings), settings_advice(settings))]
+    #[error("{address} is not a safe store: {}; {}", list_settings(settings), settings_advice(settings, fix.as_deref()))]
     Unsafe {
         /// The server.
         address: String,
         /// Settings with wrong values, at least one.
         settings: Vec<UnsafeSetting>,
+        /// The steps that correct these settings, if the operator can change them.
+        fix: Option<String>,
     },
     /// The server rejects the node's user or password.
     #[error("{address} denies access to this node: {what}")]
@@ -474,7 +476,7 @@ pub struct UnsafeSetting {
     pub name: String,
     /// The present value.
     pub found: String,
-    /// The value that a store needs. For the last setting of a list, this also contains advice for all of them.
+    /// The value that a store needs.
     pub needed: String,
 }
 
@@ -492,14 +494,15 @@ fn gap_advice(archive: Option<&str>) -> String {
     }
 }
 
-fn list_settings(settings: &[UnsafeSetting]) -> String {
+/// Returns the present and the needed value of each setting.
+pub(crate) fn list_settings(settings: &[UnsafeSetting]) -> String {
     let one =
         |UnsafeSetting { name, found, needed }: &UnsafeSetting| format!("{name} is {found}, and must be {needed}");
     settings.iter().map(one).collect::<Vec<_>>().join("; ")
 }
 
-fn settings_advice(settings: &[UnsafeSetting]) -> &'static str {
-    match settings.first().map(|setting| setting.name.as_str()) {
+fn settings_advice(settings: &[UnsafeSetting], fix: Option<&str>) -> String {
+    let last_step = match settings.first().map(|setting| setting.name.as_str()) {
         Some("role") => {
             "use the address of the master. Promoting a replica is like losing a disk: it may lack the latest writes, \
              unless the node has waited for it with --redis-replicas"
@@ -510,7 +513,8 @@ fn settings_advice(settings: &[UnsafeSetting]) -> &'static str {
         }
         Some("redis_version" | "cluster_enabled") => "use another Redis server",
         _ => "then start the node again",
-    }
+    };
+    fix.map_or_else(|| last_step.to_owned(), |fix| format!("{fix}; {last_step}"))
 }
 
 impl StoreError {

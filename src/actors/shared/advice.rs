@@ -3,7 +3,7 @@
 use crate::ledger::effect::HaltReason;
 use crate::ledger::members::ENDED_STORE;
 use crate::paxos::handshake::LinkRefusal;
-use crate::store::StoreError;
+use crate::store::{StoreError, list_settings};
 use crate::types::NodeId;
 use crate::types::shell::paxbank;
 use crate::wire::remarks::is_about_restore;
@@ -30,13 +30,9 @@ pub(crate) fn store_error_lines(error: &StoreError) -> String {
         return format!("{finding}\n{}.", advice.replace(". ", ".\n"));
     }
 
-    // The advice is part of the needed value of the last setting.
-    let text = store_error_text(error);
-    let StoreError::Unsafe { settings, .. } = error else { return text };
-    let Some((_, advice)) = settings.last().and_then(|last| last.needed.split_once("; ")) else { return text };
-    let Some((finding, _)) = text.split_once(&format!("; {advice}")) else { return text };
-
-    let steps = advice.replace(": (1) `", ":\n  (1) `").replace("`, (", "`\n  (").replace("` with", "`\n      with");
+    let StoreError::Unsafe { address, settings, fix: Some(fix) } = error else { return store_error_text(error) };
+    let finding = format!("{address} is not a safe store: {}", list_settings(settings));
+    let steps = fix.replace(": (1) `", ":\n  (1) `").replace("`, (", "`\n  (").replace("` with", "`\n      with");
     format!("{finding}.\nWith these settings, Redis can lose approved payments; {steps}.\nThen start the node again.")
 }
 

@@ -206,7 +206,7 @@ pub(super) fn unsafe_role(address: &RedisAddress, found: &str) -> StoreError {
 
 fn unsafe_error(address: &RedisAddress, name: &str, found: &str, needed: String) -> StoreError {
     let setting = UnsafeSetting { name: name.to_owned(), found: found.to_owned(), needed };
-    StoreError::Unsafe { address: address.to_string(), settings: vec![setting] }
+    StoreError::Unsafe { address: address.to_string(), settings: vec![setting], fix: None }
 }
 
 #[cfg(test)]

@@ -2,7 +2,7 @@
 
 use super::connection::{CallKind, RedisConnection};
 use super::{PREFIXES, RedisAddress, RedisMemory, RedisStore};
-use crate::store::{StoreError, UnsafeSetting};
+use crate::store::StoreError;
 use crate::types::NodeId;
 
 impl RedisStore {
@@ -20,17 +20,8 @@ impl RedisStore {
     /// # Errors
     /// Like [`RedisStore::fault`].
     pub fn faults(address: &RedisAddress) -> Result<Vec<StoreError>, StoreError> {
-        let Some(StoreError::Unsafe { address, settings }) = Self::fault(address)? else { return Ok(Vec::new()) };
-        // The advice is appended to the needed value of the last setting, after a semicolon.
-        let advice = settings.last().and_then(|last| last.needed.split_once("; ")).map(|(_, advice)| advice.to_owned());
-        let single_error = |mut setting: UnsafeSetting| {
-            if let Some(advice) = &advice
-                && !setting.needed.contains("; ")
-            {
-                setting.needed = format!("{}; {advice}", setting.needed);
-            }
-            StoreError::Unsafe { address: address.clone(), settings: vec![setting] }
-        };
+        let Some(StoreError::Unsafe { address, settings, fix }) = Self::fault(address)? else { return Ok(Vec::new()) };
+        let single_error = |one| StoreError::Unsafe { address: address.clone(), settings: vec![one], fix: fix.clone() };
         Ok(settings.into_iter().map(single_error).collect())
     }
 

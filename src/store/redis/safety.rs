@@ -254,7 +254,8 @@ impl RedisConnection {
 
         let sentinel = self.sentinel_setting(address, info)?;
         if settings.is_empty() {
-            return Ok(sentinel.map(|one| StoreError::Unsafe { address: address.to_string(), settings: vec![one] }));
+            let error = |one| StoreError::Unsafe { address: address.to_string(), settings: vec![one], fix: None };
+            return Ok(sentinel.map(error));
         }
         let server = self.server(address, info);
         let old_log = if info.has_log() { OldLog::Replaceable } else { self.old_log(&server) };
@@ -445,11 +446,6 @@ fn reject_or_warn(address: &RedisAddress, fault: Option<StoreError>, warned: &mu
     }
 }
 
-/// Appends the advice to the last setting.
-fn with_advice(address: &RedisAddress, mut settings: Vec<UnsafeSetting>, advice: &str) -> StoreError {
-    if let Some(last) = settings.last_mut() {
-        last.needed.push_str("; ");
-        last.needed.push_str(advice);
-    }
-    StoreError::Unsafe { address: address.to_string(), settings }
+fn with_advice(address: &RedisAddress, settings: Vec<UnsafeSetting>, fix: &str) -> StoreError {
+    StoreError::Unsafe { address: address.to_string(), settings, fix: Some(fix.to_owned()) }
 }
