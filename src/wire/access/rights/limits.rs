@@ -8,29 +8,34 @@ use crate::types::{AccountId, Amount, SumError, Unit, UnitTable};
 use crate::wire::access::bank_facts::BankFacts;
 use crate::wire::client::Transfer;
 
-/// The largest amount in a unit that none of a client's limits covers.
-const NOT_COVERED: Amount = Amount::ZERO;
-
 impl Grants {
     /// Returns true if the client has a limit in any unit. It may then pay only in the units that its limits cover.
     fn has_limits(&self) -> bool {
         self.most.is_some() || !self.written_most.is_empty()
     }
 
-    /// Returns the largest amount of one transfer in the bank's own unit, or `None` if the client has no limits.
-    pub fn most_in(&self, unit: Unit) -> Option<Amount> {
+    /// Returns the smallest of the limits that cover the bank's own unit.
+    fn own_limit(&self, unit: Unit) -> Option<Amount> {
         let written = self.written_most.iter().filter_map(|written| read_limit(unit, written).ok());
-        self.has_limits().then(|| written.chain(self.most).min().unwrap_or(NOT_COVERED))
+        written.chain(self.most).min()
     }
 
-    /// Returns the largest amount of one transfer in a further unit, or `None` if the client has no limits. Only a limit
-    /// that names this unit covers it.
-    pub fn most_in_further(&self, unit: Unit) -> Option<Amount> {
+    /// Returns the smallest of the limits that cover a further unit, which are only those that name it.
+    fn further_limit(&self, unit: Unit) -> Option<Amount> {
         let naming = self.written_most.iter().filter(|written| {
             written.trim_matches(|c: char| !c.is_ascii_alphabetic()).eq_ignore_ascii_case(unit.name())
         });
-        let written = naming.filter_map(|written| read_limit(unit, written).ok());
-        self.has_limits().then(|| written.min().unwrap_or(NOT_COVERED))
+        naming.filter_map(|written| read_limit(unit, written).ok()).min()
+    }
+
+    /// Returns the largest amount of one transfer in the bank's own unit, or `None` if the client has no limits.
+    pub fn most_in(&self, unit: Unit) -> Option<Amount> {
+        self.has_limits().then(|| self.own_limit(unit).unwrap_or(Amount::ZERO))
+    }
+
+    /// Returns the largest amount of one transfer in a further unit, or `None` if the client has no limits.
+    pub fn most_in_further(&self, unit: Unit) -> Option<Amount> {
+        self.has_limits().then(|| self.further_limit(unit).unwrap_or(Amount::ZERO))
     }
 
     /// Returns the largest amount of one transfer out of an account.
@@ -45,14 +50,13 @@ impl Grants {
         let most_of = |from| units.further_of(from).and_then(|unit| self.most_in_further(unit)).unwrap_or(most_own);
         let too_large = transfers.iter().find(|Transfer(_, from, _, amount)| *amount > most_of(*from));
         let Some(Transfer(_, from, _, amount)) = too_large else { return Ok(()) };
-        Err(Denial::Limit(self.limit_text(&units, units.of(*from), most_of(*from), *amount)))
+        Err(Denial::Limit(self.limit_text(&units, units.of(*from), *amount)))
     }
 
     /// Explains why the limit `most` in this unit does not allow an amount.
-    fn limit_text(&self, units: &UnitTable, unit: Unit, most: Amount, amount: Amount) -> String {
-        let is_invalid = |written: &str| units.iter().all(|unit| read_limit(unit, written).is_err());
-        let is_covered = most != NOT_COVERED || unit == units.own() && self.most == Some(most);
-        if is_covered {
+    fn limit_text(&self, units: &UnitTable, unit: Unit, amount: Amount) -> String {
+        let limit = if unit == units.own() { self.own_limit(unit) } else { self.further_limit(unit) };
+        if let Some(most) = limit {
             return format!(
                 "may transfer at most {} at a time, but the request is for {}",
                 unit.show(most),
@@ -60,6 +64,7 @@ impl Grants {
             );
         }
 
+        let is_invalid = |written: &str| units.iter().all(|unit| read_limit(unit, written).is_err());
         match self.written_most.iter().find(|written| unit == units.own() && is_invalid(written)) {
             Some(written) => format!(
                 "may transfer nothing, because its limit {written:?} in the access file is not an amount in the unit \

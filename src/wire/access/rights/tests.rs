@@ -82,7 +82,11 @@ fn u6_a_limit_applies_in_its_own_unit_and_allows_no_other() {
             .contains("at most 500 PTS at a time, but the request is for 501 PTS")
     );
     assert!(allow(&till, "usd-shop@A", 1).unwrap_err().starts_with("may not transfer USD"), "40.00 is in EUR");
+    till.most = Some(Amount::ZERO);
+    assert!(allow(&till, "card@A", 1).unwrap_err().contains("at most 0.00 EUR"), "the smallest limit counts");
     till.most = None;
+    till.written_most = vec!["0.00".into()];
+    assert!(allow(&till, "card@A", 1).unwrap_err().contains("at most 0.00 EUR"));
     till.written_most = vec!["500 PTS".into()];
     assert!(allow(&till, "card@A", 1).unwrap_err().starts_with("may not transfer EUR"));
     till.written_most = vec!["500 PTS".into(), "40 CHF".into()];
