@@ -207,8 +207,14 @@ export function pagedList({ filters, query, read, show, empty, csv, refresh }) {
     const previous = el('button', { disabled: true, click: () => turn(number - 1, true) }, 'Previous');
     const next = el('button', { disabled: true, click: () => turn(number + 1, true) }, 'Next');
     const time = el('span');
-    const age = el('p', { class: 'as-of' }, time, el('button', { class: 'small', click: refresh ?? (() => turn(0)) }, 'Refresh'));
+    const age = ageLine(time, refresh ?? (() => turn(0)));
     const save = csv && downloadButton(csv, () => valuesOf(form));
     turn(0);
     return { form, age, element: el('section', {}, form, age, warning, rows, el('p', { class: 'pager' }, previous, place, next, save)) };
 }
+
+/**
+ * Returns the line of a view that does not follow the ledger, with the time of its reading and a button to read it again.
+ * @type {(time: unknown, refresh: () => void) => HTMLElement}
+ */
+export const ageLine = (time, refresh) => el('p', { class: 'as-of' }, time, el('button', { class: 'small', click: refresh }, 'Refresh'));

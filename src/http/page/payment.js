@@ -4,9 +4,10 @@ import { classify } from './answers.js';
 import { ask, Failed, keepTrying } from './ask.js';
 import { printSlip } from './counter/printer.js';
 import { accountsOn, copyOf } from './counter/receipt.js';
+import { nowMs } from './days.js';
 import { accountLink, count, el, isolated, lineUp, moment, put, released, sentence, sum, unbroken } from './dom.js';
 import { isId, timeOf } from './ids.js';
-import { badge } from './list.js';
+import { ageLine, badge } from './list.js';
 import { lookUpPayment, readBalance } from './lookup.js';
 import { wholePayments } from './payments.js';
 import { refundActions, refundList, refundsOf } from './refund.js';
@@ -17,10 +18,11 @@ import { notice } from './warnings.js';
 /** Whoever sent a payment that is looked up may still have an attempt on its way. */
 const readingOf = (outcome) => classify(200, outcome, true);
 
-export function payment(root, { rest: name, query, rights, site }) {
+export function payment(root, visit) {
+    const { rest: name, query, rights, site } = visit;
     const title = el('h1', {}, 'Payment');
     const found = el('div', { role: 'status' }, el('p', {}, 'Searching…'));
-    root.append(title, found);
+    put(root, title, found);
 
     const search = async () => {
         if (!isId(name)) {
@@ -44,8 +46,8 @@ export function payment(root, { rest: name, query, rights, site }) {
         put(found, notice(told, more), length ? articles : el('p', {}, 'No payment with the order number ', isolated(name), ' was found.'));
 
         // A single payment has the page's heading in its own header.
-        if (length === 1) put(root, found);
-        else if (length) put(title, count(length, 'payment'), ' ', el('small', {}, isolated(name)));
+        put(root, length !== 1 && title, ageLine(`As of ${moment(nowMs())} `, () => payment(root, visit)), found);
+        if (length > 1) put(title, count(length, 'payment'), ' ', el('small', {}, isolated(name)));
     });
 }
 
