@@ -29,8 +29,15 @@ async function retail(test, options) {
         await says(page.locator('h1'), heading);
     };
 
+    const haveSameChain = async () => {
+        const { A, B, C } = (await get(at, '/v1/status')).nodes;
+        return A.height === B.height && B.height === C.height;
+    };
+
     /** Cuts or heals the links of a site, and waits until that site has noticed. */
     const setLinks = async (site, action) => {
+        // A block is settled once a majority has it, so the third site may still lack it.
+        if (action === 'cut') await until(haveSameChain);
         for (const other of 'ABC'.replace(site, '')) await fetch(`${at}/demo/links/${other}/${site}/${action}`, { method: 'POST' });
         await until(async () => (await get(at, '/v1/status')).nodes[site].peers_up?.length === (action === 'cut' ? 0 : 2));
     };
@@ -170,6 +177,17 @@ test('downloads, forms and messages', async (test) => {
         await show('report', 'Report');
         await says(page.locator('.as-of'), 'As of');
         await check(page, 'report-age');
+    });
+
+    await test.test('a payment says how old it is, and a refresh shows the refund of another till', async () => {
+        const { id } = await pay('card-77@A', 'sales@A', 300);
+        await show(`payments/${id}`, 'Sale');
+        await says(page.locator('.as-of'), /^As of .*\d\d:\d\d/);
+        await check(page, 'payment-age');
+
+        await approve(at, '/v1/refunds?wait=settled', { of: id, from: 'card-77@A', amount: 100, reference: 'elsewhere' });
+        await press(page, 'Refresh');
+        await says(page.locator('.balance'), 'Partly refunded');
     });
 });
 
