@@ -169,7 +169,8 @@ function failure({ own: [{ from, ballot, height }], answers, rival, isCutShort }
 
     if (rival && has(rival, 'COMMIT')) return `${rival.own[0].from} has decided block ${height}, with ballot ${rival.own[0].ballot}.`;
     if (rival) return `${rival.own[0].from} has begun a round with the higher ballot ${rival.own[0].ballot}.`;
-    return isCutShort ? `${from} went off before a decision was recorded.` : `${from} has given this round up.`;
+    if (isCutShort) return `${from} went off before a decision was recorded.`;
+    return `${from} has given this round up, because it did not get the votes of a majority.`;
 }
 
 /** @param {Replay} recovery */

@@ -141,7 +141,7 @@ class Reader {
             assert.ok(ballot.localeCompare(this.first.ballot, 'en', { numeric: true }) > 0);
             assert.ok(this.all.some((one) => fits(one, { from, ballot, height: this.first.height })));
         }],
-        [/has given this round up/, () => {}],
+        [/has given this round up, because/, () => assert.deepEqual(this.named('COMMIT'), [])],
         [/^(\w) has restarted/, (from) => {
             // The visitor revives a node only after everything else is replayed.
             this.tell({ from, name: 'START' });

@@ -152,6 +152,20 @@ test('a ballot without votes has failed, even if its proposer passes on the same
     assert.deepEqual(steps.map(({ name }) => name), ['ACCEPT', 'NACK', 'No decision']);
 });
 
+test('a ballot without a rival has failed because its proposer went off, or got no majority', () => {
+    const prepare = (number, ballot) => ({ name: 'PREPARE', from: 'A', to: 'B', number, at_ms: number, ballot, height: 6 });
+    const lastWords = (end) => {
+        const recording = new Recording();
+        recording.add([prepare(1, '6.A')], NODES);
+        end(recording);
+        recording.take(0);
+        return narrate(recording.take(60_000)[0]).steps.at(-1).text;
+    };
+
+    assert.match(lastWords((recording) => recording.markOff('A')), /^A went off before a decision/);
+    assert.match(lastWords((recording) => recording.add([prepare(2, '7.A')], NODES)), /did not get the votes of a majority/);
+});
+
 test('a refusal is a round without a block, and takes no part in the next replay', async (test) => {
     const { at } = await demo(test);
     const page = await open(test, at);
