@@ -2,7 +2,7 @@ use super::*;
 use std::sync::Arc;
 
 use crate::ledger::effect::Slot;
-use crate::ledger::{Action, Block, LogOffer, Operation, Run};
+use crate::ledger::{Action, Block, LEVEL_NEWEST, LogOffer, Operation, Run};
 use crate::paxos::{
     Accept, Accepted, Commit, Idle, Nack, NackKind, Prepare, Promise, ReconcileAck, ReconcileRequest, Refused,
 };
@@ -111,6 +111,17 @@ fn a_peer_gets_votes_for_other_proposers() {
     let vote = accepted(Ballot { round: 1, node: node("C") });
     assert_eq!(a.send(vote.clone()), [act(LinkAction::Send(vote.clone()))]);
     assert_eq!(a.receive(vote.clone()), [act(LinkAction::Deliver(vote))]);
+}
+
+#[test]
+fn a_link_ends_when_the_chain_gets_a_level_that_its_version_cannot_carry() {
+    let needed = protocol_for(LEVEL_NEWEST);
+    for (version, stays) in [(needed - 1, false), (needed, true)] {
+        let mut link = Link { version, ..up() };
+
+        assert_eq!(link.set_level(LEVEL_NEWEST).is_empty(), stays);
+        assert_eq!(link.is_up(), stays);
+    }
 }
 
 #[test]

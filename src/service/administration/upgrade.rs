@@ -348,3 +348,30 @@ fn levels(status: &Status) -> Result<&Levels, Failure> {
         failure(FailureCode::NotReady, message)
     })
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_level_above_the_baseline_waits_for_each_node_that_has_not_shown_that_it_reads_it() {
+        let [upgraded, older, unseen]: [NodeId; 3] = ["A", "B", "C"].map(|name| name.parse().unwrap());
+        let next = LEVEL_BASELINE + 1;
+        let levels = serde_json::json!({ "chain": 1, "read": { "A": next, "B": LEVEL_BASELINE } });
+        let levels: Levels = serde_json::from_value(levels).unwrap();
+        let check = |level, nodes: &[NodeId]| check_nodes_read(level, nodes.iter(), &levels).is_ok();
+
+        assert!(check(LEVEL_BASELINE, &[upgraded, older, unseen]));
+        assert!(check(next, &[upgraded]));
+        assert!(!check(next, &[upgraded, older]));
+        assert!(!check(next, &[upgraded, unseen]));
+    }
+
+    #[test]
+    fn a_client_gets_a_chain_only_if_it_can_read_its_level() {
+        let needed = client_protocol_for(LEVEL_NEWEST);
+
+        assert!(check_client_reads("the chain", LEVEL_NEWEST, needed).is_ok());
+        assert!(check_client_reads("the chain", LEVEL_NEWEST, needed - 1).is_err());
+    }
+}

@@ -3,7 +3,7 @@
 use crate::ledger::node::home::Home;
 use crate::ledger::node::home::tests::sites::{Sites, account, outcomes, payment};
 use crate::ledger::node::home::tests::{node, ticket};
-use crate::ledger::{Change, Details, Float, LEVEL_NEWEST, Leg, Manner, Order, RepetitionFacts};
+use crate::ledger::{Change, Details, Float, LEVEL_NEWEST, Leg, Manner, Order, Paid, RepetitionFacts};
 use crate::types::Amount;
 
 const ANN: &str = "ann@A";
@@ -74,6 +74,22 @@ fn a12_a_payment_or_hold_gets_only_what_the_debts_leave() {
         assert_eq!(decide(sites.at("A"), &[hold(5, 13)]), ["insufficient_funds"]);
         assert_eq!(outcomes(&sites.at("A").submit_legs([ticket(0)], &[sale(6, ANN, 12)], false)), ["approved"]);
     });
+}
+
+#[test]
+fn a12_a_refund_gets_only_what_the_debts_leave() {
+    for (amount, expected) in [(13, "insufficient_funds"), (12, "approved")] {
+        run(3, |sites| {
+            let (by, paid) = (account("bob@A"), Amount::new(20));
+            let mut refund = transfer(3, ANN, "bob@A", amount);
+            refund.payment.details.refund_of = Some(9.into());
+            refund.payment.past.reached = sites.running("A").bank().height();
+            refund.payment.past.paid =
+                Some(Paid { by, amount: paid, refunded: Amount::ZERO, by_this: false, pack_mark: None });
+
+            assert_eq!(decide(sites.at("A"), &[refund]), [expected]);
+        });
+    }
 }
 
 #[test]

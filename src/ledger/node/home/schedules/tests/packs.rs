@@ -451,7 +451,7 @@ fn p10_a_rule_cannot_lose_its_packs_by_accident_or_end_renewals() {
 }
 
 #[test]
-fn p12_older_clients_see_a_load_as_an_ordinary_payment() {
+fn p12_a_load_is_an_ordinary_payment_below_the_level_of_packs() {
     for schedule in [Schedule::Packs, Schedule::Load(End::At(END)), Schedule::Unload(End::Never)] {
         let mut details = Details { schedule: Some(schedule.into()), ..Details::default() };
         assert_eq!(details.level(), LEVEL_WITH_PACKS);

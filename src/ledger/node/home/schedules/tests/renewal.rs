@@ -130,7 +130,7 @@ fn g5_each_site_is_heard_only_once_and_before_any_card_expires() {
 }
 
 #[test]
-fn g2_older_clients_see_a_load_as_an_ordinary_payment() {
+fn g2_a_load_is_an_ordinary_payment_below_the_level_of_renewals() {
     let mut details = Details { schedule: Some(Schedule::Renewal(END).into()), ..Details::default() };
     assert_eq!(details.level(), LEVEL_WITH_RENEWALS);
     details.leave_out_above(LEVEL_WITH_METADATA);

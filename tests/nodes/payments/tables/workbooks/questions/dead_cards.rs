@@ -94,6 +94,7 @@ async fn only_a_column_that_shows_dead_cards_stops_a_file() {
         ("Ablauf", "20200131|20990131", true),
         ("Ablauf", &long_file, true),
         ("Deactivation", "2020-01-31 10:00|2099-01-31 10:00", true),
+        ("Ablauf", "31.01.2020 10:00 Uhr|31.01.2099 10:00 Uhr", true),
         ("Valid until", "2099-01-31", true),
         ("State", "CA|FROZEN", true),
         ("Comment", "Blocked (fraud)", true),
