@@ -329,7 +329,7 @@ impl Interactive {
     }
 
     /// Checks that the bank has a node.
-    fn known(&self, node: NodeId) -> Result<NodeId, CommandFailure> {
+    pub fn known(&self, node: NodeId) -> Result<NodeId, CommandFailure> {
         if self.genesis.nodes().contains(&node) {
             return Ok(node);
         }

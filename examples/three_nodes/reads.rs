@@ -18,12 +18,11 @@ use crate::report::{outcome_json, outcome_text};
 impl Interactive {
     /// Returns the balance of an account, as its home knows it.
     pub async fn balance(&self, account: AccountId) -> Result<Finished, CommandFailure> {
-        let home = self.running(account.home()).map_err(|mut failure| {
-            if failure.code == "unknown_node" {
-                failure.message.push_str(&format!("\nAn account is written NAME@SITE, such as {}@A.", account.name()));
-            }
+        let home = self.known(account.home()).map_err(|mut failure| {
+            failure.message.push_str(&format!("\nAn account is written NAME@SITE, such as {}@A.", account.name()));
             failure
         })?;
+        self.running(home)?;
         let view = self.view(home).await?;
         let Some(settled) = view.settled.get(&account).copied() else {
             let grounds = Grounds::new(Refusal::UnknownAccount { account }, view.height);

@@ -54,7 +54,7 @@ impl Key {
         Ok(text(request)?.map(|key| Self::read(key, FIRST_MS..wall_clock_ms() + DAY_MS)))
     }
 
-    /// Returns the key of any other request. An id may be of any age here, as in earlier releases.
+    /// Returns the key of any other request. An id may be of any age here.
     pub(in crate::http) fn of_any_age(request: &HttpRequest) -> Result<Option<Self>, Problem> {
         Ok(text(request)?.map(|key| Self::read(key, 0..wall_clock_ms() + DAY_MS)))
     }

@@ -10,6 +10,10 @@
 //! - the hashes of the genesis, of blocks and of states, and `Bank::check`;
 //! - the versions of the records in `store/record.rs`, and the formats of exports;
 //! - a home's choice of the details that its entries may have.
+//!
+//! Stored data also needs the stored form of a refusal, the defaults for missing fields of checkpoints and index rows,
+//! the records of keys at every level, and the reader of `whole_access` in a shop's files. The flag `--old-ids-to`, the
+//! console's `olderOrders` and the former readings of workbooks keep earlier orders from being paid again.
 
 /// The lowest level.
 pub const LEVEL_FIRST: u8 = 1;

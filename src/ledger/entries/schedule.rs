@@ -169,8 +169,7 @@ pub struct Refill {
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_stopped: bool,
     /// In a request: the time of the next refill, at most one period ahead. Without `start_ms`, a period begins there.
-    /// A time that has passed makes no refill earlier, so the request can be repeated. Nodes up to release 0.7.0 get no
-    /// such request.
+    /// A time that has passed makes no refill earlier, so the request can be repeated.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub wanted_next_ms: Option<u64>,
 }

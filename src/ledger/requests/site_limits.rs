@@ -121,7 +121,7 @@ pub struct AllowanceNotice {
     pub is_held: bool,
     /// The last entry that the limit `entries` allows now.
     pub last_seq: Seq,
-    /// The largest use of `daily` in any unit, in percent. Programs up to 0.6.0 do not send it.
+    /// The largest use of `daily` in any unit, in percent.
     #[serde(default)]
     pub daily_percent: u8,
     /// All backlogs that the voter knows.

@@ -15,6 +15,7 @@ use crate::cli::commands::shared::sending::{TypedAmount, parse_amount};
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::{CommandFailure, Finished, Output};
 use crate::client::{Client, ReadLevel};
+use crate::output::json::Code;
 use crate::types::{AccountId, Amount, NodeId, Unit};
 
 #[derive(Args)]
@@ -102,7 +103,7 @@ impl ShopFunding {
     fn describe(&self, account: &str, amount: Amount, row: &Value) -> String {
         let amount = self.unit.show(amount);
         match (row["error"]["message"].as_str(), row["loaded"].as_str()) {
-            _ if row["error"]["code"] == "conflict" => {
+            _ if row["error"]["code"] == Code::CONFLICT.name() => {
                 format!("{account} has had money before, and got no more. To refill it, use paxbank transfer.")
             }
             (Some(failure), _) => format!("{account} is not ready, so repeat the command. The cause: {failure}"),
