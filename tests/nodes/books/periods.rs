@@ -4,10 +4,11 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use paxos_banking::wire::wall_clock_ms;
 use serde_json::{Value, json};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 
-use crate::common::bank::{Bank, Stores};
+use crate::common::bank::{Bank, Stores, node};
 use crate::common::commands::{ends, succeeds};
+use crate::common::process::PATIENCE;
 use crate::common::proxy::Way;
 
 const BOOKS: [&str; 4] = ["report", "journal", "clearing", "payments --group-by till"];
@@ -71,7 +72,11 @@ async fn v11_an_absent_site_is_missing_only_from_the_periods_that_ended_after_it
 async fn v11_a_site_without_entries_counts_as_settled_after_any_voter_has_collected_its_log() {
     let mut bank = Bank::start(Stores::Redb, 1_000).await;
     let january = end_period().await;
-    bank.settled().await;
+    // Only the node that collects learns of it, and a busy machine can make it miss a site.
+    let began = Instant::now();
+    while !bank.client().settle(Some(node("A")), PATIENCE).await.unwrap().told.1.is_empty() {
+        assert!(began.elapsed() < PATIENCE, "A never hears all sites");
+    }
 
     bank.kill("C").await;
     assert_lack(&bank, &january, &[]).await;
