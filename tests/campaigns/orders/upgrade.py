@@ -29,6 +29,7 @@ class Upgrade:
         self.numbers = itertools.count()
         self.paid: dict[str, Json] = {}
         """The metadata of each approved sale, by its reference."""
+        self.sold_by_shop: set[str] = set()
 
     async def run(self) -> None:
         await self.cluster.start()
@@ -60,6 +61,8 @@ class Upgrade:
         """Loses all voters, while the shop sells on. Their only backup is older than the upgrade."""
         for voter in VOTERS:
             self.cluster.kill(voter)
+        # The voters' own sales are lost with them, because the backup lacks those.
+        self.paid = {reference: self.paid[reference] for reference in self.sold_by_shop}
         assert await self.sell(SHOP, SHOP, {"cashier": "8"}) == 200
 
         await self.cluster.run(f"restore before.jsonl --continue --voters {','.join(VOTERS)} --out restored.jsonl")
@@ -109,6 +112,8 @@ class Upgrade:
 
         if status == 200:
             self.paid[reference] = metadata
+            if site == SHOP:
+                self.sold_by_shop.add(reference)
         return status
 
     async def check_ledger(self) -> None:
