@@ -477,6 +477,6 @@ pub(crate) fn millis(duration: Duration) -> u64 {
 
 /// Returns the time `wait` after `moment`. Limits the wait to 30 years, which any clock can represent.
 pub(crate) fn moment_after(moment: Instant, wait: Duration) -> Instant {
-    const NEVER: Duration = Duration::from_secs(30 * 365 * 24 * 3_600);
+    const NEVER: Duration = Duration::from_hours(30 * 365 * 24);
     moment.checked_add(wait.min(NEVER)).unwrap_or(moment)
 }

@@ -8,7 +8,7 @@ use std::sync::OnceLock;
 use actix_web::{App, HttpRequest, HttpResponse, get, web};
 use serde_json::{Value, json};
 use utoipa::IntoParams as _;
-use utoipa::openapi::path::PathItem;
+use utoipa::openapi::path::{Parameter, PathItem};
 use utoipa::openapi::security::{Http, HttpAuthScheme, SecurityRequirement, SecurityScheme};
 use utoipa::openapi::{InfoBuilder, Object, OpenApi, RefOr, Required, Schema};
 use utoipa_actix_web::AppExt as _;
@@ -70,7 +70,7 @@ pub(super) fn document() -> OpenApi {
     for (path, later) in LATER_PARAMETERS {
         let operations = api.paths.paths.get_mut(path).into_iter().flat_map(|item| [&mut item.get, &mut item.post]);
         for parameters in operations.flatten().filter_map(|operation| operation.parameters.as_mut()) {
-            parameters.sort_by_key(|parameter| later.iter().position(|name| parameter.name == *name));
+            parameters.sort_by_key(|parameter| later.iter().position(|name| name_of(parameter) == *name));
         }
     }
 
@@ -78,18 +78,20 @@ pub(super) fn document() -> OpenApi {
     let items = api.paths.paths.iter_mut().filter(|(path, _)| TILL_PATHS.iter().any(|first| path.starts_with(first)));
     for operation in items.flat_map(|(_, item)| [&mut item.get, &mut item.post]).flatten() {
         let parameters = operation.parameters.get_or_insert_default();
-        parameters.extend(TillHeader::into_params(|| None));
-        parameters
-            .sort_by_key(|parameter| matches!(parameter.name.as_str(), "give_up" | "metadata" | "metadata_columns"));
-        if parameters.iter().any(|parameter| parameter.name == "give_up") {
-            parameters.extend(SentHeader::into_params(|| None));
+        parameters.extend(TillHeader::into_params(|| None).into_iter().map(RefOr::T));
+        parameters.sort_by_key(|parameter| matches!(name_of(parameter), "give_up" | "metadata" | "metadata_columns"));
+        if parameters.iter().any(|parameter| name_of(parameter) == "give_up") {
+            parameters.extend(SentHeader::into_params(|| None).into_iter().map(RefOr::T));
             let paragraphs = operation.description.as_deref().into_iter().chain([REFERENCE_ADVICE]);
             operation.description = Some(paragraphs.collect::<Vec<_>>().join("\n\n"));
         }
     }
 
+    let operations = api.paths.paths.values_mut().flat_map(|item| [&mut item.get, &mut item.post]).flatten();
+    operations.filter_map(|operation| operation.parameters.as_mut()).flatten().for_each(merge_default);
+
     let release = api.paths.paths.get_mut("/v1/holds/{id}/release").and_then(|item| item.post.as_mut());
-    if let Some(body) = release.and_then(|operation| operation.request_body.as_mut()) {
+    if let Some(RefOr::T(body)) = release.and_then(|operation| operation.request_body.as_mut()) {
         body.required = Some(Required::False);
     }
 
@@ -108,6 +110,26 @@ pub(super) fn document() -> OpenApi {
     // Without an access file, no token is needed.
     api.security = Some(vec![SecurityRequirement::default(), SecurityRequirement::new("token", [""; 0])]);
     api
+}
+
+fn name_of(parameter: &RefOr<Parameter>) -> &str {
+    match parameter {
+        RefOr::T(parameter) => &parameter.name,
+        RefOr::Ref(reference) => &reference.ref_location,
+    }
+}
+
+/// Moves the default of a parameter into its list of values. utoipa adds it as a second schema of the type `object`,
+/// so that no value would fit both.
+fn merge_default(parameter: &mut RefOr<Parameter>) {
+    if let RefOr::T(Parameter { schema: Some(RefOr::T(schema)), .. }) = parameter
+        && let Schema::AllOf(both) = schema
+        && let [RefOr::T(Schema::Object(values)), RefOr::T(Schema::Object(extra))] = &both.items[..]
+    {
+        let mut merged = values.clone();
+        merged.default.clone_from(&extra.default);
+        *schema = Schema::Object(merged);
+    }
 }
 
 /// Merges a schema that consists of several types into one object. The document has always had it as one object, on

@@ -148,7 +148,7 @@ impl IdRangesFile {
         let bytes = fs::read(&path).unwrap_or_default();
         let mut file = Self { path, checksums: Vec::new() };
         let mut spans = Vec::new();
-        for (number, record) in bytes.chunks_exact(RECORD_BYTES).enumerate() {
+        for (number, record) in bytes.as_chunks::<RECORD_BYTES>().0.iter().enumerate() {
             let (content, stored_checksum) = record.split_at(CONTENT_BYTES);
             let checksum = file.next_checksum(content);
             let is_intact = checksum.to_le_bytes() == stored_checksum;

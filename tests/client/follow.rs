@@ -114,7 +114,7 @@ async fn all_nodes_may_be_away_for_a_while_and_one_that_hangs_or_is_behind_is_le
     let calls_to_drop = Arc::new(AtomicU64::new(0));
     let (mut respond, to_drop) = (growing(&blocks, &behind), calls_to_drop.clone());
     let a = bank.start("A", move |call| {
-        let drops = to_drop.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1)).is_ok();
+        let drops = to_drop.try_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1)).is_ok();
         if drops { vec![Act::Close] } else { respond(call) }
     });
     let welcome = bank.welcome("B");

@@ -10,7 +10,7 @@ use paxos_banking::store::{
     ArchivedRedis, Journal, RedisAddress, Store, StoreAddress, StoreError, Stream, Write, audit, recover,
 };
 use paxos_banking::types::{Epoch, Seq};
-use redb::{Database, ReadableDatabase, TableDefinition};
+use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition};
 
 use crate::common::redis::RedisServer;
 use crate::script::*;

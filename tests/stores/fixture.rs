@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use paxos_banking::store::memory::record_key;
 use paxos_banking::store::{Disk, RedbStore, Store, StoreError, Stream};
-use redb::{Database, ReadableDatabase, TableDefinition};
+use redb::{Database, ReadableDatabase, ReadableTable, TableDefinition};
 
 use crate::blocks_file;
 use crate::redis_fixture::RedisFixture;

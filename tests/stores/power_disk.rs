@@ -2,12 +2,12 @@
 //! can also damage synced sectors.
 
 use std::collections::BTreeMap;
-use std::io::{Error, Result};
+use std::io::{self, Error};
 use std::sync::{Arc, Mutex, MutexGuard};
 
 use paxos_banking::entropy::Entropy;
 use paxos_banking::store::redb::WalPlace;
-use redb::StorageBackend;
+use redb::{BackendError, StorageBackend};
 
 /// Disk operations.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -128,7 +128,7 @@ impl FileContent {
         }
     }
 
-    fn write(&mut self, offset: usize, data: &[u8]) -> Result<()> {
+    fn write(&mut self, offset: usize, data: &[u8]) -> io::Result<()> {
         let target = self.cached.get_mut(offset..offset + data.len()).ok_or_else(beyond_the_end)?;
         target.copy_from_slice(data);
         let last = (offset + data.len()).div_ceil(self.sector_bytes);
@@ -323,9 +323,13 @@ impl PowerDisk {
 }
 
 impl PowerFile {
-    fn operate<T>(&self, action: Action, operation: impl FnOnce(&mut FileContent) -> Result<T>) -> Result<T> {
+    fn operate<T>(
+        &self,
+        action: Action,
+        operation: impl FnOnce(&mut FileContent) -> io::Result<T>,
+    ) -> Result<T, BackendError> {
         let mut machine = self.disk.machine();
-        let no_power = || Err(Error::other("the disk has no power"));
+        let no_power = || Err(Error::other("the disk has no power").into());
         if machine.failed_at.is_some() {
             return no_power();
         }
@@ -339,7 +343,7 @@ impl PowerFile {
             _ => None,
         };
         let content = &mut machine.contents[self.file_kind as usize];
-        let Some(completes) = completes else { return operation(content) };
+        let Some(completes) = completes else { return Ok(operation(content)?) };
         if completes {
             operation(content)?;
         }
@@ -353,17 +357,17 @@ impl PowerFile {
 pub struct WalOn<F>(pub F, pub Option<F>);
 
 impl<F: StorageBackend + Clone> WalPlace for WalOn<F> {
-    fn open(&self) -> Result<Option<Box<dyn StorageBackend>>> {
+    fn open(&self) -> io::Result<Option<Box<dyn StorageBackend>>> {
         Ok(if self.0.len()? > 0 { Some(Box::new(self.0.clone())) } else { None })
     }
 
-    fn create(&self) -> Result<Box<dyn StorageBackend>> {
+    fn create(&self) -> io::Result<Box<dyn StorageBackend>> {
         self.0.set_len(0)?;
         Ok(Box::new(self.0.clone()))
     }
 
-    fn remove(&self) -> Result<()> {
-        self.0.set_len(0)
+    fn remove(&self) -> io::Result<()> {
+        Ok(self.0.set_len(0)?)
     }
 
     fn blocks(&self) -> Option<Box<dyn WalPlace>> {
@@ -372,11 +376,11 @@ impl<F: StorageBackend + Clone> WalPlace for WalOn<F> {
 }
 
 impl StorageBackend for PowerFile {
-    fn len(&self) -> Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         self.operate(Action::Read, |content| Ok(content.cached.len() as u64))
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let offset = usize::try_from(offset).unwrap();
         self.operate(Action::Read, |content| {
             let bytes = content.cached.get(offset..offset + out.len()).ok_or_else(beyond_the_end)?;
@@ -385,7 +389,7 @@ impl StorageBackend for PowerFile {
         })
     }
 
-    fn set_len(&self, length: u64) -> Result<()> {
+    fn set_len(&self, length: u64) -> Result<(), BackendError> {
         let length = usize::try_from(length).unwrap();
         self.operate(Action::Resize, |content| {
             content.resize(length);
@@ -393,14 +397,14 @@ impl StorageBackend for PowerFile {
         })
     }
 
-    fn sync_data(&self) -> Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         self.operate(Action::Sync, |content| {
             content.sync();
             Ok(())
         })
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let offset = usize::try_from(offset).unwrap();
         self.operate(Action::Write, |content| content.write(offset, data))
     }

@@ -13,7 +13,7 @@ use paxos_banking::store::{
     recover,
 };
 use paxos_banking::types::{Amount, Height};
-use redb::StorageBackend;
+use redb::{BackendError, StorageBackend};
 
 use crate::archived_fixture::{GrowingChain, tidy};
 use crate::blocks_file;
@@ -32,27 +32,27 @@ impl CountingFile {
 }
 
 impl StorageBackend for CountingFile {
-    fn len(&self) -> std::io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.0.0.lock().unwrap().len() as u64)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> std::io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let offset = usize::try_from(offset).unwrap();
         out.copy_from_slice(&self.0.0.lock().unwrap()[offset..offset + out.len()]);
         self.0.1.fetch_add(out.len() as u64, Ordering::Relaxed);
         Ok(())
     }
 
-    fn set_len(&self, len: u64) -> std::io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         self.0.0.lock().unwrap().resize(usize::try_from(len).unwrap(), 0);
         Ok(())
     }
 
-    fn sync_data(&self) -> std::io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         Ok(())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> std::io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let offset = usize::try_from(offset).unwrap();
         self.0.0.lock().unwrap()[offset..offset + data.len()].copy_from_slice(data);
         Ok(())

@@ -1,11 +1,11 @@
 //! Tests of the embedded store on a failing disk. Each single operation fails once, with and without a loss of power.
 
-use std::io::{Error, Result};
+use std::io::Error;
 use std::sync::{Arc, Mutex};
 
 use paxos_banking::effect::{Record, Slot};
 use paxos_banking::store::{RedbStore, Store, StoreError, recover};
-use redb::StorageBackend;
+use redb::{BackendError, StorageBackend};
 
 use crate::power_disk::WalOn;
 use crate::redb_file::Wal;
@@ -39,15 +39,15 @@ struct FailingDisk(Arc<Mutex<DiskState>>);
 struct FailingFile(FailingDisk, usize);
 
 impl FailingFile {
-    fn operate<T>(&self, action: impl FnOnce(&mut FileContent) -> T) -> Result<T> {
+    fn operate<T>(&self, action: impl FnOnce(&mut FileContent) -> T) -> Result<T, BackendError> {
         let mut disk_state = self.0.0.lock().unwrap();
         disk_state.operations += 1;
         let fails = disk_state.fails_at == Some(disk_state.operations);
         if disk_state.ends_at.is_some_and(|end| end <= disk_state.operations) || fails && !disk_state.done {
-            return Err(Error::other("the disk had a fault"));
+            return Err(Error::other("the disk had a fault").into());
         }
         let done = action(&mut disk_state.files[self.1]);
-        if fails { Err(Error::other("the disk had a fault, or so it says")) } else { Ok(done) }
+        if fails { Err(Error::other("the disk had a fault, or so it says").into()) } else { Ok(done) }
     }
 }
 
@@ -64,46 +64,46 @@ impl FailingDisk {
 }
 
 impl StorageBackend for FailingFile {
-    fn len(&self) -> Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         self.operate(|content| content.cached.len() as u64)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let offset = usize::try_from(offset).unwrap();
         self.operate(|content| out.copy_from_slice(&content.cached[offset..offset + out.len()]))
     }
 
-    fn set_len(&self, length: u64) -> Result<()> {
+    fn set_len(&self, length: u64) -> Result<(), BackendError> {
         self.operate(|content| content.cached.resize(usize::try_from(length).unwrap(), 0))
     }
 
-    fn sync_data(&self) -> Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         self.operate(|content| content.durable = content.cached.clone())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let offset = usize::try_from(offset).unwrap();
         self.operate(|content| content.cached[offset..offset + data.len()].copy_from_slice(data))
     }
 }
 
-fn open(disk: &FailingDisk) -> std::result::Result<RedbStore, StoreError> {
+fn open(disk: &FailingDisk) -> Result<RedbStore, StoreError> {
     open_with(disk, 3)
 }
 
 /// Opens the store. `half_pages` is the size of each half of the log.
-fn open_with(disk: &FailingDisk, half_pages: u64) -> std::result::Result<RedbStore, StoreError> {
+fn open_with(disk: &FailingDisk, half_pages: u64) -> Result<RedbStore, StoreError> {
     let [database, wal, blocks] = [0, 1, 2].map(|number| FailingFile(disk.clone(), number));
     RedbStore::on_backends("disk", move || database.clone(), WalOn(wal, Some(blocks)), half_pages)
 }
 
 /// Runs a step, and repeats it once if its error allows this.
-fn retry_once<T>(mut step: impl FnMut() -> std::result::Result<T, StoreError>) -> std::result::Result<T, StoreError> {
+fn retry_once<T>(mut step: impl FnMut() -> Result<T, StoreError>) -> Result<T, StoreError> {
     step().or_else(|error| if error.may_be_retried() { step() } else { Err(error) })
 }
 
 /// Runs the script. Each step is repeated once if its error allows this.
-fn run_script_with_retries(disk: &FailingDisk) -> std::result::Result<RedbStore, StoreError> {
+fn run_script_with_retries(disk: &FailingDisk) -> Result<RedbStore, StoreError> {
     let mut store = open(disk)?;
     let mut journal = retry_once(|| recover(&mut store, &options()))?.journal;
     for records in script() {

@@ -15,7 +15,7 @@ use crate::wire::access_status::BackupProgress;
 const NAME_PREFIX: &str = "backup";
 
 /// The time within which a backup must have a new block.
-const COPY_WITHIN: Duration = Duration::from_secs(10 * 60);
+const COPY_WITHIN: Duration = Duration::from_mins(10);
 
 /// The time within which a backup must have returned to a node that has become ready.
 const RETURN_WITHIN: Duration = Duration::from_secs(60);

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use tracing::warn;
 
 /// Time between two reminders of the same problem.
-const REMINDER_INTERVAL: Duration = Duration::from_secs(15 * 60);
+const REMINDER_INTERVAL: Duration = Duration::from_mins(15);
 
 /// The warning about a problem that is noticed again and again. It is logged once, with a rare reminder, and with a
 /// line at its end.

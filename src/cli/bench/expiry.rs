@@ -24,7 +24,7 @@ use crate::wire::wall_clock_ms;
 pub(super) const ORDERS_IN_FLIGHT: usize = 1_000;
 
 /// Time limit for a request, and for all work. It is also the grace while the ends are set.
-const WITHIN: Duration = Duration::from_secs(6 * 3_600);
+const WITHIN: Duration = Duration::from_hours(6);
 
 /// Pause between two looks at the moved money.
 const POLL: Duration = Duration::from_millis(100);

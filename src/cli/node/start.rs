@@ -33,7 +33,7 @@ use crate::types::{NodeId, nodes_text};
 const LISTEN_FIRST: Duration = Duration::from_secs(1);
 
 /// A duration that no process reaches.
-const NEVER: Duration = Duration::from_secs(100 * 365 * 24 * 3_600);
+const NEVER: Duration = Duration::from_hours(100 * 365 * 24);
 
 /// Binds the ports, opens and prepares the store, and starts the node and its HTTP server.
 pub(super) async fn start(

@@ -1,7 +1,6 @@
 //! Reports the node's state to systemd, if it runs as a service with `Type=notify`. Does nothing if the environment has
 //! no `NOTIFY_SOCKET`.
 
-use std::convert::Infallible;
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::Duration;
 
@@ -45,9 +44,9 @@ impl Supervisor {
 
     /// Reports that the node is ready, and then regularly that it is alive, as long as its roles respond. A slow disk
     /// does not matter.
-    pub(super) async fn watch(&self, server: &Server) -> Infallible {
+    pub(super) async fn watch(&self, server: &Server) -> ! {
         if self.to.is_none() {
-            return std::future::pending().await;
+            std::future::pending::<!>().await;
         }
         // A baby (a node with a new store) may have to wait for other nodes for hours. This is not a failed start.
         self.notify("READY=1");
@@ -95,4 +94,4 @@ impl Supervisor {
 }
 
 /// Signs of life, which are sent until this value is dropped.
-pub(super) struct KeepAlive(#[expect(dead_code, reason = "only dropping it matters")] mpsc::Sender<Infallible>);
+pub(super) struct KeepAlive(#[expect(dead_code, reason = "only dropping it matters")] mpsc::Sender<!>);

@@ -413,7 +413,7 @@ impl Service {
 
     /// Makes a voter collect all logs once an hour, which is how it learns that idle sites have empty logs (V11).
     pub(crate) async fn collect_regularly(self) {
-        const INTERVAL: Duration = Duration::from_secs(3_600);
+        const INTERVAL: Duration = Duration::from_hours(1);
         loop {
             tokio::time::sleep(INTERVAL).await;
             let Ok(status) = self.board_status().await else { return };

@@ -176,7 +176,7 @@ impl Rows {
     /// Writes the buffered rows, which must be in the checksum. If the file has no room, they stay in the buffer.
     fn write(&mut self) -> io::Result<()> {
         let written = require_free_bytes(&self.path, self.left_to_store)
-            .and_then(|()| self.file.write(self.written * ROW_BYTES as u64, &self.buffer));
+            .and_then(|()| Ok(self.file.write(self.written * ROW_BYTES as u64, &self.buffer)?));
         match written {
             Ok(()) => {
                 self.written = self.len();
@@ -214,7 +214,7 @@ impl Rows {
         if count < self.skipped {
             self.unchecked.clear();
         }
-        self.file.set_len(count * ROW_BYTES as u64)
+        Ok(self.file.set_len(count * ROW_BYTES as u64)?)
     }
 }
 

@@ -179,13 +179,13 @@ impl Archive {
 
 #[cfg(test)]
 mod tests {
-    use std::io::{self, ErrorKind};
+    use std::io::ErrorKind;
     use std::sync::Arc;
     use std::sync::atomic::Ordering::Relaxed;
     use std::sync::atomic::{AtomicBool, AtomicUsize};
 
     use ::redb::backends::InMemoryBackend;
-    use ::redb::{Builder, StorageBackend};
+    use ::redb::{BackendError, Builder, StorageBackend};
 
     use super::super::file::WritePriority;
     use super::*;
@@ -199,26 +199,26 @@ mod tests {
     }
 
     impl StorageBackend for File {
-        fn len(&self) -> io::Result<u64> {
+        fn len(&self) -> Result<u64, BackendError> {
             self.content.len()
         }
 
-        fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+        fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
             self.bytes_read.fetch_add(out.len(), Relaxed);
             self.content.read(offset, out)
         }
 
-        fn set_len(&self, len: u64) -> io::Result<()> {
+        fn set_len(&self, len: u64) -> Result<(), BackendError> {
             self.content.set_len(len)
         }
 
-        fn sync_data(&self) -> io::Result<()> {
+        fn sync_data(&self) -> Result<(), BackendError> {
             Ok(())
         }
 
-        fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+        fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
             if offset > 0 && self.is_full.load(Relaxed) {
-                return Err(ErrorKind::StorageFull.into());
+                return Err(BackendError::Io(ErrorKind::StorageFull.into()));
             }
             self.content.write(offset, data)
         }

@@ -63,7 +63,7 @@ impl BlocksFile {
         page.extend_from_slice(&header);
         page.resize(PAGE, 0);
         self.write_at(0, &page)?;
-        self.file.sync_data()
+        self.sync()
     }
 
     pub(super) fn name(&self) -> &str {
@@ -71,7 +71,7 @@ impl BlocksFile {
     }
 
     pub(super) fn length(&self) -> io::Result<u64> {
-        self.file.len()
+        Ok(self.file.len()?)
     }
 
     pub(super) fn owner(&self) -> io::Result<OwningStore> {
@@ -128,7 +128,7 @@ impl BlocksFile {
         // Overwrite the rest of the page, because a killed process may have left a frame there.
         part.resize(part.len().next_multiple_of(PAGE), 0);
         self.write_at(at, &part).map_err(failed)?;
-        self.file.sync_data().map_err(failed)?;
+        self.sync().map_err(failed)?;
         Ok(BlocksFileEnd { height, last: last_block_at, end: at + part.len() as u64 })
     }
 
@@ -146,7 +146,7 @@ impl BlocksFile {
         let mut part = Vec::new();
         self.encode_framed(at, height, record, &mut part);
         self.file.write(at, &part)?;
-        self.file.sync_data()
+        self.sync()
     }
 
     /// Reads bytes of the file. Replaces pages that the disk cannot read by zeros, so that the blocks on other pages
@@ -167,7 +167,7 @@ impl BlocksFile {
             rest = remaining;
             at = page_end;
         }
-        if has_read_a_page { Ok(()) } else { Err(error) }
+        if has_read_a_page { Ok(()) } else { Err(error.into()) }
     }
 
     fn write_at(&self, at: u64, bytes: &[u8]) -> io::Result<()> {
@@ -175,7 +175,11 @@ impl BlocksFile {
         if self.file.len()? < end {
             self.file.set_len(end)?;
         }
-        self.file.write(at, bytes)
+        Ok(self.file.write(at, bytes)?)
+    }
+
+    fn sync(&self) -> io::Result<()> {
+        Ok(self.file.sync_data()?)
     }
 
     /// Returns a reader of the file up to the byte `end`.

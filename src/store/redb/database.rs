@@ -14,8 +14,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 
 use ::redb::{
-    Builder, CompactionError, Database, DatabaseError, Durability, ReadOnlyTable, ReadTransaction, ReadableDatabase,
-    ReadableTable, StorageError, TableDefinition, TableError,
+    Builder, CompactionError, CompactionMode, Database, DatabaseError, Durability, ReadOnlyTable, ReadTransaction,
+    ReadableDatabase, ReadableTable, StorageError, TableDefinition, TableError,
 };
 
 use super::super::record::{self, BlocksFileEnd, Kind, WalState};
@@ -156,7 +156,7 @@ impl DatabaseHandle {
     /// Removes free space from the file, unless another thread uses the database.
     pub(super) fn compact(&mut self) -> Result<(), StoreError> {
         let Some(database) = self.database.as_mut().and_then(Arc::get_mut) else { return Ok(()) };
-        let compacted = catch_panic(|| database.compact());
+        let compacted = catch_panic(|| database.compact(CompactionMode::Balanced));
         let error = match compacted {
             Ok(Ok(_)) => return Ok(()),
             Ok(Err(CompactionError::Storage(error))) => failed(&self.name, error.into(), StoreError::NotWritten),

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use ::redb::StorageBackend;
+use ::redb::{BackendError, StorageBackend};
 
 use crate::platform::files::{FileId, evict_from_page_cache, read_at, sync_all, sync_data, write_at};
 use crate::platform::permissions::private_file_options;
@@ -137,7 +137,7 @@ impl LockedFile {
     pub(super) fn create(path: &Path) -> Result<Self, LockError> {
         let file = private_file_options().read(true).write(true).create(true).truncate(false).open(path)?;
         let created = Self::lock(file, path)?;
-        created.file.set_len(0)?;
+        created.file.0.set_len(0)?;
         Ok(created)
     }
 
@@ -155,7 +155,7 @@ impl LockedFile {
         if !temporary.has_its_name().unwrap_or(false) {
             return Err(LockError::InUse);
         }
-        temporary.file.set_len(0)?;
+        temporary.file.0.set_len(0)?;
         Ok(temporary)
     }
 
@@ -229,44 +229,44 @@ impl LockedFile {
 /// Storage for redb. It neither takes nor releases the lock, so no other process can take the file while the database
 /// is closed and opened again after an error.
 impl StorageBackend for Lock {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.0.metadata()?.len())
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
-        read_at(&self.0, offset, out)
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
+        Ok(read_at(&self.0, offset, out)?)
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
-        self.0.set_len(len)
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
+        Ok(self.0.set_len(len)?)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
-        sync_data(&self.0)
+    fn sync_data(&self) -> Result<(), BackendError> {
+        Ok(sync_data(&self.0)?)
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
-        write_at(&self.0, offset, data)
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
+        Ok(write_at(&self.0, offset, data)?)
     }
 }
 
 impl StorageBackend for LockedFile {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         StorageBackend::len(&*self.file)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         if self.is_abandoned.load(Ordering::Relaxed) {
-            return Err(io::Error::other("the file is being closed"));
+            return Err(io::Error::other("the file is being closed").into());
         }
         self.file.read(offset, out)
     }
 
-    fn set_len(&self, len: u64) -> io::Result<()> {
+    fn set_len(&self, len: u64) -> Result<(), BackendError> {
         StorageBackend::set_len(&*self.file, len)
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         let unsynced = std::mem::take(&mut *self.unsynced());
         StorageBackend::sync_data(&*self.file)?;
 
@@ -278,7 +278,7 @@ impl StorageBackend for LockedFile {
         Ok(())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let parts = data.chunks(LOW_PRIORITY_PORTION_BYTES);
         for (part, offset) in parts.zip((offset..).step_by(LOW_PRIORITY_PORTION_BYTES)) {
             self.file.write(offset, part)?;

@@ -11,8 +11,8 @@ use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use ::redb::StorageBackend;
 use ::redb::backends::InMemoryBackend;
+use ::redb::{BackendError, StorageBackend};
 
 use super::file::{Lock, LockError, to_io};
 use super::places::beside;
@@ -80,15 +80,15 @@ const fn start_of_page(offset: u64) -> u64 {
 }
 
 impl StorageBackend for Overlay {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         Ok(self.content().length)
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         let content = self.content();
         let range = offset..offset.saturating_add(out.len() as u64);
         if range.end > content.length {
-            return Err(ErrorKind::UnexpectedEof.into());
+            return Err(BackendError::Io(ErrorKind::UnexpectedEof.into()));
         }
 
         content.read_unchanged(offset, out)?;
@@ -99,7 +99,7 @@ impl StorageBackend for Overlay {
         Ok(())
     }
 
-    fn set_len(&self, length: u64) -> io::Result<()> {
+    fn set_len(&self, length: u64) -> Result<(), BackendError> {
         let mut content = self.content();
         content.length = length;
         content.visible_bytes = content.visible_bytes.min(length);
@@ -113,11 +113,11 @@ impl StorageBackend for Overlay {
         Ok(())
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         Ok(())
     }
 
-    fn write(&self, offset: u64, data: &[u8]) -> io::Result<()> {
+    fn write(&self, offset: u64, data: &[u8]) -> Result<(), BackendError> {
         let mut content = self.content();
         let range = offset..offset + data.len() as u64;
         for start in (start_of_page(offset)..range.end).step_by(PAGE) {

@@ -79,7 +79,7 @@ impl<'a> Tables<'a> {
 
     fn trim(&mut self, stream: Stream, first_kept: u64) -> Result<(), StoreError> {
         let failed = self.failed();
-        self.stream(stream).retain_in::<u64, _>(..first_kept, |_, _| false).map_err(failed)
+        self.stream(stream).retain_in(..first_kept, |_, _| false).map_err(failed)
     }
 
     /// Applies a segment: the changes of consecutive writes. Its blocks go to the blocks file, if there is one.
@@ -129,7 +129,7 @@ impl<'a> Tables<'a> {
         }
         self.set_blocks_file_end(new_end)?;
         let failed = self.failed();
-        self.stream(Stream::Chain).retain_in::<u64, _>(1..=new_end.height, |_, _| false).map_err(failed)?;
+        self.stream(Stream::Chain).retain_in(1..=new_end.height, |_, _| false).map_err(failed)?;
         Ok(self.last_block()? > new_end.height)
     }
 }

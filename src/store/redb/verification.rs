@@ -4,10 +4,9 @@
 //! readers meanwhile use a *preview*: the same file, opened without verification and never written. Records have
 //! checksums of their own, so a reader notices a damaged one. Nothing is added to the file before it is verified.
 
-use std::io;
 use std::thread::JoinHandle;
 
-use ::redb::{Builder, StorageBackend};
+use ::redb::{BackendError, Builder, StorageBackend};
 
 use super::super::StoreError;
 use super::database::{DatabaseHandle, Opener};
@@ -100,23 +99,23 @@ impl Drop for Verification {
 struct NeverWritten(LockedFile);
 
 impl StorageBackend for NeverWritten {
-    fn len(&self) -> io::Result<u64> {
+    fn len(&self) -> Result<u64, BackendError> {
         self.0.len()
     }
 
-    fn read(&self, offset: u64, out: &mut [u8]) -> io::Result<()> {
+    fn read(&self, offset: u64, out: &mut [u8]) -> Result<(), BackendError> {
         self.0.read(offset, out)
     }
 
-    fn set_len(&self, _: u64) -> io::Result<()> {
+    fn set_len(&self, _: u64) -> Result<(), BackendError> {
         Ok(())
     }
 
-    fn sync_data(&self) -> io::Result<()> {
+    fn sync_data(&self) -> Result<(), BackendError> {
         Ok(())
     }
 
-    fn write(&self, _: u64, _: &[u8]) -> io::Result<()> {
+    fn write(&self, _: u64, _: &[u8]) -> Result<(), BackendError> {
         Ok(())
     }
 }

@@ -16,7 +16,7 @@
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
 
-use ::redb::StorageBackend;
+use ::redb::{BackendError, StorageBackend};
 
 use super::super::record::WalHeader;
 use super::mark::{KeyedHasher, MARK_BYTES, RecordMark};
@@ -74,6 +74,12 @@ pub(super) enum WalError {
 impl From<io::Error> for WalError {
     fn from(error: io::Error) -> Self {
         Self::Io(error)
+    }
+}
+
+impl From<BackendError> for WalError {
+    fn from(error: BackendError) -> Self {
+        Self::Io(error.into())
     }
 }
 
@@ -242,12 +248,12 @@ impl Wal {
         record.resize(record.len().next_multiple_of(PAGE), 0);
         let first = 1 + self.half * self.header.half_pages + self.next_page;
         let pages = pages(record);
-        self.file.write(first * PAGE as u64, record).map_err(|error| match error.kind() {
+        self.file.write(first * PAGE as u64, record).map_err(io::Error::from).map_err(|error| match error.kind() {
             // The record is incomplete in these cases.
             ErrorKind::StorageFull | ErrorKind::QuotaExceeded => AppendError::NotWritten(error),
             _ => AppendError::Unknown(error),
         })?;
-        self.file.sync_data().map_err(AppendError::Unknown)?;
+        self.file.sync_data().map_err(|error| AppendError::Unknown(error.into()))?;
         self.next_page += pages;
         let seal = RecordMark::of(&self.hasher, number, None).bytes();
         // An error is no problem: the seal only helps to detect later damage.

@@ -20,10 +20,10 @@ use crate::types::time::timestamp;
 use crate::wire::wall_clock_ms;
 
 /// The time before the end of a certificate from which its owner is reminded to renew it.
-pub const RENEW_BEFORE: Duration = Duration::from_secs(60 * 24 * 3_600);
+pub const RENEW_BEFORE: Duration = Duration::from_hours(60 * 24);
 
 /// Like [`RENEW_BEFORE`], for an authority. A new one takes three new files for each party.
-const REPLACE_AUTHORITY_BEFORE: Duration = Duration::from_secs(365 * 24 * 3_600);
+const REPLACE_AUTHORITY_BEFORE: Duration = Duration::from_hours(365 * 24);
 
 /// SHA-256 of a certificate, as openssl and browsers show it, or of a token: `sha256:` and 64 digits.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]

@@ -366,7 +366,7 @@ impl ResolvesServerCert for Access {
 }
 
 /// The longest time between two checks of the dates, because a clock may be set.
-const EXPIRY_CHECK_INTERVAL: Duration = Duration::from_secs(3_600);
+const EXPIRY_CHECK_INTERVAL: Duration = Duration::from_hours(1);
 
 /// The kind of party that a port accepts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

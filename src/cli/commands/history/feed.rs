@@ -217,7 +217,8 @@ impl Drop for ChainFollower {
 /// Reports every few seconds which node has the longest chain.
 async fn poll_heights(client: Client, sender: watch::Sender<Option<LongestChain>>) {
     let mut had_gaps = false;
-    for round in 0_u64.. {
+    let mut is_first_round = true;
+    loop {
         let asked_at = Instant::now();
         // If no node answers, the requests for blocks report that.
         if let Ok(report) = client.status().await {
@@ -229,10 +230,11 @@ async fn poll_heights(client: Client, sender: watch::Sender<Option<LongestChain>
             }
             had_gaps = gaps.is_some();
             // The first node that answers has some seconds before it is compared with the others.
-            if round > 0 {
+            if !is_first_round {
                 sender.send_replace(LongestChain::of(&report, asked_at, had_gaps));
             }
         }
+        is_first_round = false;
         sleep(HEIGHT_POLL_INTERVAL).await;
     }
 }

@@ -136,7 +136,7 @@ impl DeadlineArgs {
 }
 
 /// Longest deadline: one day.
-const DEADLINE_MAX: Duration = Duration::from_secs(24 * 60 * 60);
+const DEADLINE_MAX: Duration = Duration::from_hours(24);
 
 fn duration(text: &str) -> Result<Duration, String> {
     match parse_duration(text)? {

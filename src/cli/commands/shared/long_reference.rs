@@ -20,7 +20,7 @@ pub(in crate::cli::commands) fn fit_reference(reference: &str) -> String {
     let reference = canonical(reference);
     let hash = Hasher::new(HASH_DOMAIN).text(&reference).finish().to_string();
     // The rest leaves room for the `~` and the hash, and ends between two characters.
-    let kept = (0..REFERENCE_BYTES_MAX - HASH_DIGITS).rfind(|end| reference.is_char_boundary(*end)).unwrap_or(0);
+    let kept = reference.floor_char_boundary(REFERENCE_BYTES_MAX - HASH_DIGITS - 1);
     format!("{}~{hash:.HASH_DIGITS$}", &reference[..kept])
 }
 

@@ -49,7 +49,7 @@ fn fit_note(note: &str, balance: Amount) -> Result<String, &'static str> {
         return Err("left out for having a character that cannot be read");
     }
     let note = note.replace(char::is_control, " ");
-    let end = (0..=NOTE_BYTES_MAX.min(note.len())).rfind(|end| note.is_char_boundary(*end)).unwrap_or(0);
+    let end = note.floor_char_boundary(NOTE_BYTES_MAX);
     Some(note[..end].trim().to_owned()).filter(|note| !note.is_empty()).ok_or("left out for having no text")
 }
 

@@ -20,7 +20,7 @@ pub(super) struct PaidLineTable {
 
 impl PaidLineTable {
     pub(super) fn new() -> Result<Self, SearchError> {
-        let file = FileBackend::new(tempfile::tempfile()?)?;
+        let file = FileBackend::new(tempfile::tempfile()?);
         let database = Builder::new().set_cache_size(CACHE_BYTES).create_with_backend(file)?;
         Ok(Self { transaction: database.begin_write()?, _database: database, count: 0 })
     }

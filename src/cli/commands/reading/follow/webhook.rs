@@ -31,7 +31,7 @@ use crate::wire::clock::system_clock_ms;
 const RETRY_MIN: Duration = Duration::from_millis(500);
 const RETRY_MAX: Duration = Duration::from_secs(60);
 /// The longest pause that a receiver can ask for.
-const RETRY_AFTER_MAX: Duration = Duration::from_secs(60 * 60);
+const RETRY_AFTER_MAX: Duration = Duration::from_hours(1);
 /// Interval at which a pausing sender looks for a request to skip its payment.
 const SKIP_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
