@@ -4,9 +4,9 @@
 
 import { execFileSync } from 'node:child_process';
 import { appendFileSync, writeFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
+import { fileURLToPath } from 'node:url';
 
-const tsc = createRequire(import.meta.url).resolve('typescript/bin/tsc');
+const tsc = fileURLToPath(new URL('bin/tsc', import.meta.resolve('typescript/package.json')));
 const asModules = '--module preserve --moduleResolution bundler --outDir dist/module --declaration false --noCheck';
 for (const flags of [[], asModules.split(' ')]) execFileSync(process.execPath, [tsc, ...flags], { stdio: 'inherit' });
 

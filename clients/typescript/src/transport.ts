@@ -62,11 +62,9 @@ const LONGEST_TIMER_MS = 2 ** 31 - 1;
 
 /** Waits for `work` until a time has passed or the signal is aborted, and returns nothing in those cases. */
 async function within<T>(timeoutMs: number, signal: AbortSignal | undefined, work: Promise<T>): Promise<T | undefined> {
-    let stop!: () => void;
-    const end = new Promise<T | undefined>((resolve, reject) => {
-        stop = () => resolve(undefined);
-        work.then(resolve, reject);
-    });
+    const { promise: end, resolve, reject } = Promise.withResolvers<T | undefined>();
+    const stop = () => resolve(undefined);
+    work.then(resolve, reject);
     const timer = setTimeout(stop, Math.min(Math.ceil(timeoutMs), LONGEST_TIMER_MS));
     signal?.addEventListener('abort', stop);
     if (signal?.aborted) stop();
@@ -100,8 +98,7 @@ class Slots {
             return true;
         }
 
-        let wake!: () => void;
-        const turn = new Promise<void>((resolve) => wake = resolve);
+        const { promise: turn, resolve: wake }: PromiseWithResolvers<void> = Promise.withResolvers();
         this.#waiting.add(wake);
         await within(timeoutMs, outer, turn);
         return !this.#waiting.delete(wake);
