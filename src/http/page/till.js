@@ -77,7 +77,10 @@ export const till = {
         return named.length ? named : ['card-'];
     },
 
-    /** @type {(account: string) => boolean} */
+    /**
+     * @param {string} account
+     * @returns {boolean}
+     */
     isCard: (account) => till.prefixes().some((prefix) => account.startsWith(prefix)),
 
     /**
