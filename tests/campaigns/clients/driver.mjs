@@ -35,9 +35,7 @@ async function call(client, name, { deadline, page, ...args }) {
         case 'accounts': case 'payments': case 'holds': {
             const listing = name === 'holds' ? client.holds(args.account, args) : client[name](args);
             if (page !== undefined) return listing.page(page);
-            const items = [];
-            for await (const item of listing) items.push(item);
-            return { items, incomplete: listing.incomplete };
+            return { items: await Array.fromAsync(listing), incomplete: listing.incomplete };
         }
         default: return client[camelCase(name)](args, { deadline_ms: deadline && deadline * 1000 });
     }

@@ -73,7 +73,7 @@ def test_the_samples_pass_over_a_node_that_is_down_and_one_that_hangs(voters: Vo
         shutil.copy(voters.ca, "bank.pem")
 
         python = threads.submit(run, sys.executable, "online.py", SHOP_TOKEN=voters.token)
-        run(*TSC, "--exactOptionalPropertyTypes", "--types", "node", "online.ts", cwd="app")
+        run(*TSC, "--exactOptionalPropertyTypes", "online.ts", cwd="app")
         assert run("node", "app/online.js", SHOP_TOKEN=voters.token) == python.result() == blocks(PAGE, "text")
 
 

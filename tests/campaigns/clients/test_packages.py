@@ -25,7 +25,7 @@ ROOT = Path(__file__).parents[3]
 PYTHON_README = "clients/python/README.md"
 TYPESCRIPT_README = "clients/typescript/README.md"
 SECRET = "whsec_" + "A" * 32
-TSC = ["npx", "tsc", "--strict", "--skipLibCheck", "--module", "nodenext", "--target", "es2022"]
+TSC = ["npx", "tsc", "--strict", "--skipLibCheck", "--module", "nodenext", "--target", "es2025", "--types", "node"]
 
 
 def run(*command: object, cwd: Path | str = ".", status: int = 0, **env: str) -> str:
@@ -98,7 +98,8 @@ def test_the_typescript_readme_runs_and_the_types_match_openapi(
     deliveries = f"console.log(receive({body.decode()!r}, {capitalised}), receive('forged', {headers}))"
     Path("app/sample.ts").write_text(blocks(TYPESCRIPT_README, "typescript") + deliveries)
     Path("app/openapi.json").write_bytes(httpx.get(f"{demo}/openapi.json").content)
-    run("npx", "openapi-typescript", "openapi.json", "--output", "openapi.d.ts", cwd="app")
+    # openapi-typescript supports only TypeScript 5, which npx installs for it outside the application.
+    run("npx", "--yes", "openapi-typescript@7.13.0", "openapi.json", "--output", "openapi.d.ts", cwd="app")
     run(*TSC, "sample.ts", "openapi-types.ts", cwd="app")
 
     output = run("node", "app/sample.js", PAXBANK_URL=demo, WEBHOOK_SECRET=SECRET)
@@ -108,7 +109,7 @@ def test_the_typescript_readme_runs_and_the_types_match_openapi(
 def test_commonjs_and_jest_load_the_package(demo: str) -> None:
     source = "import { type PayParams, prepare } from 'paxbank'; export const pay = (p: PayParams) => prepare.pay(p);"
     Path("app/common.cts").write_text(source)
-    run(*TSC, "--module", "commonjs", "--types", "node", "common.cts", cwd="app")
+    run(*TSC, "--module", "commonjs", "common.cts", cwd="app")
     run("node", "app/common.cjs")
     jest = ["npx", "jest", "--testRegex", "test.cjs", "--testTimeout", str(1000 * PATIENCE)]
     run(*jest, cwd="app", PAXBANK_URL=demo)
