@@ -1,9 +1,8 @@
 // Gives a browser the console's files from the checkout, if the program under test was built from other ones.
 
 import { readdirSync, readFileSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
 
-export const SOURCE = fileURLToPath(new URL('../../../src/http/page', import.meta.url));
+export const SOURCE = `${import.meta.dirname}/../../../src/http/page`;
 
 /** The files that a browser needs, by their names below `SOURCE`. */
 export const FILES = readdirSync(SOURCE, { recursive: true }).filter((name) => /\.(html|css|js)$/.test(name));

@@ -8,18 +8,8 @@ const stacks = new WeakMap();
  */
 export function atEnd(test, step) {
     if (!stacks.has(test)) {
-        stacks.set(test, []);
-        test.after(() => unwind(stacks.get(test)));
+        stacks.set(test, new AsyncDisposableStack());
+        test.after(() => stacks.get(test).disposeAsync());
     }
-    stacks.get(test).push(step);
-}
-
-async function unwind(steps) {
-    if (steps.length === 0) return;
-
-    try {
-        await steps.pop()();
-    } finally {
-        await unwind(steps);
-    }
+    stacks.get(test).defer(step);
 }

@@ -6,7 +6,6 @@ import assert from 'node:assert/strict';
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { test } from 'node:test';
-import { fileURLToPath } from 'node:url';
 
 import { receiptOf } from '../../../src/http/page/counter/receipt.js';
 import { scanIn } from '../../../src/http/page/counter/scanner.js';
@@ -14,7 +13,7 @@ import { endOfDay, shortenings } from '../../../src/http/page/expiry.js';
 import { Cashier, positionOf } from './counter/cashier.mjs';
 import { loadCore, runShift } from './counter/model.mjs';
 
-const SOURCE = fileURLToPath(new URL('../../../src/http/page', import.meta.url));
+const SOURCE = `${import.meta.dirname}/../../../src/http/page`;
 const GESTURES = 200;
 
 const { SEED, SEEDS = 500 } = process.env;

@@ -241,8 +241,7 @@ test('a tab that has missed rounds says so', async (test) => {
     await press(page, 'Pause');
 
     // Like a hidden tab, the page reads nothing until the first round is too old to be listed.
-    let resume;
-    const resumed = new Promise((resolve) => { resume = resolve; });
+    const { promise: resumed, resolve: resume } = Promise.withResolvers();
     await new Promise((stopped) => {
         page.route('**/page/now.json*', async (route) => {
             stopped();
