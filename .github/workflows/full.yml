@@ -9,7 +9,7 @@ permissions:
   contents: read
 
 env:
-  RUSTUP_TOOLCHAIN: 1.95.0
+  RUSTUP_TOOLCHAIN: 1.100.1
   SHELLCHECK_VERSION: 0.9.0
 
 jobs:
@@ -47,7 +47,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v7
         with:
-          node-version: 20
+          node-version: 26
       - uses: mamba-org/setup-micromamba@v3
       # .ci/on-runner does not pass the environment on.
       - run: .ci/on-runner env "SIM_FIRST_SEED=$FIRST_SEED" "ORDERS_SEED=$FIRST_SEED" .ci/full "$PART"

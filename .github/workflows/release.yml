@@ -11,13 +11,16 @@ jobs:
   build:
     runs-on: ubuntu-24.04
     # A binary can need a glibc as new as that of its build machine, and Debian 12 is the oldest supported system.
-    container: rust:1.95.0-bookworm
+    container: rust:1.100.1-bookworm
     timeout-minutes: 180
     steps:
       - uses: actions/checkout@v7
         with:
           fetch-depth: 0
           persist-credentials: false
+      - uses: actions/setup-node@v7
+        with:
+          node-version: 26
       # The checkout belongs to the runner's user, and the container runs as root.
       - run: git config --global --add safe.directory "$PWD"
       - run: .ci/release build "$GITHUB_REF_NAME" release
