@@ -10,7 +10,7 @@ use serde_json::{Value, json};
 use utoipa::IntoParams as _;
 use utoipa::openapi::path::{Parameter, PathItem};
 use utoipa::openapi::security::{Http, HttpAuthScheme, SecurityRequirement, SecurityScheme};
-use utoipa::openapi::{InfoBuilder, Object, OpenApi, RefOr, Required, Schema};
+use utoipa::openapi::{InfoBuilder, Object, OneOfBuilder, OpenApi, RefOr, Required, Schema};
 use utoipa_actix_web::AppExt as _;
 
 use super::callers::till::TillHeader;
@@ -104,6 +104,7 @@ pub(super) fn document() -> OpenApi {
     schemas.remove("AccountSchedule");
     schemas.remove("Details");
     schemas.remove("Parties");
+    schemas.values_mut().for_each(put_null_first);
 
     let bearer = SecurityScheme::Http(Http::builder().scheme(HttpAuthScheme::Bearer).build());
     api.components.get_or_insert_default().add_security_scheme("token", bearer);
@@ -119,16 +120,26 @@ fn name_of(parameter: &RefOr<Parameter>) -> &str {
     }
 }
 
-/// Moves the default of a parameter into its list of values. utoipa adds it as a second schema of the type `object`,
+/// Puts the default of a parameter beside its list of values. utoipa adds it as a second schema of the type `object`,
 /// so that no value would fit both.
 fn merge_default(parameter: &mut RefOr<Parameter>) {
     if let RefOr::T(Parameter { schema: Some(RefOr::T(schema)), .. }) = parameter
         && let Schema::AllOf(both) = schema
-        && let [RefOr::T(Schema::Object(values)), RefOr::T(Schema::Object(extra))] = &both.items[..]
+        && let [values, RefOr::T(Schema::Object(extra))] = &both.items[..]
     {
-        let mut merged = values.clone();
-        merged.default.clone_from(&extra.default);
-        *schema = Schema::Object(merged);
+        *schema = Schema::OneOf(OneOfBuilder::new().item(values.clone()).default(extra.default.clone()).build());
+    }
+}
+
+/// Makes `null` the first form of each optional field, because generators number the forms by their position.
+fn put_null_first(schema: &mut RefOr<Schema>) {
+    let RefOr::T(schema) = schema else { return };
+    match schema {
+        Schema::Object(object) => object.properties.values_mut().for_each(put_null_first),
+        Schema::AllOf(parts) => parts.items.iter_mut().for_each(put_null_first),
+        Schema::AnyOf(forms) => forms.items.iter_mut().for_each(put_null_first),
+        Schema::OneOf(forms) => forms.items.sort_by_key(|form| json!(form)["type"] != "null"),
+        _ => {}
     }
 }
 

@@ -100,6 +100,7 @@ async fn the_usual_document_keeps_its_names_and_points_to_the_simple_one() {
     let schemas = &usual["components"]["schemas"];
     assert_eq!(schemas["NewPayment"]["required"], json!(["from", "to"]));
     assert!(schemas["Units"]["oneOf"].is_array() && schemas["NextStep"]["enum"].is_array());
+    assert_eq!(schemas["Balance"]["properties"]["refill"]["oneOf"][0]["type"], "null");
     let description = usual["paths"]["/v1/transfers"]["post"]["description"].as_str().unwrap();
     assert!(description.contains("repeat a POST"), "{description}");
 
