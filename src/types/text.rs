@@ -2,6 +2,7 @@
 
 use serde::{Deserialize as _, Deserializer};
 use unicode_normalization::UnicodeNormalization as _;
+use unicode_normalization::char::is_combining_mark;
 
 /// Escapes all characters that are invisible, or that control a terminal, a line or the reading direction. Texts in any script
 /// stay as they are, and so do escape sequences.
@@ -24,8 +25,9 @@ pub(super) fn is_visible(c: char, before: Option<char>) -> bool {
         '\u{200c}' | '\u{200d}' => before.is_some_and(|before| before >= '\u{590}'),
         c if c.is_whitespace() => !c.is_control() && !matches!(c, '\u{2028}' | '\u{2029}'),
         // Accents and vowel signs need a letter before them.
-        // `escape_debug` leaves printable characters alone, so two of them stay two.
-        c => before.is_some() && ['a', c].iter().collect::<String>().escape_debug().count() == 2,
+        c if is_combining_mark(c) => before.is_some(),
+        // `escape_debug` leaves printable characters alone.
+        c => c.escape_debug().len() == 1,
     }
 }
 
