@@ -119,6 +119,8 @@ impl Recorder {
     /// Advances the clock. All timers that are due in this time run.
     pub async fn advance(&self, time: Duration) {
         tokio::time::sleep(time).await;
+        // A timer that is due at the last instant has only been woken so far.
+        tokio::task::yield_now().await;
     }
 
     /// Tells the role that its oldest unconfirmed write is durable. The test must have seen the write.
