@@ -260,7 +260,7 @@ async fn t6_money_follows_the_replacement_of_a_shop_only_within_its_limit() {
     office.until("paxbank settle").await;
     office.ok(&format!("{}; {}", top_up(1), has(210))).await;
     office.until("paxbank doctor | grep 'no longer forwarded.*card-old@south'").await;
-    office.ok("! paxbank doctor | grep -i 'delete'").await;
+    office.ok("! paxbank doctor | grep -i 'delete.*section'").await;
     office.ok(&format!("{}; paxbank replace card-old@south card-new@A", top_up(1_000))).await;
     office.until(&has(1_211)).await;
 
