@@ -14,7 +14,8 @@ export const TABLET = { viewport: { width: 820, height: 1180 }, hasTouch: true, 
 
 /** A zone in which it is about noon, so that no test runs into the next day. */
 const hours = new Date().getUTCHours() - 12;
-export const timezoneId = `Etc/GMT${hours < 0 ? '' : '+'}${hours}`;
+// The browser would rename Etc/GMT+0 to UTC, for which a CSV file has other titles.
+export const timezoneId = hours === 0 ? 'UTC' : `Etc/GMT${hours < 0 ? '' : '+'}${hours}`;
 
 export async function until(holds) {
     for (const end = Date.now() + 60_000; !await holds(); await sleep(200)) assert.ok(Date.now() < end, `never: ${holds}`);
