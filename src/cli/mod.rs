@@ -4,7 +4,7 @@
 //! - A command ends as [`Finished`], with a [`Report`] for people and programs, or as a [`CommandFailure`] with an exit
 //!   status
 //! - [`session`] runs prompts and scripts, and [`show_page`] the demo, also for the examples
-//! - `commands` has the commands for a running bank, [`shell`] the language of prompts, [`files`] what people write
+//! - `commands` has the commands for a running bank, and [`shell`] the language of prompts
 //! - [`say`] and [`LogWriter`] write to stdout and stderr; [`RedisLogin`] has the flags for a Redis
 #![deny(clippy::print_stderr, clippy::print_stdout)]
 

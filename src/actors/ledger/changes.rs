@@ -14,7 +14,7 @@ use crate::ledger::bank::schedules::ExpiryRuleError;
 use crate::ledger::effect::Effect;
 use crate::ledger::{Change, DueWork, ExpiryRule, Home, HomeAction, Ticket};
 
-/// Like [`ChangeBank`], for a change that the caller has built.
+/// Like `ChangeBank`, for a change that the caller has built.
 #[derive(Debug, ActixMessage)]
 #[rtype(result = "()")]
 pub struct ProposeChange {
