@@ -1,12 +1,13 @@
-//! Parses durations as people write them, and formats times.
+//! Parses durations as people write them, and formats durations and times.
 
 use std::time::Duration;
 
-use jiff::{Span, SpanRelativeTo, Timestamp};
+use jiff::{SignedDuration, Span, SpanRelativeTo, Timestamp};
 
 /// The average year and month, which have 365.25 and 30.44 days.
 const YEAR: Duration = Duration::from_secs(31_557_600);
 const MONTH: Duration = Duration::from_secs(2_630_016);
+const DAY: Duration = Duration::from_hours(24);
 
 const SYNTAX: &str = "expected numbers with the units y, mo, w, d, h, m, s or ms, such as 500ms, 10s, 1h30m or 31d";
 
@@ -21,6 +22,25 @@ pub(crate) fn parse_duration(text: &str) -> Result<Duration, &'static str> {
     let rest = span.years(0).months(0).to_duration(SpanRelativeTo::days_are_24_hours()).map_err(|_| SYNTAX)?;
     let years = u32::from(span.get_years().unsigned_abs());
     Ok(YEAR * years + MONTH * span.get_months().unsigned_abs() + rest.unsigned_abs())
+}
+
+/// Formats a duration so that [`parse_duration`] reads it back: `1month 2days 3h 20m`.
+pub(crate) fn duration_text(duration: Duration) -> String {
+    let mut words = Vec::new();
+    let mut rest_ms = duration.as_millis();
+    for (name, length) in [("year", YEAR), ("month", MONTH), ("day", DAY)] {
+        match rest_ms / length.as_millis() {
+            0 => {}
+            1 => words.push(format!("1{name}")),
+            count => words.push(format!("{count}{name}s")),
+        }
+        rest_ms %= length.as_millis();
+    }
+
+    if rest_ms > 0 || words.is_empty() {
+        words.push(format!("{:#}", SignedDuration::from_millis_i128(rest_ms.cast_signed())));
+    }
+    words.join(" ")
 }
 
 /// Converts milliseconds since 1970. An id can have a later time than any calendar, which becomes the last one.
@@ -53,6 +73,13 @@ mod tests {
         }
         for wrong in ["", "10", "s", "-1s", "1d ago", "1M", "99999999999999999999s", "18446744073709551615h"] {
             assert_eq!(parse_duration(wrong), Err(SYNTAX), "{wrong:?}");
+        }
+    }
+
+    #[test]
+    fn a_formatted_duration_is_read_back() {
+        for text in ["0s", "1s 500ms", "3h 20m", "1day", "30days", "1month", "2years 1month 2days 1h 1m 1s"] {
+            assert_eq!(duration_text(parse_duration(text).unwrap()), text);
         }
     }
 

@@ -168,13 +168,11 @@ fn start_of_last_day(period_ms: &Range<u64>, now_ms: u64) -> u64 {
 
 #[cfg(test)]
 mod tests {
-    use std::time::UNIX_EPOCH;
-
     use super::*;
 
     fn ms(time: &str) -> u64 {
-        let time = humantime::parse_rfc3339_weak(&format!("2027-{time}:00")).unwrap();
-        time.duration_since(UNIX_EPOCH).unwrap().as_secs() * 1_000
+        let time = format!("2027-{time}:00Z").parse::<jiff::Timestamp>().unwrap();
+        time.as_millisecond().cast_unsigned()
     }
 
     #[test]

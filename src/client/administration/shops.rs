@@ -8,6 +8,7 @@ use serde::Serialize;
 use super::faults::Fault;
 use super::status::StatusReport;
 use crate::types::shell::paxbank;
+use crate::types::time::duration_text;
 use crate::types::{NodeId, UnitTable};
 use crate::wire::client::{Levels, SiteNews, SiteReport, State, Status};
 use crate::wire::wall_clock_ms;
@@ -160,6 +161,6 @@ fn age(at_ms: u64) -> String {
 
 /// Returns a duration in its two largest units, such as `3h 20m`.
 fn span(ms: u64) -> String {
-    let exact = humantime::format_duration(Duration::from_secs(ms / 1_000)).to_string();
+    let exact = duration_text(Duration::from_secs(ms / 1_000));
     exact.split(' ').take(2).collect::<Vec<_>>().join(" ")
 }

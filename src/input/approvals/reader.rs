@@ -3,7 +3,8 @@
 use std::fmt::Display;
 use std::io::{self, Cursor, Read};
 use std::str::FromStr;
-use std::time::UNIX_EPOCH;
+
+use jiff::Timestamp;
 
 use super::{ApprovalKind, Field, LostApproval, NEVER};
 use crate::input::table::{
@@ -320,8 +321,19 @@ impl ApprovalCells<'_> {
     }
 }
 
-fn unix_ms(time: humantime::Timestamp) -> u64 {
-    time.duration_since(UNIX_EPOCH).unwrap_or_default().as_millis().try_into().unwrap_or(u64::MAX)
+/// A time in a cell. Without an offset, it is in UTC.
+struct CellTime(Timestamp);
+
+impl FromStr for CellTime {
+    type Err = jiff::Error;
+
+    fn from_str(text: &str) -> Result<Self, Self::Err> {
+        text.parse().or_else(|_| format!("{text}Z").parse()).map(Self)
+    }
+}
+
+fn unix_ms(time: CellTime) -> u64 {
+    time.0.as_millisecond().try_into().unwrap_or(0)
 }
 
 fn title(field: Field) -> &'static str {

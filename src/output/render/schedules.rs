@@ -3,13 +3,14 @@
 use std::time::Duration;
 
 use super::wording::AFTER_EXPIRY;
-#[cfg(feature = "cli")]
 use crate::ledger::Pack;
 use crate::ledger::{End, ExpiryRule, Refill, Schedule, ZoneName};
 use crate::output::json::time;
 #[cfg(feature = "cli")]
 use crate::types::AccountId;
 use crate::types::Unit;
+#[cfg(feature = "cli")]
+use crate::types::time::duration_text;
 
 /// Returns a rule as text: `gift-* expire after 3 years; their money goes to breakage@A, 1 day after their end`.
 pub(crate) fn rule_text(rule: &ExpiryRule) -> String {
@@ -20,7 +21,7 @@ pub(crate) fn rule_text(rule: &ExpiryRule) -> String {
         Some(term) => format!("expire after {term}"),
         None => "can expire".to_owned(),
     };
-    let grace = humantime::format_duration(Duration::from_millis(rule.grace_ms)).to_string().replace("day", " day");
+    let grace = duration_text(Duration::from_millis(rule.grace_ms)).replace("day", " day");
     let money = if rule.packs { "expired money" } else { "their money" };
     format!("{prefix}* {when}{}; {money} goes to {rest_to}, {grace} {AFTER_EXPIRY}", zone_text(&rule.zone))
 }

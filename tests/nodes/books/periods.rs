@@ -1,6 +1,6 @@
 //! Tests that the books of a period have all approved payments, or else end with status 4.
 
-use std::time::{Duration, UNIX_EPOCH};
+use std::time::Duration;
 
 use paxos_banking::wire::wall_clock_ms;
 use serde_json::{Value, json};
@@ -20,7 +20,7 @@ async fn end_period() -> String {
     while wall_clock_ms() / 1_000 <= last_second {
         sleep(Duration::from_millis(50)).await;
     }
-    let to = humantime::format_rfc3339_seconds(UNIX_EPOCH + Duration::from_secs(last_second));
+    let to = jiff::Timestamp::from_second(last_second.cast_signed()).unwrap();
     format!("--from 2000-01-01 --to {to}")
 }
 

@@ -328,8 +328,8 @@ async fn a_hold_that_was_released_is_not_made_again_at_another_site_even_if_that
 
 /// Formats a time for `--until`.
 fn format_time(unix_ms: u64) -> String {
-    let time = std::time::UNIX_EPOCH + std::time::Duration::from_millis(unix_ms);
-    humantime::format_rfc3339_seconds(time).to_string().trim_end_matches('Z').to_owned()
+    let time = jiff::Timestamp::from_millisecond(unix_ms.cast_signed()).unwrap();
+    time.strftime("%FT%T").to_string()
 }
 
 #[tokio::test]

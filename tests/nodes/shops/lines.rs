@@ -167,7 +167,7 @@ impl Chain {
     /// Returns the report of the hours around now.
     async fn report(&self) -> Value {
         let [from, to] = [wall_clock_ms() - 3_600_000, wall_clock_ms() + 3_600_000]
-            .map(|ms| humantime::format_rfc3339_seconds(std::time::UNIX_EPOCH + Duration::from_millis(ms)));
+            .map(|ms| jiff::Timestamp::from_second((ms / 1_000).cast_signed()).unwrap());
         self.until("settle").await;
         self.until(&format!("report --from {from} --to {to} --contains sales")).await
     }

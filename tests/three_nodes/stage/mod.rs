@@ -116,7 +116,7 @@ impl Stage {
             ("lose", messages) => self.network.add_fault(Fault::Lose, messages),
             ("delay", messages) => self.network.add_fault(Fault::Delay, messages),
             ("deliver", "") => self.network.end_faults(),
-            ("wait", time) => self.wait(humantime::parse_duration(time).unwrap()).await,
+            ("wait", time) => self.wait(time.parse::<jiff::SignedDuration>().unwrap().unsigned_abs()).await,
             _ => self.obey_prompt(parse_one(command)).await,
         }
     }

@@ -20,7 +20,7 @@ use crate::output::json::RuleJson;
 use crate::output::render::rule_text;
 use crate::types::AccountId;
 use crate::types::shell::option;
-use crate::types::time::parse_duration;
+use crate::types::time::{duration_text, parse_duration};
 
 const EXAMPLES: &str = "Examples:
   paxbank expiry                                            shows the rules
@@ -192,7 +192,7 @@ fn confirm_resets(resets: &RuleResets<'_>, consent: Consent) -> Result<(), Comma
     let flag = |setting: &RuleSetting| match setting {
         RuleSetting::After => old.after.map(|term| option("after", term)).unwrap_or_default(),
         RuleSetting::Zone => option("zone", &old.zone),
-        RuleSetting::Grace => option("grace", humantime::format_duration(Duration::from_millis(old.grace_ms))),
+        RuleSetting::Grace => option("grace", duration_text(Duration::from_millis(old.grace_ms))),
         RuleSetting::Renew => "--renew".to_owned(),
         RuleSetting::Packs => "--packs".to_owned(),
     };

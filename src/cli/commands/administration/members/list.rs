@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use humantime::format_duration;
 use serde_json::json;
 
 use crate::cli::commands::shared::columns;
@@ -11,6 +10,7 @@ use crate::client::{Client, FromNode};
 use crate::output::json;
 use crate::output::render::wording::is_for_terminal;
 use crate::types::shell::paxbank;
+use crate::types::time::duration_text;
 use crate::types::{Height, NodeId};
 use crate::wire::client::MemberStatus;
 
@@ -109,6 +109,6 @@ fn line(member: &MemberStatus, responder: NodeId) -> String {
     format!("{node}  {role}{since}{state}")
 }
 
-fn seconds(ms: u64) -> impl std::fmt::Display {
-    format_duration(Duration::from_secs(ms / 1_000))
+fn seconds(ms: u64) -> String {
+    duration_text(Duration::from_secs(ms / 1_000))
 }

@@ -6,6 +6,7 @@ use std::time::Duration;
 use crate::client::{Client, ClientError, MemberStatus};
 use crate::ledger::{Change, ExpiryRule, Period, Term};
 use crate::types::shell::paxbank;
+use crate::types::time::duration_text;
 use crate::types::{NodeId, nodes_text};
 
 /// A lost change that an operator can repeat.
@@ -104,7 +105,7 @@ fn rule_command(rule: &ExpiryRule) -> String {
         .option("rest-to", rule.rest_to)
         .option_if("after", rule.after.map(typed_term))
         .option("zone", &rule.zone)
-        .option("grace", humantime::format_duration(Duration::from_millis(rule.grace_ms)));
+        .option("grace", duration_text(Duration::from_millis(rule.grace_ms)));
     let renew = if rule.renew { " --renew" } else { "" };
     let packs = if rule.packs { " --packs" } else { "" };
     format!("{command}{renew}{packs}")
