@@ -16,8 +16,6 @@ pub const STORE_WAIT: Duration = Duration::from_secs(10);
 
 const RETRY_MIN: Duration = Duration::from_millis(20);
 const RETRY_MAX: Duration = Duration::from_millis(500);
-/// Ending of errors from a store that is still loading its data. The node waits for such a store without a limit.
-pub(super) const IN_PROGRESS_SUFFIX: &str = "wait until that is done";
 /// Pause between two log lines about waiting for the store.
 const LOG_INTERVAL: Duration = Duration::from_secs(4);
 
@@ -239,33 +237,51 @@ pub async fn patiently<T>(wait: Duration, mut attempt: impl FnMut() -> Result<T,
     let mut pause = RETRY_MIN;
     let mut logged: Option<Instant> = None;
     loop {
-        match attempt() {
-            Err(error) if error.may_be_retried() && (began.elapsed() < wait || is_in_progress(&error)) => {
-                if let Some((finding, _)) = error.unreachable() {
-                    // The advice follows with the error, unless the server turns up in time.
-                    if logged.replace(Instant::now()).is_none() {
-                        warn!("waiting for the store for up to {} s: {finding}", wait.as_secs());
-                    }
-                } else if logged.is_none_or(|logged| logged.elapsed() >= LOG_INTERVAL) {
-                    logged = Some(Instant::now());
-                    info!(%error, "waiting for the store");
-                }
-                let left = if is_in_progress(&error) { RETRY_MAX } else { wait.saturating_sub(began.elapsed()) };
-                sleep(pause.min(left)).await;
-                pause = (pause * 2).min(RETRY_MAX);
-            }
+        let error = match attempt() {
+            Err(error) if error.may_be_retried() => error,
             result => return result,
+        };
+        let left = match error {
+            StoreError::Preparing(_) => Duration::MAX,
+            _ => wait.saturating_sub(began.elapsed()),
+        };
+        if left.is_zero() {
+            return Err(error);
         }
-    }
-}
 
-fn is_in_progress(error: &StoreError) -> bool {
-    matches!(error, StoreError::Unread(what) if what.ends_with(IN_PROGRESS_SUFFIX))
+        if let StoreError::Unreachable { finding, .. } = &error {
+            // The advice follows with the error, unless the server turns up in time.
+            if logged.replace(Instant::now()).is_none() {
+                warn!("waiting for the store for up to {} s: {finding}", wait.as_secs());
+            }
+        } else if logged.is_none_or(|logged| logged.elapsed() >= LOG_INTERVAL) {
+            logged = Some(Instant::now());
+            info!(%error, "waiting for the store");
+        }
+
+        sleep(pause.min(left)).await;
+        pause = (pause * 2).min(RETRY_MAX);
+    }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_a_store_that_is_preparing_is_awaited_beyond_the_limit() {
+        let text = || "wait until that is done".to_owned();
+        let unreachable = StoreError::Unreachable { finding: text(), advice: text() };
+
+        for (error, is_awaited) in
+            [(StoreError::Preparing(text()), true), (StoreError::Unread(text()), false), (unreachable, false)]
+        {
+            let ready_at = Instant::now() + 3 * STORE_WAIT;
+            let attempt = || if Instant::now() < ready_at { Err(error.clone()) } else { Ok(()) };
+
+            assert_eq!(patiently(STORE_WAIT, attempt).await.is_ok(), is_awaited, "{error}");
+        }
+    }
 
     #[test]
     fn a_home_directory_is_expanded_and_other_shell_syntax_is_rejected() {

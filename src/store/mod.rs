@@ -295,9 +295,6 @@ fn space_advice(what: &str) -> &'static str {
     }
 }
 
-/// The sentence with which the advice begins if no connection to a Redis can be made.
-const IS_IT_RUNNING: &str = "Is Redis running?";
-
 /// Errors of a store. Each message says what was found, and what to do.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum StoreError {
@@ -313,6 +310,17 @@ pub enum StoreError {
     /// A read failed. No damage was found.
     #[error("the store could not be read ({0}), but no damage was found; try again")]
     Unread(String),
+    /// No connection to the server could be made.
+    #[error("{finding} {advice}")]
+    Unreachable {
+        /// The address and the system's error, as a sentence.
+        finding: String,
+        /// The steps that start the server.
+        advice: String,
+    },
+    /// The server is loading its data or writing a new log, and becomes ready without help.
+    #[error("{0}; wait until that is done")]
+    Preparing(String),
     /// Another process has taken the store.
     #[error("another process has taken this store, so this process must stop. A store can have only one owner")]
     Fenced,
@@ -521,7 +529,10 @@ impl StoreError {
     /// Returns true if the caller may repeat the identical call.
     #[doc(hidden)]
     pub const fn may_be_retried(&self) -> bool {
-        matches!(self, Self::NotWritten(_) | Self::Unknown(_) | Self::Unread(_))
+        matches!(
+            self,
+            Self::NotWritten(_) | Self::Unknown(_) | Self::Unread(_) | Self::Unreachable { .. } | Self::Preparing(_)
+        )
     }
 
     /// Returns true if stored data is damaged or missing. All other errors can be solved when the node is started.
@@ -530,13 +541,6 @@ impl StoreError {
             self,
             Self::Corrupt { .. } | Self::Conflict { .. } | Self::WentBack { .. } | Self::Gap { archive: Some(_), .. }
         )
-    }
-
-    /// Returns the finding and the advice separately, if no connection to a Redis could be made.
-    pub(crate) fn unreachable(&self) -> Option<(&str, &str)> {
-        let Self::Unread(what) = self else { return None };
-        let (finding, advice) = what.split_at(what.find(IS_IT_RUNNING)?);
-        Some((finding.trim_end(), advice))
     }
 
     pub(crate) fn corrupt(key: impl Into<String>, what: impl Into<String>) -> Self {

@@ -100,8 +100,9 @@ impl RedisStore {
     /// Connects to a Redis, and checks that it keeps what it acknowledges.
     ///
     /// # Errors
-    /// [`StoreError::Unsafe`] if its settings are not safe, [`StoreError::Unread`] if it cannot be reached or is still
-    /// loading, [`StoreError::Denied`] for a wrong user or password, and [`StoreError::Untrusted`] for TLS errors.
+    /// [`StoreError::Unsafe`] if its settings are not safe, [`StoreError::Unreachable`] or
+    /// [`StoreError::Preparing`] if it is down or still loading, [`StoreError::Denied`] for a wrong user or password,
+    /// and [`StoreError::Untrusted`] for TLS errors.
     pub fn open(address: RedisAddress, node: NodeId) -> Result<Self, StoreError> {
         Self::connect(address, node, false)
     }
@@ -155,6 +156,9 @@ impl RedisStore {
             Some(connection) => connection,
             None => self.new_connection().map_err(|error| match error {
                 StoreError::Unread(what) => call.no_effect_error(what),
+                StoreError::Unreachable { .. } | StoreError::Preparing(_) if call == CallKind::Write => {
+                    StoreError::NotWritten(error.to_string())
+                }
                 // The server was trusted before. Retry, so that the node need not be restarted when the certificate is
                 // renewed.
                 StoreError::Untrusted { .. } => call.no_effect_error(error.to_string()),

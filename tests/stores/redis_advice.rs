@@ -228,7 +228,7 @@ async fn a_node_waits_for_the_rewrite_of_a_log_that_is_switched_on_again() {
     server.cli(&["CONFIG", "SET", "appendonly", "yes"]);
     let error = open_and_recover(address(&server)).err().unwrap();
     assert!(
-        matches!(&error, StoreError::Unread(what) if what.contains("still creating its append-only file")),
+        matches!(&error, StoreError::Preparing(what) if what.contains("still creating its append-only file")),
         "{error}"
     );
     // This takes longer than a node waits for a server that cannot be reached.

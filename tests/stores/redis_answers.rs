@@ -66,7 +66,7 @@ fn temporary_errors_of_a_server_are_told_apart_from_permanent_ones() {
     }
     let loading = INFO.replace("loading:0", "loading:1");
     let error = open(&server(vec![format!("${}\r\n{loading}\r\n", loading.len()).into_bytes()])).err().unwrap();
-    assert!(matches!(&error, StoreError::Unread(what) if what.contains("LOADING")), "{error}");
+    assert!(matches!(&error, StoreError::Preparing(what) if what.contains("LOADING")), "{error}");
     let old = INFO.replace("7.0.15", "6.0.16");
     let error = open(&server(vec![format!("${}\r\n{old}\r\n", old.len()).into_bytes()])).err().unwrap();
     assert!(matches!(&error, StoreError::Unsafe { settings, .. } if settings[0].name == "redis_version"), "{error}");

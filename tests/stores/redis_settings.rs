@@ -71,7 +71,7 @@ async fn a_node_waits_for_a_server_that_is_still_creating_its_log() {
     server.cli(&["CONFIG", "SET", "appendonly", "yes"]);
     let error = open(&server.address_unix()).err().unwrap();
     assert!(
-        matches!(&error, StoreError::Unread(what) if what.contains("still creating its append-only file")),
+        matches!(&error, StoreError::Preparing(what) if what.contains("still creating its append-only file")),
         "{error}"
     );
     let store: StoreAddress = server.address_unix().parse().unwrap();
@@ -237,7 +237,7 @@ async fn a_node_waits_for_an_unreachable_server_until_its_timeout() {
     for address in [server.address_tcp(), server.address_unix()] {
         let store: StoreAddress = address.parse().unwrap();
         let error = store.open_patiently(node("A"), &Disk::new(), Duration::from_millis(300)).await.err().unwrap();
-        assert!(matches!(error, StoreError::Unread(_)) && error.may_be_retried());
+        assert!(matches!(error, StoreError::Unreachable { .. }) && error.may_be_retried());
         let message = error.to_string();
         assert!(message.contains(&address) && message.contains("redis-server redis.conf"), "{message}");
     }

@@ -26,7 +26,7 @@ pub(crate) fn store_error_text(error: &StoreError) -> String {
 /// Like [`store_error_text`], for a command that fails. If a Redis is unreachable or unsafe, the first line has only
 /// that finding, and each step of the advice follows on a line of its own.
 pub(crate) fn store_error_lines(error: &StoreError) -> String {
-    if let Some((finding, advice)) = error.unreachable() {
+    if let StoreError::Unreachable { finding, advice } = error {
         return format!("{finding}\n{}.", advice.replace(". ", ".\n"));
     }
 

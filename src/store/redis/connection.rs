@@ -16,7 +16,7 @@ use super::address::{RedisAddress, RedisPlace};
 use super::info::unsafe_role;
 use super::safety::RedisState;
 use super::tls;
-use crate::store::{IS_IT_RUNNING, StoreError};
+use crate::store::StoreError;
 use crate::types::shell::quoted;
 
 /// Long enough for a handshake over any network that is fast enough for a bank's writes.
@@ -143,11 +143,14 @@ impl RedisConnection {
             RedisPlace::Unix(path) => format!(" --unixsocket {}", quoted(path)),
             RedisPlace::Tls { .. } => String::new(),
         };
-        StoreError::Unread(format!(
-            "cannot connect to {address}: {what}. {IS_IT_RUNNING} To start a new server, run `redis-server \
-             redis.conf{option}` in a directory without Redis data. Restart an existing server exactly as \
-             before, because with another configuration it may not load its data"
-        ))
+        StoreError::Unreachable {
+            finding: format!("cannot connect to {address}: {what}."),
+            advice: format!(
+                "Is Redis running? To start a new server, run `redis-server redis.conf{option}` in a directory without \
+                 Redis data. Restart an existing server exactly as before, because with another configuration it may \
+                 not load its data"
+            ),
+        }
     }
 
     /// Sends user and password, if they are configured.

@@ -16,7 +16,6 @@ use super::connection::{RedisConnection, TRANSIENT_CODES, code, connection_error
 use super::failover::Watchers;
 use super::files::{LOG, LOG_PARTS, SNAPSHOT, ServerFiles, StoreProgress, are_files_local, stores_in};
 use super::info::Info;
-use crate::store::address::IN_PROGRESS_SUFFIX;
 use crate::store::record::{self, Kind};
 use crate::store::{Head, StoreError, UnsafeSetting, field};
 use crate::types::{Epoch, NodeId};
@@ -423,14 +422,14 @@ fn settings_without_config(info: &Info<'_>, refusal: &str) -> Vec<UnsafeSetting>
 /// Returns the error for a server that will be ready soon, or advice if its log cannot be written.
 fn not_ready_error(address: &RedisAddress, what: &str, info: &Info<'_>) -> StoreError {
     let cli = address.command();
-    StoreError::Unread(if info.has_failed_to_rewrite() {
-        format!(
+    if info.has_failed_to_rewrite() {
+        StoreError::Unread(format!(
             "{address}: {what}, and its last attempt to write that file failed. Fix the cause that the server's log \
              reports, and then run `{cli} BGREWRITEAOF`"
-        )
+        ))
     } else {
-        format!("{address}: {what}; {IN_PROGRESS_SUFFIX}")
-    })
+        StoreError::Preparing(format!("{address}: {what}"))
+    }
 }
 
 /// Returns a fault as an error, or logs it once if unsafe settings are accepted.
