@@ -12,6 +12,7 @@ use actix_web::http::StatusCode;
 use actix_web::http::header::{CONTENT_ENCODING, CONTENT_TYPE};
 use actix_web::web::{Bytes, PayloadConfig};
 use actix_web::{FromRequest, HttpMessage as _, HttpRequest};
+use encoding_rs::Encoding;
 use futures_util::FutureExt as _;
 use futures_util::future::LocalBoxFuture;
 use serde::de::value::MapAccessDeserializer;
@@ -86,13 +87,12 @@ fn receive(request: &HttpRequest, payload: &mut Payload) -> impl Future<Output =
         let late = |_| Problem::new(StatusCode::REQUEST_TIMEOUT, FailureCode::TimedOut, late());
         let bytes = timeout(BODY_WITHIN, bytes).await.map_err(late)?.map_err(|error| read_problem(&error))?;
 
-        // The body may begin with a byte order mark: that of UTF-16 in either byte order, or that of UTF-8.
-        Ok(match &bytes[..] {
-            [0xff, 0xfe, text @ ..] => utf_16(text, u16::from_le_bytes)?.into(),
-            [0xfe, 0xff, text @ ..] => utf_16(text, u16::from_be_bytes)?.into(),
-            [0xef, 0xbb, 0xbf, text @ ..] => bytes.slice_ref(text),
-            _ => bytes,
-        })
+        // Some Windows programs write a byte order mark, and then UTF-16 or UTF-8.
+        let Some((encoding, _)) = Encoding::for_bom(&bytes) else { return Ok(bytes) };
+        match encoding.decode_with_bom_removal(&bytes) {
+            (text, false) => Ok(text.into_owned().into()),
+            (_, true) => Err(Problem::usage("The body is not valid text. Send it as UTF-8.")),
+        }
     }
 }
 
@@ -128,15 +128,6 @@ fn check_content_type(request: &HttpRequest) -> Result<(), Problem> {
             wrong(format!("Content-Encoding: {} is not supported. Send the body uncompressed.", printable(&coding)))
         }
         None => Ok(()),
-    }
-}
-
-/// Decodes UTF-16, which some Windows programs write.
-fn utf_16(text: &[u8], unit: fn([u8; 2]) -> u16) -> Result<String, Problem> {
-    let (units, rest) = text.as_chunks();
-    match String::from_utf16(&units.iter().copied().map(unit).collect::<Vec<_>>()) {
-        Ok(text) if rest.is_empty() => Ok(text),
-        _ => Err(Problem::usage("The body is not valid text. Send it as UTF-8.")),
     }
 }
 
@@ -221,6 +212,14 @@ mod tests {
                 status,
                 "{minutes:?} minutes"
             );
+        }
+    }
+
+    #[tokio::test]
+    async fn a_body_with_a_byte_order_mark_and_invalid_text_is_rejected() {
+        let half_a_pair = b"\xff\xfe{\0\"\0\x00\xd8\"\0:\x001\0}\0";
+        for body in [&half_a_pair[..], b"\xff\xfe{\0}\0 ", b"\xef\xbb\xbf{\"\xfc\":1}"] {
+            assert_eq!(status_for(body, None, [Duration::ZERO; 2]).await, 400, "{body:?}");
         }
     }
 
