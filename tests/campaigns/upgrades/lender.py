@@ -1,4 +1,4 @@
-"""A new node lends to holds and to pack accounts, while the other two voters run an earlier release.
+"""A new node lends to holds and to pack accounts, while the other two voters run the last release.
 
 The customer's home A is down, so the old voter B must vote for each of the lender's blocks. A then has to apply those
 blocks, and to give up the money for the debts. Finally the lender rolls back, while a borrowed hold is still open.

@@ -8,7 +8,7 @@ from typing import NamedTuple
 ROOT = Path(__file__).resolve().parents[3]
 
 LEVEL_BASELINE = 10
-"""Nodes that read this format level can run beside those of this release."""
+"""A node that does not read this format level is refused by the nodes of this release."""
 
 FEATURES = {
     1: ["open ann@A", "open bob@B", "transfer A ann@A 500 --wait settled", "transfer B bob@B 500 --wait settled"],

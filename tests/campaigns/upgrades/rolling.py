@@ -1,9 +1,9 @@
-"""Lets a release write its stores, and then upgrades its nodes one by one under load.
+"""Lets the last release write its stores, and then upgrades its nodes one by one under load.
 
-Three nodes of the release, on the embedded store and on Redis, first use the features up to some format level. While
-old and new clients keep paying, the nodes are killed and upgraded, and two also roll back. The remaining features are
-first used beside old nodes. In the end, the old blocks and balances must be unchanged, and the chain must have each
-approved payment once. A release that cannot run beside this one is upgraded as in `stopped.py`.
+Three nodes of the release, on the embedded store and on Redis, first use the features of the lowest or the highest
+format level. While old and new clients keep paying, the nodes are killed and upgraded, and two also roll back. The
+remaining features are first used beside old nodes. In the end, the old blocks and balances must be unchanged, and the
+chain must have each approved payment once. Older releases are upgraded as in `stopped.py`.
 """
 
 import argparse
@@ -17,14 +17,7 @@ from pathlib import Path
 from lender import NewLender
 from load import PAYEE, Load
 from nodes import NAMES, Json, Nodes
-from releases import (
-    FEATURES,
-    LEVEL_BASELINE,
-    Release,
-    all_releases,
-    commands_for,
-    releases_of_the_week,
-)
+from releases import FEATURES, Release, all_releases, commands_for, releases_of_the_week
 from stopped import upgrade_stopped
 
 BALANCE_FIELDS = ("settled", "spendable", "total", "held", "state", "expires_ms")
@@ -126,12 +119,13 @@ def new_nodes(scenario: str) -> Iterator[Nodes]:
 
 
 def upgrade(release: Release, new: Path) -> None:
-    if release.level < LEVEL_BASELINE:
+    if release != all_releases()[-1]:
         with new_nodes(f"{release.version}, all nodes at once") as nodes:
             upgrade_stopped(nodes, release.program(), new, release.level)
         return
 
-    for level in (1, 4, 6, release.level):
+    # The first feature above level 1 takes a chain straight to the baseline.
+    for level in (1, release.level):
         with new_nodes(f"{release.version}, node by node from level {level}") as nodes:
             RollingUpgrade(nodes, release, new, level).run()
     with new_nodes(f"{release.version}, with a new lender") as nodes:

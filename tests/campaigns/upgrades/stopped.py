@@ -1,4 +1,4 @@
-"""Stops all nodes of a release that cannot run beside this one, and starts the new program on their stores.
+"""Stops all nodes of a release before the last, and starts the new program on their stores.
 
 As a program, this file writes the stores for a fixture of `tests/nodes/operations/released.rs`:
 
@@ -13,7 +13,7 @@ from pathlib import Path
 
 from load import PAYEE
 from nodes import NAMES, Nodes
-from releases import FEATURES, commands_for
+from releases import FEATURES, LEVEL_BASELINE, commands_for
 
 UNSETTLED = f"transfer C {PAYEE} 9"
 
@@ -33,16 +33,21 @@ def write_stores(nodes: Nodes, program: Path, level: int) -> None:
     nodes.kill("C")
 
 
+def expect_refusal_of_forgotten_node(nodes: Nodes, old: Path) -> None:
+    """Starts B with a program whose protocol is too old. A dials it, and it dials C."""
+    nodes.start("B", old)
+    logs = [nodes.folder / f"{name}.log" for name in NAMES]
+    nodes.wait_until("all logs named the old node", lambda: all("Stop B, and start" in log.read_text() for log in logs))
+    nodes.kill("B")
+
+
 def upgrade_stopped(nodes: Nodes, old: Path, new: Path, level: int) -> None:
     write_stores(nodes, old, level)
 
-    # B is forgotten at first. A dials it, and it dials C.
-    for name, program in zip(NAMES, [new, old, new], strict=True):
-        nodes.start(name, program)
-    logs = [nodes.folder / f"{name}.log" for name in NAMES]
-    nodes.wait_until("all logs named the old node", lambda: all("Stop B, and start" in log.read_text() for log in logs))
-
-    nodes.kill("B")
+    nodes.start("A", new)
+    nodes.start("C", new)
+    if level < LEVEL_BASELINE:
+        expect_refusal_of_forgotten_node(nodes, old)
     nodes.start("B", new)
     nodes.settle(new)
     nodes.run_in_order(new, commands_for(range(level + 1, max(FEATURES) + 1)))
