@@ -20,12 +20,12 @@ use serde::{Deserialize, Serialize};
 
 use super::horizons::Horizons;
 use super::plan::{Payload, Plan};
-use super::record::{self, Horizon, Kind, Peer, RefusedBatch, StoreIdentity, StoredPeer};
+use super::record::{self, Horizon, Kind, Peer, RefusedBatch, StoreIdentity};
 use super::{Append, Stream, Write, field};
 use crate::ledger::effect::{Record, Slot};
 use crate::ledger::level;
 use crate::ledger::members::watermark_after;
-use crate::ledger::{Block, Change, Checkpoint, Extras, Genesis, LEVEL_BASELINE, Operation, RefusedRequest};
+use crate::ledger::{Block, Change, Checkpoint, Extras, Genesis, Operation, RefusedRequest};
 use crate::types::{AccountId, Ballot, Epoch, Hash, Height, NodeId, Seq};
 use unwritten::Unwritten;
 
@@ -284,11 +284,11 @@ impl Journal {
 
             Record::Peer { node, incarnation, newest } => {
                 let name = peer_field(node);
-                let stored = StoredPeer { incarnation, newest, level_limit: LEVEL_BASELINE };
-                let bytes = record::encode(&name, Kind::Peer, &stored);
+                let peer = Peer { incarnation, newest };
+                let bytes = record::encode(&name, Kind::Peer, &peer);
                 draft.fields.insert(name, Some(Payload::Encoded(bytes)));
 
-                self.peers.insert(node, Peer { incarnation, newest });
+                self.peers.insert(node, peer);
                 self.head.peers = self.peers.len() as u64;
             }
             Record::Admitted => self.head.admitted = true,

@@ -138,16 +138,6 @@ pub struct Peer {
     pub newest: u32,
 }
 
-/// The form in which a [`Peer`] is written.
-#[derive(Serialize)]
-pub(super) struct StoredPeer {
-    pub(super) incarnation: Incarnation,
-    #[serde(default, skip_serializing_if = "is_unknown")]
-    pub(super) newest: u32,
-    /// Only releases 0.15.0 and 0.16.0 read this. Without it, they raise no format level after a rollback (L12).
-    pub(super) level_limit: u8,
-}
-
 #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde asks with a reference")]
 fn is_unknown(version: &u32) -> bool {
     *version == 0

@@ -15,7 +15,6 @@ pub struct Failure {
     /// Description and advice, for people.
     #[serde(deserialize_with = "text::deserialize")]
     pub message: String,
-    /// Read this field with [`Failure::fact`].
     #[serde(default, skip_serializing_if = "Option::is_none")]
     fact: Option<FailureFact>,
 }
@@ -50,7 +49,7 @@ impl Failure {
     }
 
     pub(crate) fn fact(&self) -> Option<FailureFact> {
-        self.fact.or_else(|| self.fact_in_message())
+        self.fact
     }
 }
 

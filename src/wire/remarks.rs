@@ -31,8 +31,6 @@ pub(crate) const MAY_BE_LOST: &str =
     "a store that was lost may have approved this id, and that approval may still be repeated";
 
 /// Returns the failure for an id from the future. `is_first` is true if the id was never sent before.
-///
-/// Released client packages search for the id, followed by "is more than a minute ahead".
 pub(crate) fn id_ahead_message(id: TransferId, is_first: bool) -> String {
     // If the id was sent before, perhaps by another process, the order may have been executed.
     let advice = if is_first { ", and generate a new id" } else { "" };
@@ -148,20 +146,8 @@ impl Status {
 
 impl Failure {
     /// Returns the failure of a node that cannot answer yet because of its index. `state` continues "The index is".
-    pub(crate) fn index_is(state: &str) -> Self {
+    #[doc(hidden)]
+    pub fn index_is(state: &str) -> Self {
         Self::new(FailureCode::NotReady, format!("The index is {state}")).with_fact(FailureFact::IndexBehind)
-    }
-
-    /// Returns the fact that a node of release 0.16.0 states only in its message.
-    pub(super) fn fact_in_message(&self) -> Option<FailureFact> {
-        let doubts = ["The account may be new", "Its opening may not be settled yet"];
-        match self.code {
-            FailureCode::BadCall if self.message == MAY_BE_LOST => Some(FailureFact::MayBeLost),
-            FailureCode::NotReady if self.message.starts_with("The index is ") => Some(FailureFact::IndexBehind),
-            FailureCode::UnknownAccount if doubts.iter().any(|doubt| self.message.contains(doubt)) => {
-                Some(FailureFact::MayBeNew)
-            }
-            _ => None,
-        }
     }
 }

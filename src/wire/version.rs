@@ -28,9 +28,6 @@ pub const fn client_protocol_for(level: u8) -> u32 {
     versions_of(level).protocol
 }
 
-/// The first release that speaks [`CLIENT_PROTOCOL_VERSION`].
-const OLDEST_RELEASE: &str = "0.15.0";
-
 /// Checks that this program shares a version with the `other` side, which speaks all from `version` to `newest`.
 /// `own` and `other` are "node" and "client".
 ///
@@ -40,7 +37,7 @@ pub(crate) fn check_versions(own: &str, other: &str, version: u32, newest: u32) 
     if newest.max(version) < CLIENT_PROTOCOL_VERSION {
         return Err(format!(
             "The {other} is too old for this {own}, which needs version {CLIENT_PROTOCOL_VERSION} of the client \
-             protocol. Upgrade the {other} to paxbank {OLDEST_RELEASE} or later."
+             protocol. Upgrade the {other}."
         ));
     }
     if version > CLIENT_PROTOCOL_NEWEST {

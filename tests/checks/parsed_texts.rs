@@ -1,6 +1,6 @@
 //! Pins the texts for people that some program also parses, although all other such texts may be reworded.
 //!
-//! Released programs cannot learn a new wording, so a text that one of them reads must stay. A text that only the web
+//! Programs of the last release cannot learn a new wording, so a text that they read must stay. A text that only the web
 //! console or this binary reads may change together with its reader. New code should read a field or a code instead.
 
 /// A file in `src`, and a piece of a string literal in it. A piece with its quotes is the whole literal.
@@ -11,25 +11,6 @@ const REMARKS: &str = "wire/remarks.rs";
 /// Each reader, with the texts that it depends on.
 const READERS: &[(&str, &[Text])] = &[
     (
-        "Released Rust clients and commands compare the whole failure, to tell an id of a lost store from an unused one",
-        &[(REMARKS, r#""a store that was lost may have approved this id, and that approval may still be repeated""#)],
-    ),
-    (
-        "Released Python and TypeScript packages, and Rust clients, recognise an id from the future. Newer Rust clients \
-         compare the whole failure",
-        &[
-            (
-                REMARKS,
-                r#""The id {id} is more than a minute ahead of this node's clock. Synchronize the clocks (NTP){advice}.""#,
-            ),
-            (REMARKS, r#"", and generate a new id""#),
-        ],
-    ),
-    (
-        "Released Rust clients and HTTP servers wait for a site's index, instead of taking a key for unused",
-        &[(REMARKS, r#""The index is {state}""#)],
-    ),
-    (
         "Released shops stop selling and ask to return when a voter rejects them so, and `doctor` reads their reason",
         &[(REMARKS, r#""the bank was restored""#), ("actors/network/restored.rs", r#""{RESTORED} as "#)],
     ),
@@ -38,21 +19,9 @@ const READERS: &[(&str, &[Text])] = &[
         &[(REMARKS, r#""it has stopped with everything settled at height ""#), (REMARKS, r#""{CLOSED_AT}{height}""#)],
     ),
     (
-        "Released nodes and commands split the reason of a status, and look for these conditions in it: `drain`, `members \
-         add`, `members replace --waiting` and the voters of a shop",
-        &[
-            ("actors/shared/advice.rs", r#""{first}; {second}""#),
-            (REMARKS, r#""accounts that keep money here, because it is held or no other site can take it""#),
-            ("actors/ledger/clock.rs", r#""{DRAINED}; {UNDRAINED}: {left}""#),
-            (REMARKS, r#""the access file of most voters lacks its limits, so it sells nothing""#),
-            (REMARKS, r#""it is repeating its approvals of the lost bank""#),
-            (REMARKS, r#""approvals of the lost bank are missing""#),
-            ("actors/board/status.rs", r#""{NOT_REPEATED}: {why}""#),
-        ],
-    ),
-    (
         "`status` takes the store's error out of a node's reason",
         &[
+            ("actors/shared/advice.rs", r#""{first}; {second}""#),
             (REMARKS, r#""this node cannot write to its store (""#),
             (
                 REMARKS,
@@ -81,15 +50,6 @@ const READERS: &[(&str, &[Text])] = &[
         &[
             ("service/reading/accounts.rs", r#""Unknown account: {account}.""#),
             ("store/index/thread.rs", r#""Unknown account: {}.""#),
-        ],
-    ),
-    (
-        "Clients and HTTP servers recognise an unknown account that may be new, also in the failure of another release",
-        &[
-            (REMARKS, r#"["The account may be new", "Its opening may not be settled yet"]"#),
-            ("output/render/reasons.rs", r#""The account may be new"#),
-            ("service/reading/accounts.rs", "Its opening may not be settled yet"),
-            ("client/error.rs", "The account may be new"),
         ],
     ),
     (

@@ -707,7 +707,7 @@ async fn a_node_of_an_older_protocol_version_is_asked_nothing_and_is_named_for_a
         let (status, value) = json_of(&[command, &["--nodes", &home.address]].concat()).await;
         let message = value["error"]["message"].as_str().unwrap();
         assert!(status == 2 && value["error"]["code"] == "version", "{value}");
-        assert!(message.contains(&home.address) && message.contains("Upgrade the node to paxbank 0.15.0"), "{message}");
+        assert!(message.contains(&home.address) && message.contains("Upgrade the node."), "{message}");
     }
     let calls = home.calls.lock().unwrap().len();
     assert_eq!(calls, home.hellos());

@@ -208,8 +208,7 @@ async fn send_with_used_key(mut failures: usize, deadline: Duration) -> Result<C
     let home = home(&mut bank, move |call| match call.ask {
         CallBody::Used { .. } if failures > 0 => {
             failures -= 1;
-            let message = "The index is being built, and is at height 3 of 9000.".to_owned();
-            vec![Act::Send(ReplyBody::Failed(Failure::new(FailureCode::NotReady, message)))]
+            vec![Act::Send(ReplyBody::Failed(Failure::index_is("being built, and is at height 3 of 9000.")))]
         }
         CallBody::Used { .. } => vec![Act::Send(ReplyBody::Used(Some((ID.parse().unwrap(), Amount::new(1)))))],
         _ => panic!("{call:?} was sent"),

@@ -201,7 +201,7 @@ async fn a_client_without_a_hello_or_with_another_version_gets_an_error_and_is_c
     let replies = ungreeted.until_closed().await;
     assert_eq!((replies.len(), replies[0].tag, code_of(&replies[0].told)), (1, 1, FailureCode::BadCall));
 
-    for (version, newest, advice) in [(2, 13, "Upgrade the client to paxbank 0.15.0"), (99, 99, "Upgrade the node")] {
+    for (version, newest, advice) in [(2, 13, "Upgrade the client"), (99, 99, "Upgrade the node")] {
         let mut other = Client::connect(server.client_address()).await;
         other.send(CallBody::Hello { version, newest, token: None }).await;
         let replies = other.until_closed().await;

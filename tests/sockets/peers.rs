@@ -87,8 +87,8 @@ async fn an_invalid_first_message_of_a_peer_is_refused_with_the_reason() {
     let refused = [
         (Hello { cluster: Hash::ZERO, ..good.clone() }, "belongs to bank"),
         (Hello { version: 77, ..good.clone() }, "uses protocol version 77"),
-        (Hello { newest: 13, ..good.clone() }, "Stop A, and start paxbank 0.15.0 or later"),
-        (Hello { newest: 13, node: node("Z"), ..good.clone() }, "Stop Z, and start paxbank 0.15.0 or later"),
+        (Hello { newest: 13, ..good.clone() }, "Stop A, and start the same version"),
+        (Hello { newest: 13, node: node("Z"), ..good.clone() }, "Stop Z, and start the same version"),
         (Hello { node: node("Z"), ..good.clone() }, "the bank has no node Z. To add it, run paxbank members add Z"),
         (Hello { to: node("C"), ..good.clone() }, "A expects C at the address of B"),
     ];

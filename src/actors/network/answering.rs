@@ -117,7 +117,7 @@ async fn answer(
 
         // The first frame is either a single request that needs no link, or a HELLO.
         match codec::decode(&first) {
-            Ok(Errand::GenesisRequest { node, cluster, .. }) => {
+            Ok(Errand::GenesisRequest { node, cluster }) => {
                 return send_genesis(connection, network, node, cluster).await;
             }
             Ok(Errand::Return(request)) => return request.answer(connection, network).await,

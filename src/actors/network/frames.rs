@@ -79,9 +79,6 @@ pub(super) enum Errand {
     GenesisRequest {
         node: NodeId,
         cluster: Hash,
-        /// Always true. Without it, a voter of release 0.16.0 hides a bank that was restored from `cluster`.
-        #[serde(default)]
-        takes_restored: bool,
     },
     Return(ReturnRequest),
     Stopped(StopReport),

@@ -58,7 +58,7 @@ pub(crate) async fn fetch_genesis(
     access: Option<&Access>,
 ) -> Result<(Genesis, VoterAddresses), NotFetched> {
     let mut connection = Connection::dial(peer, address, access, true, NetworkTiming::default()).await?;
-    connection.send(&Errand::GenesisRequest { node: me, cluster, takes_restored: true }).await?;
+    connection.send(&Errand::GenesisRequest { node: me, cluster }).await?;
     let mut all = Vec::new();
     let GenesisEnd { voters, restored } = loop {
         match connection.read().await? {

@@ -12,8 +12,7 @@ use crate::types::{AccountId, Amount, Hasher, Height, NodeId, TransferId, sum};
 
 /// The last bytes of the id of an opening whose payment is sent as a [`CardSale`].
 ///
-/// Other empty accounts are not for sale: they belong to a customer, or an older client may still pay into them without
-/// any condition.
+/// Other empty accounts are not for sale: they belong to a customer, or their opener may pay into them unconditionally.
 const FOR_SALE: [u8; 5] = *b"\0sale";
 
 /// Maximum number of settled entries that are read for a card. A card with more is not sold again.
@@ -90,8 +89,6 @@ impl CardHistory {
     /// Returns true if a sale has opened the card, and all its sales were refused or voided.
     ///
     /// An opening belongs to a sale if its id ends with [`FOR_SALE`], or is derived from that of a voided payment.
-    /// Clients before protocol version 12 pay without a condition and set no mark, so no resale overtakes the payment
-    /// that follows their opening.
     pub(crate) fn can_be_resold(&self) -> bool {
         self.is_opened_by_sale && self.is_unsold()
     }

@@ -54,10 +54,9 @@ impl Link {
         match message {
             ShopMessage::Pull(pull) => deliver(ShopMessage::Pull(Pull { by: self.peer, ..pull })),
             ShopMessage::Settle(_) | ShopMessage::Routine {} | ShopMessage::RosterRequest { .. } => deliver(message),
-            ShopMessage::Settled(_)
-            | ShopMessage::Roster(_)
-            | ShopMessage::Allowance(_)
-            | ShopMessage::LevelLimit { .. } => self.refuse_limited("message of voters"),
+            ShopMessage::Settled(_) | ShopMessage::Roster(_) | ShopMessage::Allowance(_) => {
+                self.refuse_limited("message of voters")
+            }
         }
     }
 

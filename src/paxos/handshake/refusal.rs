@@ -1,6 +1,6 @@
 //! The reasons why a link refuses a peer, in words for the operators of both nodes.
 
-use crate::ledger::level::{LEVEL_BASELINE, program_for};
+use crate::ledger::level::program_for;
 use crate::types::{Hash, Incarnation, NodeId};
 
 /// The reason why a peer or its message is refused. Both sides log it.
@@ -18,9 +18,8 @@ pub enum LinkRefusal {
     },
     /// The peer speaks only versions of the protocol that this program has dropped.
     #[error(
-        "{peer} runs a version of paxbank that is too old for this bank. Stop {peer}, and start paxbank {} or later \
-         on its store",
-        program_for(LEVEL_BASELINE)
+        "{peer} runs a version of paxbank that is too old for this bank. Stop {peer}, and start the same version as \
+         on the other nodes, with its present store"
     )]
     TooOld {
         /// The peer.

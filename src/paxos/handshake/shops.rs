@@ -2,7 +2,7 @@
 //! a shop, and learns of sites that are added while the process runs.
 
 use super::{Effects, Link, LinkAction, act};
-use crate::ledger::{Addition, LEVEL_BASELINE};
+use crate::ledger::Addition;
 use crate::paxos::KnownOfYou;
 use crate::paxos::liaison::ShopMessage;
 use crate::types::{Height, NodeId};
@@ -29,19 +29,12 @@ impl Link {
             | ShopMessage::Routine {}
             | ShopMessage::Pull(_)
             | ShopMessage::RosterRequest { .. }
-            | ShopMessage::LevelLimit { .. }
             | ShopMessage::Allowance(_) => true,
         };
         let mut effects = self.on_bytes();
         match message {
             _ if !is_current => {}
             _ if self.is_limited => effects.extend(self.handle_limited_shop(message)),
-            // The peer repeats its question until it hears its own limit, and raises nothing while it has none (L12).
-            ShopMessage::LevelLimit { limit, is_answer: false } => {
-                let limit = limit.or(Some(LEVEL_BASELINE));
-                effects.extend(self.send_shop(ShopMessage::LevelLimit { limit, is_answer: true }));
-            }
-            ShopMessage::LevelLimit { is_answer: true, .. } => {}
             _ => effects.push(act(LinkAction::DeliverShop(message))),
         }
         effects

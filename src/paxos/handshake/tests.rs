@@ -137,20 +137,6 @@ fn a_peer_below_the_lowest_version_is_refused_even_if_it_is_a_limited_site() {
 }
 
 #[test]
-fn l12_a_question_for_the_level_limit_is_answered_with_that_of_the_peer_or_else_the_baseline() {
-    let (mut a, mut b) = (link("A", "B", 1), link("B", "A", 1));
-    let _ = a.on_connection(true);
-    let _ = a.receive(Message::from(hello_of(&b.on_connection(true))));
-
-    for (limit, answered) in [(Some(7), 7), (None, crate::ledger::LEVEL_BASELINE)] {
-        let answer = ShopMessage::LevelLimit { limit: Some(answered), is_answer: true };
-        let effects = a.receive_shop(ShopMessage::LevelLimit { limit, is_answer: false });
-        assert_eq!(effects, [act(LinkAction::SendShop(answer.clone()))]);
-        assert_eq!(a.receive_shop(answer), [], "an answer is not answered");
-    }
-}
-
-#[test]
 fn nothing_passes_before_hello() {
     let mut a = link("A", "B", 1);
     let _ = a.on_connection(true);

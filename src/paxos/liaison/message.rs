@@ -19,8 +19,7 @@ pub enum ShopMessage {
     Settle(Settle),
     /// From a voter: answers SETTLE.
     Settled(Settled),
-    /// From a shop: asks to have its log collected on the next beat. There is no answer. Only a voter whose roster says
-    /// `has_beat` knows this message.
+    /// From a shop: asks to have its log collected on the next beat. There is no answer.
     Routine {},
     /// Asks another site for money.
     Pull(Pull),
@@ -30,9 +29,6 @@ pub enum ShopMessage {
     Roster(Roster),
     /// From a voter: the state of the limits that it enforces on this shop.
     Allowance(AllowanceNotice),
-    /// From a node of release 0.15.0 or 0.16.0: the format level up to which it raises the chain by itself, if it knows
-    /// one. The link answers it (L12).
-    LevelLimit { limit: Option<u8>, is_answer: bool },
 }
 
 /// A number that a process counts up. No other process has the same one, not even on another store.
@@ -79,7 +75,7 @@ pub struct Roster {
     pub since: u64,
     /// True if the sender and the voters to which it has links are a majority.
     pub has_majority: bool,
-    /// True if the sender takes ROUTINE.
+    /// Always true. Only shops of release 0.17.0 read it, and send no ROUTINE without it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_beat: bool,
     pub sites: BTreeMap<NodeId, SiteState>,

@@ -152,10 +152,7 @@ impl ShopSide {
 
         match demand {
             // The shop does not wait for the beat. If that fails, the age of the log leads to another demand.
-            Demand::Routine => {
-                let voter = self.contact().filter(|voter| self.view.has_beat(*voter));
-                voter.map(|voter| send(voter, ShopMessage::Routine {})).into_iter().collect()
-            }
+            Demand::Routine => self.contact().map(|voter| send(voter, ShopMessage::Routine {})).into_iter().collect(),
             Demand::OwnLog => self.offer().unwrap_or_else(|| self.ask(None)),
             Demand::Money { oldest, last } => {
                 // If asking only the givers has not helped the oldest order, it needs all logs, to be refused.

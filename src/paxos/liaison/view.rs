@@ -45,10 +45,6 @@ impl ShopView {
         self.has_useful_link(voter) && self.held_by.is_empty()
     }
 
-    pub(super) fn has_beat(&self, voter: NodeId) -> bool {
-        self.rosters.get(&voter).is_some_and(|roster| roster.has_beat)
-    }
-
     /// Returns the voter that passes a message on to a site: `contact` if it can. `None` for the shop's own link.
     pub(super) fn way_to(&self, site: NodeId, contact: NodeId) -> Option<NodeId> {
         let reaches = |voter: &NodeId| self.rosters.get(voter).is_some_and(|roster| is_on(roster, site));

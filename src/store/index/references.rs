@@ -254,8 +254,7 @@ impl ChainIndex {
         Ok(is_sweep)
     }
 
-    /// Returns the details with the mark of a sweep, if a payment out of `from` refunds one. The entry has no such mark,
-    /// because release 0.7.0 would take it for a second sweep.
+    /// Returns the details with the mark of a sweep, if a payment out of `from` refunds one. The stored entry lacks it.
     pub(super) fn mark_sweep_refund(&self, from: AccountId, details: &Details) -> io::Result<Option<Details>> {
         let Some(payment) = details.refund_of else { return Ok(None) };
         let is_sweep = self.is_sweep(details.refunded_payee(from), payment)?;

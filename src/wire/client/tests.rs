@@ -86,7 +86,7 @@ fn unknown_values_of_a_later_version_decode() {
 }
 
 #[test]
-fn the_fact_of_a_failure_is_read_from_its_field_or_else_from_its_message() {
+fn the_fact_of_a_failure_is_read_from_its_field_and_never_from_its_message() {
     let fact_of = |fields: &[(&str, &str)]| {
         let mut bytes = Vec::new();
         codec::encode_into(&mut bytes, &fields.iter().copied().collect::<BTreeMap<_, _>>());
@@ -95,9 +95,8 @@ fn the_fact_of_a_failure_is_read_from_its_field_or_else_from_its_message() {
     let code = ("code", "not_ready");
 
     assert_eq!(fact_of(&[code, ("message", "Wait."), ("fact", "index_behind")]), Some(FailureFact::IndexBehind));
-    assert_eq!(fact_of(&[code, ("message", "The index is being opened.")]), Some(FailureFact::IndexBehind));
     assert_eq!(fact_of(&[code, ("message", "Wait."), ("fact", "of_a_later_version")]), Some(FailureFact::Unknown));
-    assert_eq!(fact_of(&[code, ("message", "Wait.")]), None);
+    assert_eq!(fact_of(&[code, ("message", "The index is being opened.")]), None);
 }
 
 #[test]
@@ -105,6 +104,6 @@ fn the_side_that_is_too_old_is_the_one_to_upgrade() {
     let check = |version, newest| check_versions("node", "client", version, newest);
 
     assert_eq!([check(2, 14), check(14, 0), check(14, 15)], [Ok(()), Ok(()), Ok(())]);
-    assert!(check(2, 13).unwrap_err().ends_with("Upgrade the client to paxbank 0.15.0 or later."));
+    assert!(check(2, 13).unwrap_err().ends_with("Upgrade the client."));
     assert!(check(15, 16).unwrap_err().ends_with("Upgrade the node."));
 }

@@ -27,10 +27,10 @@ fn settled(count: u64, not_heard: &str) -> ToLiaison {
     ToLiaison::Delivered(node("A"), ShopMessage::Settled(Settled { number, height: Height(4), not_heard }))
 }
 
-/// Returns a roster of A, in which the shop T is on. The first version has no beat.
+/// Returns a roster of A, in which the shop T is on.
 fn roster(since: u64, count: u64, has_majority: bool) -> ToLiaison {
     let sites = [(node("T"), SiteState { is_on: true, ..SiteState::default() })].into();
-    let roster = Roster { version: Serial { epoch: EPOCH, count }, since, has_majority, has_beat: count > 1, sites };
+    let roster = Roster { version: Serial { epoch: EPOCH, count }, since, has_majority, has_beat: true, sites };
     ToLiaison::Delivered(node("A"), ShopMessage::Roster(roster))
 }
 
@@ -81,11 +81,9 @@ fn d2_a_roster_that_is_late_or_follows_a_lost_one_changes_nothing() {
 }
 
 #[test]
-fn d9_routine_goes_only_to_a_voter_with_a_beat_and_delays_no_urgent_demand() {
+fn d9_routine_goes_to_the_voter_and_delays_no_urgent_demand() {
     let mut shop = shop();
     shop.handle(roster(0, 1, true));
-    assert_eq!(sent(shop.handle(ToLiaison::Delegate(Demand::Routine))), []);
-    shop.handle(roster(0, 2, true));
     let routine = RoleMessage::TransmitShop(node("A"), ShopMessage::Routine {});
     assert_eq!(sent(shop.handle(ToLiaison::Delegate(Demand::Routine))), [routine]);
     assert_eq!(sent(shop.handle(ToLiaison::Delegate(Demand::OwnLog))), [settle("A", 1, Some(BTreeSet::new()))]);

@@ -87,13 +87,12 @@ impl Restore {
             "
 Next steps:
 1. Make sure that the old head office is off, and repeat any revocation that this copy of the keys lacks.
-2. Start head office. Each shop then stops selling until step 4.
+2. Start head office. Each shop then stops selling until step 3.
      {start}
-3. Upgrade any shop that runs a release before 0.15.0. It cannot connect, so it keeps selling on the lost chain.
-4. Readmit the shops, and check that nothing is missing:
+3. Readmit the shops, and check that nothing is missing:
      paxbank members replace --waiting --deadline 5m
      paxbank doctor
-5. Copy {} to your safe place again, because its settings have changed.",
+4. Copy {} to your safe place again, because its settings have changed.",
             settings.folder.display()
         )
     }
