@@ -107,7 +107,9 @@ impl CallBody {
                 (if opens { "open" } else { "schedule" }, right, About(account), Order(id))
             }
             Self::Expiry { rule, .. } => ("expiry", Right::Members, About(&rule.prefix), Question),
-            Self::Used { account, key } if key.reference_kind == ReferenceKind::Opening && key.order_key.is_none() => {
+            Self::Used { account, key, .. }
+                if key.reference_kind == ReferenceKind::Opening && key.order_key.is_none() =>
+            {
                 ("used", Right::Read(*account), Never, Lookup)
             }
             Self::Used { account, .. } => ("used", Right::Cancel(*account), Never, Lookup),

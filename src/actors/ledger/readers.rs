@@ -316,7 +316,10 @@ impl Handler<Recall> for LedgerActor {
 impl Handler<FindUse> for LedgerActor {
     type Result = MessageResult<FindUse>;
 
-    fn handle(&mut self, FindUse { account, key, past }: FindUse, _: &mut Context<Self>) -> Self::Result {
+    fn handle(&mut self, FindUse { account, key, past, or_waiting }: FindUse, _: &mut Context<Self>) -> Self::Result {
+        if or_waiting && self.core.has_waiting_order(account, &key) {
+            return MessageResult(Err(crate::ledger::Answer::Pending));
+        }
         MessageResult(self.core.find_use(account, &key, &past))
     }
 }

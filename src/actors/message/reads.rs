@@ -204,6 +204,8 @@ pub(crate) struct FindUse {
     pub(crate) account: AccountId,
     pub(crate) key: Details,
     pub(crate) past: Past,
+    /// True if the answer is to be [`Answer::Pending`] while a waiting order has the key.
+    pub(crate) or_waiting: bool,
 }
 
 /// Asks the Ledger for its height, and for the accounts that its log replaces, each with the new one.

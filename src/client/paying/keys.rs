@@ -77,7 +77,7 @@ impl Client {
     ) -> Result<Vec<Amount>, ClientError> {
         let ask = |account: AccountId, key: Details| async move {
             let site = account.home();
-            let question = CallBody::Used { account, key };
+            let question = CallBody::Used { account, key, or_waiting: false };
             match deciding_site == Some(self.directory.serving_node(site)) {
                 true => self.ask_deciding_site(site, &question, within).await,
                 false => self.ask_briefly(site, question, within).await,
@@ -219,7 +219,7 @@ impl Client {
         key: &Details,
         within: Duration,
     ) -> Result<Option<(TransferId, Amount)>, OrderError> {
-        let question = CallBody::Used { account: part, key: key.clone() };
+        let question = CallBody::Used { account: part, key: key.clone(), or_waiting: false };
         Ok(use_in(self.ask_until_heard(part.home(), question, within).await?))
     }
 

@@ -260,6 +260,16 @@ impl<S: Sites> Router<'_, S> {
         }
     }
 
+    /// Returns the parts whose sites come before that of `chosen`, and are passed over only because they cannot write.
+    /// Each of them keeps a routed payment, unless it says that it has no earlier attempt.
+    pub(super) fn unwritable_before(&self, request: SiteRequest, chosen: AccountId) -> Vec<AccountId> {
+        if request.kind != SiteRequestKind::Order || self.site_with_id(request).is_some() {
+            return Vec::new();
+        }
+        let in_turn = std::iter::once(request.account()).chain(self.survey.parts_elsewhere(request.account()));
+        in_turn.take_while(|part| *part != chosen).filter(|part| self.survey.cannot_write(*part)).collect()
+    }
+
     /// Returns the part at the first site by name that can decide in place of the account's home.
     fn stand_in(&self, account: AccountId, need: Ability) -> Option<AccountId> {
         self.survey.parts_elsewhere(account).into_iter().find(|part| self.survey.can_stand_in(*part, need))

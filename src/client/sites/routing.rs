@@ -128,14 +128,24 @@ impl Client {
         })
     }
 
-    /// Like [`Router::route`], but sends a repeated payment to a site that has its reference if its home is down.
+    /// Like [`Router::route`], but also looks for attempts that had the reference of `leg` and another id.
     async fn route(&self, router: &Router<'_, Self>, request: SiteRequest, leg: &CheckedLeg) -> Route {
-        match router.route(request).await {
-            Route::To(part) if request.sent_id.is_none() && request.waits_for_home(part, router.survey) => {
-                Route::To(self.part_with_reference(leg, part, router.survey, router.patience).await.unwrap_or(part))
+        let mut part = match router.route(request).await {
+            Route::To(part) => part,
+            route => return route,
+        };
+
+        for earlier in router.unwritable_before(request, part) {
+            if !self.denies_attempts(earlier, leg, router.patience).await {
+                part = earlier;
+                break;
             }
-            route => route,
         }
+
+        if request.sent_id.is_none() && request.waits_for_home(part, router.survey) {
+            part = self.part_with_reference(leg, part, router.survey, router.patience).await.unwrap_or(part);
+        }
+        Route::To(part)
     }
 
     /// Returns the result of a leg for which the router has searched the chain, with the leg at the site of its entry.

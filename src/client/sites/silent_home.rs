@@ -1,4 +1,4 @@
-//! Handles a routed payment whose home site is silent (S10).
+//! Handles a routed payment whose home site is silent, or cannot write (S10).
 //!
 //! The home may have approved the payment's reference just before it failed, so no site pays in its place unless the
 //! home has stopped with everything settled. A site that already has the reference can still repeat its answer.
@@ -33,6 +33,29 @@ impl Client {
         survey.members().filter(is_closed).collect()
     }
 
+    /// Returns true if the site of `part` says that neither an entry nor a waiting order has the reference or the call
+    /// key of `leg`. Silence and all other answers leave that open.
+    pub(super) async fn denies_attempts(&self, part: AccountId, leg: &CheckedLeg, patience: Duration) -> bool {
+        if patience.is_zero() {
+            return false;
+        }
+        let until = Instant::now() + patience;
+        let reference = Details { reference: leg.details.reference.clone(), ..Details::default() };
+        let call_key = Details { order_key: leg.details.order_key, ..Details::default() };
+
+        for account in leg.at_site_of(part).payers().collect::<Vec<_>>() {
+            for key in [&reference, &call_key] {
+                let question = CallBody::Used { account, key: key.clone(), or_waiting: true };
+                if !key.is_empty()
+                    && !matches!(self.try_once(part.home(), until, question).await, Ok(ReplyBody::Unused {}))
+                {
+                    return false;
+                }
+            }
+        }
+        true
+    }
+
     /// Returns the part of `account` at a site that knows a payment with the reference of `leg`, from its log or its
     /// chain. That site repeats the payment's answer, or reports a conflict, and so pays nothing.
     pub(super) async fn part_with_reference(
@@ -49,8 +72,13 @@ impl Client {
         let key = &Details { reference: leg.details.reference.clone(), ..Details::default() };
         let has_reference = async |part: AccountId| {
             for payer in leg.payers().filter_map(|payer| payer.whole().at(part.home()).ok()) {
-                let reply =
-                    self.try_once(part.home(), until, CallBody::Used { account: payer, key: key.clone() }).await;
+                let reply = self
+                    .try_once(
+                        part.home(),
+                        until,
+                        CallBody::Used { account: payer, key: key.clone(), or_waiting: false },
+                    )
+                    .await;
                 if let Ok(ReplyBody::Used(Some(_))) = reply {
                     return Some(part);
                 }

@@ -163,6 +163,13 @@ impl Survey {
         }
     }
 
+    /// Returns true if a site says that it cannot write. Its last approvals and its waiting orders may still be written.
+    pub(super) fn cannot_write(&self, part: AccountId) -> bool {
+        let may_have_decided = |report: &SiteReport| report.is_believed || !part.is_remote_part();
+        let report = self.reports.get(&part.home());
+        report.is_some_and(|report| report.condition == Condition::CannotWrite && may_have_decided(report))
+    }
+
     /// Returns true if the site of a remote part can decide now in place of the account's home.
     pub(super) fn can_stand_in(&self, remote_part: AccountId, need: Ability) -> bool {
         self.can_decide(remote_part.home(), need) && self.reports[&remote_part.home()].is_believed

@@ -15,14 +15,14 @@ use crate::actors::index::Statements;
 use crate::actors::message::{FindUse, HaveOtherSites};
 use crate::ledger::home::PATIENCE_MS;
 use crate::ledger::{
-    AccountOrder, Deadline, Described, Details, LEVEL_WITH_KEYS, LEVEL_WITH_METADATA, Leg, OrderKey, Past,
+    AccountOrder, Answer, Deadline, Described, Details, LEVEL_WITH_KEYS, LEVEL_WITH_METADATA, Leg, OrderKey, Past,
     ReferenceKind, Used,
 };
 use crate::service::reading::questions::Answerer;
 use crate::service::{Service, stopped};
 use crate::store::index::PastQuery;
 use crate::types::AccountId;
-use crate::wire::client::{Failure, ReplyBody};
+use crate::wire::client::{Failure, FailureCode, ReplyBody};
 use crate::wire::shortcut::KeyQuestions;
 
 /// Time limit for the look-up of an opening or a change of state. A freeze is urgent.
@@ -35,12 +35,13 @@ impl Service {
     /// Answers the questions that a payment carries, and fails unless its key is certainly new (K6). The client then
     /// asks them itself, and decides what the answers mean.
     pub(super) async fn check_key_is_new(&self, index: &Statements, questions: &KeyQuestions) -> Result<(), Failure> {
-        let is_new = async |(part, key): (AccountId, &Details)| match self.find_use(index, part, key.clone()).await {
-            Ok(None) => true,
-            // The client may repeat a call whose first copy has recorded the key, with the same hash of the legs.
-            Ok(Some(used)) => key.order_key.is_some_and(|OrderKey(_, legs)| legs == used.amount.units()),
-            Err(_) => false,
-        };
+        let is_new =
+            async |(part, key): (AccountId, &Details)| match self.find_use(index, part, key.clone(), false).await {
+                Ok(None) => true,
+                // The client may repeat a call whose first copy has recorded the key, with the same hash of the legs.
+                Ok(Some(used)) => key.order_key.is_some_and(|OrderKey(_, legs)| legs == used.amount.units()),
+                Err(_) => false,
+            };
 
         let pairs = questions.parts.iter().flat_map(|part| questions.keys.iter().map(|key| (*part, key)));
         match timeout(KEY_QUESTIONS_WITHIN, join_all(pairs.map(is_new).collect::<Vec<_>>())).await {
@@ -49,13 +50,24 @@ impl Service {
         }
     }
 
-    /// Finds the entry for which an account has used a key, in the log of this node or in its chain.
-    async fn find_use(&self, index: &Statements, account: AccountId, key: Details) -> Result<Option<Used>, Failure> {
+    /// Finds the entry for which an account has used a key, in the log of this node or in its chain. With
+    /// `or_waiting`, fails if a waiting order has the key.
+    async fn find_use(
+        &self,
+        index: &Statements,
+        account: AccountId,
+        key: Details,
+        or_waiting: bool,
+    ) -> Result<Option<Used>, Failure> {
         let past = self.past_of(index, account, &key).await?;
 
         // The Ledger has the entries that the index lacks, and notices if some blocks are in neither of them.
-        let found = self.ports.find_use.send(FindUse { account, key, past }).await.map_err(|_| stopped())?;
-        found.map_err(|_| Failure::index_is("behind the chain. Try again."))
+        let found =
+            self.ports.find_use.send(FindUse { account, key, past, or_waiting }).await.map_err(|_| stopped())?;
+        found.map_err(|answer| match answer {
+            Answer::Pending => Failure::new(FailureCode::Busy, "An order with this key is not decided yet."),
+            _ => Failure::index_is("behind the chain. Try again."),
+        })
     }
 
     /// Handles an order key that is also the reference of its leg. Such a key is not recorded, but only looked up (K4).
@@ -136,8 +148,15 @@ impl Service {
 }
 
 impl Answerer {
-    pub(in crate::service) async fn used(&self, account: AccountId, key: Details) -> Result<ReplyBody, Failure> {
-        let used = self.service.find_use(&self.statements, account, key).await?;
-        Ok(ReplyBody::Used(used.map(|used| (used.id, used.amount))))
+    pub(in crate::service) async fn used(
+        &self,
+        account: AccountId,
+        key: Details,
+        or_waiting: bool,
+    ) -> Result<ReplyBody, Failure> {
+        Ok(match self.service.find_use(&self.statements, account, key, or_waiting).await? {
+            None if or_waiting => ReplyBody::Unused {},
+            used => ReplyBody::Used(used.map(|used| (used.id, used.amount))),
+        })
     }
 }

@@ -336,6 +336,10 @@ pub enum CallBody {
         account: AccountId,
         /// A reference with its kind, or the key of an order.
         key: Details,
+        /// True if waiting orders count too. A node that has checked them answers
+        /// [`ReplyBody::Unused`](super::ReplyBody::Unused) for a new key.
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        or_waiting: bool,
     },
     /// Asks how much the node's peers advance to an account. Answered by [`ReplyBody::Lenders`](super::ReplyBody::Lenders).
     Lenders {

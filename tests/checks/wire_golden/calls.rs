@@ -72,7 +72,7 @@ fn asks() -> Vec<Example> {
         Unrefunded: "call.unrefunded" => CallBody::Unrefunded {
             payments: vec![Transfer(id('V'), account("A"), account("B"), Amount::new(60))],
         },
-        Used: "call.used" => CallBody::Used { account: account("A"), key: keyed() },
+        Used: "call.used" => CallBody::Used { account: account("A"), key: keyed(), or_waiting: false },
         Lenders: "call.lenders" => CallBody::Lenders { account: account("x@A") },
         Cancel: "call.cancel" => CallBody::Cancel { id: id('V'), account: account("A") },
         Open: "call.open" => CallBody::Open {
@@ -383,6 +383,7 @@ fn replies() -> Vec<Example> {
         },
         Unrefunded: "reply.unrefunded" => ReplyBody::Unrefunded(vec![true]),
         Used: "reply.used" => ReplyBody::Used(Some((id('V'), Amount::new(40)))),
+        Unused: "reply.unused" => ReplyBody::Unused {},
         Lenders: "reply.lenders" => ReplyBody::Lenders(vec![(node("B"), Amount::new(20))]),
         Balance: "reply.balance" => ReplyBody::Balance(balance),
         WholeBalance: "reply.whole_balance" => ReplyBody::WholeBalance {

@@ -1,5 +1,6 @@
 //! Tests of what a till is told while its node's store is down.
 
+use futures_util::future::join;
 use serde_json::{Value, json};
 
 use crate::common::bank::{Bank, NAMES};
@@ -79,4 +80,65 @@ async fn r10_a_sale_whose_write_has_failed_stays_unknown_until_the_store_is_back
     let (status, answer) = at_till(&http, "transfers", &sale("A", "in-doubt")).await;
     assert!(status == 200 && answer["paid_before"].is_string(), "{answer}");
     assert_eq!(payments_with(&http, "in-doubt").await, 1);
+}
+
+/// Sends a sale of A with this key to C, whose own site balance it names.
+async fn routed_sale(http: &Http, key: &str, amount: u64, within_ms: u64) -> (u16, Value) {
+    let sale = json!({"from": "A", "to": "C", "amount": amount, "at": "C"});
+    http.post_with(&format!("/v1/transfers?within_ms={within_ms}"), &sale, &[&format!("Idempotency-Key: {key}")]).await
+}
+
+/// Returns a bank in which each site has 30 of the account A, with the servers of A and C.
+async fn bank_with_site_balances() -> (Bank, Http, Http) {
+    let (bank, at_home) = bank_on_redis().await;
+    let spending = json!({"from": "A", "to": "C", "amount": 60, "reference": "spending"});
+    assert_eq!(at_home.post("/v1/transfers", &spending).await.0, 200);
+    for site in ["B", "C"] {
+        let funding = json!({"from": site, "to": "A", "to_at": site, "amount": 30, "reference": "funding"});
+        assert_eq!(at_home.post("/v1/transfers?wait=settled", &funding).await.0, 200);
+    }
+    bank.settled().await;
+
+    let elsewhere = Http::of(&bank, "C").await;
+    (bank, at_home, elsewhere)
+}
+
+#[tokio::test]
+async fn s10_no_site_stands_in_for_a_home_that_may_still_write_an_earlier_attempt() {
+    let (bank, at_home, http) = bank_with_site_balances().await;
+    bank.redis["A"].cli(&["CONFIG", "SET", "maxmemory", "1"]);
+    let (status, first) = routed_sale(&http, "in-doubt", 1, 2_000).await;
+    assert_eq!(status, 504, "{first}");
+    at_home.until_state("cannot_write").await;
+
+    let (status, retry) = routed_sale(&http, "in-doubt", 1, 2_000).await;
+    assert_eq!((status, &retry["next_step"]), (504, &json!("repeat")), "{retry}");
+    let (status, other) = routed_sale(&http, "new", 1, 10_000).await;
+    assert_eq!((status, &other["origin"]), (200, &json!("B")), "{other}");
+
+    bank.redis["A"].cli(&["CONFIG", "SET", "maxmemory", "0"]);
+    at_home.until_state("ready").await;
+    assert_eq!(routed_sale(&http, "in-doubt", 1, 10_000).await.1["origin"], "A");
+    bank.settled().await;
+    assert_eq!(payments_with(&http, "in-doubt").await, 1);
+}
+
+#[tokio::test]
+async fn s10_no_site_stands_in_for_a_home_at_which_an_earlier_attempt_waits_for_funds() {
+    let (bank, at_home, http) = bank_with_site_balances().await;
+    // A has 30, and cannot settle the funds that it fetches.
+    bank.redis["A"].cli(&["CONFIG", "SET", "maxmemory", "1"]);
+    let retry = async {
+        at_home.until_state("cannot_write").await;
+        // Another server does not queue the retry behind the first attempt.
+        let retry = routed_sale(&Http::of(&bank, "B").await, "waits", 31, 3_000).await;
+        bank.redis["A"].cli(&["CONFIG", "SET", "maxmemory", "0"]);
+        retry
+    };
+
+    let (first, retry) = join(routed_sale(&http, "waits", 31, 30_000), retry).await;
+    assert_eq!((retry.0, &retry.1["next_step"]), (504, &json!("repeat")), "{retry:?}");
+    assert_eq!((first.0, &first.1["origin"]), (200, &json!("A")), "{first:?}");
+    bank.settled().await;
+    assert_eq!(payments_with(&http, "waits").await, 1);
 }

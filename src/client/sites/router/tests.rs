@@ -241,3 +241,32 @@ fn s10_the_same_holds_for_an_id_that_the_caller_has_chosen() {
     let histories = histories_after_three_attempts(7.into(), false);
     assert!(histories.iter().any(|history| history.known[1] == Known::Approved), "a site stands in for a drained home");
 }
+
+#[test]
+fn s10_each_site_that_is_passed_over_because_it_cannot_write_is_asked_for_earlier_attempts() {
+    use Condition::{CannotWrite, Drained, Ready};
+    const NEW: [Known; 3] = [Known::New; 3];
+
+    for (conditions, known, chosen, asked) in [
+        ([Ready, CannotWrite, Ready], NEW, HOME, &[][..]),
+        ([CannotWrite, Ready, Ready], NEW, 1, &[HOME]),
+        ([CannotWrite, Ready, CannotWrite], NEW, 1, &[HOME]),
+        ([CannotWrite, CannotWrite, Ready], NEW, 2, &[HOME, 1]),
+        ([Drained, Ready, Ready], NEW, 1, &[]),
+        ([Drained, CannotWrite, Ready], NEW, 2, &[1]),
+        ([CannotWrite, Ready, Ready], [Known::Pending, Known::New, Known::New], HOME, &[]),
+        ([CannotWrite, Ready, Ready], [Known::New, Known::New, Known::Approved], 2, &[]),
+    ] {
+        let id = 7.into();
+        let before = FakeSites { known, settled: None };
+        let survey = Attempt { before, conditions: conditions.map(Some), named: 2, id, is_new: false }.survey();
+        let router = Router::new(&before, &survey, Duration::from_secs(1));
+        let action = payment_from(part(HOME));
+        let request = SiteRequest { kind: SiteRequestKind::Order, sent_id: Some(id), named: part(2), action };
+
+        let route = router.route(request).now_or_never().unwrap();
+        assert!(matches!(route, Route::To(to) if to == part(chosen)), "{conditions:?}, {known:?}");
+        let asked: Vec<_> = asked.iter().copied().map(part).collect();
+        assert_eq!(router.unwritable_before(request, part(chosen)), asked, "{conditions:?}, {known:?}");
+    }
+}

@@ -125,7 +125,7 @@ impl Reserved {
     }
 
     /// Returns true if any part of `account` has reserved the reference of these details.
-    fn has_reference(&self, account: AccountId, details: &Details) -> bool {
+    pub(super) fn has_reference(&self, account: AccountId, details: &Details) -> bool {
         !self.references.is_empty()
             && details
                 .reference_key()

@@ -18,7 +18,8 @@ use crate::ledger::node::outcome::{Lookup, Outcome};
 use crate::ledger::refusal::Refusal;
 use crate::ledger::requests::answers::Facts;
 use crate::ledger::{
-    Answer, Approval, Described, Grounds, Leg, PaymentPart, Price, Request, Split, Ticket, Used, Wait,
+    Answer, Approval, Described, Details, Grounds, Leg, OrderKey, PaymentPart, Price, Request, Split, Ticket, Used,
+    Wait,
 };
 use crate::types::{AccountId, Amount, Seq, TransferId, sum};
 
@@ -99,6 +100,17 @@ impl Home {
 
         let is_reserved = legs.iter().flat_map(Leg::parts).any(|part| self.pending.reserved().has_reference_of(part));
         Some(if known > 0 || is_reserved { Answer::Busy } else { Answer::NotReady })
+    }
+
+    /// Returns true if a pending order of this account has the reference or the call key in `key`.
+    pub(crate) fn has_waiting_order(&self, account: AccountId, key: &Details) -> bool {
+        let Some(OrderKey(call_key, _)) = key.order_key else {
+            return self.pending.reserved().has_reference(account, key);
+        };
+        let has_key = |Described { request, details, .. }: &Described| {
+            request.from.whole() == account.whole() && details.order_key.is_some_and(|own| own.0 == call_key)
+        };
+        !self.pending.numbers_with(has_key).is_empty()
     }
 
     /// Ends the pending orders with a reference that another site has paid. Their clients get the answer to a retry.

@@ -709,3 +709,22 @@ fn q6_a_receipt_lists_the_balance_of_each_payer_only_if_there_are_several() {
 
     assert!(balances_after(fixed(2, "alice@A", 1)).is_empty());
 }
+
+#[test]
+fn s10_a_home_reports_the_reference_and_the_call_key_of_an_order_while_it_waits_for_funds() {
+    let reference = |text: &str| Details { reference: Some(text.into()), ..Details::default() };
+    let call_key = |key| Details { order_key: Some(crate::ledger::OrderKey(key, 3)), ..Details::default() };
+    let waiting = |till: &Till, payer| {
+        [reference("R-1"), call_key(1), reference("R-2"), call_key(2)]
+            .map(|key| till.home.has_waiting_order(account(payer), &key))
+    };
+
+    let mut till = Till::at_level(crate::ledger::LEVEL_NEWEST);
+    let sale = fixed(1, "card@A", 31).for_order(1).with(|part| part.details.order_key = call_key(1).order_key);
+    assert_eq!(till.pay(&sale), WAITS);
+    assert_eq!(waiting(&till, "card@A"), [true, true, false, false]);
+    assert_eq!(waiting(&till, "alice@A"), [false; 4]);
+
+    assert!(is_refused(&told(&till.collect(&[]))));
+    assert_eq!(waiting(&till, "card@A"), [false; 4]);
+}
