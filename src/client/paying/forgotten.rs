@@ -224,6 +224,7 @@ impl Client {
         let refunded = sum(entries.iter().filter_map(|found| found.refunded));
         Ok(Receipt {
             payer: leg.payers().all(|named| named != first.from).then_some(first.from),
+            credited: (first.to != leg.to && first.to.whole() == leg.to.whole()).then_some(first.to),
             paid: Some(paid),
             parts,
             refunded: (refunded > Amount::ZERO).then_some(refunded),

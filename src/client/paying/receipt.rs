@@ -140,6 +140,8 @@ pub struct Receipt {
     /// After a new [expiry date](crate::client::Order::expire), the sweeps of the account that have not been refunded,
     /// newest first. Empty if the client may not read the account.
     pub swept: Vec<Sweep>,
+    /// The part of the payee that an earlier attempt has credited, if this one names another.
+    pub(crate) credited: Option<AccountId>,
     /// False if the earlier request with the same reference is no payment.
     pub(crate) is_payment: bool,
     /// True if the payment was made before, and `refunded` may be too small.
@@ -227,6 +229,7 @@ impl Receipt {
             waiting: BTreeSet::new(),
             slow: BTreeSet::new(),
             swept: Vec::new(),
+            credited: None,
             is_payment: true,
             lacks_refunds: paid_before.is_some(),
             lacks_amount: false,
@@ -257,6 +260,7 @@ impl Receipt {
         self.came_late = facts.came_late;
         self.is_repeated = facts.id_known || facts.is_held.is_some();
         self.payer = facts.used_by;
+        self.credited = facts.credited;
         self.parts = facts.parts;
         self.out_of_reach = facts.out_of_reach;
         self.balance = facts.balance;

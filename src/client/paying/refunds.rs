@@ -3,6 +3,7 @@
 //! The deciding site may lack two facts: the payee's home may have refunded the payment, and another site may have paid
 //! the same order during a network partition. This file fetches them, and `ledger/requests/order_history.rs` interprets them.
 
+use std::borrow::Cow;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
@@ -70,6 +71,15 @@ impl Client {
         together: bool,
     ) -> BoxFuture<'a, ()> {
         Box::pin(async move {
+            // The site that was credited decides about refunds, whichever site a retry names.
+            let mut legs = Cow::Borrowed(legs);
+            for (position, result) in results.iter().enumerate() {
+                if let Ok(Receipt { credited: Some(part), .. }) = result {
+                    legs.to_mut()[position].to = *part;
+                }
+            }
+            let legs = &*legs;
+
             // Each step below clears this flag once the payee's home has answered.
             for (leg, result) in legs.iter().zip(&mut *results) {
                 if let Ok(receipt) = result

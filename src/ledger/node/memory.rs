@@ -217,7 +217,7 @@ impl Memory {
         match own.and_then(get).or_else(|| get(&self.shared)) {
             Some((known, outcome))
                 if outcome.fits_any_content()
-                    || content().is_none_or(|content| self.fits(known, &outcome, content)) =>
+                    || content().is_none_or(|content| self.fits(identity.1, known, &outcome, content)) =>
             {
                 Lookup::Decided(outcome)
             }
@@ -233,9 +233,9 @@ impl Memory {
 
     /// Returns true if a request is a retry of the known one, and not another request with the same id. For old entries
     /// whose hold was not stored, the hold of the request is ignored.
-    fn fits(&self, known: Content, outcome: &Outcome, request: Content) -> bool {
+    fn fits(&self, payer: AccountId, known: Content, outcome: &Outcome, request: Content) -> bool {
         let lacks_hold = outcome.seq().is_some_and(|seq| seq <= self.holds_unknown_up_to);
-        known.fits(if lacks_hold { request.with_hold(None) } else { request })
+        known.fits(payer, if lacks_hold { request.with_hold(None) } else { request })
     }
 
     /// Prefetches the data of these shelves that an approval needs.

@@ -8,6 +8,7 @@ use crate::ledger::entries::details::Details;
 use crate::ledger::entries::entry::{AccountState, Action};
 use crate::ledger::requests::grounds::Grounds;
 use crate::ledger::requests::grounds::codec::{Cause, Reason};
+use crate::ledger::requests::payment_parts::is_same_payee;
 use crate::ledger::requests::request::Request;
 use crate::types::{AccountId, Amount, Seq, TransferId};
 
@@ -120,9 +121,10 @@ impl Content {
         }
     }
 
-    /// Returns true if `request` has this content. A request that names no hold only asks for the outcome.
-    pub(in crate::ledger) fn fits(self, request: Self) -> bool {
-        request == Self { from_hold: request.from_hold.and(self.from_hold), ..self }
+    /// Returns true if this `request` of `payer` has this content. A request that names no hold only asks for the outcome.
+    pub(in crate::ledger) fn fits(self, payer: AccountId, request: Self) -> bool {
+        is_same_payee(payer, self.to, request.to)
+            && request == Self { to: request.to, from_hold: request.from_hold.and(self.from_hold), ..self }
     }
 
     #[must_use]

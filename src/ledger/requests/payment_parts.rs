@@ -33,10 +33,16 @@ pub(crate) fn pays(
 }
 
 impl PaymentPart {
-    /// Returns true if this entry goes from any site of `from` to `to`.
+    /// Returns true if this entry goes from any site of `from` to the payee `to`.
     pub(crate) fn is_between(&self, from: AccountId, to: AccountId) -> bool {
-        (self.from.whole(), self.to) == (from.whole(), to)
+        self.from.whole() == from.whole() && is_same_payee(from, self.to, to)
     }
+}
+
+/// Returns true if two requests of `payer` have the same payee. A till credits the payee at its own site, and other
+/// clients at her home, so the site counts only in a move, whose purpose it is.
+pub(crate) fn is_same_payee(payer: AccountId, one: AccountId, other: AccountId) -> bool {
+    one == other || one.whole() == other.whole() && one.whole() != payer.whole()
 }
 
 /// Returns the note by which an entry of 0 keeps the position of its payer in the list of a hold. The log does not show
@@ -146,7 +152,7 @@ mod tests {
         type Paid = (&'static str, &'static str, u64);
         let account = |name: &str| name.parse::<AccountId>().unwrap();
         let named = ["promo@A", "ann@A"].map(|payer| (account(payer), account("shop@B")));
-        let table: [(&[Paid], &[LeastPaid]); 8] = [
+        let table: [(&[Paid], &[LeastPaid]); 9] = [
             (&[("ann@A", "shop@B", 30)], &[All, Something, Nothing]),
             (&[("promo..A@C", "shop@B", 10), ("ann..A@C", "shop@B", 20)], &[All, Something, Nothing]),
             (&[("ann@A", "shop@B", 29)], &[Something, Nothing]),
@@ -154,7 +160,8 @@ mod tests {
             (&[("promo@A", "shop@B", 11), ("ann@A", "shop@B", 20)], &[]),
             (&[("promo@A", "shop@B", 10), ("bob@A", "shop@B", 20)], &[]),
             (&[("ann@B", "shop@B", 30)], &[]),
-            (&[("ann@A", "shop..B@A", 30)], &[]),
+            (&[("ann@A", "shop..B@A", 30)], &[All, Something, Nothing]),
+            (&[("ann@A", "shop@A", 30)], &[]),
         ];
         for (entries, expected) in table {
             let entry = |&(from, to, amount)| PaymentPart::new(account(from), account(to), Amount::new(amount));
@@ -163,6 +170,21 @@ mod tests {
                 let is_paid = pays(&entries, named, Amount::new(30), least);
                 assert_eq!(is_paid, expected.contains(&least), "{entries:?}, {least:?}");
             }
+        }
+    }
+
+    #[test]
+    fn r15_the_site_of_the_payee_counts_only_in_a_move() {
+        for (payer, one, other, is_same) in [
+            ("cash@C", "card..A@C", "card@A", true),
+            ("cash@C", "card..A@C", "card..A@B", true),
+            ("cash@C", "card..A@C", "card@C", false),
+            ("card@A", "card..A@C", "card..A@C", true),
+            ("card@A", "card..A@C", "card..A@B", false),
+            ("card..A@B", "card..A@C", "card@A", false),
+        ] {
+            let [payer, one, other] = [payer, one, other].map(|name| name.parse().unwrap());
+            assert_eq!([is_same_payee(payer, one, other), is_same_payee(payer, other, one)], [is_same; 2]);
         }
     }
 

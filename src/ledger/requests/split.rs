@@ -102,6 +102,9 @@ pub struct Split {
     /// The part that has used the reference of the request, if that is at another site.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub used_by: Option<AccountId>,
+    /// The part of the payee that the first attempt has credited, if a retry names another one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub credited: Option<AccountId>,
     /// The holds and debts of the payers of a pay-out, if there are any.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub left_behind: Option<LeftBehind>,

@@ -9,6 +9,7 @@ mod openapi;
 mod payments;
 mod recent_holds;
 pub mod requests;
+mod retries;
 mod safeguards;
 mod slow_orders;
 mod store_down;

@@ -327,19 +327,21 @@ impl References {
     }
 
     /// Returns the entries of an approved leg that can be refunded. `entries` is empty for a *simple* leg, whose only
-    /// entry follows from its request.
+    /// entry follows from its request, and from the part that was `credited` instead of the named one.
     pub(super) fn refundable_entries(
         &self,
         local: &LocalBank,
         leg: &Leg,
         entries: Vec<PaymentPart>,
+        credited: Option<AccountId>,
     ) -> Vec<RepeatedEntry> {
         let Described { request: Request { id, from, to, amount, .. }, ref details, .. } = leg.payment;
         if details.is_hold(amount) {
             return Vec::new();
         }
 
-        let parts = entries.into_iter().chain(leg.is_simple().then(|| PaymentPart::new(from, to, amount)));
+        let parts =
+            entries.into_iter().chain(leg.is_simple().then(|| PaymentPart::new(from, credited.unwrap_or(to), amount)));
         let entry = |part| RepeatedEntry { id, part, recent_refunds: self.recent_refunds(local, id, part) };
         parts.filter(|part| part.amount > Amount::ZERO).map(entry).collect()
     }

@@ -17,6 +17,7 @@ use crate::ledger::node::home::{ArrivalNumber, Home, Step};
 use crate::ledger::node::outcome::{Lookup, Outcome};
 use crate::ledger::refusal::Refusal;
 use crate::ledger::requests::answers::Facts;
+use crate::ledger::requests::payment_parts::is_same_payee;
 use crate::ledger::{
     Answer, Approval, Described, Details, Grounds, Leg, OrderKey, PaymentPart, Price, Request, Split, Ticket, Used,
     Wait,
@@ -190,14 +191,18 @@ impl Home {
                 let unheard = Some(self.links.unheard());
                 let out_of_reach = self.judge().out_of_reach(leg, payers.into_iter(), unheard, unheard);
                 let not_heard = pay_out::missed_sites(&self.local, leg, unheard);
-                let missed =
-                    Split { out_of_reach, not_heard, is_held: self.is_held(leg, &earlier), ..Split::default() };
+                let is_held = self.is_held(leg, &earlier);
+                let credited = self.known_ids().other_credited_part(leg, &entries);
+                let missed = Split { out_of_reach, not_heard, is_held, credited, ..Split::default() };
                 let facts = self.facts_of_approval(leg, waiter, &entries, earlier.own_entry(), missed);
 
                 // Clients look up a payment under another id by its reference.
                 let is_same_id = matches!(earlier, Earlier::Approved(_));
-                let repeated =
-                    if is_same_id { self.references.refundable_entries(&self.local, leg, entries) } else { Vec::new() };
+                let repeated = if is_same_id {
+                    self.references.refundable_entries(&self.local, leg, entries, credited)
+                } else {
+                    Vec::new()
+                };
                 Some(Facts { repeated, ..facts.unwrap_or_default() })
             }
             Earlier::Refused(ref grounds) => {
@@ -440,8 +445,12 @@ fn check_copy(leg: &Leg, pending: &Leg) -> Result<(), Answer> {
     }
 
     // A retry with another list or price is compared with the entries (L14, L15), which only the decision determines.
-    let accounts = |part: &Described| (part.request.from, part.request.to, part.details.is_hold(part.request.amount));
-    let shares_accounts = leg.parts().any(|own| pending.parts().any(|other| accounts(own) == accounts(other)));
+    let is_hold = |part: &Described| part.details.is_hold(part.request.amount);
+    let have_same_accounts = |own: &Described, other: &Described| {
+        let Request { from, to, .. } = own.request;
+        from == other.request.from && is_same_payee(from, to, other.request.to) && is_hold(own) == is_hold(other)
+    };
+    let shares_accounts = leg.parts().any(|own| pending.parts().any(|other| have_same_accounts(own, other)));
     let may_share_amount = match leg.payment.request.amount.cmp(&pending.payment.request.amount) {
         Ordering::Less => pending.may_pay_less(),
         Ordering::Equal => true,

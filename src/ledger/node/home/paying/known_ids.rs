@@ -86,6 +86,14 @@ impl KnownIds<'_> {
         }
     }
 
+    /// Returns the part of the payee that an approved leg has credited, if its retry names another one. `entries` may be
+    /// empty if the leg was recognized by its id.
+    pub(super) fn other_credited_part(&self, leg: &Leg, entries: &[PaymentPart]) -> Option<AccountId> {
+        let Request { id, from, to, .. } = leg.payment.request;
+        let credited = entries.first().copied().or_else(|| Some(self.approved_entry(id, from)?.1))?.to;
+        (credited != to && credited.whole() == to.whole()).then_some(credited)
+    }
+
     /// Returns the remembered entries of the refund with this id, which may go to several payers (L16).
     pub(super) fn refund_entries(&self, id: TransferId, from: AccountId) -> Vec<PaymentPart> {
         let ids = (0..=usize::MAX).map(|index| refund_part_id(id, index));

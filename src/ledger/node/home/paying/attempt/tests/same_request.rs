@@ -25,6 +25,8 @@ fn legs() -> Vec<Leg> {
         fixed(ID, "card@A", 5).with(|part| part.details.note = Some("rent".into())),
         fixed(ID, "card@A", 5).with(|part| part.details.until_ms = Some(u64::MAX - 1)),
         alone(ID, "card@A", 5),
+        fixed(ID, "card@A", 5).with(|part| part.request.to = account("alice@A")),
+        fixed(ID, "card@A", 5).with(|part| part.request.to = account("alice..A@B")),
         Leg { price: Price::All, ..fixed(ID, "card@A", u64::MAX) },
         Leg { price: Price::FillTo, ..fixed(ID, "card@A", 5) },
         refund(3, 5),
