@@ -312,7 +312,7 @@ impl OneLeg {
 }
 
 /// Returns the kind of request that the reference of a leg names (K1).
-pub(super) fn reference_kind(is_hold: bool, details: &Details, amount: Amount) -> ReferenceKind {
+pub(in crate::client) fn reference_kind(is_hold: bool, details: &Details, amount: Amount) -> ReferenceKind {
     match RequestKind::of(details, amount) {
         _ if is_hold => ReferenceKind::Hold,
         RequestKind::Release(_) => ReferenceKind::Release,

@@ -1,8 +1,12 @@
 //! A charge, a replacement or a release that names only its hold (Q4).
 
+use std::collections::BTreeSet;
+use std::time::Duration;
+
 use super::{Till, search_time};
 use crate::client::paying::holds::holders;
-use crate::client::{Client, Delivery, Findings, OneLeg, OrderError, Payer};
+use crate::client::paying::leg::reference_kind;
+use crate::client::{Client, ClientError, Delivery, Findings, OneLeg, OrderError, Payer, Referred};
 use crate::ledger::payment_parts::position_in;
 use crate::ledger::{Found, Verdict};
 use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId};
@@ -53,9 +57,9 @@ impl Client {
             findings = self.search_hold(None, id, Payer::Any, search_time(None, delivery)).await?;
         }
 
+        let mut holds: Vec<_> = findings.holds().collect();
         // Several sites may have a hold with this id. The one at the leg's site is preferred.
         let is_at_site = |hold: &&Found| Some(hold.from.home()) == leg.site;
-        let mut holds: Vec<_> = findings.holds().collect();
         if holds.iter().any(is_at_site) {
             holds.retain(is_at_site);
         }
@@ -64,7 +68,7 @@ impl Client {
             [] if findings.not_heard.is_empty() => return Err(OrderError::UnknownHold),
             [] if findings.lacks_only_lost_stores() => return Err(OrderError::MayBeLost),
             [] => return Err(OrderError::NotAllHeard(findings.not_heard.keys().copied().collect())),
-            _ => return Err(OrderError::SeveralHolds),
+            _ => self.find_ended_hold(&holds, leg, delivery).await?,
         };
         if hold.has_hidden_payers {
             return Err(OrderError::HiddenPayers);
@@ -82,6 +86,71 @@ impl Client {
             payee: hold.to,
             amount: findings.receipt_with(hold).and_then(|whole| whole.amount).unwrap_or(hold.amount),
         })
+    }
+
+    /// Returns the one of several holds with the same id that an earlier attempt of a leg has ended.
+    async fn find_ended_hold<'h>(
+        &self,
+        holds: &[&'h Found],
+        leg: &OneLeg,
+        delivery: Delivery,
+    ) -> Result<&'h Found, OrderError> {
+        let mut earlier = EarlierEnds::default();
+        let sites: BTreeSet<_> = holds.iter().map(|hold| hold.from.home()).collect();
+        for site in sites {
+            match self.find_ends_at(site, holds[0].id, leg, search_time(None, delivery)).await {
+                Ok(payers) => earlier.payers.extend(payers),
+                Err(_) => earlier.not_heard.extend([self.directory.serving_node(site)]),
+            }
+        }
+
+        let holders: Vec<_> = holds.iter().map(|hold| holders(hold)).collect();
+        Ok(holds[earlier.choose(&holders)?])
+    }
+
+    /// Returns the parts out of which a site has approved the id of a leg, or may have ended `hold` under its reference.
+    async fn find_ends_at(
+        &self,
+        site: NodeId,
+        hold: TransferId,
+        leg: &OneLeg,
+        within: Duration,
+    ) -> Result<Vec<AccountId>, ClientError> {
+        let mut payers = Vec::new();
+        if let Some(reference) = &leg.details.reference {
+            // The index does not name the hold of a request. Any use of the reference keeps the leg from paying again.
+            let kind = reference_kind(leg.kind.is_hold(), &leg.details, leg.amount);
+            let ends_hold =
+                |entry: &Referred| entry.kind == kind && entry.details.from_hold.is_none_or(|ended| ended == hold);
+            let requests = self.find_requests(Some(site), reference, None, &ends_hold, within).await?;
+            payers.extend(requests.found.into_iter().filter(ends_hold).map(|entry| entry.from));
+        }
+        if let Some(id) = leg.id {
+            let findings = self.search_id_at(Some(site), id, Payer::Any, within).await?;
+            let approved = findings.found.iter().filter(|found| matches!(found.verdict, Verdict::Approved(_)));
+            payers.extend(approved.map(|found| found.from));
+        }
+        Ok(payers)
+    }
+}
+
+/// The result of the search for earlier attempts of a leg that ends a hold.
+#[derive(Default)]
+struct EarlierEnds {
+    payers: BTreeSet<AccountId>,
+    not_heard: BTreeSet<NodeId>,
+}
+
+impl EarlierEnds {
+    /// Returns the position of the hold that the leg has ended, given the holders of each hold with its id.
+    fn choose(self, holds: &[Vec<AccountId>]) -> Result<usize, OrderError> {
+        let is_ended = |position: &usize| holds[*position].iter().any(|holder| self.payers.contains(holder));
+        match (0..holds.len()).filter(is_ended).collect::<Vec<_>>()[..] {
+            [only] => Ok(only),
+            // `several` is final, and would say that no attempt was paid.
+            [] if !self.not_heard.is_empty() => Err(OrderError::NotAllHeard(self.not_heard)),
+            _ => Err(OrderError::SeveralHolds),
+        }
     }
 }
 
@@ -109,4 +178,29 @@ fn listed_payers(findings: &Findings, hold: &Found) -> Vec<AccountId> {
         payers.insert(position.min(payers.len()), entry.from);
     }
     payers
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn q4_among_holds_with_one_id_a_retry_takes_the_one_that_it_has_ended() {
+        let accounts = |names: &[&str]| names.iter().map(|name| name.parse().unwrap()).collect::<Vec<AccountId>>();
+        let holds = [accounts(&["promo@A", "ann@A"]), accounts(&["bob@B"])];
+        let site_b = BTreeSet::from([holds[1][0].home()]);
+
+        for (payers, not_heard, expected) in [
+            (&["ann@A"][..], BTreeSet::new(), Ok(0)),
+            (&["bob@B", "eve@B"], BTreeSet::new(), Ok(1)),
+            (&["promo@A", "ann@A"], site_b.clone(), Ok(0)),
+            (&[], BTreeSet::new(), Err(OrderError::SeveralHolds)),
+            (&["eve@B"], BTreeSet::new(), Err(OrderError::SeveralHolds)),
+            (&["ann@A", "bob@B"], BTreeSet::new(), Err(OrderError::SeveralHolds)),
+            (&[], site_b.clone(), Err(OrderError::NotAllHeard(site_b))),
+        ] {
+            let earlier = EarlierEnds { payers: accounts(payers).into_iter().collect(), not_heard };
+            assert_eq!(earlier.choose(&holds), expected, "{payers:?}");
+        }
+    }
 }

@@ -55,3 +55,29 @@ async fn r15_a_retry_may_credit_the_payee_at_another_site() {
         assert_eq!(approved(&http, "/v1/transfers", &top_up, &[]).await["refunded"], 5, "by {name}");
     }
 }
+
+#[tokio::test]
+async fn q4_the_retry_of_the_end_of_a_hold_is_recognized_although_another_hold_has_its_id() {
+    let bank = bank(1_000, &["A"]).await;
+    let http = Http::of(&bank, "A").await;
+    ends(&bank, 0, "upgrade").await;
+
+    let named = |name: &str| json!({ "amount": 4, name: new_id() });
+    for (route, body) in [
+        ("charge", named("reference")),
+        ("charge", named("id")),
+        ("replace", named("reference")),
+        ("replace", named("id")),
+    ] {
+        let id = new_id();
+        let hold = |payer| json!({ "from": payer, "to": "C", "amount": 9, "id": id });
+        let path = format!("/v1/holds/{id}/{route}");
+        approved(&http, "/v1/holds", &hold("A"), &[]).await;
+        let first = approved(&http, &path, &body, &[]).await;
+        approved(&http, "/v1/holds", &hold("B"), &[]).await;
+        bank.settled().await;
+
+        let retry = approved(&http, &path, &body, &[]).await;
+        assert_eq!([&retry["origin"], &retry["seq"]], [&first["origin"], &first["seq"]], "{route} {body}");
+    }
+}
