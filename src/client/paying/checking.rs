@@ -47,7 +47,7 @@ impl Client {
         within: Duration,
     ) -> BoxFuture<'a, Result<CheckedLeg, OrderError>> {
         Box::pin(async move {
-            let leg = &*self.with_payers_of_hold(leg, within).await;
+            let leg = &self.with_payers_of_holds(std::slice::from_ref(leg), within).await[0];
             self.complete_leg(leg, leg.check(|payer| self.new_id_for(payer))?, false, within).await
         })
     }
@@ -74,6 +74,7 @@ impl Client {
             return CheckedLegs::new(legs.iter().map(check));
         }
 
+        let legs = &*self.with_payers_of_holds(legs, within).await;
         let mut checked: Vec<_> = legs.iter().map(check).collect();
         let incomplete = legs.iter().zip(&mut checked).filter(|(leg, _)| needs_bank(leg));
         let completions = incomplete.map(|(leg, result)| async move {

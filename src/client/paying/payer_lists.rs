@@ -4,14 +4,20 @@
 //! those that paid have one.
 
 use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::iter;
+use tokio::time::Instant;
 
 use super::cancelling::LOOKUP_WITHIN;
 use super::holds::holders;
 use super::leg::OneLeg;
-use crate::client::{Client, ClientError, Findings, Payer, Receipt};
+use super::refunds::SEARCHES_MAX;
+use crate::client::{Client, ClientError, Findings, Payer, Receipt, moment_after};
 use crate::ledger::{Action, Found, LEVEL_WITH_PAYMENTS_OF_NOTHING, LEVEL_WITH_UNIT, Verdict};
-use crate::types::{AccountId, AccountList, Amount, TransferId};
+use crate::types::{AccountId, AccountList, TransferId};
 
 impl Findings {
     /// Returns the approved entries that move or hold money of other accounts than these payers.
@@ -59,16 +65,36 @@ impl Client {
         levels.is_some_and(|levels| (LEVEL_WITH_UNIT..LEVEL_WITH_PAYMENTS_OF_NOTHING).contains(&levels.chain))
     }
 
-    /// Gives a release that names some payers of a hold all of them. Returns any other leg unchanged.
-    pub(super) async fn with_payers_of_hold<'a>(&self, leg: &'a OneLeg, within: Duration) -> Cow<'a, OneLeg> {
-        let is_release = leg.amount == Amount::ZERO && leg.price.is_fixed() && !leg.knows_hold;
-        if is_release
-            && let Some(hold) = leg.details.from_hold
-            && let Ok(Some(from)) = self.payers_if_lacking(hold, leg, LOOKUP_WITHIN.min(within / 4)).await
-        {
-            return Cow::Owned(OneLeg { from, ..leg.clone() });
+    /// Adds the payers that a charge or a release leaves out, so that it ends its whole hold (Q4). They come last, and so
+    /// pay only what the named ones have not held. Returns all other legs unchanged.
+    pub(super) async fn with_payers_of_holds<'a>(&self, legs: &'a [OneLeg], within: Duration) -> Cow<'a, [OneLeg]> {
+        // The legs of one order may divide a hold among themselves. The first one then ends it for the other payers.
+        let mut by_hold: BTreeMap<_, (usize, BTreeSet<AccountId>)> = BTreeMap::new();
+        for (position, leg) in legs.iter().enumerate().filter(|(_, leg)| !leg.knows_hold && leg.fault.is_none()) {
+            if let Some(hold) = leg.details.from_hold.filter(|_| !leg.details.is_refund()) {
+                let (_, named) = by_hold.entry((hold, leg.to.first())).or_insert((position, BTreeSet::new()));
+                named.extend(leg.from.iter().map(|payer| payer.whole()));
+            }
         }
-        Cow::Borrowed(leg)
+
+        let until = moment_after(Instant::now(), within / 2);
+        let mut searches = Vec::new();
+        for ((hold, _), (position, named)) in by_hold {
+            searches.push(async move {
+                let leg = &legs[position];
+                let within = LOOKUP_WITHIN.min(until.saturating_duration_since(Instant::now()) / 2);
+                let holders = self.payers_if_lacking(hold, leg, within).await.ok()??;
+                let others = holders.iter().filter(|holder| !named.contains(&holder.whole()));
+                Some((position, AccountList::new(leg.from.iter().chain(others)).ok()?))
+            });
+        }
+        let completed: Vec<_> = iter(searches).buffer_unordered(SEARCHES_MAX).collect().await;
+
+        let mut legs = Cow::Borrowed(legs);
+        for (position, payers) in completed.into_iter().flatten() {
+            legs.to_mut()[position].from = payers;
+        }
+        legs
     }
 
     /// Returns all payers that have money in a hold, if a leg names only some of them.

@@ -104,7 +104,7 @@ pub(in crate::http) struct NewPayment {
     /// then the payer of that payment, or any payer if it is omitted or `null`.
     #[serde(default)]
     pub(in crate::http) of: Option<String>,
-    /// Id of the hold that the money comes from. The hold ends for the payers in `from`, or for all without `from` and `to`.
+    /// Id of the hold that the money comes from. The hold ends for all its payers, of which those in `from` pay first.
     #[serde(default)]
     pub(in crate::http) from_hold: Option<TransferId>,
     /// Pay as much of `amount` as the payer has. The response has the paid `amount`, and the `rest`. A refund skips

@@ -237,3 +237,45 @@ async fn holds_and_batches_are_made_once_under_any_key() {
     let total = async |account| http.get(&format!("/v1/accounts/{account}")).await.1["total"].clone();
     assert_eq!([total("A").await, total("B").await, total("C").await], [104, 102, 94]);
 }
+
+#[tokio::test]
+async fn q4_a_charge_that_lists_one_payer_ends_the_whole_hold() {
+    let bank = bank(1_000, &["A"]).await;
+    let http = Http::of(&bank, "A").await;
+    for command in ["upgrade", "open promo@A", "open guest@A"] {
+        crate::common::commands::ends(&bank, 0, command).await;
+    }
+
+    // The rows of each request, and what the promotion and the guest keep of the 30 and the 70 that are held.
+    for together in [None, Some(false), Some(true)] {
+        for (rows, kept) in [
+            (&[("guest@A", 40)][..], [30, 30]),
+            (&[("guest@A", 80)], [20, 0]),
+            (&[("promo@A", 0)], [30, 70]),
+            (&[("guest@A", 40), ("promo@A", 5)], [25, 30]),
+        ] {
+            for (payer, total) in [("promo@A", 30), ("guest@A", 70)] {
+                let refill = json!({ "from": "A", "to": payer, "fill_to": total });
+                assert_eq!(http.post("/v1/transfers", &refill).await.0, 200);
+            }
+            if together.is_none() && rows.len() > 1 {
+                continue;
+            }
+            let (_, hold) =
+                http.post("/v1/holds", &json!({ "from": ["promo@A", "guest@A"], "to": "B", "amount": 100 })).await;
+
+            let charge = |&(from, amount): &(&str, u64)| json!({ "from": from, "to": "B", "amount": amount, "from_hold": hold["id"], "reference": hold["id"] });
+            let charges: Vec<_> = rows.iter().map(charge).collect();
+            for attempt in ["first", "retry"] {
+                let (status, answer) = match together {
+                    None => http.post("/v1/transfers", &charges[0]).await,
+                    Some(together) => {
+                        http.post("/v1/batches", &json!({ "transfers": charges, "together": together })).await
+                    }
+                };
+                assert!(status == 200 && !answer.to_string().contains(r#""code""#), "{attempt} of {rows:?}: {answer}");
+                assert_eq!([spendable(&http, "promo@A").await, spendable(&http, "guest@A").await], kept, "{answer}");
+            }
+        }
+    }
+}

@@ -129,7 +129,7 @@ pub(in crate::cli) struct MakeTransfer {
     /// The id of the payment to refund, in full or in part. paxbank refund does this without account names.
     #[arg(long = "for", value_name = "ULID")]
     refund_of: Option<TransferId>,
-    /// The id of the hold to pay from, which ends it for these payers. paxbank charge ends it for all payers.
+    /// The id of the hold to pay from, which ends it for all its payers. The payers that you name pay first.
     #[arg(long, value_name = "ULID", conflicts_with = "refund_of")]
     from_hold: Option<TransferId>,
     /// How long to wait. If an approved payment is not settled in time, the exit status is 4.
