@@ -279,3 +279,36 @@ async fn q4_a_charge_that_lists_one_payer_ends_the_whole_hold() {
         }
     }
 }
+
+#[tokio::test]
+async fn l18_the_pay_out_of_a_replaced_card_is_refused_and_names_the_new_card() {
+    let bank = bank(1_000, &["A"]).await;
+    let http = Http::of(&bank, "A").await;
+    let setup = [
+        "upgrade",
+        "transfer A old@A 50 --open",
+        "open lost@A",
+        "open new@B",
+        "replace old@A lost@A",
+        "replace lost@A new@B",
+    ];
+    for command in setup {
+        crate::common::commands::ends(&bank, 0, command).await;
+    }
+    bank.settled().await;
+
+    let pay_out = |from: Value, to| json!({ "from": from, "to": to, "all": true, "reference": to });
+    for (payers, headers) in
+        [(json!("old@A"), &[][..]), (json!(["A", "old@A"]), &[]), (json!("old@A"), &["Paxbank-Till: C"])]
+    {
+        let answer = http.post_with("/v1/transfers", &pay_out(payers, "C"), headers).await;
+        assert_eq!(
+            (status_and_code(&answer), &answer.1["reason"]["account"]),
+            ((409, "replaced"), &json!("new@B")),
+            "{answer:?}"
+        );
+    }
+
+    assert_eq!(http.post("/v1/transfers", &pay_out(json!("old@A"), "new@B")).await.0, 200);
+    assert_eq!(http.post("/v1/transfers", &pay_out(json!("new@B"), "C")).await.1["amount"], 50);
+}

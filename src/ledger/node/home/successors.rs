@@ -12,7 +12,7 @@ use super::LocalBank;
 use super::schedules::expired_account_grounds;
 use crate::ledger::refusal::Refusal;
 use crate::ledger::requests::log_search::LogKey;
-use crate::ledger::{AccountOrder, Grounds};
+use crate::ledger::{AccountOrder, Grounds, Leg, Price};
 use crate::types::{AccountId, Amount};
 pub(super) use dates::{InheritedDate, unconfirmed_date};
 pub(super) use forward::{ForwardQueue, Succession, funded_parts};
@@ -103,6 +103,22 @@ pub(super) fn grounds_against_successor(
 /// Returns the grounds against a refund out of an account that is replaced, which name its successor (C5).
 pub(super) fn grounds_against_refund_from(local: &LocalBank, payer: AccountId) -> Option<Grounds> {
     Some(local.grounds(payer, Refusal::Replaced { successor: successor_of(local, payer)? }))
+}
+
+/// Returns the grounds against a pay-out of a replaced account, whose money is with its successor (L18). An approval of
+/// 0 would say that the customer has been paid. A pay-out that names the successor leaves nothing out.
+pub(super) fn grounds_against_pay_out(local: &LocalBank, leg: &Leg) -> Option<Grounds> {
+    let details = &leg.payment.details;
+    if leg.price != Price::All || details.ends_hold() {
+        return None;
+    }
+
+    let named = || leg.parts().flat_map(|part| [part.request.from, part.request.to]);
+    leg.payers().map(|part| part.request.from).find_map(|payer| {
+        let successor = last_successor(local, payer).or_else(|| successor_of(local, payer))?;
+        let is_named = named().any(|account| local.bank.whole_of(account) == successor);
+        (!is_named).then(|| local.grounds(payer, Refusal::Replaced { successor }))
+    })
 }
 
 /// Returns the accounts that the unsettled log has emptied, each with the account that replaces it.

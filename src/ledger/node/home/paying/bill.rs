@@ -17,7 +17,7 @@ use super::AdmittedOrder;
 use super::attempt::{Attempt, PlannedEntry};
 use super::debtors::Debtors;
 use super::rules::{GroupTrial, Judge, Objection};
-use crate::ledger::node::home::LocalBank;
+use crate::ledger::node::home::{LocalBank, successors};
 use crate::ledger::refusal::Refusal;
 use crate::ledger::requests::payment_parts::position_note;
 use crate::ledger::{
@@ -244,6 +244,10 @@ impl Judge<'_> {
         leg: &'a Leg,
         requests: impl Iterator<Item = &'p Described>,
     ) -> Result<Bill<'a>, Objection> {
+        if let Some(grounds) = successors::grounds_against_pay_out(self.local, leg) {
+            return Err(Objection::Refused(grounds));
+        }
+
         let mut parts = Vec::new();
         let mut passed_over = None;
         for described in requests {
