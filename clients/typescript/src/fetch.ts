@@ -7,7 +7,9 @@ export function globalFetch(): Fetch {
     const working = new Set<string>();
 
     return async (url, init) => {
-        if (!init.body || !process.versions.undici) return fetch(url, init);
+        if (!process.versions.undici) return fetch(url, init);
+        if (url.protocol === 'https:') init = { ...init, ...withoutHttp2() };
+        if (!init.body) return fetch(url, init);
 
         const response = await (working.has(url.host) ? postWithoutCopy(url, init) : fetch(url, init));
         if (response.headers.get('Paxbank-Time')) working.add(url.host);
@@ -16,12 +18,33 @@ export function globalFetch(): Fetch {
     };
 }
 
+type Dispatch = (options: object, handler: object) => boolean;
+
+/** The object through which the fetch of Node.js sends. A program may have installed its own, such as a proxy. */
+interface Dispatcher {
+    compose?(interceptor: (dispatch: Dispatch) => Dispatch): object;
+    isMockActive?: boolean;
+}
+
+const GLOBAL_DISPATCHER = Symbol.for('undici.globalDispatcher.2');
+
+/**
+ * Returns the option that makes fetch use HTTP/1.1, where a timeout closes the connection. With HTTP/2 it ends only the
+ * stream, so all retries would go into the same dead connection.
+ */
+function withoutHttp2(): object {
+    // Node.js creates the dispatcher when it loads the classes of fetch.
+    void Response;
+    const global: Dispatcher | undefined = Reflect.get(globalThis, GLOBAL_DISPATCHER);
+    if (!global?.compose || global.isMockActive) return {};
+    return { dispatcher: global.compose((dispatch) => (options, handler) => dispatch({ ...options, allowH2: false }, handler)) };
+}
+
 /** The standard makes fetch copy the body of a request, unless it has no window and redirects are errors. */
-const postWithoutCopy: Fetch = async (url, { method, headers, body, signal, cache }) => {
+const postWithoutCopy: Fetch = async (url, init) => {
     try {
-        const init = { method, headers, body, signal, cache, redirect: 'error', window: null } as const;
-        const response = await fetch(url, init);
-        return { status: response.status, headers: response.headers, text: () => readText(response, signal) };
+        const response = await fetch(url, { ...init, redirect: 'error', window: null });
+        return { status: response.status, headers: response.headers, text: () => readText(response, init.signal) };
     } catch (error) {
         if (!String((error as Error | undefined)?.cause).endsWith('unexpected redirect')) throw error;
         // The error hides the exact status.

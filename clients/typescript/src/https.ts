@@ -20,6 +20,9 @@ export function fetchTrusting(ca: Buffer): Fetch {
             text: () => text(response),
         }));
         sending.on('error', (error: NodeJS.ErrnoException) => {
+            // The idle connections are probably as dead as one that has timed out.
+            if (signal.aborted) for (const socket of Object.values(agent.freeSockets).flat()) socket?.destroy();
+
             // A peer that speaks no TLS causes this general code, during the handshake.
             const isHandshake = error.code === 'EPROTO' && !(sending.socket as TLSSocket | null)?.authorized;
             reject(isHandshake ? Object.assign(error, { code: 'ERR_SSL_HANDSHAKE' }) : error);

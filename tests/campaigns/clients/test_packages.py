@@ -125,6 +125,12 @@ def test_the_package_works_alone_and_in_a_bundle_and_changes_nothing_global(clus
         assert run("node", program, **env) == "card-0@hq\n"
 
 
+def test_a_retry_after_a_timeout_leaves_the_dead_connection_to_a_proxy_with_http_2(demo: str) -> None:
+    key = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout proxy.key"
+    run(*f"openssl req -x509 {key} -out proxy.pem -subj /CN=proxy -addext subjectAltName=IP:127.0.0.1".split())
+    assert run("node", "app/dead-connection.mjs", NODE_URL=demo, NODE_EXTRA_CA_CERTS="proxy.pem") == "paid\n" * 4
+
+
 def test_pytest_imports_the_client_only_for_the_fixture(tmp_path: Path) -> None:
     test = "import sys\ndef test(request): assert 'pytest_paxbank' in sys.modules and 'paxbank' not in sys.modules"
     (tmp_path / "test_other.py").write_text(test)
