@@ -10,7 +10,8 @@ x-node: &node
 
 x-settings: &settings
   PAXBANK_NODE_PEER_LISTEN: 0.0.0.0:7001
-  # The nodes have no TLS, which is safe only because their ports are published on loopback.
+  # The nodes have no TLS, which is safe only because their ports are published on loopback. Such ports are private
+  # only with Podman, or with Docker 28 or newer.
   PAXBANK_NODE_ACCEPT_OPEN_ACCESS: "true"
   PAXBANK_NODE_STORE: redb:/var/lib/paxbank
   # If you change the store to Redis, this keeps the node's index on its volume.
