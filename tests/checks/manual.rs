@@ -10,6 +10,8 @@ use std::path::{Path, PathBuf};
 const PAGE_BYTES_MAX: usize = 20_000;
 const README_BYTES_MAX: usize = 12_000;
 const PROTOCOL_PAGE_BYTES_MAX: usize = 32_000;
+/// The most that a newcomer must read for a goal, including the page of the lists and all examples.
+const READING_LIST_WORDS_MAX: usize = 10_000;
 const CONTENTS: &str = "docs/SUMMARY.md";
 const PAGES_THAT_NAME_RELEASES: [&str; 2] = ["docs/operations/upgrading.md", "docs/operations/past-bugs.md"];
 const PAGES_OUTSIDE_DOCS: [&str; 5] =
@@ -58,9 +60,12 @@ fn prose(page: impl AsRef<Path>) -> String {
 }
 
 fn links(page: impl AsRef<Path>) -> Vec<String> {
-    let text = prose(page);
+    links_in(&prose(page)).map(str::to_owned).collect()
+}
+
+fn links_in(text: &str) -> impl Iterator<Item = &str> {
     let targets = text.split("](").skip(1).filter_map(|rest| Some(rest.split_once(')')?.0));
-    targets.filter(|target| !target.contains("://")).map(str::to_owned).collect()
+    targets.filter(|target| !target.contains("://"))
 }
 
 /// Returns the anchors that GitHub gives the headings of a page, and those of its rules.
@@ -99,6 +104,22 @@ fn each_page_is_short() {
     }
     let readme = read("README.md").len();
     assert!(readme <= README_BYTES_MAX, "the README has {readme} bytes");
+}
+
+#[test]
+fn each_reading_list_is_short() {
+    let concepts = Path::new("docs/start/concepts.md");
+    let text = read(concepts);
+    let (_, section) = text.split_once("\n## What to read next\n").unwrap();
+    let lists: Vec<_> = section.split("\n### ").skip(1).map(|list| list.split_once('\n').unwrap()).collect();
+    assert_eq!(lists.len(), 3);
+
+    for (reader, list) in lists {
+        let pages: Vec<_> = links_in(list).map(|link| concepts.with_file_name(link)).collect();
+        let words: usize = pages.iter().map(|page| read(page).split_whitespace().count()).sum();
+        let words = words + text.split_whitespace().count();
+        assert!(!pages.is_empty() && words < READING_LIST_WORDS_MAX, "{reader} reads {words} words in {pages:?}");
+    }
 }
 
 #[test]
