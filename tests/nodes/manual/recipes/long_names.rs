@@ -172,7 +172,7 @@ async fn follow_page(path: &str) -> Vec<String> {
 #[tokio::test]
 async fn the_recipes_for_cards() {
     let outputs = follow_page(CARDS).await;
-    let payments_to_b = "6\n15\n25\n4\n20\n";
+    let payments_to_b = "13\n15\n25\n20\n";
     assert!(outputs.iter().any(|output| output == payments_to_b), "the loop lists each payment once: {outputs:#?}");
 }
 

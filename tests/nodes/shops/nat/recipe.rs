@@ -1,9 +1,43 @@
-//! Runs the recipe of `docs/reference/shops.md` as it stands, and then loses the head office of that chain.
+//! Runs the recipe of `docs/reference/shops.md` as it stands, trades in its shops, and then loses their head office.
 
 use std::collections::BTreeMap;
 
 use super::chain::{Chain, OFFICE};
 use crate::manual::markdown::{blocks_of, page};
+
+/// The north sells a card.
+const SELL_A_CARD: &str = "\
+north$ export PAXBANK_NODES=127.0.0.1:8001 PAXBANK_IDENTITY=bank.pem PAXBANK_TOKEN=$(cat north.token)
+south$ export PAXBANK_NODES=127.0.0.1:8001 PAXBANK_IDENTITY=bank.pem PAXBANK_TOKEN=$(cat south.token)
+north$ paxbank transfer cash card-1 50.00 --open --reference N-1
+";
+
+/// The south is offline, and lends the customer the price.
+const LEND: &str = "\
+south$ paxbank transfer card-1@north sales 4.00 --reference S-1
+south$ paxbank debts float
+float@south  is owed 4.00 EUR ...
+";
+
+/// Both shops settle as they shut down, so the books at head office are complete.
+const CLOSE: &str = "\
+north$ kill $! && wait $!
+south$ kill $! && wait $!
+hq$ paxbank report --from 2000-01-01 --to 2099-12-31 --contains sales
+paxbank: north: stopped with everything settled at ...
+paxbank: south: stopped with everything settled at ...
+account       before  credits  debits  advances  after
+sales@south     0.00     4.00    0.00      0.00   4.00
+";
+
+/// The south reopens first, and replaces the card while the north is still closed.
+const REOPEN: &str = "\
+south$ paxbank node --config south.toml &
+south$ paxbank open card-2
+south$ paxbank replace card-1@north card-2
+card-2@south has 46.00 EUR
+south$ paxbank transfer card-2 sales 46.00 --reference S-2
+";
 
 /// A terminal at each place of the recipe.
 struct Bakery {
@@ -48,9 +82,7 @@ impl Bakery {
             let (status, log) = self.chain.nodes.remove(prompt).unwrap().terminate().await;
             assert!(status.success() && log.contains("drained: the money of all customers"), "{log}");
         } else {
-            return self
-                .ok(prompt, &command.replace("2026-12-01", "2000-01-01").replace("2026-12-31", "2099-12-31"))
-                .await;
+            return self.ok(prompt, command).await;
         }
         String::new()
     }
@@ -107,22 +139,22 @@ async fn the_recipe_of_a_chain_of_shops() {
     let mut bakery = Bakery { chain, exports: BTreeMap::new() };
     let steps: Vec<_> =
         blocks_of(page("docs/reference/shops.md"), "Set up a chain without init").map(|(_, block)| block).collect();
-    let [setup, card, cut, night, sunday] = steps[..] else { panic!("{steps:?}") };
+    let [setup] = steps[..] else { panic!("{steps:?}") };
     assert!(setup.lines().count() <= 12);
     bakery.follow(setup).await;
-    bakery.follow(card).await;
+    bakery.follow(SELL_A_CARD).await;
 
     bakery.until("south", "paxbank accounts card-", "50.00").await;
     bakery.chain.shops["south"].disconnect();
-    bakery.follow(cut).await;
+    bakery.follow(LEND).await;
     bakery.chain.shops["south"].connect();
     bakery.until("hq", "paxbank statement card-1@north", "S-1").await;
 
-    let books = bakery.follow(night).await;
+    let books = bakery.follow(CLOSE).await;
     assert!(!books.contains("may be missing"), "{books}");
     let doctor = bakery.ok("hq", "paxbank doctor").await;
     assert!(doctor.contains("north is offline: stopped with everything settled") && doctor.contains("--no-new-bank"));
-    bakery.follow(sunday).await;
+    bakery.follow(REOPEN).await;
     let own_books = bakery.ok("south", "paxbank report --from 2000-01-01 --to 2099-12-31").await;
     assert!(own_books.contains("sales@south") && !own_books.contains("sales@north"), "{own_books}");
 
