@@ -87,6 +87,8 @@ const FILES: &[(&str, &str, &str)] = &[
     ("watch.js", SCRIPT, include_str!("page/watch.js")),
     ("scene.js", SCRIPT, include_str!("page/scene.js")),
     ("rounds.js", SCRIPT, include_str!("page/rounds.js")),
+    ("moments.js", SCRIPT, include_str!("page/moments.js")),
+    ("blocks.js", SCRIPT, include_str!("page/blocks.js")),
     ("narration.js", SCRIPT, include_str!("page/narration.js")),
     ("player.js", SCRIPT, include_str!("page/player.js")),
     ("pay.js", SCRIPT, include_str!("page/pay.js")),

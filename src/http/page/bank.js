@@ -2,6 +2,7 @@
 
 import { ask } from './ask.js';
 import { list, sum } from './dom.js';
+import { linkName } from './moments.js';
 import { Recording } from './rounds.js';
 import { votersOf } from './sites.js';
 
@@ -9,11 +10,12 @@ export class Bank {
     nodes = {};
     blocks = [];
     recording = new Recording();
+    /** The voters and their links at the last two looks, the newest first. Other sites are too many to draw. */
+    moments = [{ nodes: {}, links: {} }];
     /** The voters when the chain was last seen shorter. */
     #earlierVoters = null;
     #logs = new Map();
     #balances = {};
-    #heights = new Map();
     #isFirst = true;
     #turn = Promise.resolve();
 
@@ -28,11 +30,6 @@ export class Bank {
     /** A site that a block makes a voter has had no vote on that block. */
     get #votersOfNewestBlock() {
         return votersOf(this.nodes).filter((name) => this.#earlierVoters?.includes(name) ?? true);
-    }
-
-    /** The height of a node's chain. Of one that is off, it is what was seen last. */
-    heightOf(name) {
-        return this.#heights.get(name);
     }
 
     /** The balance of the account of a ready node's own name, if there is one that the reader may see. */
@@ -63,8 +60,21 @@ export class Bank {
         return (this.#logs.get(name) ?? []).filter((entry) => entry.seq > last);
     }
 
-    hear(one, other) {
-        return [[one, other], [other, one]].every(([from, to]) => this.nodes[from].peers_up?.includes(to));
+    /** Returns the present moment. A node that is off has the height and the log that were seen last. */
+    #moment(standing) {
+        const names = votersOf(this.nodes);
+        const nodes = names.map((name) => {
+            const { state, height, log } = this.nodes[name];
+            const before = this.moments[0].nodes[name];
+            return [name, { up: state !== 'unreachable', height: height ?? before?.height, waiting: log ?? before?.waiting ?? 0 }];
+        });
+
+        const hears = (from, to) => this.nodes[from].peers_up?.includes(to);
+        const links = names.flatMap((one, at) => names.slice(at + 1).map((other) => {
+            const isCut = standing?.cut.some((ends) => linkName(...ends) === linkName(one, other));
+            return [linkName(one, other), isCut ? 'cut' : hears(one, other) && hears(other, one) ? 'up' : 'down'];
+        }));
+        return { nodes: Object.fromEntries(nodes), links: Object.fromEntries(links) };
     }
 
     /**
@@ -87,10 +97,15 @@ export class Bank {
         for (const [name, log] of Object.entries(now.logs ?? {})) this.#logs.set(name, log);
         this.#balances = now.balances ?? {};
         this.blocks = now.blocks ?? this.blocks;
-        for (const [name, { height }] of Object.entries(this.nodes)) if (height != null) this.#heights.set(name, height);
+
+        // Messages are cached, so they can be older than the previous look.
+        const [present, previous, earlier] = [this.#moment(standing), ...this.#isFirst ? [] : this.moments];
+        this.moments = [present, previous].filter(Boolean);
+        const polls = [previous, present, earlier].filter(Boolean);
+        const messages = (now.messages ?? []).map((message) => ({ ...message, polls }));
 
         for (const name of standing?.nodes ?? []) if (!standing.running.includes(name)) this.recording.markOff(name);
-        const hasMissed = this.recording.add(now.messages ?? [], this.#votersOfNewestBlock) && !this.#isFirst;
+        const hasMissed = this.recording.add(messages, this.#votersOfNewestBlock) && !this.#isFirst;
         if (this.#isFirst) this.recording.keepNewest();
         this.#isFirst = false;
         return hasMissed;

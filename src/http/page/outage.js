@@ -4,7 +4,7 @@
 import { ask, attempt, Failed, newId } from './ask.js';
 import { consoleOf } from './demo.js';
 import { accountLink, el, put, sleep, sum } from './dom.js';
-import { refusal } from './refusal.js';
+import { notPaid, refusal } from './refusal.js';
 
 const [SHOP, OTHERS, PRICE] = ['C', ['A', 'B'], '5'];
 
@@ -26,7 +26,7 @@ async function approve(path, body) {
     const { verdict, outcome } = await attempt(path, { id: newId(), ...body }, false);
     if (verdict === 'paid') return outcome;
     if (verdict === 'open') throw new Failed(504, 'The result of this step is unknown. Are all nodes running?');
-    throw new Failed(409, body.from ? refusal(/** @type {{ from: string }} */ (body), outcome.reason) : outcome.reason?.message);
+    throw new Failed(409, body.from ? notPaid(refusal(/** @type {{ from: string }} */ (body), outcome.reason)) : outcome.reason?.message);
 }
 
 /** Returns the story: one button for the next step, and what has happened so far. */

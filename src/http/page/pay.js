@@ -4,6 +4,7 @@ import { ask, attempt, newId, storageKey } from './ask.js';
 import { sendOrder } from './counter/driver.js';
 import { count, el, pause, put, smallest, sum, unitName } from './dom.js';
 import { amountField } from './forms.js';
+import { notPaid, refusal } from './refusal.js';
 import { resultArea } from './result.js';
 import { notice } from './warnings.js';
 
@@ -18,7 +19,7 @@ const LOOK_MS = 500;
  *
  * Returns the form's element, and `pay`, which makes a payment as the form does.
  */
-export function payForm(names, sites, { demo, absenceOf, onPay, ...user }) {
+export function payForm(names, sites, { demo, absenceOf, majorityOf, onPay, onRefusal, ...user }) {
     const way = el('ol', { class: 'way', 'aria-live': 'polite', 'aria-label': 'Progress of the payment' });
     const field = (name, label, attributes) => el('label', {}, label, el('input', { name, required: true, autocomplete: 'off', ...attributes }));
     // The amount is typed in the unit of the payer.
@@ -44,12 +45,26 @@ export function payForm(names, sites, { demo, absenceOf, onPay, ...user }) {
         put(earlier);
         onPay();
 
-        const absence = await absenceOf(payment.at ?? payment.from.split('@').pop());
+        const site = payment.at ?? payment.from.split('@').pop();
+        const absence = await absenceOf(site);
         const began = performance.now();
         const result = absence ? { kind: 'no', text: `Not paid, because the node ${absence}.` } : await send(payment, way, user);
-        if (payment === newest) show(payment, result, way, remark, performance.now() - began);
-        else put(earlier, `The earlier payment ${paymentText(payment)}: `, result.approval ? 'It is paid.' : result.text);
-        return payment === newest && result.kind === 'no';
+        const took_ms = performance.now() - began;
+
+        const needsOthers = ['cut_off', 'too_late', 'insufficient_funds'].includes(result.answers?.[0].reason?.code);
+        // A payment without an order number cannot have been made earlier, so a denial is final too.
+        const kind = result.isDenied ? 'no' : result.kind;
+        const text = kind === 'no' ? notPaid(result.text, needsOthers && await majorityOf(site)) : result.text;
+        if (payment !== newest) {
+            put(earlier, `The earlier payment ${paymentText(payment)}: `, result.approval ? 'It is paid.' : text);
+            return false;
+        }
+
+        show(payment, { ...result, kind, text }, way, remark, took_ms);
+        if (result.approval) return false;
+        onRefusal();
+        way.scrollIntoView({ block: 'nearest' });
+        return kind === 'no';
     };
 
     const form = el('form', { class: 'pay', keydown, submit: async (event) => {
@@ -130,8 +145,8 @@ export function overspendButton(bank, form) {
 
         const { can_spend_text: has } = await ask('/v1/accounts/A');
         const credit = funds(lender) < CREDIT_MAX ? funds(lender) : CREDIT_MAX;
-        const { verdict } = await attempt('/v1/transfers?within_ms=4000', { id: newId(), from: lender, to: 'A', amount: String(credit) }, false);
-        if (verdict !== 'paid') return `${lender} could not pay A. Try again.`;
+        const { verdict, outcome } = await attempt('/v1/transfers?within_ms=4000', { id: newId(), from: lender, to: 'A', amount: String(credit) }, false);
+        if (verdict !== 'paid') return verdict === 'open' ? `${lender} has not answered. Try again.` : notPaid(refusal({ from: lender, amount: String(credit) }, outcome.reason));
 
         const remark = `, when A had ${sum(has, 'A')}, and ${sum(credit, 'A')} more in the log of ${lender}`;
         await form.pay({ id: newId(), from: 'A', to: lender, amount: String(BigInt(has) + credit / 2n) }, remark);

@@ -30,6 +30,10 @@ export class Player {
     buttons = el('p', { class: 'actions' }, this.#pause, this.#next, this.#again);
     backlog = el('p', { class: 'hint backlog', role: 'status' });
 
+    get isPaused() {
+        return this.#isPaused;
+    }
+
     /** @param {Show[]} shows */
     add(...shows) {
         this.#waiting.push(...shows);

@@ -23,6 +23,7 @@
  * @property {string} [promised]
  * @property {string} [cause]
  * @property {boolean} [lost]
+ * @property {import('./moments.js').Moment[]} [polls] The cluster before and after the poll that has brought the message.
  */
 
 /**

@@ -1,6 +1,8 @@
 // Draws the nodes and their links, the messages between them, the log of each home, and the chain.
 
-import { count, el, entryText, put, sleep, svg } from './dom.js';
+import { Chain } from './blocks.js';
+import { count, el, entryText, list, put, released, sleep, svg } from './dom.js';
+import { linkName } from './moments.js';
 import { range } from './narration.js';
 
 export const IS_PHONE = matchMedia('(max-width: 48rem)').matches;
@@ -10,7 +12,12 @@ const [WIDTH, HEIGHT] = IS_PHONE ? [420, 280] : [640, 320];
 const FLIGHT_MS = 1000;
 const REST_MS = 500;
 
-/** How many entries of a log or a block are shown one by one. */
+/** The size of a link's label. The area that takes its taps is larger, because a phone shrinks the diagram. */
+const [LABEL_WIDTH, LABEL_HEIGHT, TAP_HEIGHT] = IS_PHONE ? [92, 30, 72] : [88, 24, 56];
+
+const MESSAGE_HEIGHT = 22;
+
+/** How many entries of a log are shown one by one. */
 export const SHOWN_MAX = 6;
 
 /** A link is labelled with its state. A label with the action of a click would be read as the opposite state. */
@@ -25,157 +32,190 @@ const OUTLINE = [
 
 const isCalm = () => matchMedia('(prefers-reduced-motion: reduce)').matches;
 
-/** Draws a state: `{ nodes: [{ name, up, state, height, says, log, waiting, actions }], links: [{ ends, up, cut, toggle }], blocks }`,
- * and among the blocks the `subject` that is being explained. */
+/**
+ * Draws a state: `{ moment, homes: [{ name, state, says, log, actions }], blocks, toggle }`. During a replay, the diagram
+ * has the moment of the current step instead. `toggle` cuts or heals the link between two nodes, if the reader can.
+ */
 export class Scene {
+    #state;
+    /** The replay's current step, and the block that it explains. */
+    #step;
+    #subject;
+
     #places = new Map();
     #radius = 0;
-    #drawn = '';
+    #bottom = 0;
+    #drawn = new Map();
     #isExample;
+    #chain;
     #drawing = svg('svg', { role: 'group', 'aria-label': 'The nodes and their links' });
     #wires = svg('g');
-    #circles = svg('g');
     #flights = svg('g', { 'aria-hidden': 'true' });
-    #caption = svg('text', { class: 'replay', x: 4, y: 14 });
+    #labels = svg('g');
+    #circles = svg('g');
+    #caption = svg('text', { class: 'replay', x: 4, y: 9 });
     #homes = el('div', { class: 'homes' });
-    #chain = el('ol', { class: 'chain', 'aria-label': 'The chain, the newest block first' });
     #round = el('ol', { class: 'round' }, OUTLINE.map(([step, text]) => el('li', {}, el('strong', {}, step), el('div', {}, text))),
         el('li', { class: 'hint' }, 'The real messages of each round are replayed here.'));
     #title = el('h2', {}, 'How Paxos makes a block');
-    #opened = el('div', { class: 'block', id: 'block', 'aria-live': 'polite' });
 
-    /** The payments of an example are in no ledger, so they have no pages. */
-    constructor({ isExample = false } = {}) {
-        this.#isExample = isExample;
-        this.#drawing.append(this.#caption, this.#wires, this.#circles, this.#flights);
+    /** An `example` has no present, so its homes follow the replay too. `Chain` describes its value. */
+    constructor(example) {
+        this.#isExample = Boolean(example);
+        this.#chain = new Chain(example);
+        this.#drawing.append(this.#caption, this.#wires, this.#flights, this.#labels, this.#circles);
         this.stage = el('div', { class: 'stage' }, this.#drawing);
         this.talk = el('section', { class: 'talk' }, this.#title, this.#round);
-        this.homes = el('section', { 'aria-label': 'The homes' }, this.#homes);
-        this.chain = el('section', { class: 'blocks' }, el('h2', {}, 'The last blocks of the chain'), this.#chain, this.#opened);
+        this.homes = el('section', { 'aria-label': 'The homes' }, !example && el('h2', {}, 'The nodes now'), this.#homes);
+        this.chain = this.#chain.element;
     }
 
     show(state) {
-        // Do not draw the same state again, because somebody may have selected a text there.
-        const drawn = JSON.stringify(state);
-        if (drawn === this.#drawn) return;
-        this.#drawn = drawn;
-        const { nodes, links, blocks, subject } = state;
-        // Fifteen voters, the maximum, also have enough room.
-        this.#radius = Math.min(38, 270 / nodes.length);
-        nodes.forEach((node, at) => {
-            const angle = (2 * Math.PI * at) / nodes.length - Math.PI / 2;
-            const room = [WIDTH / 2 - this.#radius - 40, HEIGHT / 2 - this.#radius - 16];
-            this.#places.set(node.name, [WIDTH / 2 + room[0] * Math.cos(angle), HEIGHT / 2 + 4 + room[1] * Math.sin(angle)]);
-        });
-        const lowest = Math.max(...[...this.#places.values()].map(([, y]) => y));
-        this.#drawing.setAttribute('viewBox', `0 0 ${WIDTH} ${lowest + this.#radius + 12}`);
-        put(this.#wires, links.map((link) => this.#link(link)));
-        put(this.#circles, nodes.map((node) => this.#node(node)));
-        put(this.#homes, nodes.map(home));
-        put(this.#chain, blocks.toReversed().map((block) => this.#block(block, block.height === subject?.height)));
+        this.#state = state;
+        this.#draw();
     }
 
-    #link({ ends, up, cut, toggle }) {
+    #draw() {
+        const { moment: now, blocks, toggle } = this.#state;
+        const moment = this.#step?.moment ?? now;
+        const homes = this.#state.homes.map((one) => {
+            const node = (this.#isExample ? moment : now).nodes[one.name];
+            // The words about a balance hold only at their own height.
+            return { ...one, ...node, says: node.height === now.nodes[one.name].height ? one.says : '' };
+        });
+
+        // Do not draw the same part again, because somebody may have selected a text there.
+        const hasChanged = (part, ...values) => this.#drawn.get(part) !== JSON.stringify(values) && this.#drawn.set(part, JSON.stringify(values));
+        if (hasChanged('diagram', moment, now.links, Boolean(toggle))) this.#drawDiagram(moment);
+        if (hasChanged('homes', homes)) put(this.#homes, homes.map(home));
+        if (hasChanged('chain', blocks.map(({ hash }) => hash), this.#subject?.height)) this.#chain.show(blocks, this.#subject?.height);
+        this.#caption.textContent = this.#isExample ? '' : this.#step ? `Replay${changesSince(moment, now)}` : 'Now';
+    }
+
+    #drawDiagram({ nodes, links }) {
+        const names = Object.keys(nodes);
+        // Fifteen voters, the maximum, also have enough room.
+        this.#radius = Math.min(38, 270 / names.length);
+        this.#places = new Map(names.map((name, at) => {
+            const angle = (2 * Math.PI * at) / names.length - Math.PI / 2;
+            const room = [WIDTH / 2 - this.#radius - 40, HEIGHT / 2 - this.#radius - 16];
+            return [name, [WIDTH / 2 + room[0] * Math.cos(angle), HEIGHT / 2 + 4 + room[1] * Math.sin(angle)]];
+        }));
+        this.#bottom = Math.max(0, ...[...this.#places.values()].map(([, y]) => y)) + this.#radius + 12;
+        this.#drawing.setAttribute('viewBox', `0 0 ${WIDTH} ${this.#bottom}`);
+
+        const all = Object.entries(links).map(([link, state]) => [link.split(' '), state]);
+        put(this.#wires, all.map(([ends, state]) => svg('g', { class: `link ${state}`, 'data-link': ends.join(' ') }, this.#line(ends, 'wire'))));
+        put(this.#labels, this.#state.toggle && all.map(([ends, state]) => this.#linkButton(ends, state)));
+        put(this.#circles, names.map((name) => this.#node(name, nodes[name])));
+    }
+
+    #line(ends, name) {
         const [[x1, y1], [x2, y2]] = ends.map((end) => this.#places.get(end));
-        const line = (name) => svg('line', { x1, y1, x2, y2, class: name });
-        const state = cut ? 'cut' : up ? 'up' : 'down';
-        if (!toggle) return svg('g', { class: `link ${state}` }, line('wire'));
-        const label = `${cut ? 'Heal' : 'Cut'} the link between ${ends[0]} and ${ends[1]}, which is ${LINK_STATES[state]}`;
+        return svg('line', { x1, y1, x2, y2, class: name });
+    }
+
+    #middleOf(ends) {
+        const [[x1, y1], [x2, y2]] = ends.map((end) => this.#places.get(end));
+        return [(x1 + x2) / 2, (y1 + y2) / 2];
+    }
+
+    /** The label has the state of the diagram's moment, but a click changes the link as it is now. */
+    #linkButton(ends, state) {
+        const present = this.#state.moment.links[linkName(...ends)];
+        const past = state === present ? '' : `, and ${LINK_STATES[state]} in the replay`;
+        const label = `${present === 'cut' ? 'Heal' : 'Cut'} the link between ${ends[0]} and ${ends[1]}, which is ${LINK_STATES[present]}${past}`;
         const press = (event) => {
             if (event.type === 'click' || event.key === 'Enter' || event.key === ' ') {
                 event.preventDefault();
-                toggle();
+                this.#state.toggle(ends);
             }
         };
+
+        const [x, y] = this.#middleOf(ends);
+        const box = (height, name) => svg('rect', { class: name, x: x - LABEL_WIDTH / 2, y: y - height / 2, width: LABEL_WIDTH, height, rx: 4 });
         return svg('g', {
             id: `link-${ends.join('-')}`, class: `link ${state} button`, role: 'button', tabindex: 0, 'aria-label': label,
             click: press, keydown: press,
-        }, svg('title', {}, label), line('wire'), line('touch'),
-        svg('rect', { x: (x1 + x2) / 2 - 44, y: (y1 + y2) / 2 - 12, width: 88, height: 24, rx: 4 }),
-        svg('text', { x: (x1 + x2) / 2, y: (y1 + y2) / 2 }, LINK_STATES[state]));
+        }, svg('title', {}, label), this.#line(ends, 'touch'), box(TAP_HEIGHT, 'tap'), box(LABEL_HEIGHT, 'tag'), svg('text', { x, y }, LINK_STATES[state]));
     }
 
-    #node({ name, up, state, height, waiting }) {
+    #node(name, { up, height, waiting }) {
         const [x, y] = this.#places.get(name);
         const facts = [height != null && `height ${height}`, waiting > 0 && (waiting > 999 ? '999+' : `${waiting} in log`)]
             .filter((fact) => fact && fact.length * 2.8 < this.#radius);
         const label = svg('text', { class: 'label', dy: facts.length * -7 }, name);
         label.style.fontSize = `${Math.min(0.65, 2.4 / name.length) * this.#radius}px`;
         return svg('g', { class: `node ${up ? 'up' : 'off'}`, 'data-node': name, transform: `translate(${x} ${y})` },
-            svg('title', {}, `${name}: ${state}`),
+            svg('title', {}, `${name}: ${up ? 'running' : 'off'}`),
             svg('circle', { r: this.#radius }),
             label,
             facts.map((fact, line) => svg('text', { class: 'fact', dy: 19 - facts.length * 6 + line * 13 }, fact)));
     }
 
-    #block(block, isSubject) {
-        const payments = block.entries.length + (block.more ?? 0);
-        const open = () => this.open(block);
-        return el('li', {}, el('button', { id: `block-${block.height}`, class: isSubject && 'subject', click: open, 'aria-controls': 'block' },
-            el('strong', {}, `Block ${block.height}`), el('code', {}, block.hash.slice(0, 8)),
-            el('span', {}, block.height === 0 ? 'the beginning' : count(payments, 'entry', 'entries'))));
-    }
-
-    /** Shows what is in a block. */
-    open(block) {
-        const more = block.more ?? 0;
-        put(this.#opened,
-            el('h3', {}, `Block ${block.height}`),
-            el('p', {}, 'Hash ', el('code', {}, block.hash), ', which covers the block before: ', el('code', {}, block.parent.slice(0, 8)), '.'),
-            el('ul', { class: 'entries' }, block.entries.map((one) => el('li', {},
-                this.#isExample ? el('span', { class: 'entry' }, entryText(one)) : el('a', { href: `#/payments/${one.id}`, class: 'entry' }, entryText(one)),
-                ` approved by ${one.origin} as its entry ${one.seq}`))),
-            more > 0 && el('p', {}, `And ${count(more, 'more', 'more')}.`),
-            el('button', { click: () => { put(this.#opened); document.getElementById(`block-${block.height}`)?.focus(); } }, 'Close'));
-    }
-
-    /** Plays steps, one after the other, and lists them beside the diagram. `entries` are those of their block. */
-    async play(steps, title, player, entries = []) {
+    /** Plays steps, each on its own moment, and lists them beside the diagram. `block` is the one that they make. */
+    async play(steps, title, player, block) {
         this.#title.textContent = title;
-        this.#caption.textContent = this.#isExample ? '' : 'Replay';
+        this.#subject = block;
         put(this.#round);
-        for (const { name, textbook, text, messages } of steps) {
+
+        for (const step of steps) {
+            const { name, textbook, text, messages } = step;
+            this.#step = step;
+            this.#draw();
+
             const words = [el('span', { class: 'name' }, name), ' ', el('small', {}, textbook), ' ', el('div', {}, text)];
-            const details = messages.map((one) => el('li', {}, `${one.from} → ${one.to}: ${contents(one, entries)}`));
+            const details = messages.map((one) => el('li', {}, `${one.from} → ${one.to}: ${contents(one, block?.entries ?? [])}`));
             const line = el('li', { class: 'now' }, details.length ? el('details', {}, el('summary', {}, words), el('ul', {}, details)) : words);
             this.#round.append(line);
-            // The list may have no room for all steps. Only the list scrolls, never the page.
-            this.#round.scrollTop = line.offsetTop - Math.max(0, this.#round.clientHeight - line.offsetHeight);
+            this.revealStep();
 
-            await player.hold(Promise.all([sleep(FLIGHT_MS + REST_MS), ...messages.map((message) => this.#fly(message))]));
+            await player.hold(Promise.all([sleep(FLIGHT_MS + REST_MS), ...this.#fly(step)]));
+            await released();
             put(this.#flights);
             line.className = '';
         }
-        this.#caption.textContent = '';
     }
 
-    /** Moves a message towards its receiver, where it stays until its step ends. */
-    async #fly({ from, to, name, lost }) {
-        const ends = [from, to].map((end) => this.#places.get(end));
-        if (ends.includes(undefined)) return;
-        const [[x1, y1], [x2, y2]] = ends;
-        const length = Math.hypot(x2 - x1, y2 - y1);
-        const along = (part) => `translate(${x1 + (x2 - x1) * part}px, ${y1 + (y2 - y1) * part}px)`;
-        // The messages for one node stop early enough not to cover each other.
-        const [begin, end] = [this.#radius / length, Math.max(0.62, 1 - (this.#radius + 40) / length)];
-        const width = name.length * 7.2 + 14;
-        const flight = svg('g', { class: lost ? 'flight lost' : 'flight' },
-            svg('rect', { x: -width / 2, y: -11, width, height: 22, rx: 11 }), svg('text', {}, name));
-        this.#flights.append(flight);
-        const way = [along(isCalm() ? end : begin), along(end)];
-        await flight.animate({ transform: way }, { duration: FLIGHT_MS, easing: 'ease-in-out', fill: 'forwards' }).finished;
-
-        // A node that does not receive its message has failed.
-        if (lost) {
-            this.#circles.querySelector(`[data-node="${CSS.escape(to)}"]`)?.setAttribute('class', 'node off');
-            this.#homes.querySelector(`[data-node="${CSS.escape(to)}"]`)?.classList.add('off');
-        }
+    /** Scrolls the list of steps to the current one, because it may have no room for all. The page does not scroll. */
+    revealStep() {
+        const line = this.#round.querySelector('.now');
+        if (line) this.#round.scrollTop = line.offsetTop - Math.max(0, this.#round.clientHeight - line.offsetHeight);
     }
 
-    /** Shows the next state; entries that left a log fly into the block that has them. */
-    settle(state, block) {
+    /** Moves the messages of a step towards their receivers, where they stay until the step ends. */
+    #fly({ messages, moment }) {
+        const labelled = this.#state.toggle ? Object.keys(moment.links) : [];
+        const taken = [
+            ...labelled.map((link) => [...this.#middleOf(link.split(' ')), LABEL_WIDTH, LABEL_HEIGHT]),
+            ...[...this.#places.values()].map((place) => [...place, 2 * this.#radius, 2 * this.#radius]),
+        ];
+
+        return messages.filter(({ from, to }) => this.#places.has(from) && this.#places.has(to)).map(({ from, to, name }) => {
+            const [[x1, y1], [x2, y2]] = [from, to].map((end) => this.#places.get(end));
+            const length = Math.hypot(x2 - x1, y2 - y1);
+            const along = (distance) => [x1 + (x2 - x1) * distance / length, y1 + (y2 - y1) * distance / length];
+            const width = name.length * 7.2 + 14;
+            const end = freePlace([...along(length - this.#radius - 24), width, MESSAGE_HEIGHT], taken, this.#bottom);
+            taken.push(end);
+
+            const flight = svg('g', { class: moment.links[linkName(from, to)] === 'up' ? 'flight' : 'flight lost' },
+                svg('rect', { x: -width / 2, y: -MESSAGE_HEIGHT / 2, width, height: MESSAGE_HEIGHT, rx: 11 }), svg('text', {}, name));
+            const way = [isCalm() ? end : along(this.#radius), end].map(([x, y]) => `translate(${x}px, ${y}px)`);
+            flight.style.transform = way[1];
+            this.#flights.append(flight);
+            return flight.animate({ transform: way }, { duration: FLIGHT_MS, easing: 'ease-in-out' }).finished;
+        });
+    }
+
+    /** Ends a replay, and shows a state. Entries that leave a log with that fly into the replay's block. */
+    settle(state = this.#state) {
         const places = new Map([...this.#homes.querySelectorAll('[data-entry]')].map((one) => [one.dataset.entry, one.getBoundingClientRect()]));
+        const block = this.#subject;
+        this.#step = undefined;
+        this.#subject = undefined;
         this.show(state);
+
         const target = document.getElementById(`block-${block?.height}`)?.getBoundingClientRect();
         if (!target || isCalm()) return;
         for (const entry of block.entries) {
@@ -191,16 +231,45 @@ export class Scene {
     }
 }
 
-/** The log of a home, and what else there is to say of it. `moving` are payments on their way into the block that is explained. */
-function home({ name, up, state, height, says, log, waiting, moving = [], actions = [] }) {
-    const more = waiting - log.length;
-    const entries = (all) => all.map((entry) => el('li', { class: 'entry', 'data-entry': `${entry.origin}:${entry.seq}` }, entryText(entry)));
+/** Names the nodes and links that were switched after a moment, because its diagram does not show the click on them. */
+function changesSince(moment, now) {
+    const nodes = Object.entries(now.nodes).filter(([name, { up }]) => up !== (moment.nodes[name]?.up ?? up));
+    const links = Object.entries(now.links).filter(([link, state]) => (state === 'cut') !== (moment.links[link] === 'cut'));
+    const changes = [
+        ...nodes.map(([name, { up }]) => `${name} ${up ? 'back' : 'off'}`),
+        ...links.map(([link, state]) => `${link.replace(' ', '–')} ${state === 'cut' ? 'cut' : 'healed'}`),
+    ];
+    return changes.length ? `. Since then: ${list(changes)}` : '';
+}
+
+/**
+ * Returns the nearest place for a box within the diagram at which it covers none of the `taken` boxes, or else its own.
+ * A box is `[x, y, width, height]`, with the coordinates of its centre.
+ */
+function freePlace(box, taken, bottom) {
+    const [wantedX, wantedY, width, height] = box;
+    const isFree = (x, y) => x >= width / 2 && x <= WIDTH - width / 2 && y >= height / 2 + 18 && y <= bottom - height / 2
+        && taken.every((other) => Math.abs(x - other[0]) > (width + other[2]) / 2 + 2 || Math.abs(y - other[1]) > (height + other[3]) / 2 + 2);
+
+    for (let distance = 0; distance <= 120; distance += 4) {
+        for (let angle = 0; angle < 2 * Math.PI; angle += Math.PI / 12) {
+            const [x, y] = [wantedX + distance * Math.cos(angle), wantedY + distance * Math.sin(angle)];
+            if (isFree(x, y)) return [x, y, width, height];
+        }
+    }
+    return box;
+}
+
+/** The log of a home, and what else there is to say of it. */
+function home({ name, up, state, height, says, log, waiting, actions = [] }) {
+    const shown = log.slice(0, waiting);
+    const more = waiting - shown.length;
     return el('article', { class: up ? 'home' : 'home off', 'data-node': name },
-        el('h2', {}, name, ' ', el('small', {}, [state, height != null && `height ${height}`].filter(Boolean).join(', '))),
+        el('h2', {}, name, ' ', el('small', {}, [up ? state : 'off', height != null && `height ${height}`].filter(Boolean).join(', '))),
         el('p', {}, says),
-        moving.length > 0 && el('ul', { class: 'log moving' }, el('li', {}, 'Went into the block:'), entries(moving)),
-        el('ul', { class: 'log', 'aria-label': `In the log of ${name}, and in no block yet` }, moving.length > 0 && log.length > 0 && el('li', {}, 'Wait for the next:'), entries(log),
-            more > 0 && el('li', {}, log.length ? `and ${count(more, 'more', 'more')}` : `${count(more, 'payment')} in its log`)),
+        el('ul', { class: 'log', 'aria-label': `In the log of ${name}, and in no block yet` },
+            shown.map((entry) => el('li', { class: 'entry', 'data-entry': `${entry.origin}:${entry.seq}` }, entryText(entry))),
+            more > 0 && el('li', {}, shown.length ? `and ${count(more, 'more', 'more')}` : `${count(more, 'payment')} in its log`)),
         actions.length > 0 && el('p', { class: 'actions' }, actions.map(({ id, text, act }) => el('button', { id, click: act }, text))));
 }
 

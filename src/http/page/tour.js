@@ -3,6 +3,7 @@
 
 import { ask, keepTrying } from './ask.js';
 import { el, sum } from './dom.js';
+import { linkName, withMoments } from './moments.js';
 import { narrate } from './narration.js';
 import { Player } from './player.js';
 import { Recording } from './rounds.js';
@@ -48,7 +49,6 @@ const STEPS = [
 export function tour(root, { rest, demo }) {
     const number = Math.min(Math.max(Number.parseInt(rest, 10) || 1, 1), STEPS.length);
     const { at, title, text, quiet } = STEPS[number - 1];
-    const [scene, player] = [new Scene({ isExample: true }), new Player()];
     const to = (other, label, id) => el('a', { class: 'button', id, href: `#/tour/${other}` }, label);
     const heading = el('h1', {}, title);
     const words = el('section', { class: 'words', tabindex: -1 },
@@ -62,6 +62,9 @@ export function tour(root, { rest, demo }) {
         const steps = await keepTrying(trouble, () => ask('/page/tour.json'));
         if (!open || !steps) return;
         trouble.remove();
+
+        const openings = Object.entries(steps[0].nodes).map(([account, { settled }]) => ({ account, before_text: String(settled) }));
+        const [scene, player] = [new Scene({ openings }), new Player()];
         // On a phone, a replay below the text would play off the screen.
         const theatre = el('div', { class: 'watch' }, scene.stage, scene.talk);
         if (IS_PHONE) heading.after(theatre);
@@ -69,7 +72,7 @@ export function tour(root, { rest, demo }) {
         root.append(scene.homes, scene.chain);
         words.focus({ preventScroll: true });
 
-        const replay = !quiet && replayOf(steps[at]);
+        const replay = !quiet && replayOf(steps, at);
         if (!replay) {
             scene.talk.hidden = true;
             scene.show(state(steps, at));
@@ -80,24 +83,25 @@ export function tour(root, { rest, demo }) {
         const block = steps[at].blocks.find((one) => one.height === story.height);
         scene.stage.append(player.buttons);
         player.add(async () => {
-            // A node that catches up is already running, so show the state after the step.
-            scene.show(state(steps, block ? at - 1 : at));
-            await scene.play(story.steps, story.title.replace(/^how/, 'How'), player, block?.entries);
-            if (open) scene.settle(state(steps, at), block);
+            scene.show(state(steps, at - 1));
+            await scene.play(withMoments(replay, story.steps, block), story.title.replace(/^how/, 'How'), player, block);
+            if (open) scene.settle(state(steps, at));
         });
     })();
     return () => { open = false; };
 }
 
 /** Returns the round or recovery of a step of the example, if it has one. Each round is for a payment that lacks funds. */
-function replayOf({ messages, nodes }) {
+function replayOf(steps, at) {
+    const { messages, nodes } = steps[at];
+    const polls = [Math.max(0, at - 1), at].map((one) => state(steps, one).moment);
     const names = Object.keys(nodes);
     const recording = new Recording();
     for (const name of names) {
         // The only recovery of the example follows a restart.
         recording.markOff(name);
         const sent = messages.filter(({ from }) => from === name);
-        recording.add(sent.map((message, at) => ({ ...message, number: at + 1, cause: 'funds' })), names);
+        recording.add(sent.map((message, index) => ({ ...message, number: index + 1, cause: 'funds', polls })), names);
     }
 
     // The second call ends the wait for answers that never come.
@@ -107,16 +111,19 @@ function replayOf({ messages, nodes }) {
 
 /** How things stood after a step of the example. */
 function state(steps, at) {
-    const { nodes } = steps[at];
-    const names = Object.keys(nodes);
-    const is = (name) => nodes[name] !== null;
+    const names = Object.keys(steps[at].nodes);
+    const isUp = (name) => steps[at].nodes[name] !== null;
+    const lastSeen = (name) => steps.slice(0, at + 1).findLast(({ nodes }) => nodes[name]).nodes[name];
+
+    const nodes = names.map((name) => [name, { up: isUp(name), height: lastSeen(name).height, waiting: lastSeen(name).log.length }]);
+    const links = names.flatMap((one, index) => names.slice(index + 1).map((other) => [linkName(one, other), isUp(one) && isUp(other) ? 'up' : 'down']));
     return {
-        nodes: names.map((name) => ({
-            name, up: is(name), state: is(name) ? '' : 'off', height: steps.slice(0, at + 1).findLast((step) => step.nodes[name]).nodes[name].height,
-            says: is(name) ? `${name} can spend ${sum(nodes[name].spendable)}.` : 'What it has written is on its disk.',
-            log: nodes[name]?.log ?? [], waiting: nodes[name]?.log.length ?? 0,
+        moment: { nodes: Object.fromEntries(nodes), links: Object.fromEntries(links) },
+        homes: names.map((name) => ({
+            name,
+            says: isUp(name) ? `${name} can spend ${sum(lastSeen(name).spendable)}.` : 'What it has written is on its disk.',
+            log: lastSeen(name).log,
         })),
-        links: names.flatMap((one, index) => names.slice(index + 1).map((other) => ({ ends: [one, other], up: is(one) && is(other) }))),
         blocks: steps.slice(0, at + 1).flatMap((step) => step.blocks),
     };
 }

@@ -4,6 +4,7 @@ import { ask, Failed } from './ask.js';
 import { Bank } from './bank.js';
 import { consoleOf, FIRST_SITE } from './demo.js';
 import { count, el, list, put, released, sleep } from './dom.js';
+import { linkName, withMoments } from './moments.js';
 import { narrate } from './narration.js';
 import { outage } from './outage.js';
 import { letThemPay, overspendButton, payForm } from './pay.js';
@@ -33,15 +34,45 @@ const intro = (demo) => el('p', { class: 'intro' },
     'Each circle is a node, which approves its site’s payments locally. The nodes then use Paxos to agree on a block that settles them. ',
     el('a', { href: '#/tour' }, 'Take the tour'), demo ? ', or pay, kill a node, and click a link to cut or heal it. No money is lost.' : '.');
 
+/** The view as it was left with a paused replay, for the same reader's return. */
+let paused;
+
+/** Returns the parts of the view that can outlive a visit. `clicked_ms` is the time of a click that awaits its replay. */
+function sessionOf(rights) {
+    const reader = JSON.stringify(rights);
+    if (paused?.reader === reader) return paused;
+
+    const [scene, player] = [new Scene(), new Player()];
+    scene.stage.append(player.buttons);
+    scene.talk.append(player.backlog);
+    const theatre = el('div', { class: 'watch' }, scene.stage, scene.talk);
+    return { reader, bank: new Bank(), scene, player, theatre, finished: [], clicked_ms: 0 };
+}
+
+/** Returns the function that plays a replay when its turn comes. */
+function showOf(replay, session) {
+    const { bank, scene, player, theatre } = session;
+    const story = narrate(replay);
+    // The list of blocks may move on before the replay's turn.
+    const block = bank.blocks.find(({ height }) => height === story.height);
+    const steps = withMoments(replay, story.steps, block);
+
+    return async () => {
+        if (Date.now() < session.clicked_ms + RESULT_WITHIN_MS) theatre.scrollIntoView({ block: 'nearest' });
+        session.clicked_ms = 0;
+
+        await scene.play(steps, `Replay: ${story.title}`, player, block);
+        scene.settle();
+    };
+}
+
 /** Opens the page in `root`, and returns what closes it. */
 export function watch(root, { rights, demo, site }) {
-    const [bank, scene, player] = [new Bank(), new Scene(), new Player()];
-    const theatre = el('div', { class: 'watch' }, scene.stage, scene.talk);
+    const session = sessionOf(rights);
+    const { bank, scene, player, theatre, finished } = session;
     const others = el('div');
-    const finished = [];
-    // `subject` is the block that is being explained.
-    let [open, subject, standing, clicked_ms] = [true, null, null, 0];
-    const noteClick = () => { clicked_ms = Date.now(); };
+    let [open, standing] = [true, null];
+    const noteClick = () => { session.clicked_ms = Date.now(); };
 
     const look = async () => {
         const answers = await troubled(async () => {
@@ -58,54 +89,35 @@ export function watch(root, { rights, demo, site }) {
         // The messages can be newer than the heights, which tell what blocks are read.
         finished.push(...bank.recording.take(performance.now()));
         const early = finished.findIndex((replay) => narrate(replay).height > bank.height);
-        player.add(...finished.splice(0, early < 0 ? finished.length : early).map(showOf));
+        player.add(...finished.splice(0, early < 0 ? finished.length : early).map((replay) => showOf(replay, session)));
     };
-    const order = (path, body = {}) => async () => {
+    const order = async (path) => {
         noteClick();
-        if (await troubled(() => ask(path, body))) await look();
+        if (await troubled(() => ask(path, {}))) await look();
     };
 
     const state = () => {
-        // Sites without a vote are too many to draw.
-        const names = votersOf(bank.nodes);
-        const nodes = names.map((name) => {
+        const [moment] = bank.moments;
+        const homes = Object.entries(moment.nodes).map(([name, { up }]) => {
             const node = bank.nodes[name];
-            const up = node.state !== 'unreachable';
-            const moving = subject?.entries.filter((entry) => entry.origin === name).slice(0, SHOWN_MAX);
-            const actions = standing ? [up
-                ? { id: `power-${name}`, text: `Kill ${name}`, act: order(`/demo/nodes/${name}/kill`) }
-                : { id: `power-${name}`, text: `Bring ${name} back`, act: order(`/demo/nodes/${name}/revive`) }] : [];
+            const [text, action] = up ? [`Kill ${name}`, 'kill'] : [`Bring ${name} back`, 'revive'];
             return {
-                name, up, actions, moving, height: bank.heightOf(name),
+                name,
                 state: node.state === 'ready' && isCutOff(name, bank.nodes) ? 'offline' : STATES[node.state],
                 says: bank.canSpend(name) + doing(name, node, bank.nodes),
-                log: bank.log(name).slice(0, SHOWN_MAX), waiting: node.log ?? 0,
+                log: bank.log(name).slice(0, SHOWN_MAX),
+                actions: standing ? [{ id: `power-${name}`, text, act: () => order(`/demo/nodes/${name}/${action}`) }] : [],
             };
         });
-        return { nodes, links: links(names), blocks: bank.blocks, subject };
+        const toggle = (ends) => order(`/demo/links/${ends.join('/')}/${moment.links[linkName(...ends)] === 'cut' ? 'heal' : 'cut'}`);
+        return { moment, homes, blocks: bank.blocks, toggle: standing && toggle };
     };
-    const links = (names) => names.flatMap((one, at) => names.slice(at + 1).map((other) => {
-        const cut = standing?.cut.some((link) => link.join() === [one, other].join());
-        const toggle = standing && order(`/demo/links/${one}/${other}/${cut ? 'heal' : 'cut'}`);
-        return { ends: [one, other], cut, up: bank.hear(one, other), toggle };
-    }));
 
-    const showOf = (replay) => {
-        const { title, steps, height } = narrate(replay);
-        // The list of blocks may move on before the replay's turn.
-        const block = bank.blocks.find((one) => one.height === height);
-        return async () => {
-            if (!open) return;
-            if (Date.now() < clicked_ms + RESULT_WITHIN_MS) theatre.scrollIntoView({ block: 'nearest' });
-            clicked_ms = 0;
-
-            subject = block;
-            scene.show(state());
-            await scene.play(steps, `Replay: ${title}`, player, block?.entries);
-            await released();
-            subject = null;
-            scene.settle(state(), block);
-        };
+    /** Returns a sentence if a node has no majority, which may be the real reason for its refusal. */
+    const majorityOf = async (name) => {
+        await look();
+        if (!isCutOff(name, bank.nodes)) return '';
+        return `${name} reaches no majority of the nodes, so Paxos cannot fetch funds from other sites.`;
     };
 
     /** Returns the reason why a payment cannot reach this node, or ''. */
@@ -129,18 +141,22 @@ export function watch(root, { rights, demo, site }) {
     (async () => {
         await look();
         if (!open) return;
+        // A replay must not scroll the refusal away.
+        const onRefusal = () => { session.clicked_ms = 0; };
         const mayPay = rights.debit.length > 0 && !isCashier(rights);
-        const form = mayPay && payForm(payers(rights, bank.names), bank.names, { rights, site, demo, absenceOf, onPay: noteClick });
-        scene.stage.append(player.buttons);
-        scene.talk.append(player.backlog);
+        const form = mayPay && payForm(payers(rights, bank.names), bank.names, { rights, site, demo, absenceOf, majorityOf, onPay: noteClick, onRefusal });
         root.classList.add('first');
         put(root,
             el('h1', {}, 'Paxos, live'), intro(demo), form && form.element, theatre,
             demo && el('p', { class: 'actions' }, overspendButton(bank, form), letThemPay(bank, again)),
             scene.homes, demo && outage(), others, readsAll(rights) && scene.chain);
+        scene.revealStep();
         again(LOOK_MS, look);
     })();
-    return () => { open = false; };
+    return () => {
+        open = false;
+        paused = player.isPaused ? session : undefined;
+    };
 }
 
 /** For how long it is shown at least why something could not be done. */

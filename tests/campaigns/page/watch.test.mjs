@@ -8,7 +8,8 @@ import { narrate } from '../../../src/http/page/narration.js';
 import { Recording } from '../../../src/http/page/rounds.js';
 import { close, demo, get, open, post, says, shoot } from './bank.mjs';
 import { SOURCE } from './checkout.mjs';
-import { audit, fill, PHONE, press, until } from './clerk.mjs';
+import { audit, fill, look, PHONE, press, until } from './clerk.mjs';
+import { checkDiagrams, readDiagram } from './diagram.mjs';
 import { Transcript } from './transcript.mjs';
 
 after(close);
@@ -30,9 +31,10 @@ async function shownTotal(page) {
     return texts.reduce((total, text) => total + Number(/can spend (\d+)/.exec(text)?.[1]), 0);
 }
 
-/** Clicks through all replays at once. Returns a function that reads those that have ended, with their words. */
+/** Clicks through all replays at once. Returns a function that reads those that have ended, with their words and diagrams. */
 async function skim(page) {
     await press(page, 'Pause');
+    await page.evaluate(`window.readDiagram = ${readDiagram}; null`);
     await page.evaluate(() => {
         window.replays = [];
         const title = document.querySelector('.talk h2');
@@ -40,7 +42,7 @@ async function skim(page) {
         setInterval(() => {
             const now = document.querySelector('.round .now');
             if (!now) return;
-            window.replays.at(-1).steps.push([now.querySelector('.name').textContent, now.querySelector('div').textContent]);
+            window.replays.at(-1).steps.push([now.querySelector('.name').textContent, now.querySelector('div').textContent, window.readDiagram()]);
             document.querySelector('.stage .actions').children[1].click();
         }, 20);
     });
@@ -57,6 +59,16 @@ async function keepAllReplays(page) {
     await page.reload();
 }
 
+/** Returns the labels of links that a message covers once it has arrived. */
+const coveredLabels = (page) => page.evaluate(async () => {
+    await Promise.all(document.getAnimations().map(({ finished }) => finished));
+    const flights = [...document.querySelectorAll('.flight')].map((flight) => flight.getBoundingClientRect());
+    return [...document.querySelectorAll('.link .tag')].filter((tag) => {
+        const { left, right, top, bottom } = tag.getBoundingClientRect();
+        return flights.some((other) => other.left < right && other.right > left && other.top < bottom && other.bottom > top);
+    }).map((tag) => tag.parentElement.id);
+});
+
 /** Returns a function that draws a number below its argument. */
 function random(seed) {
     let state = seed;
@@ -66,7 +78,7 @@ function random(seed) {
     };
 }
 
-test('the words of each replay agree with the real messages, through refusals, cuts and revivals', async (test) => {
+test('the words of each replay agree with the real messages and with its diagrams, through refusals, cuts and revivals', async (test) => {
     const seed = Number(process.env.SEED ?? 1);
     const draw = random(seed);
     const { at } = await demo(test);
@@ -101,6 +113,7 @@ test('the words of each replay agree with the real messages, through refusals, c
         await until(async () => {
             const replays = await readReplays();
             if (!await isAtRest()) return false;
+            replays.forEach(checkDiagrams);
             untold = transcript.compare(replays);
             return untold.length === 0;
         }).catch((error) => assert.fail(`SEED=${seed}: ${error.message}\nNot replayed: ${JSON.stringify(untold)}`));
@@ -176,7 +189,7 @@ test('a refusal is a round without a block, and takes no part in the next replay
     await replayed(1);
     await pay(page, 'A', 'B', 60);
     await replayed(2);
-    await says(page.locator('.way'), 'Insufficient funds');
+    await says(page.locator('.way'), 'Not paid. Insufficient funds');
     await pay(page, 'B', 'C', 30);
     await replayed(3);
 
@@ -204,7 +217,7 @@ test('a click lets Paxos find the funds that A lacks, and a phone has each step 
             return ![top + 2, bottom - 2].every((y) => element.contains(document.elementFromPoint(left + width / 2, y)));
         }));
         assert.deepEqual(hidden, [], words);
-        await page.evaluate(() => Promise.all(document.getAnimations().map(({ finished }) => finished)));
+        assert.deepEqual(await coveredLabels(page), [], words);
         await shoot(page, `watch-phone-${await step(page).locator('.name').textContent()}`, false);
         await press(page, 'Next step');
     }
@@ -233,6 +246,117 @@ test('a paused step keeps its messages, a click between replays is forgotten, an
     for (const title of titles) await says(page.locator('.talk h2'), title);
     await press(page, 'Play it again');
     for (const title of titles.slice(0, 2)) await says(page.locator('.talk h2'), title);
+});
+
+test('a paused replay has the cluster of its own time, and survives a look at a payment', async (test) => {
+    const { at } = await demo(test);
+    const page = await open(test, at);
+    await pay(page, 'A', 'B', 60);
+    await says(step(page), 'block 1 is final');
+    await says(page.locator('.stage .replay'), 'Now');
+    await press(page, 'Pause');
+    await press(page, 'Let Paxos find funds for A');
+    await says(step(page), 'PREPARE');
+    await says(page.locator('.way'), 'settled in block 3');
+    await press(page, 'Kill C');
+    await says(home(page, 'C'), 'off');
+
+    const node = (log) => ({ up: true, height: 1, log });
+    const phaseOne = { nodes: { A: node(0), B: node(1), C: node(0) }, links: { 'A B': 'up', 'A C': 'up', 'B C': 'up' } };
+    await press(page, 'Next step');
+    await says(step(page), 'B shows 1 entry');
+    assert.deepEqual(await page.evaluate(readDiagram), phaseOne);
+    assert.deepEqual(await coveredLabels(page), []);
+    await shoot(page, 'watch-past');
+
+    await page.getByRole('link', { name: 'Details' }).click();
+    await says(page.locator('.payment'), 'Paid');
+    await page.goBack();
+    await says(step(page), 'B shows 1 entry');
+    assert.deepEqual(await page.evaluate(readDiagram), phaseOne);
+    assert.deepEqual(await page.locator('.flight').allTextContents(), ['PROMISE', 'PROMISE']);
+    await press(page, 'Next step');
+    await says(step(page), 'A proposes block 2');
+    await audit(page);
+});
+
+test('any block can be opened, and block 0 lists the opening balances', async (test) => {
+    const { at } = await demo(test);
+    for (let amount = 1; amount <= 10; amount += 1) await post(at, '/v1/transfers?wait=settled', { from: 'A', to: 'B', amount });
+    const page = await open(test, at, { viewport: PHONE });
+    const block = page.locator('.block');
+
+    await page.getByRole('button', { name: 'Older blocks 0 to 2' }).click();
+    await says(block, /^Block 2.*A → B 2 approved/);
+    await press(page, 'Previous block');
+    await says(block, /^Block 1.*A → B 1 approved/);
+    await fill(page, { 'Block number': '0' });
+    await press(page, 'Open');
+    await says(block, /^Block 0.*A opens with 100B opens with 100C opens with 100/);
+    await look(page, 'block-0');
+    await audit(page);
+
+    await fill(page, { 'Block number': '99' });
+    await press(page, 'Open');
+    await block.getByRole('alert').waitFor();
+});
+
+test('on a small phone a refusal scrolls into view, each link can be tapped, and no message covers its label', async (test) => {
+    const { at } = await demo(test);
+    const page = await open(test, at, { viewport: { width: 320, height: 568 }, hasTouch: true, isMobile: true });
+    const isInSight = () => page.locator('.way .no').evaluate((line) => {
+        const { left, width, top, bottom } = line.getBoundingClientRect();
+        return [top + 2, bottom - 2].every((y) => line.contains(document.elementFromPoint(left + width / 2, y)));
+    });
+    await press(page, 'Pause');
+    for (const link of await page.locator('.link .tap').all()) {
+        const { width, height } = await link.boundingBox();
+        assert.ok(width >= 44 && height >= 44, `${width} by ${height}`);
+    }
+
+    for (const name of ['B', 'C']) await press(page, `Kill ${name}`);
+    await says(home(page, 'A'), 'offline');
+    for (const [from, words] of [['C', 'Not paid, because the node C is off.'], ['A', /Not paid\. .* A reaches no majority of the nodes/]]) {
+        await page.locator('.chain').scrollIntoViewIfNeeded();
+        await pay(page, from, 'B', 500);
+        await says(page.locator('.way'), words);
+        assert.ok(await isInSight(), from);
+    }
+    await shoot(page, 'watch-refusal', false);
+
+    await press(page, 'Bring B back');
+    await until(async () => {
+        await step(page).waitFor();
+        assert.deepEqual(await coveredLabels(page), []);
+        if ((await step(page).textContent()).includes('RECONCILE_REQUEST')) return true;
+        await press(page, 'Next step');
+        return false;
+    });
+    await page.locator('.stage').scrollIntoViewIfNeeded();
+    await shoot(page, 'watch-long-message', false);
+});
+
+test('each replay of the tour is drawn on its own time', async (test) => {
+    const { at } = await demo(test);
+    const page = await open(test, `${at}/#/tour/1`);
+    for (const [number, last] of [[4, 'COMMIT'], [6, 'COMMIT'], [7, 'COMMIT'], [8, 'COMMIT'], [9, 'R_BLOCKS_RESP']]) {
+        await page.goto(`${at}/#/tour/${number}`);
+        await page.getByText(`Step ${number} of`).waitFor();
+        await press(page, 'Pause');
+
+        const steps = [];
+        const title = await page.locator('.talk h2').textContent();
+        while (steps.at(-1)?.[0] !== last) {
+            await page.locator('.round > li.now').and(page.locator(`.round > :nth-child(${steps.length + 1})`)).waitFor();
+            steps.push([...await step(page).locator('.name, div').allTextContents(), await page.evaluate(readDiagram)]);
+            if (number === 9 && steps.length === 3) await shoot(page, 'tour-recovery');
+            await press(page, 'Next step');
+        }
+        checkDiagrams({ title, steps });
+        if (number === 7) assert.deepEqual(steps.map(([, , { nodes }]) => nodes.C.up), [true, true, false, false, false]);
+    }
+    await page.getByRole('button', { name: /^Block 0/ }).click();
+    await says(page.locator('.block'), 'C opens with 100');
 });
 
 test('a tab that has missed rounds says so', async (test) => {
@@ -296,7 +420,7 @@ test('a payment at a killed node says that the node is off, and a late refusal l
     await pay(page, 'B', 'A', 7);
     await says(page.locator('.way'), 'It is paid.');
     await refusal.continue();
-    await says(page.locator('.progress > .hint'), /^The earlier payment A → B 1\s000: (Insufficient|Only)/);
+    await says(page.locator('.progress > .hint'), /^The earlier payment A → B 1\s000: Not paid\. (Insufficient|Only)/);
     await says(page.locator('.way'), /^B → A 7.*It is settled in block/);
     assert.equal(await page.getByLabel('Amount').inputValue(), '');
     await shoot(page, 'watch-late', false);
