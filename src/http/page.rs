@@ -62,6 +62,8 @@ const FILES: &[(&str, &str, &str)] = &[
     ("counter/printer.js", SCRIPT, include_str!("page/counter/printer.js")),
     ("counter/receipt.js", SCRIPT, include_str!("page/counter/receipt.js")),
     ("counter/recovery.js", SCRIPT, include_str!("page/counter/recovery.js")),
+    ("counter/refunded.js", SCRIPT, include_str!("page/counter/refunded.js")),
+    ("counter/refunds.js", SCRIPT, include_str!("page/counter/refunds.js")),
     ("counter/results.js", SCRIPT, include_str!("page/counter/results.js")),
     ("counter/scanner.js", SCRIPT, include_str!("page/counter/scanner.js")),
     ("counter/script.js", SCRIPT, include_str!("page/counter/script.js")),

@@ -4,6 +4,7 @@
 import { debtText, uncollectedDebt } from './advances.js';
 import { isApproximate } from './answers.js';
 import { ask, Failed, failure, newId } from './ask.js';
+import { isCard } from './counter/cards.js';
 import { CounterView } from './counter/view.js';
 import { dayOf, LOCAL_ZONE, nowMs } from './days.js';
 import { accountLink, count, el, lineUp, list, put, released, sleep, sum, unbroken } from './dom.js';
@@ -61,7 +62,7 @@ function actionsOf(name, visit, freeze) {
     const tabs = {
         'Top up': !worksAtCounter(visit) && till.mayPayFrom('cash'),
         'Pay out': !worksAtCounter(visit) && mayDebit(rights, name),
-        'Replace a lost card': mayDebit(rights, name) && mayFreeze(rights, name) && rights.open.length > 0,
+        'Replace a lost card': isCard(name, till.prefixes(), till.floats()) && mayDebit(rights, name) && mayFreeze(rights, name) && rights.open.length > 0,
         'Place a hold': mayDebit(rights, name),
         'Expiry': maySchedule(rights, name) && (() => endForm(name)),
         'Refill': maySchedule(rights, name) && rights.debit.length > 0 && (() => refillForm(name, visit)),

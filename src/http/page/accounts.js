@@ -7,7 +7,7 @@ import { el, sum } from './dom.js';
 import { endText, packDate } from './expiry.js';
 import { choice, field, valuesOf } from './forms.js';
 import { badge, pagedList, readPage, table } from './list.js';
-import { searchAccounts } from './lookup.js';
+import { searchAccounts, withUnsettled } from './lookup.js';
 import { worksAtCounter } from './rights.js';
 import { listedLink } from './rows.js';
 import { rulesPanel } from './schedule.js';
@@ -67,7 +67,12 @@ export function accounts(root, visit) {
         query,
         filters: [field('Search', 'search', { type: 'search', placeholder: 'Name or UUID' }),
             choice('State', 'state', { '': 'all', open: 'open', frozen: 'frozen', closed: 'closed' }), field('Expires before', 'before', { type: 'date' })],
-        read: (values, position) => readPage('accounts', parameters(values), position),
+        read: async (values, position) => {
+            /** @type {Page<ListedAccount>} */
+            const page = await readPage('accounts', parameters(values), position);
+            // A site that is in touch settles within seconds, and each balance would cost it a request to another site.
+            return page.warnings?.length ? { ...page, rows: await withUnsettled(page.rows, visit) } : page;
+        },
         show: accountTable,
         empty: ({ search }) => ['No account was found.',
             search && [' A new account is listed once it is settled, but you can ', el('a', { href: searchFor(search) }, 'search for its exact name'), '.']].flat(),
@@ -89,6 +94,7 @@ export function accounts(root, visit) {
         'Top up': !worksAtCounter(visit) && till.mayPayFrom('cash'),
         'Expiry rules': () => rulesPanel(visit),
     });
-    root.append(el('h1', {}, 'Accounts'), counter.element, element);
+    const hint = 'Balances are those of the last settlement. During an outage, the list adds this site’s unsettled payments, but the download does not.';
+    root.append(el('h1', {}, 'Accounts'), counter.element, element, el('p', { class: 'footnote' }, hint));
     if (query.has('rules')) counter.open('Expiry rules');
 }

@@ -44,15 +44,13 @@ export class OpenAdvances {
 
     /**
      * Returns the debts to each float, or the reason why they could not be read.
-     * @param {string} chosen A site, or '' for all.
      * @param {Record<string, NodeStatus>} nodes
      */
-    async read(chosen, nodes) {
-        const { all, rows } = await findFloats(this.#site, nodes).catch((error) => {
+    async read(nodes) {
+        const { all: floats, rows } = await findFloats(this.#site, nodes).catch((error) => {
             if (error.isTemporary) throw error;
             return { all: [], rows: [] };
         });
-        const floats = all.filter((float) => !chosen || homeOf(float) === chosen);
 
         /** @param {string} float */
         const readFloat = (float) => {

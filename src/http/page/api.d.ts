@@ -14,6 +14,7 @@ interface Rights {
     freeze_accounts: string[];
     schedule: string[];
     members: boolean;
+    most_text?: string | null;
     till?: boolean;
     cards?: string[];
     further_units?: (Unit & { accounts: string })[];
@@ -164,7 +165,8 @@ interface Outcome {
 }
 
 /** The fields that a listed payment shares with an outcome. */
-type Payment = Pick<Outcome, 'id' | 'from' | 'to' | 'at' | 'parts' | 'amount_text' | 'reference' | 'note'>;
+type Payment = Pick<Outcome, 'id' | 'from' | 'to' | 'at' | 'parts' | 'amount_text' | 'reference' | 'note'
+    | 'time_ms' | 'refund_of' | 'refunded_text'>;
 
 interface ExpiryRule {
     accounts: string;
@@ -279,8 +281,16 @@ interface Debts {
 /** One page of a list. `next` has the parameters that lead to the following one. */
 interface Page<Row> { rows: Row[]; next: Record<string, string> | null; warnings?: string[] }
 
-/** A download: its path in the API, the beginning of the file's name if that differs, and the parameters for some filters. */
-interface Csv { list: string; name?: string; parameters: (values: Record<string, string>) => Promise<Record<string, string>> }
+/** A download. */
+interface Csv {
+    /** Its path in the API. */
+    list: string;
+    /** The beginning of the file's name, if that differs. */
+    name?: string;
+    parameters: (values: Record<string, string>) => Promise<Record<string, string>>;
+    /** Selects rows by their cells, where the API has no such filter. */
+    isWanted?: (row: Record<string, string>) => boolean;
+}
 
 /** A column of a table. On a phone, `title` and `sum` are the first line of a row, and the others follow below. */
 interface Column<Row> { head: string; role?: 'title' | 'sum' | 'figure' | 'time' | 'site' | 'party' | 'details'; cell: (row: Row) => unknown }

@@ -142,8 +142,11 @@ export async function keepTrying(element, load) {
 /**
  * Saves an answer as a file, once all of it has arrived. A plain link could not send the token.
  * Returns a warning if the node says that entries may be missing, and otherwise ''.
+ * @param {string} path
+ * @param {string} name
+ * @param {(file: Blob) => Promise<Blob>} [edit]
  */
-export async function download(path, name) {
+export async function download(path, name, edit) {
     let response, content;
     try {
         response = await fetch(relative(path), { headers: authorization() });
@@ -152,7 +155,7 @@ export async function download(path, name) {
         throw new Failed(0, 'The download was interrupted, so nothing was saved. Try again.');
     }
     if (!response.ok) throw failureOf(response.status, content);
-    const href = URL.createObjectURL(content);
+    const href = URL.createObjectURL(edit ? await edit(content) : content);
     Object.assign(document.createElement('a'), { href, download: name }).click();
     setTimeout(() => URL.revokeObjectURL(href), 60_000);
     return response.headers.has('Paxbank-Incomplete') ? 'Entries may be missing from the file, because a site is unreachable or behind.' : '';

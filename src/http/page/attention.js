@@ -130,9 +130,11 @@ function aboutBlockedDebtors(debtors) {
     return item('waits', `${count(debtors.length, 'debt is', 'debts are')} not being collected`, example, accountLink(account).hash);
 }
 
+/** @param {Debts[]} floats */
+const sitesOf = (floats) => list([...new Set(floats.map(({ float }) => nameAndHome(float)[1]))]);
+
 /** @type {(floats: Debts[], concerns: Concern[]) => (Item | false)[]} */
 function aboutFloats(floats, concerns) {
-    const sitesOf = (/** @type {Debts[]} */ some) => list([...new Set(some.map(({ float }) => nameAndHome(float)[1]))]);
     const address = (/** @type {Debts[]} */ [{ float }]) => `#/advances?${new URLSearchParams({ float })}`;
 
     const lenders = floats.filter(({ debtors }) => debtors > 0);
@@ -156,7 +158,7 @@ function allClear(nodes, { site, rights }, debts) {
     const all = Object.keys(nodes).length;
     const online = Object.values(nodes).filter(({ state }) => state !== 'unreachable').length;
     const connections = `${online} of ${count(all, 'site')} online${online < all ? `, ${all - online} closed` : ''}`;
-    const advances = debts.length > 0 ? 'No open advances. ' : '';
+    const advances = debts.length > 0 ? `No open advances at ${sitesOf(debts)}. ` : '';
 
     // Voters do not report to each other, and a shop's cash is known only to a user who may read all accounts.
     const knowsAll = all === 1 || (votersOf(nodes).join() === site && readsAll(rights));

@@ -6,7 +6,7 @@ import { Failed, keepTrying, newId } from './ask.js';
 import { count, el, list, put, sum, unitName } from './dom.js';
 import { taskForm } from './forms.js';
 import { pagedList, tile } from './list.js';
-import { unfreezeWarning } from './lookup.js';
+import { unfreezeWarning, withUnsettled } from './lookup.js';
 import { paymentsCsv, readPayments } from './payments.js';
 import { resultArea } from './result.js';
 import { mayFreeze } from './rights.js';
@@ -90,7 +90,10 @@ export function customer(root, visit) {
     const found = el('div', { class: 'customer' }, el('p', {}, 'Searching…'));
     root.append(el('h1', {}, 'Customer ', el('small', {}, visit.rest)), found);
     const load = () => {
-        keepTrying(found, async () => put(found, overview(await accountsOfCustomer(visit.rest), visit, load)));
+        keepTrying(found, async () => {
+            const accounts = await withUnsettled(await accountsOfCustomer(visit.rest), visit);
+            put(found, overview(accounts, visit, load));
+        });
     };
     load();
 }

@@ -21,7 +21,7 @@ export class Failed extends Error {
     /** @returns {Counter.Message} */
     asResult() {
         const text = this.message;
-        if (this.code === 'denied') return { kind: 'unknown', title: 'Ask your manager', text };
+        if (this.code === 'denied') return { kind: 'unknown', title: 'Ask your manager', text, isDenied: true };
         if (this.code === 'unknown') return { kind: 'unknown', title: 'Result unknown', text };
         return { kind: 'no', title: 'Not done', text };
     }

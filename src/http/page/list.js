@@ -136,11 +136,28 @@ export const periodButtons = () => el('p', { class: 'periods' }, Object.keys(usu
 export const csvDialect = () => ((1.5).toLocaleString().includes(',') ? 'excel-semicolon' : 'excel');
 
 /**
+ * Returns a spreadsheet's CSV file with only the wanted rows, which keep their bytes.
+ * @type {(file: Blob, isWanted: NonNullable<Csv['isWanted']>) => Promise<Blob>}
+ */
+async function withRows(file, isWanted) {
+    // Separators and line ends within quotes belong to a cell.
+    const [header = '', ...rows] = (await file.text()).match(/(?:"[^"]*"|[^"\n])+\n?/g) ?? [];
+    const separator = header.includes(';') ? ';' : ',';
+    const cell = new RegExp(`((?:"[^"]*"|[^"${separator}])*)${separator}`, 'g');
+    const cellsOf = (/** @type {string} */ row) => [...(row + separator).matchAll(cell)].map(([, text]) => text.replaceAll('"', '').trim());
+
+    const titles = cellsOf(header);
+    const wanted = rows.filter((row) => isWanted(Object.fromEntries(cellsOf(row).map((text, column) => [titles[column], text]))));
+    // Reading has removed the byte order mark, by which a spreadsheet recognises UTF-8.
+    return new Blob(['\ufeff', header, wanted.join('')], { type: file.type });
+}
+
+/**
  * Returns a button that downloads a list for a spreadsheet.
  * @param {Csv} csv
  * @param {() => Record<string, string>} values Returns the filters, whose days `first` and `last` name the file.
  */
-export function downloadButton({ list, name = list, parameters }, values, text = 'Download CSV') {
+export function downloadButton({ list, name = list, parameters, isWanted }, values, text = 'Download CSV') {
     const problem = el('span', { role: 'alert', hidden: true });
     const button = el('button', { click: async () => {
         const chosen = values();
@@ -148,7 +165,8 @@ export function downloadButton({ list, name = list, parameters }, values, text =
         button.disabled = true;
         problem.hidden = true;
         try {
-            warn(problem, await download(`/v1/${list}.csv?${new URLSearchParams({ ...await parameters(chosen), for: csvDialect() })}`, `${name}-${days}.csv`));
+            const path = `/v1/${list}.csv?${new URLSearchParams({ ...await parameters(chosen), for: csvDialect() })}`;
+            warn(problem, await download(path, `${name}-${days}.csv`, isWanted && ((file) => withRows(file, isWanted))));
         } catch (error) {
             if (!(error instanceof Failed)) throw error;
             warn(problem, error.message);

@@ -6,6 +6,7 @@ import { list, ungrouped, unitName } from './dom.js';
 import { Failed, Question } from './failure.js';
 import { readPage } from './list.js';
 import { nameAndHome } from './rights.js';
+import { readOwnSite } from './sites.js';
 
 /** More than the sites of any cluster, each of which can have one account with a name. */
 const SITES_MAX = 1000;
@@ -45,15 +46,28 @@ export function readBalance(account, { rights, site }) {
 }
 
 /**
- * Returns true if this site knows that an account is frozen. If its balance cannot be read, the site's list decides.
- * @type {(account: string, visit: Pick<Visit, 'rights' | 'site'>) => Promise<boolean>}
+ * Returns the balance of an account. If that cannot be read, it returns the account's row in the site's list, or nothing.
+ * @type {(account: string, visit: Pick<Visit, 'rights' | 'site'>) => Promise<Partial<Balance>>}
  */
-export async function isFrozen(account, visit) {
+export async function readCondition(account, visit) {
     const balance = await readBalance(account, visit).catch((/** @type {Failed} */ error) => error);
-    if (!(balance instanceof Failed)) return balance.state === 'frozen';
-    if (!balance.isTemporary) return false;
+    if (!(balance instanceof Failed)) return balance;
+    if (!balance.isTemporary) return {};
 
-    return (await listedAccount(account).catch(() => undefined))?.state === 'frozen';
+    return await listedAccount(account).catch(() => undefined) ?? {};
+}
+
+/**
+ * Returns listed accounts, which are as of the last block, with the entries that this site has not settled yet.
+ * @type {(rows: ListedAccount[], visit: Pick<Visit, 'rights' | 'site'>) => Promise<ListedAccount[]>}
+ */
+export async function withUnsettled(rows, visit) {
+    if (!(await readOwnSite())[visit.site]?.log) return rows;
+
+    return Promise.all(rows.map(async (row) => {
+        const { state = 'open', ...balance } = await readBalance(nameAndHome(row.account).join('@'), visit);
+        return { ...row, ...balance, state, account: row.account };
+    }));
 }
 
 /**

@@ -1,7 +1,7 @@
 // @ts-check
 // The list of payments.
 
-import { Failed } from './ask.js';
+import { ask, Failed } from './ask.js';
 import { LOCAL_ZONE, period } from './days.js';
 import { el, isAmount, smallest, typed } from './dom.js';
 import { accountField, field, valuesOf } from './forms.js';
@@ -12,6 +12,9 @@ import { nameAndHome } from './rights.js';
 import { paymentTable } from './rows.js';
 import { till } from './till.js';
 import { ACCOUNTS_MAX, accountsOfCustomer, isUuid } from './uuid.js';
+
+/** The longest order number, in bytes. */
+const REFERENCE_MAX = 64;
 
 /**
  * Puts the rows of each payment with several payers together, and those of each refund to them.
@@ -35,20 +38,57 @@ export function wholePayments(rows) {
  * Reads a page of whole payments. The rows that were read beyond it are a part of the next position.
  * @param {Record<string, string>} parameters
  * @param {Record<string, string>} position
+ * @param {(row: ListedPayment) => boolean} isWanted
  * @returns {Promise<Page<WholePayment>>}
  */
-export async function readPayments(parameters, { ahead = '{ "rows": [], "next": {} }' }, count = ROWS) {
+export async function readPayments(parameters, { ahead = '{ "rows": [], "next": {} }' }, count = ROWS, isWanted = () => true) {
     /** @type {Page<ListedPayment>} */
     let read = JSON.parse(ahead);
     // Only the beginning of the next payment shows that the last one is whole.
     while (read.next && wholePayments(read.rows).length <= count) {
         /** @type {Page<ListedPayment>} */
         const more = await readPage('payments', parameters, read.next, count + 1);
-        read = { ...more, rows: [...read.rows, ...more.rows] };
+        read = { ...more, rows: [...read.rows, ...more.rows.filter(isWanted)] };
     }
     const rows = wholePayments(read.rows).slice(0, count);
     const rest = read.rows.filter((row) => !rows.some(({ parts }) => parts.includes(row)));
     return { rows, next: rest.length ? { ahead: JSON.stringify({ ...read, rows: rest }) } : null, warnings: read.warnings };
+}
+
+/**
+ * Returns the refunds of a payment that this site knows, the newest first, and the node's answer.
+ * @type {(payment: Payment, filters: Record<string, string>) => Promise<{ refunds: WholePayment[], answer: Answer }>}
+ */
+export async function readRefunds({ id, time_ms = 0 }, filters) {
+    // The clock of the refunding site may be behind.
+    const from_ms = String(Math.max(0, time_ms - 3_600_000));
+    /** @type {Answer & { payments: ListedPayment[] }} */
+    const answer = await ask(`/v1/payments?${new URLSearchParams({ ...filters, from_ms, unsettled: 'true', within_ms: '2000', count: '1000' })}`);
+    return { refunds: wholePayments(answer.payments.filter((row) => row.refund_of === id)), answer };
+}
+
+/**
+ * Returns the spellings of an order number that a search tries: as typed, in capitals, in small letters, and with only
+ * its first letter or those of its words as capitals. The index has only hashes, so any other would need a scan.
+ * @param {string} text
+ */
+export function letterCasesOf(text) {
+    const small = text.toLowerCase();
+    const capitalised = [/\p{L}/u, /(?<!\p{L})\p{L}/gu].map((letter) => small.replace(letter, (one) => one.toUpperCase()));
+    const spellings = new Set([text, text.toUpperCase(), small, ...capitalised]);
+    return [...spellings].filter((one) => new Blob([one]).size <= REFERENCE_MAX);
+}
+
+/**
+ * Returns the first spelling of an order number that a payment has, or else the number as it is.
+ * @param {string} reference
+ */
+async function usedSpelling(reference) {
+    const spellings = letterCasesOf(reference);
+    for (const spelling of spellings.length > 1 ? spellings : []) {
+        if ((await readPage('payments', { reference: spelling, unsettled: 'true' }, {}, 1)).rows.length) return spelling;
+    }
+    return reference;
 }
 
 /** @param {(values: Record<string, string>) => Promise<Record<string, string>>} parameters */
@@ -81,7 +121,7 @@ async function parameters({ reference, account, note, first, last, min, max }, s
         if (text && !isAmount(text, whose)) throw new Failed(400, `An amount is ${typed(whose).title}.`);
         return text && smallest(text, whose);
     };
-    const all = { reference: isCustomer && found.length ? '' : reference, [names.length > 1 ? 'accounts' : 'account']: names.join(), note, min_amount: amount(min), max_amount: amount(max), ...period(first, last), unsettled: 'true' };
+    const all = { reference: isCustomer && found.length ? '' : await usedSpelling(reference), [names.length > 1 ? 'accounts' : 'account']: names.join(), note, min_amount: amount(min), max_amount: amount(max), ...period(first, last), unsettled: 'true' };
     return Object.fromEntries(Object.entries(all).filter(([, value]) => value));
 }
 

@@ -1,12 +1,11 @@
 // The refunds of a payment, and the form that gives it back, wholly or in part.
 
-import { ask } from './ask.js';
 import { otherDrawerReason } from './counter/takings.js';
 import { CounterView } from './counter/view.js';
 import { nowMs, when } from './days.js';
 import { amountToEdit, el, isolated, sum, wholeOf } from './dom.js';
 import { table } from './list.js';
-import { wholePayments } from './payments.js';
+import { readRefunds } from './payments.js';
 import { mayDebit, nameAndHome } from './rights.js';
 import { addressOf, metadataOf } from './rows.js';
 import { till } from './till.js';
@@ -20,10 +19,8 @@ function refundable({ outcome = 'approved', amount_text: amount, refunded_text: 
 export async function refundsOf(payment, made) {
     if (!refundable({ ...payment, refunded_text: '0' })) return { refunds: [] };
     const accounts = (payment.parts ?? [payment]).map((part) => wholeOf(part.from)).join();
-    // The clock of the refunding site may be behind.
-    const conditions = { payer: wholeOf(payment.to), accounts, from_ms: Math.max(0, (payment.time_ms ?? 0) - 3_600_000), unsettled: true, within_ms: 2000 };
-    const answer = await ask(`/v1/payments?${new URLSearchParams({ ...conditions, count: 1000 })}`).catch((error) => `Refunds may be missing. ${error.message}`);
-    const listed = wholePayments((answer.payments ?? []).filter((row) => row.refund_of === payment.id));
+    const { refunds: listed, answer } = await readRefunds(payment, { payer: wholeOf(payment.to), accounts })
+        .catch((error) => ({ refunds: [], answer: `Refunds may be missing. ${error.message}` }));
     return { refunds: [...made.filter(({ id }) => !listed.some((one) => one.id === id)), ...listed], answer };
 }
 

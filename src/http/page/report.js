@@ -2,6 +2,7 @@
 // The report of a day, or of several: the balance of each account before and after, and its turnover.
 
 import { ask, download, keepTrying } from './ask.js';
+import { hasPrefix } from './counter/scanner.js';
 import { dayOf, monthOf, nowMs, period, periodName, when } from './days.js';
 import { count, digitsOf, el, list, put, sum, unitName } from './dom.js';
 import { choice, field, taskForm, valuesOf } from './forms.js';
@@ -28,7 +29,7 @@ const hasMoved = (line) => [line.credits_text, line.debits_text, line.advances_t
 function roleOf(account) {
     const [name] = nameAndHome(account);
     if ([salesName(), 'sales', 'cash', nameAndHome(till.account('cash'))[0], 'float'].includes(name)) return name;
-    return till.isCard(account) ? 'card' : '';
+    return hasPrefix(account, till.prefixes()) ? 'card' : '';
 }
 
 /**

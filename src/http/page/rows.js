@@ -3,7 +3,7 @@
 
 import { ask, Failed } from './ask.js';
 import { maskedCard, withoutNumbers } from './counter/cards.js';
-import { activityOf } from './counter/takings.js';
+import { activityOf, WITHDRAWAL } from './counter/takings.js';
 import { when } from './days.js';
 import { accountLink, accountText, el, isolated, put, sum, wholeOf } from './dom.js';
 import { isGeneratedReference } from './ids.js';
@@ -153,8 +153,14 @@ export function activityColumns(address, account) {
     ];
 }
 
+/**
+ * Returns true for a refund and for a withdrawal from a sales account, but not for the refund of a withdrawal.
+ * @param {Row} row
+ */
+const isNegative = ({ refund_of: refunded, label }) => Boolean(refunded) !== label.startsWith(WITHDRAWAL);
+
 /** @type {(payments: WholePayment[], rights: Rights) => HTMLElement} */
 export const paymentTable = (payments, rights) => table([
     ...activityColumns(addressOf),
-    { head: 'Amount', role: 'sum', cell: (row) => sum(`${row.refund_of ? '-' : ''}${row.amount_text}`, row) },
+    { head: 'Amount', role: 'sum', cell: (row) => sum(`${isNegative(row) ? '-' : ''}${row.amount_text}`, row) },
 ], payments.map((payment) => rowOf(payment, rights)));

@@ -3,12 +3,14 @@
 // reads them again before it saves, so that an untouched field never changes a setting.
 
 import { ask, Failed, keepTrying } from './ask.js';
+import { hasPrefix } from './counter/scanner.js';
 import { LOCAL_ZONE, nowMs } from './days.js';
 import { accountLink, el, put } from './dom.js';
 import { DAY_MS, dayText, endOfDay, graceDays, graceText, ruleFor, shortenings, validityText } from './expiry.js';
 import { amountToEdit, moment, smallest, sum } from './format.js';
 import { accountField, amountField, checkbox, choice, field, taskForm } from './forms.js';
 import { accountOf, readBalance } from './lookup.js';
+import { resultArea } from './result.js';
 import { mayRead, nameAndHome } from './rights.js';
 import { till } from './till.js';
 import { uuidIn } from './uuid.js';
@@ -127,15 +129,18 @@ export const endForm = (account) => whenRead(async () => {
         const current = await readSchedule(account);
         const end = day ? endOfDay(day, rule.zone) : Infinity;
         if (!day) await task.confirm(`Remove the expiry date?${validityText(current)}`, 'Never expires');
+        const isPast = end <= nowMs();
         if (end < (current.expires_ms ?? Infinity)) {
             const present = validityText(current) || ' It has no expiry date now.';
-            await task.confirm(`Let ${account} expire after ${dayText(day)}?${present}`, 'Expire sooner');
+            const effect = isPast ? ` That day has passed, so it stops paying at once, and its funds are swept after ${graceText(rule)}.` : '';
+            await task.confirm(`Let ${account} expire after ${dayText(day)}?${effect}${present}`, isPast ? 'Expire it now' : 'Expire sooner');
         }
 
         const change = day ? { expires_ms: end } : { never_expires: true };
         const { swept = [] } = await step(pathOf(account, '/expiry'), change);
         edits.show({ day });
-        return [day ? `It is valid through ${dayText(day)}.` : 'It never expires.', ...swept.flatMap((sweep) => [
+        const validity = isPast ? `It was valid through ${dayText(day)}, so it cannot pay.` : day && `It is valid through ${dayText(day)}.`;
+        return [validity || 'It never expires.', ...swept.flatMap((sweep) => [
             ` ${sum(sweep.amount_text, account)} was swept when it expired. To give it back, `,
             el('a', { href: `#/payments/${sweep.id}` }, 'refund that payment'),
             '.',
@@ -159,6 +164,8 @@ export const refillForm = (account, visit) => whenRead(async () => {
     const periods = { day: 'day', week: 'week', month: 'month', year: 'year' };
     const fields = [amountField('', account), choice('Every', 'every', periods), accountField('Paid from', 'payer')];
 
+    // Only the result of the last button is true.
+    const said = resultArea();
     const form = taskForm('Set the refill', fields, async (typed, step, task) => {
         const stored = await readSchedule(account);
         const values = stored.refill ? { ...valuesOf(stored), ...edits.changed } : typed;
@@ -167,25 +174,28 @@ export const refillForm = (account, visit) => whenRead(async () => {
         const total = smallest(values.amount, account);
         await task.confirmIfCardLike(edits.changed.amount ?? '', `Refill to ${sum(total, account)}`);
         const from = values.payer === payer ? payer : await task.oneAccount(accountOf(values.payer, visit.site));
-        if (from !== payer && till.isCard(from)) await task.confirm(`${from} is a card. Let it pay?`, `Use ${from}`);
+        if (from !== payer && hasPrefix(from, till.prefixes())) await task.confirm(`${from} is a card. Let it pay?`, `Use ${from}`);
 
         await step(pathOf(account, '/refill'), { total, from, every: values.every, zone, up_to });
         edits.show(values);
 
-        const obstacle = await readSchedule(account).then((balance) => refillObstacle(balance, visit), () => '');
+        const balance = await readSchedule(account).catch(() => undefined);
+        const obstacle = balance ? await refillObstacle(balance, visit) : '';
         task.warn(obstacle);
-        return obstacle ? 'The refill is saved, but it is not being paid.' : 'The refill is set.';
-    });
+        if (obstacle) return 'The refill is saved, but it is not being paid.';
+        if (!balance?.refill) return 'The refill is set.';
+        return `The refill is set. The account has ${sum(balance.total_text, account)} now, and its next refill is on ${moment(balance.refill.next_ms)}.`;
+    }, said);
     const edits = new Edits(form);
     edits.show(valuesOf(await readSchedule(account)));
 
     const stop = taskForm('Stop refilling', [], async (_, step) => {
         await step(pathOf(account, '/refill'), { stop: true });
         return 'The refills are stopped.';
-    });
-    const hint = 'The account is refilled to this amount now, and once in each period. '
-        + 'A change applies from the next period.';
-    return [el('p', { class: 'hint' }, hint), form, stop];
+    }, said);
+    const hint = 'The account is refilled to this amount once in each period. Its first refill is made at once, '
+        + 'but a refill that you change, or stop and set again, waits for the next period.';
+    return [el('p', { class: 'hint' }, hint), form, said, stop];
 });
 
 /** @type {ExpiryRule} */
@@ -223,7 +233,7 @@ function ruleText(rule) {
  * Returns true for an account that looks like a customer's. The accounts of the business have no expiry rule.
  * @type {(account: string, rules: ExpiryRule[]) => boolean}
  */
-const isOfCustomer = (account, rules) => till.isCard(account) || Boolean(uuidIn(account) || ruleFor(rules, account));
+const isOfCustomer = (account, rules) => hasPrefix(account, till.prefixes()) || Boolean(uuidIn(account) || ruleFor(rules, account));
 
 /** @param {ExpiryRule} rule */
 function effectOnExisting({ packs, renew }) {

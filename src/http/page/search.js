@@ -7,15 +7,12 @@ import { scanIn } from './counter/scanner.js';
 import { accountLink, el, isCharacter, isolated, put } from './dom.js';
 import { isId } from './ids.js';
 import { searchAccounts } from './lookup.js';
-import { readPayments } from './payments.js';
+import { letterCasesOf, readPayments } from './payments.js';
 import { nameAndHome } from './rights.js';
 import { addressOf, paymentTable } from './rows.js';
 import { till } from './till.js';
 import { isUuid } from './uuid.js';
 import { notice } from './warnings.js';
-
-/** The longest order number, in bytes. */
-const REFERENCE_MAX = 64;
 
 /** The addresses of an account, a payment and the results of a search. */
 const TAKES_SCANS = /^#\/(accounts|payments|search)\/./;
@@ -56,6 +53,16 @@ export function openScannedCards(form) {
 }
 
 /**
+ * Returns the payments with an order number in any usual letter case. The index finds a UUID in all of them.
+ * @param {string} text
+ */
+async function findOrders(text) {
+    const spellings = isUuid(text) ? [text] : letterCasesOf(text);
+    const pages = await Promise.all(spellings.map((reference) => readPayments({ reference, unsettled: 'true' }, {})));
+    return { rows: pages.flatMap(({ rows }) => rows), warnings: pages.flatMap(({ warnings = [] }) => warnings) };
+}
+
+/**
  * @param {HTMLElement} root
  * @param {Visit} visit
  */
@@ -64,8 +71,7 @@ export function search(root, { rest: text, query, rights, site }) {
     root.append(el('h1', {}, 'Search for ', isolated(text)), results);
     const encoded = encodeURIComponent(text);
     keepTrying(results, async () => {
-        const [{ accounts, warnings }, orders] = await Promise.all([searchAccounts(text, site, till.prefixes()),
-            new Blob([text]).size <= REFERENCE_MAX ? readPayments({ reference: text, unsettled: 'true' }, {}) : { rows: [], warnings: [] }]);
+        const [{ accounts, warnings }, orders] = await Promise.all([searchAccounts(text, site, till.prefixes()), findOrders(text)]);
         const links = accounts.map(accountLink);
         if (query.has('counter')) for (const link of links) link.hash += '?counter';
 
@@ -76,7 +82,7 @@ export function search(root, { rest: text, query, rights, site }) {
         // While a site is unreachable, another site's card may not be the only one with its number.
         const isCertain = !warnings.length || accounts.every((account) => nameAndHome(account)[1] === site);
         if (targets.length === 1 && isCertain && results.isConnected) return location.replace(targets[0]);
-        return put(results, notice(...warnings, ...orders.warnings ?? []),
+        return put(results, notice(...warnings, ...orders.warnings),
             accounts.length > 0 && [el('h2', {}, 'Accounts'), el('ul', { class: 'entries' }, links.map((link) => el('li', {}, link)))],
             orders.rows.length > 0 && [el('h2', {}, 'Payments'), paymentTable(orders.rows, rights)],
             !targets.length && el('p', { class: 'empty' }, 'No card or order with this number was found.'),

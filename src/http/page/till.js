@@ -78,12 +78,6 @@ export const till = {
     },
 
     /**
-     * @param {string} account
-     * @returns {boolean}
-     */
-    isCard: (account) => till.prefixes().some((prefix) => account.startsWith(prefix)),
-
-    /**
      * Returns true for a text that may be printed on a card: capitals and digits, with at least one digit.
      * @param {string} text
      */

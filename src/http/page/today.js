@@ -11,7 +11,7 @@ import { el, put, released, sleep } from './dom.js';
 import { badge, downloadButton, tile } from './list.js';
 import { outstandingTile } from './outstanding.js';
 import { paymentsCsv, readPayments } from './payments.js';
-import { isCashier } from './rights.js';
+import { isCashier, nameAndHome } from './rights.js';
 import { paymentTable } from './rows.js';
 import { SalesChoice } from './sales.js';
 import { offlineWarnings, readOwnSite, sites } from './sites.js';
@@ -57,12 +57,28 @@ class Retries {
 const paymentsOf = (day, accounts) => ({ ...period(day, day), ...(accounts.length > 0 && { accounts: accounts.join() }), unsettled: 'true' });
 
 /**
- * Returns the payments of a day that were recorded last. A large chain takes several requests.
+ * Returns the kind of a payment as the CSV file has it, or '' for a sweep, its return, and a refill.
+ * @param {ListedPayment} payment
+ */
+const kindOf = ({ refund_of: refunded, due, returns_sweep: returnsSweep }) => (due || returnsSweep ? '' : refunded ? 'refund' : 'payment');
+
+/**
+ * Returns true for the rows that add up to the net sales: the payments to the sales accounts, and their refunds.
+ * @type {(row: { kind?: string, from?: string, to?: string }, accounts: string[]) => boolean}
+ */
+function isCounted({ kind, from = '', to = '' }, accounts) {
+    if (kind !== 'payment' && kind !== 'refund') return false;
+    const own = nameAndHome(kind === 'refund' ? from : to).join('@');
+    return !accounts.length || accounts.includes(own);
+}
+
+/**
+ * Returns the sales and refunds of a day that were recorded last. A large chain takes several requests.
  * @type {(day: string, sales: Sales) => Promise<{ rows: WholePayment[], warnings?: string[] }>}
  */
 async function readLatest(day, { accounts }) {
     const groups = Array.from({ length: Math.ceil(accounts.length / ACCOUNTS_MAX) || 1 }, (_, number) => accounts.slice(number * ACCOUNTS_MAX, (number + 1) * ACCOUNTS_MAX));
-    const pages = await Promise.all(groups.map((group) => readPayments(paymentsOf(day, group), {}, LATEST)));
+    const pages = await Promise.all(groups.map((group) => readPayments(paymentsOf(day, group), {}, LATEST, (row) => isCounted({ ...row, kind: kindOf(row) }, group))));
 
     const place = (/** @type {WholePayment} */ row) => (row.unsettled ? Number.MAX_SAFE_INTEGER : row.height);
     return { ...pages[0], rows: pages.flatMap(({ rows }) => rows).sort((one, other) => place(other) - place(one)).slice(0, LATEST) };
@@ -72,7 +88,9 @@ async function readLatest(day, { accounts }) {
 function latestList(day, { accounts, whose, where }, rows, rights) {
     const fitsOneList = accounts.length <= ACCOUNTS_MAX;
     const address = `#/payments?${new URLSearchParams({ first: day, last: day, ...(fitsOneList && whose && { account: whose }) })}`;
-    const [download, problem] = downloadButton(paymentsCsv(async () => paymentsOf(day, accounts)), () => ({ first: day, last: day }));
+    /** @type {Csv} */
+    const csv = { ...paymentsCsv(async () => paymentsOf(day, accounts)), isWanted: (row) => isCounted(row, accounts) };
+    const [download, problem] = downloadButton(csv, () => ({ first: day, last: day }));
     download.id = 'download-today';
 
     return [el('h2', {}, accounts.length ? 'Latest sales ' : 'Latest payments ', el('small', {}, `${where}, last recorded first`)),
@@ -162,7 +180,7 @@ export function today(root, visit) {
         if (document.activeElement !== whose.shop) whose.shop.value = sales.name;
         whose.site.value = sales.site;
 
-        const [debts, figures] = await Promise.all([openAdvances.read(sales.site, nodes), readFigures(day, sales, rights)]);
+        const [debts, figures] = await Promise.all([openAdvances.read(nodes), readFigures(day, sales, rights)]);
         floats = debts;
         const offline = offlineWarnings(site, nodes);
         turnover = figures.turnover && { ...figures.turnover, is_outdated: figures.turnover.is_outdated || offline.length > 0 };

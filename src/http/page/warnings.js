@@ -3,8 +3,19 @@
 
 import { el, list, put, sum, unbroken, wholeOf } from './dom.js';
 
-/** @type {(sites: string[]) => string} */
-const unreachable = (sites) => `${list(sites)} ${sites.length === 1 ? 'is' : 'are'} unreachable or slow`;
+const ownSite = () => document.body.dataset.site;
+
+/**
+ * Returns a clause about the sites that have not answered. Another site may have answered without the console's own.
+ * @param {string[]} sites
+ */
+function unreachable(sites) {
+    const site = ownSite();
+    const others = sites.filter((other) => other !== site);
+    const aboutOthers = `${list(others)} ${others.length === 1 ? 'is' : 'are'} unreachable or slow`;
+    if (others.length === sites.length) return aboutOthers;
+    return others.length ? `${site} (this site) is offline, ${aboutOthers}` : `${site} (this site) is offline`;
+}
 
 /** The warning for a read that has only the header `Paxbank-Incomplete`. A more specific warning replaces it. */
 const OUTDATED = 'This site is offline or catching up, so these figures may be outdated.';
@@ -13,11 +24,13 @@ const OUTDATED = 'This site is offline or catching up, so these figures may be o
 function aboutRead({ incomplete, is_outdated: isOutdated, not_heard: absent, sites = [], as_of: asOf, float, notice: noMatch }) {
     const waiting = incomplete?.waiting ?? [];
     const outdatedSites = sites.filter((site) => 'as_of' in site).map(({ site }) => site);
-    const missing = [...new Set([...incomplete?.not_heard ?? [], ...absent ?? []])].filter((site) => !waiting.includes(site));
+    const unheard = [...new Set([...incomplete?.not_heard ?? [], ...absent ?? []])].filter((site) => !waiting.includes(site));
+    const missing = unheard.filter((site) => site !== ownSite());
     return [
         incomplete?.cut_off && 'This site is offline.',
         incomplete?.behind && 'This node is still catching up, so recent payments may be missing.',
         missing.length && `${unreachable(missing)}, so recent activity there may be missing.`,
+        missing.length < unheard.length && 'Recent activity at this site may be missing, because it is offline.',
         waiting.length && `Payments at ${list(waiting)} are waiting for a daily limit, and may be missing.`,
         outdatedSites.length && `The balance uses the last known funds at ${list(outdatedSites)}, and may be outdated.`,
         asOf != null && `The figures of ${float} may be outdated, because its site is unreachable.`,
@@ -42,6 +55,7 @@ function aboutReach({ account, from, state, successor, replaces, reason, still_f
     if (state) {
         return [
             absent.length && `${unreachable(absent)}, and may ${state === 'open' ? 'not know about this yet' : `still accept ${card}`}.`,
+            successor && absent.length && 'Any funds there move to the new card automatically once the connection is back.',
             exposure && exposure !== '0' && `Up to ${sum(exposure, card)} can still be spent there.`,
             isStillFrozen && `${card} stays frozen, because a site that froze it has not unfrozen it. Try again later.`,
             !absent.length && reason?.code === 'not_settled' && 'Other sites may not know about this yet.',

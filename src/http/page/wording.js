@@ -24,6 +24,7 @@ const BY_TEXT = [
     [/^the list has (\S+) twice.*/i, 'The card $1 was entered twice.'],
     [/^a list has 1 to (\d+) accounts.*/i, 'Enter 1 to $1 cards.'],
     [/^the name (".*?") .*/i, '$1 is not a valid number or name. Check it.'],
+    [/^no payment with this reference.* no answer from (.+)\.$/i, 'This order may be from $1, which this site cannot reach.'],
     [/^no payment with this reference.*/i, 'No payment with this order number was found. Check the number and the card.'],
     [/.*Permission denied: \S+ may not debit (\S+?)\. .*/, 'You may not take money from $1.'],
     [/.*Permission denied: \S+ (.*?)(\.( .*)?)?$/, 'You $1.'],

@@ -20,7 +20,7 @@ async function approve(at, path, body) {
 
 /** Starts the retail demo, and opens the console of A. */
 async function retail(test, options) {
-    const { at, nodes } = await demo(test, '--retail');
+    const { at, nodes, consoles } = await demo(test, '--retail');
     const page = await open(test, at, { timezoneId, locale: 'en-GB', ...options });
     const pay = (from, to, amount, more) => approve(at, '/v1/transfers?wait=settled', { from, to, amount, ...more });
     const setState = (account, state) => approve(at, `/v1/accounts/${account}/state`, { state });
@@ -41,7 +41,7 @@ async function retail(test, options) {
         for (const other of 'ABC'.replace(site, '')) await fetch(`${at}/demo/links/${other}/${site}/${action}`, { method: 'POST' });
         await until(async () => (await get(at, '/v1/status')).nodes[site].peers_up?.length === (action === 'cut' ? 0 : 2));
     };
-    return { at, nodes, page, pay, setState, show, setLinks };
+    return { at, nodes, consoles, page, pay, setState, show, setLinks };
 }
 
 async function check(page, name) {
@@ -88,6 +88,33 @@ test('downloads, forms and messages', async (test) => {
         await visit(page, 'Shops');
         await says(page.locator('[data-head="Net sales today"]'), net);
         await check(page, 'net-sales');
+    });
+
+    await test.test('the rows and the file of Today add up to its net sales, whatever else enters or leaves a sales account', async () => {
+        const { id } = await pay('sales@A', 'cash@A', 4321, { note: 'to the "bank"; weekly' });
+        await pay('cash@A', 'sales@A', 21, { refund_of: id });
+        await visit(page, 'Today');
+        await says(rows(page), 'Refund');
+        assert.doesNotMatch(await page.locator('.list').textContent(), /43\.21|0\.21/);
+
+        const cells = (await csv(page)).slice(1).map((row) => row.split(';'));
+        const cents = cells.reduce((all, row) => all + Number(row[4].replace(',', '')) * (row.at(-1) === 'refund' ? -1 : 1), 0);
+        assert.equal(Number((await page.locator('.headline strong').textContent()).replace(/[^\d-]/g, '')), cents);
+
+        await show('payments?account=sales@A', 'Payments');
+        await says(rows(page), /^Withdrawal.*sales@A → cash@A.*-43\.21/);
+        await says(rows(page), /^Withdrawal reversed.*[^-]0\.21\sEUR$/);
+        await check(page, 'withdrawal');
+    });
+
+    await test.test('a search finds an order in the usual letter cases', async () => {
+        for (const [reference, typed] of [['WEB-77A', 'web-77a'], ['web-78b', 'Web-78B'], ['Table Five', 'TABLE FIVE']]) {
+            await pay('card-1002@A', 'sales@A', 10, { reference });
+            await page.goto(`${at}/#/search/${typed}`);
+            await says(page.locator('.payment'), reference);
+            await show(`payments?reference=${typed}`, 'Payments');
+            await says(rows(page), reference);
+        }
     });
 
     await test.test('a search ignores the letter case of a prefix', async () => {
@@ -144,7 +171,7 @@ test('downloads, forms and messages', async (test) => {
         await chooseMore(page, 'Expiry');
         await page.getByLabel('Valid through').fill('1971-01-01');
         await press(page, 'Set the expiry date');
-        await press(page, 'Expire sooner');
+        await press(page, 'Expire it now');
         await says(said, /^Not doneThe date is not valid\.$/);
 
         await show('report?first=2027-03-05&last=2027-03-01', 'Report');
@@ -227,6 +254,17 @@ test('refills that are not paid', async (test) => {
         }
     });
 
+    await test.test('a refill that is stopped and set again says that it waits for the next period', async () => {
+        await pay('card-51@A', 'sales@A', 1000);
+        await chooseMore(page, 'Refill');
+        await press(page, 'Stop refilling');
+        await says(said, 'The refills are stopped.');
+        await says(page.locator('.panel .hint'), 'stop and set again, waits for the next period');
+        await press(page, 'Set the refill');
+        await says(said, /The refill is set\. The account has 20\.00\sEUR now, and its next refill is on /);
+        await check(page, 'refill-again');
+    });
+
     await test.test('a refill that cannot follow a replacement is reported, and Shops has those of other sites', async () => {
         await pay('cash@A', 'plans@B', 9000);
         await refill('card-52@B', 'plans@B');
@@ -244,6 +282,51 @@ test('refills that are not paid', async (test) => {
     });
 });
 
+test('an expired card is frozen and extended before a new one is opened', async (test) => {
+    const { at, page, show } = await retail(test);
+    const said = page.locator('.said');
+    const setDate = async (day) => {
+        await chooseMore(page, 'Expiry');
+        await page.getByLabel('Valid through').fill(day);
+        await press(page, 'Set the expiry date');
+    };
+    const replace = async () => {
+        await fill(page, { 'new card': '71' });
+        await press(page, 'Freeze and replace');
+    };
+
+    await show('accounts?rules', 'Accounts');
+    await fill(page, { 'Accounts': 'card-*', 'Unspent funds go to': 'cash@A', 'Grace period': '10' });
+    await press(page, 'Set the rule');
+    await says(said, 'The rule is set.');
+
+    await show('accounts/card-1001@A', 'card-1001@A');
+    await setDate('2020-01-31');
+    await says(said, 'That day has passed, so it stops paying at once, and its funds are swept after 10 days.');
+    await check(page, 'past-date');
+    await press(page, 'Expire it now');
+    await says(said, 'so it cannot pay');
+
+    await chooseMore(page, 'Replace a lost card');
+    await replace();
+    await says(said, /^This card has expired.*Freeze it first\?/);
+    await check(page, 'replace-expired');
+    await press(page, 'Freeze it');
+    await says(said, /card-1001@A is frozen, but has expired, so no new card was opened\. Extend it under/);
+    assert.equal((await fetch(`${at}/v1/accounts/card-71@A`)).status, 404);
+
+    await setDate('2099-01-31');
+    await says(said, 'It is valid through');
+    await chooseMore(page, 'Replace a lost card');
+    await replace();
+    await says(said, /card-71@A replaces this card, and has 50\.00/);
+
+    // A repeat still passes.
+    await replace();
+    await press(page, 'Move the funds');
+    await says(said, 'card-71@A replaces this card');
+});
+
 test('head office hears of a blocked refill at a shop without asking it', async (test) => {
     const { hq, north } = await chain(test, { north: 500, south: 500 }, ['"plans@north" = 0.00', '"card-1@north" = 0.00']);
     await approve(north.at, '/v1/accounts/card-1@north/refill', { total: 3000, from: 'plans@north', every: 'month' });
@@ -252,7 +335,7 @@ test('head office hears of a blocked refill at a shop without asking it', async 
 });
 
 test('partitions', async (test) => {
-    const { at, page, pay, setState, show, setLinks } = await retail(test);
+    const { at, consoles, page, pay, setState, show, setLinks } = await retail(test);
     const sell = (from, site) => post(at, '/v1/transfers', { from, to: `sales@${site}`, amount: 500, at: site, alone: true });
     await pay('cash@A', 'card-61@A', 2000, { open: true });
 
@@ -269,6 +352,11 @@ test('partitions', async (test) => {
         await lacks(page.locator('main'), /unreachable|incomplete|may be (missing|outdated)/);
         await check(page, 'frozen-debt-today');
 
+        await page.getByLabel('Site', { exact: true }).selectOption('B');
+        await says(tile(page, 'Net sales'), 'at B');
+        await says(attention(page), /1 debt is not being collected.*1 customer at C/);
+        await page.getByLabel('Site', { exact: true }).selectOption('');
+
         await page.getByRole('link', { name: '1 debt is not' }).click();
         await says(page.locator('.summary'), /It owes 5\.00\sEUR for an advance\..*Its debt is not collected while it is frozen\. Unfreeze/);
         assert.doesNotMatch(await page.locator('.summary').innerText(), /automatically/);
@@ -277,7 +365,35 @@ test('partitions', async (test) => {
         await visit(page, 'Today');
         await says(attention(page), '1 debt is not');
         await setState('card-61@A', 'open');
-        await says(attention(page), 'No open advances');
+        await says(attention(page), 'No open advances at A, B and C.');
+    });
+
+    await test.test('a balance and a top-up explain a debt, and the offline site does not call itself unreachable', async (test) => {
+        await setLinks('C', 'cut');
+        assert.equal((await sell('card-1001@A', 'C')).outcome, 'approved');
+        const atC = await open(test, `${consoles.C}/#/counter`, { timezoneId });
+        const serve = async (tab, values, words) => {
+            await press(atC, tab);
+            await fill(atC.locator('.panel'), { Card: 'card-1001@A', ...values });
+            await atC.locator('.panel button.main').click();
+            await says(atC.locator('.said:not(.past) .warning'), words);
+        };
+
+        await serve('Check a balance', {}, /^The card owes 5\.00\sEUR for an offline sale/);
+        await serve('Top up', { Amount: '2' }, /^The card has repaid 2\.00\sEUR for an offline sale\. It still owes 3\.00/);
+        await check(atC, 'debt-top-up');
+        await serve('Top up', { Amount: '10' }, /^The card has repaid 3\.00\sEUR for an offline sale\.$/);
+        await serve('Check a balance', {}, /^The card has repaid 3\.00/);
+
+        // The card's home lists its holds, and has not heard C.
+        await atC.goto(`${consoles.C}/#/accounts/card-1002@A`);
+        await says(atC.locator('.summary .notice'), 'Recent activity at this site may be missing, because it is offline.');
+        await chooseMore(atC, 'Replace a lost card');
+        await fill(atC, { 'new card': '72' });
+        await press(atC, 'Freeze and replace');
+        await says(atC.locator('.said'), /card-72@C replaces this card.*move to the new card automatically/);
+        assert.doesNotMatch(await atC.locator('main').innerText(), /\bC (and \w )?(is|are) unreachable/);
+        await setLinks('C', 'heal');
     });
 
     await test.test('a freeze reaches the offline site of the console, with an id of its own', async () => {

@@ -16,8 +16,8 @@ export async function readyNode(test, ...flags) {
     return started;
 }
 
-/** Starts the bank. `floats` has each shop with the money in its float, and `accounts` more lines of the genesis. */
-export async function chain(test, floats, accounts) {
+/** Starts the bank, in which all sites vote. `floats` has each shop with the money in its float, and `accounts` more lines of the genesis. */
+export async function voters(test, floats, accounts) {
     const [folder, names] = [directory(test), ['hq', ...Object.keys(floats)]];
     const own = Object.entries(floats).flatMap(([name, float]) => [`"sales@${name}" = 0.00`, `"float@${name}" = ${float}.00`]);
     writeFileSync(`${folder}/genesis.toml`, `nodes = ${JSON.stringify(names)}\nunit = "EUR:2"\n[accounts]\n${[...own, ...accounts].join('\n')}\n`);
@@ -29,15 +29,27 @@ export async function chain(test, floats, accounts) {
             ...(name in floats ? ['--advance', `float@${name}=20.00`] : []));
         lines[name].set({ to: Number(nodes[name].peers.split(':')[1]) });
     }
-    const areAll = (is) => until(async () => {
-        const told = await get(nodes.hq.at, '/v1/status').catch(() => ({}));
-        return Object.values(told.nodes ?? {}).filter((one) => one.state === 'ready' && one.peers_up.length === names.length - 1 && is(one)).length === names.length;
-    });
-    await areAll(({ level }) => level >= 5);
-    await paxbank('members', 'voters', 'hq', '--deadline', '60s', '--nodes', nodes.hq.clients);
-    await areAll(({ voters }) => voters);
+    await areAll(nodes, ({ level }) => level >= 5);
     return nodes;
 }
+
+/** Waits until all nodes are ready and connected, and their status passes a check. */
+const areAll = (nodes, is) => until(async () => {
+    const told = await get(nodes.hq.at, '/v1/status').catch(() => ({}));
+    const { length } = Object.keys(nodes);
+    return Object.values(told.nodes ?? {}).filter((one) => one.state === 'ready' && one.peers_up.length === length - 1 && is(one)).length === length;
+});
+
+/** Like `voters`, but only head office votes. */
+export async function chain(test, floats, accounts) {
+    const nodes = await voters(test, floats, accounts);
+    await paxbank('members', 'voters', 'hq', '--deadline', '60s', '--nodes', nodes.hq.clients);
+    await areAll(nodes, (status) => status.voters);
+    return nodes;
+}
+
+/** The permissions that `paxbank init` gives to a manager. */
+const MANAGER = 'read = ["*@*"]\ndebit = ["sales@*"]\nfreeze = ["card-*@*"]\nschedule = ["card-*@*"]\n';
 
 /** Starts head office and two shops. Each shop has card-1001, and the south also has card-2001. */
 export async function invitedShops(test) {
@@ -45,6 +57,8 @@ export async function invitedShops(test) {
     await paxbank('certs', 'new', keys, 'hq=127.0.0.1', '--client', 'admin');
     const { token, fingerprint } = JSON.parse(await paxbank('certs', 'token', '--output', 'json'));
     appendFileSync('access.toml', `tokens = ["${fingerprint}"]\ndebit = ["*@*"]\n`);
+    const manager = JSON.parse(await paxbank('certs', 'token', '--output', 'json'));
+    appendFileSync('access.toml', `\n[client.manager]\ntokens = ["${manager.fingerprint}"]\n${MANAGER}`);
     const door = await line(test);
     const hq = { token, door, ...await node(test, '--id', 'hq', '--store', 'redb:hq', '--opening', '2000000', '--identity', 'hq.pem', '--access', 'access.toml', '--client-advertise', door.address) };
     door.set({ to: Number(hq.clients.split(':')[1]) });
@@ -63,7 +77,7 @@ export async function invitedShops(test) {
     appendFileSync('accounts.csv', `${own.join('')}card-2001@south,50.00\n`);
     await admin('open accounts.csv --from hq --deadline 60s');
     await admin('settle');
-    return { hq, ...shops, admin };
+    return { hq, ...shops, admin, manager: manager.token };
 }
 
 export async function signIn(test, { at, token }, options = {}) {

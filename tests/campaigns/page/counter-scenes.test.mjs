@@ -298,7 +298,7 @@ test('a refund leaves nothing to pay of a sale whose answer was lost', () => {
 });
 
 test('a shop’s account is not sold as a card, but can be opened without cash', () => {
-    const { desk, type, click } = counter({ floats: ['lend@A'] });
+    const { desk, type, click } = counter({ shopAccounts: ['lend@A'] });
     click('New card');
     assert.match(type('lend@A\n25\n').text, /is a shop’s account/);
 

@@ -601,11 +601,52 @@ test('refunds and second cards', async (test) => {
         await knownAtB('Z-1');
         await atB.goto(`${consoles.B}/#/counter`);
         await submit(atB, 'Refund an order', { 'Order number': 'Z-1', 'Card': ANN, 'Amount': '1' });
-        await shows(atB, 'Refund the last card?');
+        await shows(atB, /^Refund another card\?Already refunded: 2\.00.*at most 3\.00\sEUR, and money may also go to •••• 9302/);
         await look(atB, 'last-card');
         await press(atB, 'Refund 1.00 EUR');
         await shows(atB, /^Refunded 1\.00.*Card •••• 9302/);
         assert.deepEqual([await total(ANN), await total(BEN)], [200, 4100]);
+    });
+
+    await test.test('a card that an order has listed, but not needed, gets no refund without a question', async () => {
+        await submit(atA, 'Take a payment', { 'Card': '1010, 1020', 'Amount': '3', 'Order number': 'Z-4' });
+        await shows(atA, /^Paid 3\.00/);
+        await submit(atA, 'Refund an order', { 'Order number': 'Z-4', 'Card': '1009', 'Amount': '1' });
+        await shows(atA, 'No payment with this order number was found.');
+        await submit(atA, 'Refund an order', { 'Order number': 'Z-4', 'Card': '1020', 'Amount': '1' });
+        await shows(atA, 'The scanned card has no share left in this order, so the money goes to •••• 10.');
+        await press(atA, 'Refund 1.00 EUR');
+        await shows(atA, /^Refunded 1\.00.*Card •••• 10/);
+    });
+
+    await test.test('the card finds its order among many with the same number', async () => {
+        const cards = Array.from({ length: 30 }, (_, number) => `card-${1001 + number}@${'ABC'[Math.floor(number / 10)]}`);
+        for (const from of cards) await post(at, '/v1/transfers', { from, to: 'sales@A', amount: 10, reference: '17' });
+        await post(at, '/v1/settlements', {});
+        await submit(atA, 'Refund an order', { 'Order number': '17', 'Card': '1001', 'Amount': '0.10' });
+        await shows(atA, /^Refunded 0\.10.*Card •••• 01/);
+    });
+
+    await test.test('a second refund of a load asks', async () => {
+        const { id } = await pay({ from: 'cash@A', to: 'card-1009@A', amount: 2000, note: 'cash' });
+        await submit(atA, 'Refund an order', { 'Order number': id, 'Amount': '5' });
+        await shows(atA, /^Hand back 5\.00/);
+        await submit(atA, 'Refund an order', { 'Order number': id, 'Amount': '5' });
+        await shows(atA, /^Refund this order again\?Already refunded: 5\.00\sEUR on /);
+        await press(atA, 'Cancel');
+    });
+
+    await test.test('the account of a site is no card, at the counter or for cash on its page', async (test) => {
+        for (const [tab, values] of [['Pay out', { Card: 'A' }], ['Top up', { Card: 'B', Amount: '5' }], ['Take a payment', { Card: 'B@B', Amount: '5' }]]) {
+            await submit(atA, tab, values);
+            await shows(atA, 'is a site’s own account, and no card.');
+        }
+        const page = await open(test, `${at}/#/accounts/B`);
+        await press(page, 'Top up');
+        await page.getByLabel('Paid in cash').check();
+        await fill(page, { Amount: '5' });
+        await press(page, 'Load the card');
+        await shows(page, 'B is a site’s own account, and no card.');
     });
 
     await test.test('a void leaves out what another site has refunded', async () => {
@@ -615,7 +656,7 @@ test('refunds and second cards', async (test) => {
         await shows(atB, /^Refunded 2\.00/);
 
         await press(atA, 'Void this sale');
-        await shows(atA, /2\.00\sEUR of it was already refunded.*The other 7\.00\sEUR will be reversed/);
+        await shows(atA, /Already refunded: 2\.00\sEUR.*The other 7\.00\sEUR will be reversed/);
         await look(atA, 'void');
         await press(atA, 'Void it');
         await shows(atA, /^Voided 7\.00\sEURIt is back on the card\. Hand out no cash/);
@@ -633,6 +674,7 @@ test('refunds and second cards', async (test) => {
 
         await atB.goto(`${consoles.B}/#/payments/${id}`);
         await submit(atB, 'Refund this payment', { Amount: '0.50' });
+        await press(atB, 'Refund 0.50 EUR');
         await shows(atB, `was refunded to card-${NEW}@A`);
         await atB.getByRole('link', { name: 'Refund, ' }).first().click();
         await atB.getByText(`so its money went to card-${NEW}@A`).waitFor();
@@ -642,6 +684,17 @@ test('refunds and second cards', async (test) => {
         const copy = await printed(atB, 'Print a copy');
         assertHas(copy, 'Refund (Copy)', 'Card •••• 7744', 'Refunded 0.50');
         assert.doesNotMatch(copy.join(), /•••• 0931|Balance/);
+    });
+
+    await test.test('the top-up of a replaced card reaches its successor', async () => {
+        const before = await total(NEW);
+        await submit(atA, 'Top up', { Card: ANN, Amount: '7' });
+        await shows(atA, /^This card was replaced.*goes to the new card •••• 7744/);
+        await press(atA, 'Load 7.00 EUR onto the new card');
+        await shows(atA, /^Loaded 7\.00.*Card •••• 7744.*The new card has it/);
+        assert.doesNotMatch(await atA.locator('.said').textContent(), new RegExp(`${NEW}|Void`));
+        await look(atA, 'replaced-top-up');
+        await until(async () => await total(NEW) === before + 700);
     });
 
     await test.test('a recovered pay-out of everything leaves no rest', async () => {

@@ -48,6 +48,9 @@ test('a label is never a guess', () => {
         ['Load C card-1@A', 'cash@A', 'card-1@A', { note: 'cash: at site C' }],
         ['Expired A card-1@B', 'card-1@B', 'sales@A', { due: 'expired' }],
         ['Expiry reversed A card-1@B', 'cash@A', 'card-1@B', { refund_of: '1', returns_sweep: true }],
+        ['Withdrawal A', 'sales@A', 'cash@A', { note: 'pay-out' }],
+        ['Withdrawal A', 'sales@A', 'card-1@A'],
+        ['Withdrawal reversed A', 'card-1@A', 'sales@A', { refund_of: '1' }],
         ['Refill A plan-ann@B', 'treasury@A', 'plan-ann@B', { due: 'refill' }],
 
         // The user may not read the accounts of C.
@@ -55,9 +58,6 @@ test('a label is never a guess', () => {
         ['Payment', 'cash@C', 'sales@A'],
         ['Payment', 'card-1@A cash@A', 'sales@A'],
         ['Payment', 'cash@A', 'float@A', { note: 'non-cash' }],
-        ['Payment', 'sales@A', 'cash@A', { note: 'pay-out' }],
-        ['Payment', 'sales@A', 'card-1@A'],
-        ['Payment', 'card-1@A', 'sales@A', { refund_of: '1' }],
         ['Payment', 'treasury@A', 'sales@A'],
         ['Payment', 'sales@A', 'treasury@A', { refund_of: '1' }],
         ['Payment', 'cash@A', 'bank@A', { note: 'cash: deposit' }],

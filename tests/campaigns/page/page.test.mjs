@@ -334,7 +334,8 @@ test('a warning that arrives during a click does not move the button away', asyn
 
     await page.goto(`${at}/#/counter`);
     await press(page, 'Check a balance');
-    await page.locator('.panel').getByLabel('Card').fill('A');
+    await post(at, '/v1/transfers?wait=settled', { from: 'B', to: 'ann@A', amount: 100, open: true });
+    await page.locator('.panel').getByLabel('Card').fill('ann@A');
     await clickDuring(() => Promise.all(['B', 'C'].map((other) => post(at, `/demo/links/A/${other}/cut`))), 'offline');
     await says(page.locator('.panel .said'), '100 available');
 });
@@ -396,9 +397,11 @@ test('a payment is refunded in parts, once for each click, and not beyond its am
     assert.equal(await amount.inputValue(), '20');
     await amount.fill('21');
     await refund.click();
+    await press(page, 'Refund 21');
     await page.getByText(/^Not paid\. /).waitFor();
     await amount.fill('20');
     await refund.click();
+    await press(page, 'Refund 20');
     await page.getByText('30 of it was refunded.').waitFor();
     await shoot(page, 'refunded');
     assert.equal(await page.getByText('Refund this payment').count(), 0, 'nothing is left to give back');

@@ -68,6 +68,21 @@ test('the counter on a small phone', async (test) => {
         }
     };
 
+    await test.test('at 320 px all tabs are on the screen, and the badge of the keypad covers no label', async () => {
+        await page.setViewportSize({ width: 320, height: 568 });
+        for (const tab of ['New card', 'Refund an order', 'Take a payment']) {
+            await tap(tab);
+            await shoot(page, `small-320-${tab}`, false);
+            const { tabsEnd, badgeTop, fieldTop } = await page.evaluate(() => {
+                const label = document.querySelector('.has-keypad');
+                const tabsEnd = document.querySelector('.drawer > .actions > :last-child').getBoundingClientRect().right;
+                return { tabsEnd, badgeTop: Number.parseFloat(getComputedStyle(label, '::after').top), fieldTop: label.querySelector('input').offsetTop };
+            });
+            assert.ok(tabsEnd <= 320 && badgeTop >= fieldTop, JSON.stringify({ tab, tabsEnd, badgeTop, fieldTop }));
+        }
+        await page.setViewportSize(SCREENS[1]);
+    });
+
     await test.test('loads, pay-outs and their voids', async () => {
         await tap('Top up');
         await type('card-1002@A\n10\n');

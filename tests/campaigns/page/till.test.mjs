@@ -573,8 +573,8 @@ test('the counter on a phone', async (test) => {
     });
 
     await test.test('a missing permission is left to the manager, and does not lock the form', async () => {
-        await charge('hq@hq', '1', 'N-8');
-        await shows('unknown', /^Ask your managerYou may not take money from hq(@hq)?\.$/);
+        await charge('staff@hq', '1', 'N-8');
+        await shows('unknown', /^Ask your managerYou may not take money from staff@hq\.$/);
         assert.equal(await page.locator('form[inert]').count(), 0);
     });
 

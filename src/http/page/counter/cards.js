@@ -1,8 +1,31 @@
 // @ts-check
-// How the screen and the roll show a card. Neither has more than half of its number, because that is enough to pay.
+// Decides what a card is, and how the screen and the roll show one. Neither has more than half of its number, because
+// the whole number is enough to pay.
 
 import { list, sum, wholeOf } from '../format.js';
-import { nameAndHome } from '../rights.js';
+import { hasShopName, nameAndHome } from '../rights.js';
+import { hasPrefix } from './scanner.js';
+
+/**
+ * Returns true if an account is a customer's. Any account is, unless it lacks the cards' prefix and is a site's own, or
+ * has the name of a shop's account at any site.
+ * @param {string} account
+ * @param {string[]} prefixes
+ * @param {string[]} [shopAccounts] The shop's accounts, as far as they may have other names than the usual ones.
+ */
+export function isCard(account, prefixes, shopAccounts = []) {
+    const [name, home] = nameAndHome(account);
+    const isOfBusiness = name === home || hasShopName(account) || shopAccounts.some((one) => nameAndHome(one)[0] === name);
+    return hasPrefix(account, prefixes) || !isOfBusiness;
+}
+
+/**
+ * Returns the accounts of the shop that a counter knows.
+ * @type {(setup: Counter.Setup & Partial<Counter.Form>) => string[]}
+ */
+export function shopAccountsOf({ shopAccounts = [], presets, draft }) {
+    return [...shopAccounts, presets?.sales, presets?.cash, draft?.sales, draft?.cash].flatMap((one) => one || []);
+}
 
 /**
  * Returns the part of a card's name that differs between cards. Without a known prefix, it starts at the first digit.
@@ -66,7 +89,16 @@ export function balanceOn(outcome, card) {
     return `${row.incomplete ? 'about ' : ''}${sum(row.available_text, card)}`;
 }
 
-/** @type {(cards: string[], prefixes: string[], outcome?: Partial<Outcome>) => Counter.CardLine[]} */
-export function cardLines(cards, prefixes, outcome = {}) {
-    return cards.map((card) => ({ number: maskedCard(card, prefixes), balance: balanceOn(outcome, card) }));
+/**
+ * Returns the word and the name by which a result or a receipt calls an account. Only a card's name is a secret.
+ * @type {(account: string, prefixes: string[], shopAccounts?: string[]) => [string, string]}
+ */
+export function captionOf(account, prefixes, shopAccounts) {
+    return isCard(account, prefixes, shopAccounts) ? ['Card', maskedCard(account, prefixes)] : ['Account', wholeOf(account)];
 }
+
+/** @type {(cards: string[], setup: Counter.Setup, outcome?: Partial<Outcome>) => Counter.CardLine[]} */
+export const cardLines = (cards, setup, outcome = {}) => cards.map((card) => ({
+    caption: captionOf(card, setup.prefixes, shopAccountsOf(setup)).join(' '),
+    balance: balanceOn(outcome, card),
+}));

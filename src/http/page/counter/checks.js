@@ -3,7 +3,8 @@
 
 import { Failed, Question } from '../failure.js';
 import { namesIn, smallest, sum, unitName } from '../format.js';
-import { hasShopName } from '../rights.js';
+import { nameAndHome } from '../rights.js';
+import { isCard, shopAccountsOf } from './cards.js';
 import { describe } from './results.js';
 import { hasPrefix, isCardLike } from './scanner.js';
 import { call, caught, choose, confirm } from './script.js';
@@ -38,12 +39,15 @@ export function* oneAccount(lookUp) {
 }
 
 /**
- * Fails for an account of the shop, which would otherwise pay or be paid out like a customer's.
+ * Fails for an account of the business, which would otherwise pay or be paid out like a customer's.
  * @type {(form: Counter.Form, account: string, shop?: string) => void}
  */
-export function checkIsCard({ draft, prefixes, floats = [] }, account, shop) {
-    const isShops = hasShopName(account) || [shop, draft.sales, draft.cash, ...floats].includes(account);
-    if (isShops && !hasPrefix(account, prefixes)) throw new Failed(400, `${account} is a shop’s account, and no card.`);
+export function checkIsCard(form, account, shop = '') {
+    if (isCard(account, form.prefixes, [shop, ...shopAccountsOf(form)])) return;
+
+    const [name, home] = nameAndHome(account);
+    const what = name === home ? `${name} is a site’s own account` : `${account} is a shop’s account`;
+    throw new Failed(400, `${what}, and no card.`);
 }
 
 /**
@@ -52,7 +56,7 @@ export function checkIsCard({ draft, prefixes, floats = [] }, account, shop) {
  */
 export function* findCard(form, name, shop) {
     // Each site has its `cash`, so the look-up would first ask which one is meant.
-    checkIsCard(form, name, shop);
+    checkIsCard(form, name.includes('@') ? name : `${name}@${form.site}`, shop);
     const card = yield* oneAccount(call('account', name, { prefixes: form.prefixes, unit: shop && unitName(shop) }));
     checkIsCard(form, card, shop);
     return card;

@@ -86,7 +86,7 @@ export function closingPanel(visit, opening) {
 async function readDay(day, visit) {
     // The list of an account that the user may not read would lack payments without saying so.
     const [sales, cash] = ROLES.map(till.account).map((one) => (one && mayRead(visit.rights, one) ? one : ''));
-    const shop = { site: visit.site, sales, cash, prefixes: till.prefixes() };
+    const shop = { site: visit.site, sales, cash, prefixes: till.prefixes(), floats: till.floats() };
     const accounts = [...new Set([sales, cash])].filter(Boolean).join();
     if (!accounts) throw new Failed(400, 'This device has no readable sales or cash account. Take a payment first.');
     if (!day) throw new Failed(400, 'Choose a day.');

@@ -29,8 +29,8 @@ export function belongsTo({ owner: own }, { ledger, site, client }) {
     return own?.ledger === ledger && own.site === site && own.client === client;
 }
 
-/** @type {(unsent: Counter.Order, prefixes: string[]) => Counter.Script<Delivery>} */
-export function* deliver(unsent, prefixes) {
+/** @type {(unsent: Counter.Order, setup: Counter.Setup) => Counter.Script<Delivery>} */
+export function* deliver(unsent, setup) {
     const order = { ...unsent, owner: yield* call('owner', false) };
     const until = (yield* call('now')) + RETRY_WITHIN_MS;
 
@@ -47,22 +47,22 @@ export function* deliver(unsent, prefixes) {
 
         last = yield* (renews ? sendWithNewId(last) : sendAgain(last.order));
     }
-    return yield* untilCertain(last, false, prefixes);
+    return yield* untilCertain(last, false, setup);
 }
 
 /**
  * Resolves an order whose tab or view was closed. Without the cashier, it is only looked up.
- * @type {(order: Counter.Order, prefixes: string[]) => Counter.Script<Delivery>}
+ * @type {(order: Counter.Order, setup: Counter.Setup) => Counter.Script<Delivery>}
  */
-export function* resolveRecovered(order, prefixes) {
-    return yield* untilCertain(yield* lookUp(order), true, prefixes);
+export function* resolveRecovered(order, setup) {
+    return yield* untilCertain(yield* lookUp(order), true, setup);
 }
 
-/** @type {(last: Delivery, isRecovered: boolean, prefixes: string[]) => Counter.Script<Delivery>} */
-function* untilCertain(last, isRecovered, prefixes) {
+/** @type {(last: Delivery, isRecovered: boolean, setup: Counter.Setup) => Counter.Script<Delivery>} */
+function* untilCertain(last, isRecovered, setup) {
     while (last.verdict === 'open') {
         const { order } = last;
-        const choice = yield* askCashier(last, isRecovered, prefixes);
+        const choice = yield* askCashier(last, isRecovered, setup);
 
         if (choice === 'stop') yield* confirmStop(order);
         else if (choice === 'cancel') last = yield* giveUp(order);
@@ -72,8 +72,8 @@ function* untilCertain(last, isRecovered, prefixes) {
     return last;
 }
 
-/** @type {(last: Delivery, isRecovered: boolean, prefixes: string[]) => Counter.Script<Choice>} */
-function* askCashier({ order, nextStep, outcome }, isRecovered, prefixes) {
+/** @type {(last: Delivery, isRecovered: boolean, setup: Counter.Setup) => Counter.Script<Choice>} */
+function* askCashier({ order, nextStep, outcome }, isRecovered, setup) {
     const needsPerson = nextStep === 'person';
     const canSend = yield* isRecent(order);
 
@@ -94,7 +94,7 @@ function* askCashier({ order, nextStep, outcome }, isRecovered, prefixes) {
         kind: 'unknown',
         title: isRecovered ? 'Result unknown for an earlier order' : 'Result unknown',
         advice: order.isGivenUp ? 'It is not cancelled yet.' : 'Hand nothing over, and do not enter it again.',
-        cards: cardLines(cardsOf(order), prefixes),
+        cards: cardLines(cardsOf(order), setup),
         warning: `${describeBriefly(order)} may have been made.${needsPerson ? ' Ask your manager.' : ''}`,
         text,
     }, choices);

@@ -3,10 +3,11 @@
 
 import { ask, attempt, Failed, newId } from '../ask.js';
 import { nowMs } from '../days.js';
-import { put, sleep } from '../dom.js';
-import { accountOf, accountsNamed, isFrozen, lookUpPayment, readBalance } from '../lookup.js';
-import { readPayments } from '../payments.js';
+import { put, sleep, wholeOf } from '../dom.js';
+import { accountOf, accountsNamed, lookUpPayment, readBalance, readCondition } from '../lookup.js';
+import { readPayments, readRefunds, wholePayments } from '../payments.js';
 import { showProgress } from '../result.js';
+import { salesName } from '../sales.js';
 import { readLedgerId } from '../sites.js';
 import { Changes } from '../task.js';
 import { till } from '../till.js';
@@ -48,7 +49,7 @@ export class Driver {
         this.area = area;
         this.slot = new Slot(area);
         const { site, rights } = user;
-        const accounts = { prefixes: till.prefixes(), floats: till.floats() };
+        const accounts = { prefixes: till.prefixes(), shopAccounts: [...till.floats(), salesName()] };
         this.state = initialState({ site, rights, ...accounts, tabs: [], ...setup });
         this.#ports = portsOf(user, this.slot, this.#changes);
     }
@@ -121,6 +122,13 @@ export async function readOwner({ site, rights }, isFresh = false) {
     return { ledger: await readLedgerId(isFresh), site, client: rights.client ?? '' };
 }
 
+/** @param {WholePayment} payment */
+async function withAllPayers(payment) {
+    const { id, reference = '', to, time_ms } = payment;
+    const filters = { reference, payee: wholeOf(to), from_ms: String(time_ms), to_ms: String(time_ms + 1), unsettled: 'true' };
+    return (await readPayments(filters, {})).rows.find((whole) => whole.id === id) ?? payment;
+}
+
 /** @type {(user: User, slot: Slot, changes: Changes) => AsyncPorts} */
 const portsOf = (user, slot, changes) => ({
     account: (text, options) => accountOf(text, user.site, options),
@@ -129,8 +137,21 @@ const portsOf = (user, slot, changes) => ({
     balance: (account) => readBalance(account, user).catch((error) => {
         throw error.status === 400 ? new Failed(400, plainWords(error)) : error;
     }),
-    isFrozen: (account) => isFrozen(account, user),
-    payments: async (reference) => (await readPayments({ reference, unsettled: 'true' }, {})).rows,
+    condition: (account) => readCondition(account, user),
+    lastEntry: async (account) => {
+        const { unsettled = [], entries } = await ask(`/v1/accounts/${encodeURIComponent(account)}/statement?count=1&unsettled=true&within_ms=1000`);
+        return unsettled[0] ?? entries[0];
+    },
+    payments: async (reference, cards) => {
+        const { rows } = await readPayments({ reference, ...cards.length > 0 && { accounts: cards.join() }, unsettled: 'true' }, {});
+        // A filter by cards leaves out the shares of an order's other payers.
+        return cards.length ? Promise.all(rows.map(withAllPayers)) : rows;
+    },
+    search: async (reference) => {
+        const { payments, not_heard: absent } = await ask(`/v1/transfers?${new URLSearchParams({ reference, within_ms: '4000' })}`);
+        return { rows: wholePayments(payments), absent };
+    },
+    refunds: async (payment, cards) => (await readRefunds(payment, { accounts: cards.join() })).refunds,
     lookUp: lookUpPayment,
     rules: async () => (await ask('/v1/expiry')).rules,
     owner: (isFresh) => readOwner(user, isFresh),

@@ -4,7 +4,7 @@
 import { endOfDay, ruleFor } from '../expiry.js';
 import { Failed } from '../failure.js';
 import { list, sum, unitName } from '../format.js';
-import { nameAndHome } from '../rights.js';
+import { mayDebit, maySchedule, nameAndHome } from '../rights.js';
 import { checkIsCard, checkUnresolved, oneAccount } from './checks.js';
 import { PAY, place } from './orders.js';
 import { replacementReceipt } from './receipt.js';
@@ -38,7 +38,9 @@ export function* issueCard(form) {
     // This form also opens a shop's own accounts, but no customer pays cash for those.
     if (draft.inCash) checkIsCard(form, card);
     const taken = yield* checkNumber(card, form);
-    for (const known of [card, ...taken]) if (yield* call('isFrozen', known)) return frozenResult(known, form);
+    for (const known of [card, ...taken]) {
+        if ((yield* call('condition', known)).state === 'frozen') return frozenResult(known, form);
+    }
     if (taken.length) return { ...numberInUse(taken), actions: topUpOffers(taken, form) };
 
     const expiry = draft.day ? { expires_ms: yield* checkLastDay(card, draft.day) } : undefined;
@@ -70,18 +72,20 @@ export function* replaceCard(form) {
     const taken = yield* checkNumber(card, form);
     if (taken.length) return numberInUse(taken);
 
-    const path = `/v1/accounts/${encodeURIComponent(lost)}`;
-    // The first step must outlast the five seconds for which a starting node approves nothing.
-    const frozen = yield* change(`${path}/state?within_ms=8000`, { state: 'frozen' });
-    // A second replacement would be refused, and leave the new number open. Without a balance, the node decides.
-    const old = yield* caught(call('balance', lost));
-    const { replaced_by: successor = card, refill } = old instanceof Failed ? {} : old;
-    if (successor !== card) return alreadyReplaced(lost);
+    const obstacle = yield* obstacleTo(card, yield* call('condition', lost), form);
+    if (obstacle) return obstacle;
+
+    // The freeze waits for its block, with which this site may learn of another site's replacement.
+    const frozen = yield* freeze(lost);
+    const old = yield* call('condition', lost);
+    const lateObstacle = yield* obstacleTo(card, old, form);
+    if (lateObstacle) return lateObstacle;
+
     yield* after(`${lost} is frozen.`, openReplacement(card, lost));
-    const move = change(`${path}/replace?within_ms=4000`, { to: card, at: site });
+    const move = change(`${pathOf(lost)}/replace?within_ms=4000`, { to: card, at: site });
     const moved = yield* after(`${lost} is frozen, and ${card} is open.`, move);
 
-    const endsRefill = refill && nameAndHome(card)[1] !== nameAndHome(lost)[1];
+    const endsRefill = old.refill && nameAndHome(card)[1] !== nameAndHome(lost)[1];
     const aboutRefill = endsRefill ? ' It does not get the old card’s refill, because it has another home site. Set a refill for it.' : '';
     const balance = moved.balance_text && `${moved.balance_incomplete ? 'about ' : ''}${sum(moved.balance_text, card)}`;
     return {
@@ -93,12 +97,44 @@ export function* replaceCard(form) {
     };
 }
 
-/** @type {(lost: string) => Counter.Message} */
-const alreadyReplaced = (lost) => ({
-    kind: 'no',
-    title: 'Already replaced',
-    text: `${lost} was already replaced, so no new card was opened. If its replacement is lost too, replace that card.`,
-});
+/** @param {string} account */
+const pathOf = (account) => `/v1/accounts/${encodeURIComponent(account)}`;
+
+/**
+ * Freezes a card. The deadline must outlast the five seconds for which a starting node approves nothing.
+ * @param {string} card
+ */
+const freeze = (card) => change(`${pathOf(card)}/state?within_ms=8000`, { state: 'frozen' });
+
+/**
+ * Returns the result of a replacement that the node would refuse after the new card has been opened. Without a balance
+ * of the `old` card, the node decides.
+ * @type {(card: string, old: Partial<Balance>, form: Counter.Form) => Counter.Script<Counter.Message | undefined>}
+ */
+function* obstacleTo(card, old, { account: lost = '', rights }) {
+    /** @type {(title: string, reason: string, advice: string) => Counter.Message} */
+    const refuse = (title, reason, advice) => ({ kind: 'no', title, text: `${reason}, so no new card was opened. ${advice}` });
+
+    // A repeat finishes or confirms the replacement, even if the old card has expired since.
+    if (old.replaced_by === card) return undefined;
+    if (old.replaced_by) return refuse('Already replaced', `${lost} was already replaced`, 'If its replacement is lost too, replace that card.');
+    if (unitName(card) !== unitName(lost)) return refuse('Not replaced', `${card} counts in another unit than ${lost}`, 'Use another name.');
+
+    const exceedsLimit = rights.most_text && [old.total_text, old.owed_text].some((one) => BigInt(one ?? 0) > BigInt(rights.most_text ?? 0));
+    if (exceedsLimit || !mayDebit(rights, card)) return refuse('Not replaced', `You may not move these funds to ${card}`, 'Freeze the lost card, and ask a manager.');
+    if (!old.expired) return undefined;
+
+    const extend = maySchedule(rights, lost) ? 'Extend it under “More”, “Expiry”' : 'Ask a manager to extend it';
+    const nextStep = `${extend}, and then replace it.`;
+    if (old.state !== 'frozen') {
+        const text = `${lost} must be extended before it can be replaced, and whoever has it could then pay with it. Freeze it first?`;
+        const agrees = yield* choose({ kind: 'question', title: 'This card has expired', text }, { 'Freeze it': true, 'Cancel': false });
+        if (!agrees) return refuse('Not replaced', `${lost} has expired`, nextStep);
+    }
+
+    const answers = old.state === 'frozen' ? [] : [yield* freeze(lost)];
+    return { ...refuse('Not replaced yet', `${lost} is frozen, but has expired`, nextStep), answers };
+}
 
 /** @type {(card: string, lost: string) => Counter.Script<void>} */
 function* openReplacement(card, lost) {

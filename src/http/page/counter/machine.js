@@ -5,7 +5,7 @@
 // 1. Scanning a card never moves money, opens an account or confirms anything.
 // 2. No scan is lost silently.
 // 3. Nothing of one customer is left for the next.
-// 4. An empty field never means everything (tasks.js).
+// 4. An empty field never means everything (refunds.js).
 // 5. An order is stored before it is sent, and until its result is shown (delivery.js).
 // 6. An edit form starts from the stored values (../schedule.js).
 // 7. A tab that was left open after its result, its question or its card never decides which way money moves.

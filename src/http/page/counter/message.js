@@ -41,8 +41,8 @@ function cardLink(card) {
 }
 
 /** @param {Counter.CardLine} card */
-const cardLine = ({ number, balance }) => el('p', { class: 'card' },
-    el('span', {}, `Card ${number}`),
+const cardLine = ({ caption, balance }) => el('p', { class: 'card' },
+    el('span', {}, caption),
     balance && [' ', el('span', {}, el('small', {}, 'Balance'), ' ', el('strong', {}, balance))]);
 
 /**

@@ -6,13 +6,15 @@ import { amountToEdit, moment, namesIn, sum } from '../format.js';
 import { timeOf } from '../ids.js';
 import { payablePart } from '../refusal.js';
 import { mayDebit, nameAndHome } from '../rights.js';
-import { cardLines, waitingAfter } from './cards.js';
+import { cardLines, rowOf, shopAccountsOf, waitingAfter } from './cards.js';
 import { deliver, resolveRecovered } from './delivery.js';
-import { accountsOn, keptOf, originalOf, receiptOf } from './receipt.js';
+import { originalOf, receiptOf } from './receipt.js';
+import { readHistory, refundsText } from './refunded.js';
 import { approvedResult, cardsOf, describe, describeBriefly, isEarlier, leftToPay, refusedResult } from './results.js';
 import { call, caught, choose } from './script.js';
 
 /** @typedef {import('./delivery.js').Delivery} Delivery */
+/** @typedef {import('./refunded.js').History} History */
 /** @typedef {Counter.Script<Counter.Message>} Script */
 
 /** On a slow connection, a site may wait eight seconds for a visitor's funds. */
@@ -24,7 +26,7 @@ const VOIDS = { sale: 'Void this sale', load: 'Void this load', payOut: 'Void th
 
 /** @type {(order: Counter.Order, setup: Counter.Setup) => Script} */
 export function* place(order, setup) {
-    const delivery = yield* deliver(order, setup.prefixes);
+    const delivery = yield* deliver(order, setup);
     if (delivery.verdict === 'paid') yield* rememberShopAccount(order);
     return yield* conclude(delivery, setup);
 }
@@ -48,19 +50,20 @@ function* conclude(delivery, setup) {
  * @type {(order: Counter.Order, setup: Counter.Setup) => Script}
  */
 export function* recover(order, setup) {
-    const delivery = yield* resolveRecovered(order, setup.prefixes);
+    const delivery = yield* resolveRecovered(order, setup);
     if (!delivery.isLookedUp) return yield* conclude(delivery, setup);
 
     const result = resultOf(delivery, setup);
     if (!result.approval) return result;
 
     const { amount_text: amount } = delivery.outcome;
+    const refunds = refundsText(yield* historyOf(delivery), cardsOf(order)[0]);
     const made = `was made on ${moment(timeOf(order.body.id))}, but its result was never shown.`;
     const voids = yield* choose({
         kind: 'question',
         title: 'An earlier order was paid',
-        cards: cardLines(cardsOf(order), setup.prefixes),
-        warning: `${describeBriefly(order, amount)} ${made}${refundedSince(delivery.outcome)}`,
+        cards: cardLines(cardsOf(order), setup),
+        warning: `${describeBriefly(order, amount)} ${made} ${refunds}`.trim(),
         text: `${describe(order, amount)} has the id ${order.body.id}.`,
     }, { 'Keep it': false, ...(mayVoid(delivery, setup) && { 'Void it': true }) });
     return voids ? yield* voidPayment(delivery, setup) : result;
@@ -81,7 +84,7 @@ function resultOf(delivery, setup) {
     /** @type {Record<string, Counter.Action>} */
     const actions = {};
     if (result.approval && order.kind !== 'hold') {
-        actions['Print receipt'] = { slip: receiptOf(order, outcome, setup.prefixes) };
+        actions['Print receipt'] = { slip: receiptOf(order, outcome, setup.prefixes, shopAccountsOf(setup)) };
     }
     if (result.approval && mayVoid(delivery, setup)) {
         actions[String(VOIDS[order.kind])] = { script: () => confirmVoid(delivery, setup) };
@@ -172,6 +175,9 @@ function canVoid({ order, verdict, outcome }) {
  */
 function mayVoid(delivery, { rights, site }) {
     const payee = String(delivery.order.body.to);
+    // A replaced card has passed the money on, and cannot pay it back.
+    if (rowOf(delivery.outcome, payee)?.replaced_by) return false;
+
     const payers = delivery.order.kind === 'load' ? [payee] : [payee, `${nameAndHome(payee)[0]}@${site}`];
     return canVoid(delivery) && payers.some((payer) => mayDebit(rights, payer));
 }
@@ -179,18 +185,18 @@ function mayVoid(delivery, { rights, site }) {
 /** @type {(delivery: Delivery, setup: Counter.Setup) => Script} */
 function* confirmVoid(delivery, setup) {
     const { order } = delivery;
-    const latest = yield* withLatestRefunds(delivery);
-    if (latest.kept_text === '0') return alreadyRefunded(order, setup);
+    const history = yield* historyOf(delivery);
+    if (history.left === 0n) return alreadyRefunded(order, history, setup);
 
-    const { amount_text: amount, kept_text: kept } = latest;
-    const refunded = refundedSince(latest);
+    const [card] = cardsOf(order);
+    const left = leftOf(delivery, history);
     const voids = yield* choose({
         kind: 'question',
         title: `${VOIDS[order.kind]}?`,
-        cards: cardLines(cardsOf(order), setup.prefixes),
-        warning: `${refunded ? `The other ${sum(kept, latest.to)}` : describeBriefly(order, kept)} will be reversed.`,
-        advice: refunded.trim(),
-        text: `${describe(order, amount)} has the id ${order.body.id}.`,
+        cards: cardLines(cardsOf(order), setup),
+        warning: `${history.refunded ? `The other ${sum(left, card)}` : describeBriefly(order, left)} will be reversed.`,
+        advice: history.refunded ? refundsText(history, card) : '',
+        text: `${describe(order, delivery.outcome.amount_text)} has the id ${order.body.id}.`,
     }, { 'Void it': true, 'Keep it': false });
     if (voids) return yield* voidPayment(delivery, setup);
 
@@ -198,27 +204,23 @@ function* confirmVoid(delivery, setup) {
 }
 
 /**
- * Returns the outcome of a paid order with the refunds that any till has made since, as far as they can be read.
- * @type {(delivery: Delivery) => Counter.Script<Outcome>}
+ * Reads the refunds that any till has made of a paid order.
+ * @type {(delivery: Delivery) => Counter.Script<History>}
  */
-function* withLatestRefunds({ order, outcome }) {
-    const from = accountsOn(outcome, 'from');
-    const found = yield* caught(call('lookUp', { id: outcome.id, from, at: order.body.at }));
-    const isPaid = !(found instanceof Failed) && found.outcome === 'approved';
-    return isPaid ? { ...found, kept_text: String(keptOf(found)) } : outcome;
+function historyOf({ order, outcome }) {
+    return readHistory({ ...outcome, at: order.body.at, time_ms: outcome.time_ms ?? timeOf(outcome.id) }, cardsOf(order));
 }
 
-/** @param {Outcome} paid */
-function refundedSince({ refunded_text: refunded = '0', to }) {
-    return refunded === '0' ? '' : ` ${sum(refunded, to)} of it was already refunded.`;
-}
+/** @type {(delivery: Delivery, history: History) => string} */
+const leftOf = ({ outcome }, { refunded }) => String(BigInt(outcome.amount_text ?? 0) - refunded);
 
-/** @type {(order: Counter.Order, setup: Counter.Setup) => Counter.Message} */
-const alreadyRefunded = (order, { prefixes }) => ({
+/** @type {(order: Counter.Order, history: History, setup: Counter.Setup) => Counter.Message} */
+const alreadyRefunded = (order, history, setup) => ({
     kind: 'earlier',
     title: 'Already refunded',
     advice: 'No money was moved now.',
-    cards: cardLines(cardsOf(order), prefixes),
+    cards: cardLines(cardsOf(order), setup),
+    warning: refundsText(history, cardsOf(order)[0]),
     text: `${describe(order)} has already been refunded in full.`,
 });
 
@@ -238,11 +240,12 @@ function* voidPayment(delivery, setup) {
     const result = placed instanceof Failed ? placed.asResult() : placed;
     if (result.approval || (placed instanceof Failed && placed.code === 'unknown')) return result;
 
-    const latest = yield* withLatestRefunds(delivery);
-    if (latest.kept_text === '0') return alreadyRefunded(order, setup);
+    const history = yield* historyOf(delivery);
+    if (history.left === 0n) return alreadyRefunded(order, history, setup);
 
-    const advice = refundedSince(latest)
-        ? `${sum(latest.kept_text, latest.to)} stays booked. The rest was already refunded.`
-        : `${describeBriefly(order, latest.kept_text)} was made, and stays booked.`;
+    const left = leftOf(delivery, history);
+    const advice = history.refunded
+        ? `${sum(left, paid.to)} stays booked. The rest was already refunded.`
+        : `${describeBriefly(order, left)} was made, and stays booked.`;
     return { ...result, kind: 'no', title: 'Not voided', advice, order };
 }

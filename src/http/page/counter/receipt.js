@@ -6,7 +6,7 @@ import { endText, packValidity } from '../expiry.js';
 import { moment, sum, wholeOf } from '../format.js';
 import { isGeneratedReference, timeOf } from '../ids.js';
 import { nameAndHome } from '../rights.js';
-import { balanceOn, isBlocked, maskedCard, rowOf, withoutNumbers } from './cards.js';
+import { balanceOn, captionOf, isBlocked, maskedCard, rowOf, withoutNumbers } from './cards.js';
 import { hasPrefix } from './scanner.js';
 
 /** @typedef {'from' | 'to'} Side */
@@ -64,7 +64,7 @@ export function isPaidInCash({ note = '' }) {
 
 /**
  * Returns what a refund must know about its payment.
- * @type {(payment: Payment, loads: boolean) => Counter.Original}
+ * @type {(payment: Payment, loads: boolean) => Counter.Original & { cards: string[] }}
  */
 export const originalOf = (payment, loads) => ({
     reference: payment.reference,
@@ -84,9 +84,9 @@ export function isPartlyPaidOut(approval, card) {
     return Boolean(away || held || absent?.length || row?.incomplete || left !== '0');
 }
 
-/** @type {(order: Counter.Order, outcome: Outcome, prefixes: string[]) => Counter.Slip} */
-export function receiptOf({ kind, body, original }, outcome, prefixes) {
-    const approval = kind === 'refund' ? toSuccessors(outcome) : outcome;
+/** @type {(order: Counter.Order, outcome: Outcome, prefixes: string[], shopAccounts?: string[]) => Counter.Slip} */
+export function receiptOf({ kind, body, original }, outcome, prefixes, shopAccounts) {
+    const approval = kind === 'refund' || kind === 'load' ? toSuccessors(outcome) : outcome;
     const [title, total] = HEADINGS[kind] ?? ['Receipt', 'Paid'];
     const id = approval.paid_before ?? approval.id;
     const side = kind === 'load' || (kind === 'refund' && !original?.isLoad) ? 'to' : 'from';
@@ -105,7 +105,7 @@ export function receiptOf({ kind, body, original }, outcome, prefixes) {
         ['Site', approval.origin],
         ['Date', moment(approval.time_ms ?? timeOf(id))],
         ['Order', !isGeneratedReference(reference) && withoutNumbers(reference, secret, prefixes)],
-        ...cards.flatMap((card) => cardLines(shown, side, card, prefixes)),
+        ...cards.flatMap((card) => cardLines(shown, side, card, captionOf(card, prefixes, shopAccounts))),
         ['Refunded since', approval.refunded_text !== '0' && money(approval.refunded_text)],
         [total, money(approval.kept_text ?? approval.amount_text), 'total'],
         ['Held on the card', money(approval.held_text)],
@@ -150,6 +150,7 @@ export const replacementReceipt = ({ moved, lost, card, balance }, prefixes) => 
 /** @type {(card: string, balance: Balance, now_ms: number, setup: Counter.Setup) => Counter.Slip} */
 export function balanceSlip(card, balance, now_ms, { site, prefixes }) {
     const { available_text: available, total_text: total, expires_ms: end, state = 'open', packs = [] } = balance;
+    const { owed_text: owed = '0' } = balance;
     const canPay = !isBlocked(balance);
     const about = isApproximate(balance) ? 'about ' : '';
 
@@ -163,6 +164,7 @@ export function balanceSlip(card, balance, now_ms, { site, prefixes }) {
         ['Valid through', balance.valid_through ?? (end !== undefined && endText(end))],
         ['Balance', canPay && about + sum(available, card), 'total'],
         ['In total', canPay && total !== available && about + sum(total, card)],
+        ['Owed', owed !== '0' && sum(owed, card)],
         ...packLines,
         ['', !canPay && `This card ${state === 'open' ? 'has expired' : `is ${state}`}.`, 'note'],
     ]);
@@ -178,10 +180,10 @@ export function slip(title, lines) {
     return { title, lines: lines.flatMap(([label, value, style = '']) => (value ? [[label, value, style]] : [])) };
 }
 
-/** @type {(approval: Outcome, side: Side, card: string, prefixes: string[]) => Line[]} */
-function cardLines(approval, side, card, prefixes) {
+/** @type {(approval: Outcome, side: Side, card: string, caption: [string, string]) => Line[]} */
+function cardLines(approval, side, card, caption) {
     return [
-        ['Card', maskedCard(card, prefixes), 'section'],
+        [...caption, 'section'],
         ['Amount', accountsOn(approval, side).length > 1 && sum(shareOf(approval, side, card), card)],
         ['Balance', balanceOn(approval, card)],
         ['Valid through', rowOf(approval, card)?.valid_through],

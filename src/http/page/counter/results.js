@@ -8,7 +8,7 @@ import { packValidity, validityText } from '../expiry.js';
 import { list, moment, sentence, sum } from '../format.js';
 import { timeOf } from '../ids.js';
 import { refusal } from '../refusal.js';
-import { cardLines, isBlocked, maskedCard, maskedCards, rowOf } from './cards.js';
+import { cardLines, isBlocked, isCard, maskedCard, maskedCards, rowOf, shopAccountsOf } from './cards.js';
 import { accountsOn, isLoad, isPaidInCash, isPartlyPaidOut, shareOf, toSuccessors } from './receipt.js';
 
 /** @typedef {(order: Counter.Order, outcome: Outcome, setup: Counter.Setup) => Counter.Message} Wording */
@@ -66,11 +66,12 @@ export function leftToPay({ price, body }, approval) {
 // Refusals
 
 /** @type {Wording} */
-export function refusedResult(order, outcome, { prefixes, refund }) {
+export function refusedResult(order, outcome, setup) {
+    const { prefixes, refund } = setup;
     if (order.isGivenUp) {
         const text = `${describe(order)} was not made, and never will be.`;
         const warning = `${describeBriefly(order)} was not made.`;
-        return { kind: 'no', title: 'Cancelled', cards: cardLines(cardsOf(order), prefixes), warning, text };
+        return { kind: 'no', title: 'Cancelled', cards: cardLines(cardsOf(order), setup), warning, text };
     }
 
     const { reason = {} } = outcome;
@@ -88,7 +89,7 @@ export function refusedResult(order, outcome, { prefixes, refund }) {
     return {
         kind: 'no',
         title: 'Refused',
-        cards: cardLines(cards, prefixes, lacksFunds ? outcome : {}),
+        cards: cardLines(cards, setup, lacksFunds ? outcome : {}),
         warning: conditionOf(outcome, cards, prefixes) ?? cause,
         text,
     };
@@ -107,11 +108,11 @@ function briefly(text, cards, prefixes) {
  * Returns the result for a frozen card, which offers nothing for that card, because its holder may be a thief.
  * @type {(card: string, setup: Counter.Setup) => Counter.Message}
  */
-export const frozenResult = (card, { prefixes }) => ({
+export const frozenResult = (card, setup) => ({
     kind: 'no',
     title: 'This card is frozen',
     advice: 'Ask a manager.',
-    cards: cardLines([card], prefixes),
+    cards: cardLines([card], setup),
     text: `${card} is frozen, so it cannot pay, and the counter neither loads it nor pays it out.`,
 });
 
@@ -153,7 +154,7 @@ function doubtfulResult(order, approval, setup) {
 }
 
 /** @type {Wording} */
-function earlierResult(order, approval, { prefixes }) {
+function earlierResult(order, approval, setup) {
     const cards = cardsOf(order);
     const verb = order.kind === 'refund' ? 'refunded' : 'paid';
     const amount = sum(approval.kept_text ?? approval.amount_text, approval.to);
@@ -163,7 +164,7 @@ function earlierResult(order, approval, { prefixes }) {
         kind: 'earlier',
         title: order.kind === 'sale' ? 'Nothing charged now' : `Already ${verb}`,
         advice: order.kind === 'sale' ? 'A new purchase needs a new order number.' : 'No money was moved now.',
-        cards: cardLines(cards, prefixes, approval),
+        cards: cardLines(cards, setup, approval),
         warning: `This order was ${verb} earlier: ${amount} on ${time}.`,
         text: `The earlier id is ${approval.paid_before}.${funds(approval, cards)}`,
         approval,
@@ -171,7 +172,7 @@ function earlierResult(order, approval, { prefixes }) {
 }
 
 /** @type {Wording} */
-function soldResult(order, approval, { prefixes }) {
+function soldResult(order, approval, setup) {
     const { body } = order;
     const cards = accountsOn(approval, 'from');
     const text = cards.flatMap((card) => {
@@ -185,7 +186,7 @@ function soldResult(order, approval, { prefixes }) {
         refunded > 0n && `Another ${sum(refunded, String(body.to))} was paid, and has been refunded.`,
         approval.kept_may_be_outdated && 'It may have been refunded at an unreachable site.',
     ].filter(Boolean).join(' ');
-    const common = { ...summaryOf(approval, cards, prefixes, warning || undefined), text };
+    const common = { ...summaryOf(approval, cards, setup, warning || undefined), text };
 
     const paid = sum(approval.kept_text, String(body.to));
     const due = leftToPay(order, approval);
@@ -196,8 +197,9 @@ function soldResult(order, approval, { prefixes }) {
 }
 
 /** @type {Wording} */
-function loadedResult({ body }, approval, { prefixes }) {
+function loadedResult({ body }, approval, setup) {
     const [card] = accountsOn(approval, 'to');
+    const payees = accountsOn(toSuccessors(approval), 'to');
     const amount = sum(approval.kept_text, card);
     const isNew = 'open' in body;
 
@@ -205,20 +207,30 @@ function loadedResult({ body }, approval, { prefixes }) {
         kind: 'loaded',
         title: `${isNew ? 'Card sold for' : 'Loaded'} ${amount}`,
         advice: isPaidInCash(body) ? `Take ${amount} in cash.` : 'Take no cash.',
-        ...summaryOf(approval, [card], prefixes),
+        ...summaryOf(approval, payees, setup, forwardingOf(approval, setup)),
         text: isNew
             ? [{ account: card }, ` is open, and has ${fundsOf(approval, card) || amount}.`]
-            : `${sum(approval.amount_text, card)} was loaded.${funds(approval, [card])}`,
+            : `${sum(approval.amount_text, card)} was loaded.${funds(approval, payees)}`,
     };
 }
 
+/**
+ * Returns a sentence about the replaced cards among the payees of an approval, if there are any.
+ * @type {(approval: Outcome, setup: Counter.Setup) => string | undefined}
+ */
+function forwardingOf(approval, { prefixes }) {
+    const replaced = accountsOn(approval, 'to').filter((payee) => rowOf(approval, payee)?.replaced_by);
+    return replaced.length ? `The new card has it, because ${maskedCards(replaced, prefixes)} was replaced.` : undefined;
+}
+
 /** @type {Wording} */
-function paidOutResult({ body }, approval, { prefixes }) {
+function paidOutResult({ body }, approval, setup) {
     const card = String(body.from);
     const amount = approval.kept_text ?? approval.amount_text;
     const unread = rowOf(approval, card) ? undefined : 'Check the balance before you keep the card.';
     const warning = isPartlyPaidOut(approval, card) ? 'The customer keeps the card for the rest.' : unread;
-    const summary = summaryOf(approval, [card], prefixes, warning);
+    const isCustomers = isCard(card, setup.prefixes, shopAccountsOf(setup));
+    const summary = summaryOf(approval, [card], setup, isCustomers ? warning : undefined);
 
     if (amount === '0') {
         const text = `Nothing was paid out now.${funds(approval, [card])}`;
@@ -240,21 +252,20 @@ function refundedResult(order, approval, setup) {
 
     const rest = price && sum(BigInt(price) - BigInt(approval.amount_text ?? 0), payees[0]);
     const others = approval.other_payments?.length ? 'This order number has other payments, too.' : undefined;
-    const replaced = maskedCards(accountsOn(approval, 'to').filter((payee) => !payees.includes(payee)), prefixes);
-    const moved = replaced ? `The new card has it, because ${replaced} was replaced.` : undefined;
-    const summary = summaryOf(approval, cards, prefixes, rest ? `${rest} stays booked as a load.` : others ?? moved);
-    const text = `${amount} was refunded to ${payeesText(order, approval, setup)}.${funds(approval, cards)}`;
+    const moved = forwardingOf(approval, setup);
+    const summary = summaryOf(approval, cards, setup, rest ? `${rest} stays booked as a load.` : others ?? moved);
+    const text = `${amount} was refunded to ${payeesText(approval, setup)}.${funds(approval, cards)}`;
 
     return { ...cashAfterRefund({ ...original, isLoad: wasLoad }, amount, payees[0]), ...summary, text };
 }
 
 /**
- * Lists the accounts that get a refund. The holder of a replaced card may be a thief, so the counter masks a successor
- * unless it was entered. A payment's page masks no account.
- * @type {(...args: Parameters<Wording>) => string}
+ * Lists the accounts that get a refund. The holder of a replaced card may be a thief, so the counter masks a successor.
+ * A payment's page masks no account.
+ * @type {(approval: Outcome, setup: Counter.Setup) => string}
  */
-function payeesText({ body }, approval, { prefixes, refund }) {
-    const known = [...accountsOn(approval, 'to'), body.from, body.to].flat();
+function payeesText(approval, { prefixes, refund }) {
+    const known = accountsOn(approval, 'to');
     /** @param {string} payee */
     const nameOf = (payee) => (known.includes(payee) || refund ? payee : maskedCard(payee, prefixes));
     return list(accountsOn(toSuccessors(approval), 'to').map(nameOf));
@@ -295,8 +306,8 @@ export function balanceResult(card, balance, setup) {
         kind: 'inquiry',
         title: `${isApproximate(balance) ? 'About ' : ''}${sum(available, card)} available`,
         advice: (validityText(balance) + firstPacks).trim(),
-        cards: cardLines([card], setup.prefixes),
-        warning: isBlocked(balance) ? `This card ${blockOf(balance)}` : undefined,
+        cards: cardLines([card], setup),
+        warning: isBlocked(balance) ? `This card ${blockOf(balance)}` : debtText(card, 0n, BigInt(balance.owed_text ?? 0)),
         text: ['This is the balance of ', { account: card }, `.${inTotal}${later}`],
         answers: [balance],
     };
@@ -305,12 +316,22 @@ export function balanceResult(card, balance, setup) {
 // Parts of results
 
 /**
+ * Returns the sentences about a card's debt, without which its balance looks wrong to its holder.
+ * @type {(card: string, repaid: bigint, owed: bigint) => string | undefined}
+ */
+export function debtText(card, repaid, owed) {
+    const rest = owed > 0n ? ` It still owes ${sum(owed, card)}.` : '';
+    if (repaid > 0n) return `The card has repaid ${sum(repaid, card)} for an offline sale.${rest}`;
+    return owed > 0n ? `The card owes ${sum(owed, card)} for an offline sale, which comes off its balance.` : undefined;
+}
+
+/**
  * Returns the cards of an approval with their balances, and its one warning.
- * @type {(approval: Outcome, cards: string[], prefixes: string[], warning?: string)
+ * @type {(approval: Outcome, cards: string[], setup: Counter.Setup, warning?: string)
  *     => Pick<Counter.Message, 'cards' | 'warning' | 'approval'>}
  */
-function summaryOf(approval, cards, prefixes, warning = conditionOf(approval, cards, prefixes)) {
-    return { cards: cardLines(cards, prefixes, approval), warning, approval };
+function summaryOf(approval, cards, setup, warning = conditionOf(approval, cards, setup.prefixes)) {
+    return { cards: cardLines(cards, setup, approval), warning, approval };
 }
 
 /**

@@ -5,9 +5,8 @@ import { Failed } from '../failure.js';
 import { digitsOf, isAmount, namesIn, smallest, sum, typed, ungrouped } from '../format.js';
 import { maskedCards } from './cards.js';
 import { issueCard, replaceCard } from './issuing.js';
-import {
-    cashLabel, checkBalance, hold, payOut, previewPayOut, refundOrder, refundPayment, sell, topUp,
-} from './tasks.js';
+import { refundOrder, refundPayment } from './refunds.js';
+import { cashLabel, checkBalance, hold, payOut, previewPayOut, sell, topUp } from './tasks.js';
 
 export const SALE = 'Take a payment';
 
@@ -63,7 +62,7 @@ export const TABS = {
         fields: ['card', 'cash'],
         required: ['card', 'cash'],
         labels: { cash: 'Paid to' },
-        hint: 'You hand out all available funds of the card in cash.',
+        hint: 'You hand out all available funds in cash.',
         tone: 'cash-out',
         choice: () => 'Pay out the card',
         usesAccount: true,
@@ -83,7 +82,7 @@ export const TABS = {
         required: ['card'],
         labels: { card: 'Number or name of the new card' },
         hint: 'This freezes the card, opens a new one, repays any debts, and moves the remaining funds to the new '
-            + 'card. Later top-ups and refunds go there too.',
+            + 'card. Funds at an unreachable site follow when it is back, and so do later top-ups and refunds.',
         run: replaceCard,
     },
     'Place a hold': {

@@ -3,39 +3,32 @@
 
 import { wholeOf } from '../format.js';
 import { mayDebit, nameAndHome } from '../rights.js';
+import { isCard } from './cards.js';
 import { isLoad, isPaidInCash } from './receipt.js';
 import { hasPrefix } from './scanner.js';
 
-/** @typedef {{ site: string, sales: string, cash: string, prefixes: string[] }} Shop */
-/** @typedef {{ sales: string[], cash: string[], prefixes: string[] }} Books The accounts of one shop or of several. */
+/** @typedef {{ site: string, sales: string, cash: string, prefixes: string[], floats?: string[] }} Shop */
+/** @typedef {{ sales: string[], cash: string[], prefixes: string[], floats?: string[] }} Books The accounts of some shops. */
 /** @typedef {'sale' | 'cashLoad' | 'nonCashLoad' | 'unmarkedLoad' | 'payOut' | 'otherIn' | 'otherOut'} Movement */
 /** @typedef {'sales' | 'cash'} Role */
 /** @typedef {{ count: number, amount: bigint }} Total */
 /** @typedef {{ from: string, to: string, note?: string, due?: string }} Entry */
 
 /** @type {(payment: Entry, books: Books) => Movement} */
-function movementOf({ note = '', due, ...payment }, { sales, cash, prefixes }) {
+function movementOf({ note = '', due, ...payment }, { sales, cash, prefixes, floats = [] }) {
+    const own = [...sales, ...cash, ...floats];
     const from = wholeOf(payment.from);
     const to = wholeOf(payment.to);
     const other = [...cash, ...sales].includes(from) ? 'otherOut' : 'otherIn';
     // No cashier takes part in a sweep or a refill.
     if (due) return other;
 
-    if (cash.includes(from) && isPaidInCash({ note }) && isCustomer(to, sales)) return 'cashLoad';
+    if (cash.includes(from) && isPaidInCash({ note }) && isCard(to, prefixes, own)) return 'cashLoad';
     if (cash.includes(from) && isPaidInCash({ note }) === false) return 'nonCashLoad';
     if (cash.includes(from) && hasPrefix(to, prefixes)) return 'unmarkedLoad';
     if (cash.includes(to) && note === 'pay-out') return 'payOut';
-    if (sales.includes(to) && isCustomer(from, [...sales, ...cash])) return 'sale';
+    if (sales.includes(to) && isCard(from, prefixes, own)) return 'sale';
     return cash.includes(to) && hasPrefix(from, prefixes) ? 'payOut' : other;
-}
-
-/**
- * Returns false for the account of a site, a float, and any site's account with a name that this shop uses.
- * @type {(account: string, own: string[]) => boolean}
- */
-function isCustomer(account, own) {
-    const [name, home] = nameAndHome(account);
-    return ![home, 'float', ...own.map((one) => nameAndHome(one)[0])].includes(name);
 }
 
 /** The home of an account decides its loads, so these name their site in the note. */
@@ -92,6 +85,9 @@ const ACTIVITIES = {
     repayment: { label: 'Repayment', reversed: 'Repayment reversed', isToCard: false },
 };
 
+/** The label of money that leaves a sales account without being a refund. */
+export const WITHDRAWAL = 'Withdrawal';
+
 /** @type {Activity} */
 const PLAIN = { label: 'Payment', site: '', cards: [] };
 
@@ -104,13 +100,17 @@ const PLAIN = { label: 'Payment', site: '', cards: [] };
 export function activityOf({ parts, note, due, debt, refund_of: isReversal, returns_sweep: returnsSweep }, books) {
     const mark = returnsSweep ? 'expired' : due ?? debt;
     const originals = parts.map(({ from, to }) => (isReversal ? { from: to, to: from } : { from, to, note }));
+    const leavesSales = originals.every(({ from, to }) => books.sales.includes(wholeOf(from)) && !books.sales.includes(wholeOf(to)));
+    if (leavesSales && !mark) {
+        return { label: isReversal ? `${WITHDRAWAL} reversed` : WITHDRAWAL, site: nameAndHome(originals[0].from)[1], cards: [] };
+    }
+
     const [activity, ...others] = originals.map((original) => ACTIVITIES[mark ?? movementOf(original, books)]);
     if (!activity || others.some((other) => other !== activity)) return PLAIN;
 
     const cards = originals.map(({ from, to }) => wholeOf(activity.isToCard ? to : from));
     // Only the prefix tells a card from an account of the business, such as its treasury or its bank.
-    const own = ['sales', 'cash', ...books.sales, ...books.cash];
-    if (!mark && !cards.every((card) => hasPrefix(card, books.prefixes) && isCustomer(card, own))) return PLAIN;
+    if (!mark && !cards.every((card) => hasPrefix(card, books.prefixes))) return PLAIN;
 
     const [, home] = nameAndHome(activity.isToCard ? originals[0].from : originals[0].to);
     const site = (activity === LOAD && siteInNote(note)) || home;
@@ -128,7 +128,7 @@ const ROLES = { sale: 'sales', cashLoad: 'cash', nonCashLoad: 'cash', payOut: 'c
  * @param {Shop} shop
  */
 export function takingsOf(payments, originals, shop) {
-    const books = { sales: [shop.sales], cash: [shop.cash], prefixes: shop.prefixes };
+    const books = { sales: [shop.sales], cash: [shop.cash], prefixes: shop.prefixes, floats: shop.floats };
     const rows = payments.map((payment) => {
         const { from, to, refund_of: reversed, amount_text: amount } = payment;
         const movement = movementOf(reversed ? { ...originals.get(reversed), from: to, to: from } : payment, books);

@@ -3,22 +3,16 @@
 
 import { startOf } from '../days.js';
 import { Failed } from '../failure.js';
-import { moment, namesIn, smallest, sum, wholeOf } from '../format.js';
-import { isId } from '../ids.js';
+import { namesIn, smallest, sum } from '../format.js';
 import { mayRead, nameAndHome } from '../rights.js';
-import { maskedCards, waitingAfter } from './cards.js';
-import { checkAmount, checkCard, checkCards, checkShopAccount, checkUnresolved, findCard } from './checks.js';
-import { PAY, place, REFUND } from './orders.js';
-import { accountsOn, balanceSlip, isLoad, keptOf, originalOf } from './receipt.js';
-import { balanceResult, frozenResult } from './results.js';
-import { hasPrefix } from './scanner.js';
-import { call, caught, choose, confirm } from './script.js';
-import { otherDrawerReason } from './takings.js';
+import { isCard, maskedCard, maskedCards, shopAccountsOf, waitingAfter } from './cards.js';
+import { checkAmount, checkCard, checkIsCard, checkShopAccount, checkUnresolved, findCard } from './checks.js';
+import { PAY, place } from './orders.js';
+import { balanceSlip } from './receipt.js';
+import { balanceResult, debtText, frozenResult } from './results.js';
+import { call, caught, confirm } from './script.js';
 
 /** @typedef {Counter.Tab['run']} Task */
-
-/** The route of a refund that names its accounts. */
-const REFUND_TO = '/v1/transfers?within_ms=8000';
 
 /** @type {Task} */
 export function* sell(form) {
@@ -92,12 +86,33 @@ function* askWhichCardsPay({ draft, prefixes }, refused) {
 export function* topUp(form) {
     const load = yield* checkLoad(form);
     const to = yield* checkCard(form, load.from);
-    if (yield* call('isFrozen', to)) return frozenResult(to, form);
+    // An account's page also funds the accounts of the business, but no customer pays cash for those.
+    if (form.draft.inCash) checkIsCard(form, to, load.from);
+
+    const { state, replaced_by: successor, owed_text: owed = '0' } = yield* call('condition', to);
+    if (successor) yield* confirmForwarding(form, successor, sum(load.amount, to));
+    else if (state === 'frozen') return frozenResult(to, form);
     yield* checkUnresolved([to]);
 
     const id = yield* call('newId');
-    return yield* place({ kind: 'load', path: PAY, body: { id, to, ...load } }, form);
+    const result = yield* place({ kind: 'load', path: PAY, body: { id, to, ...load } }, form);
+    if (owed === '0' || !result.approval) return result;
+
+    const { owed_text: stillOwed = owed } = yield* call('condition', to);
+    return withWarning(result, debtText(to, BigInt(owed) - BigInt(stillOwed), BigInt(stillOwed)));
 }
+
+/**
+ * Asks before a replaced card is loaded, because its holder may not have the new card.
+ * @type {(form: Counter.Form, successor: string, amount: string) => Counter.Script<void>}
+ */
+function confirmForwarding({ prefixes }, successor, amount) {
+    const text = `The money goes to the new card ${maskedCard(successor, prefixes)}. This one cannot pay any more.`;
+    return confirm('This card was replaced', text, `Load ${amount} onto the new card`);
+}
+
+/** @type {(result: Counter.Message, warning?: string) => Counter.Message} */
+const withWarning = (result, warning) => ({ ...result, warning: [result.warning, warning].filter(Boolean).join(' ') });
 
 /**
  * Returns the fields of a payment that loads a card.
@@ -126,7 +141,14 @@ export const cashLabel = (label, isInCash) => (isInCash ? label : `${label}, not
 export function* payOut(form) {
     const to = yield* checkShopAccount(form, 'cash');
     const from = yield* checkCard(form, to);
-    if (yield* call('isFrozen', from)) return frozenResult(from, form);
+    const balance = yield* call('condition', from);
+    if (balance.state === 'frozen') return frozenResult(from, form);
+    // Only an account's page gets this far with an account that is no card.
+    if (!isCard(from, form.prefixes, shopAccountsOf(form))) {
+        const action = `Pay out ${balance.available_text ? sum(balance.available_text, from) : 'everything'}`;
+        const text = `${from} is an account of the business, and no card. All its funds go to ${to}, as cash to hand out.`;
+        yield* confirm(`${action}?`, text, action);
+    }
     yield* checkUnresolved([from]);
 
     // An offline site would borrow a stated amount from its float, but never does that for `all`.
@@ -157,7 +179,17 @@ export function* checkBalance(form) {
         'Print the balance': { isOffer: true, slip: balanceSlip(card, balance, yield* call('now'), form) },
         ...mayRead(form.rights, card) && { 'Show the statement': { isOffer: true, statementOf: card } },
     };
-    return { ...result, actions };
+    return { ...withWarning(result, yield* lastRepayment(card)), actions };
+}
+
+/**
+ * Returns a sentence about a card's last movement if that has repaid a debt, which its holder has not seen happen.
+ * @type {(card: string) => Counter.Script<string | undefined>}
+ */
+function* lastRepayment(card) {
+    const entry = yield* caught(call('lastEntry', card));
+    if (entry instanceof Failed || entry?.debt !== 'repayment') return undefined;
+    return debtText(card, BigInt(entry.debit_text), 0n);
 }
 
 /** @type {Task} */
@@ -172,133 +204,3 @@ export function* hold(form) {
     const body = { id: yield* call('newId'), from, to, ...money, until_ms };
     return yield* place({ kind: 'hold', path: '/v1/holds?within_ms=10000', body }, form);
 }
-
-/**
- * Refunds a payment by its order number. This site decides, and the card can pay here again at once.
- * @type {Task}
- */
-export function* refundOrder(form) {
-    const { draft, site } = form;
-    const money = draft.amount ? yield* checkAmount(form, 'Refund', draft.sales) : undefined;
-    const cards = yield* checkCards(form, draft.sales);
-    const listed = (yield* call('payments', draft.of)).filter((one) => !one.refund_of);
-    const payment = yield* findPayment(form, listed, cards);
-
-    const reason = payment && otherDrawerReason(payment, form, draft.cash);
-    if (reason) throw new Failed(409, reason);
-    const original = payment ? originalIn(form, payment) : { reference: draft.of, cards };
-    yield* checkUnresolved(original.cards ?? []);
-    if (!money) yield* confirmWholeRefund(payment);
-
-    // The node refunds the last payer first. It takes another order only with the refunding account, which the
-    // counter knows for its own site's sales.
-    const mayMissCard = money && cards.length > 0 && (payment ? [payment] : listed).some((one) => isShared(one, cards));
-    const isOwn = payment && nameAndHome(String(payment.to))[1] === site;
-    if (mayMissCard && !isOwn) yield* confirmLastPayerFirst(sum(money.amount, draft.sales));
-
-    const id = yield* call('newId');
-    const terms = { id, ...money, reference: `refund ${id}`, note: draft.reason, at: site, to_at: site };
-    const payers = payment ? accountsOn(payment, 'from') : cards;
-    if (mayMissCard && isOwn) {
-        const to = payers.sort((one, other) => Number(cards.includes(one)) - Number(cards.includes(other)));
-        const body = { ...terms, from: wholeOf(String(payment.to)), to, refund_of: payment.id, alone: true };
-        return yield* place({ kind: 'refund', path: REFUND_TO, body, original }, form);
-    }
-    const body = { ...terms, of: payment?.id ?? draft.of, ...cards.length > 0 && { from: payers } };
-    return yield* place({ kind: 'refund', path: REFUND, body, original }, form);
-}
-
-/**
- * Returns true if a payment has several payers, and one of them is not among these cards.
- * @type {(payment: Payment, cards: string[]) => boolean}
- */
-function isShared(payment, cards) {
-    const payers = accountsOn(payment, 'from');
-    return payers.length > 1 && payers.some((payer) => !cards.includes(payer));
-}
-
-/** @type {(amount: string) => Counter.Script<void>} */
-function confirmLastPayerFirst(amount) {
-    const text = 'Several cards have paid this order. The last one is refunded first, and may not be the scanned card.';
-    return confirm('Refund the last card?', text, `Refund ${amount}`);
-}
-
-/**
- * Returns the payment with an order number or id, or nothing if the node must search for it. A number alone is not
- * enough, because it may also be on another customer's receipt.
- * @type {(form: Counter.Form, listed: WholePayment[], cards: string[]) => Counter.Script<Payment | undefined>}
- */
-function* findPayment(form, listed, cards) {
-    const { of } = form.draft;
-    /** @type {Payment[]} */
-    const payments = !listed.length && isId(of) ? yield* ifApproved({ id: of }) : listed;
-
-    if (cards.length) {
-        // In the order that has sold or topped up a card, the card is the payee.
-        const own = payments.filter((payment) => [...accountsOn(payment, 'from'), ...accountsOn(payment, 'to')]
-            .some((account) => cards.includes(account)));
-        return own.length === 1 ? own[0] : undefined;
-    }
-    if (isId(of) && payments.every(({ id }) => id === of.toUpperCase())) return payments[0];
-    if (!listed.length) {
-        throw new Failed(404, `This site knows no order ${of}. Check the number, or enter the card that paid.`);
-    }
-
-    const choices = Object.fromEntries(listed.map((one) => [labelOf(form, one), one]));
-    const text = 'Choose the payment that is on the customer’s receipt.';
-    return yield* choose({ kind: 'question', title: '', text }, choices);
-}
-
-/**
- * Describes a payment with masked cards. The end of its id tells it from one that looks the same.
- * @type {(form: Counter.Form, payment: WholePayment) => string}
- */
-function labelOf(form, payment) {
-    const { id, from, to, amount_text: amount, time_ms } = payment;
-    const { isLoad: loads, cards = [] } = originalIn(form, payment);
-    const other = wholeOf(loads ? from : to);
-
-    const masked = maskedCards(cards, form.prefixes);
-    const shop = hasPrefix(other, form.prefixes) ? maskedCards([other], form.prefixes) : other;
-    const accounts = loads ? `from ${shop} to ${masked}` : `from ${masked} to ${shop}`;
-    return `${sum(amount, to)} ${accounts}, ${moment(time_ms)}, id …${id.slice(-4)}`;
-}
-
-/** @type {(payment: Parameters<Counter.Ports['lookUp']>[0]) => Counter.Script<Outcome[]>} */
-function* ifApproved(payment) {
-    const found = yield* caught(call('lookUp', payment));
-    return found instanceof Failed || found.outcome !== 'approved' ? [] : [found];
-}
-
-/** @type {(payment?: Payment) => Counter.Script<void>} */
-function* confirmWholeRefund(payment) {
-    // A list may lack the latest refunds of a payment.
-    const [latest] = payment ? yield* ifApproved({ ...payment, from: accountsOn(payment, 'from') }) : [];
-    const left = latest && keptOf(latest);
-    if (left === 0n) throw new Failed(409, 'This order has already been refunded in full.');
-
-    const action = `Refund all ${latest ? sum(left, latest.to) : 'that is left'}`;
-    yield* confirm(`${action}?`, 'To refund only a part, enter its amount.', action);
-}
-
-/**
- * Refunds the payment whose page is open. The site of the refunding account decides, even while it is offline.
- * @type {Task}
- */
-export function* refundPayment(form) {
-    const { payment, from } = /** @type {NonNullable<Counter.Setup['refund']>} */ (form.refund);
-    const money = yield* checkAmount(form, 'Refund', from);
-    const payers = payment.parts?.map((part) => part.from) ?? payment.from;
-    const to = form.draft.card ? yield* checkCard(form, from) : payers;
-
-    const original = originalIn(form, payment);
-    yield* checkUnresolved(original.cards ?? []);
-
-    const id = yield* call('newId');
-    const locally = !from.includes('..') && { at: nameAndHome(from)[1], alone: true };
-    const body = { id, from, to, ...money, refund_of: payment.id, note: form.draft.reason, ...locally };
-    return yield* place({ kind: 'refund', path: REFUND_TO, body, original }, form);
-}
-
-/** @type {(form: Counter.Form, payment: Payment) => Counter.Original} */
-const originalIn = ({ prefixes, draft }, payment) => originalOf(payment, isLoad(payment, prefixes, draft.cash));

@@ -25,8 +25,8 @@ declare namespace Counter {
         rights: Rights;
         /** The beginnings of card names, such as `card-`. */
         prefixes: string[];
-        /** The accounts out of which the site lends. */
-        floats?: string[];
+        /** Further accounts of the shop, such as those out of which it lends. */
+        shopAccounts?: string[];
         /** The titles of the tabs. The view draws those that are not in `TABS` by itself. */
         tabs: string[];
         /** The values with which each draft starts. */
@@ -137,10 +137,12 @@ declare namespace Counter {
         /** Present if the customer is still being served, with this draft. */
         draft?: Draft;
         isPast?: boolean;
+        /** True if the node has turned the request away for the user's permissions. */
+        isDenied?: boolean;
     }
 
-    /** A masked number, and a balance or ''. */
-    interface CardLine { number: string; balance: string }
+    /** A caption such as "Card •••• 1234", and a balance or ''. */
+    interface CardLine { caption: string; balance: string }
 
     /** An offer is only for the present customer, and goes away with the next input. */
     type Action = { isOffer?: boolean; key?: string; tone?: Kind } & (
@@ -191,9 +193,16 @@ declare namespace Counter {
         /** The settled accounts of all sites with this name. */
         accountsNamed(name: string): string[];
         balance(account: string): Balance;
-        /** False also if the site cannot tell. */
-        isFrozen(account: string): boolean;
-        payments(reference: string): WholePayment[];
+        /** As much of a balance as this site can tell, which may be nothing. */
+        condition(account: string): Partial<Balance>;
+        /** The newest entry of an account's statement. */
+        lastEntry(account: string): StatementEntry | undefined;
+        /** The newest payments with an order number that this site knows, of any of these cards or of all. */
+        payments(reference: string, cards: string[]): WholePayment[];
+        /** Like `payments`, but asks all sites, and lists those that have not answered. */
+        search(reference: string): { rows: WholePayment[]; absent: string[] };
+        /** The refunds of a payment to or from some cards that this site knows, the newest first. */
+        refunds(payment: Payment, cards: string[]): WholePayment[];
         lookUp(payment: Pick<OrderBody, 'id' | 'from' | 'at'>): Outcome;
         rules(): ExpiryRule[];
         /** The ledger, site and client of this console. With `isFresh`, the node is asked again. */

@@ -63,9 +63,10 @@ export class Cashier {
             this.issueCard, this.forgetTheTab, this.loadSeveralCards, this.scanTwice, this.repeatAnOrderNumber,
             this.takeAFrozenCard, this.loseARefusedCustomer, this.loseACustomerMidway, this.correctANonCashLoad,
             this.typeAShopsAccount, this.mistypeTheSecondCard, this.refundOneOfTwoCards,
+            this.refundTwice, this.refundAnUnusedCard,
             ...this.isModel ? [this.changeHerMind, this.sellWithFullStorage, this.offerATopUp] : [],
             ...this.isModel ? [this.correctTheSecondCard, this.refundAtTheWrongShop] : [],
-            ...this.isModel ? [this.refundAReplacedCard, this.voidAfterAnotherTill] : []];
+            ...this.isModel ? [this.refundAReplacedCard, this.voidAfterAnotherTill, this.topUpAReplacedCard] : []];
 
         for (const name of first) {
             yield* this[name]();
@@ -251,8 +252,59 @@ export class Cashier {
         const cents = this.pick([100, 300, 400]);
         yield* this.open('Refund an order');
         yield* this.type(`${order}\n${first}\n${euros(cents)}\n`);
+        if (cents > 300) yield* this.agreeToRefund('Refund another card?', masked(second), cents);
         this.intend('sales', first, Math.min(cents, 300));
         if (cents > 300) this.intend('sales', second, cents - 300);
+        if (cents !== 300) return;
+
+        // The first card's share is used up.
+        yield* this.open('Refund an order');
+        yield* this.type(`${order}\n${first}\n1.00\n`);
+        yield* this.agreeToRefund('Refund another card?', `no share left in this order, so the money goes to ${masked(second)}`, 100);
+        this.intend('sales', second, 100);
+    }
+
+    /** Scans the second card of an order that the first has paid alone. */
+    * refundAnUnusedCard() {
+        const [first, second] = [this.richCard(), yield* this.sellACard(300)];
+        const order = this.newOrderNumber();
+        yield* this.open(SALE);
+        yield* this.type(`${first}+${second}\n5.00\t${order}\n`);
+        this.intend(first, 'sales', 500);
+
+        yield* this.open('Refund an order');
+        yield* this.type(`${order}\n${second}\n1.00\n`);
+        yield* this.agreeToRefund('Refund another card?', `goes to ${masked(first)}`, 100);
+        this.intend('sales', first, 100);
+    }
+
+    /** Has forgotten the first refund of an order, with or without the card. */
+    * refundTwice() {
+        const [card, order] = [this.richCard(), this.newOrderNumber()];
+        yield* this.open(SALE);
+        yield* this.type(`${card}\n20.00\t${order}\n`);
+        this.intend(card, 'sales', 2000);
+        yield* this.open('Refund an order');
+        yield* this.type(`${order}\n${card}\n5.00\n`);
+        this.intend('sales', card, 500);
+
+        const hasCard = this.pick([true, false]);
+        yield* this.open('Refund an order');
+        yield* this.type(`${order}\n${hasCard ? card : ''}\n5.00\n`);
+        if (!hasCard) {
+            assert.match(this.screen.buttons[0], /5\.00 EUR already refunded$/);
+            yield* this.do('click', this.screen.buttons[0]);
+        }
+        yield* this.agreeToRefund('Refund this order again?', 'Already refunded: 5.00 EUR on ', 500);
+        this.intend('sales', card, 500);
+    }
+
+    /** Reads a question about a refund, before which no money has moved. */
+    * agreeToRefund(title, words, cents) {
+        yield* this.checkBooks();
+        assert.equal(this.screen.title, title);
+        assert.ok(this.screen.text.includes(words), this.screen.text);
+        yield* this.do('click', `Refund ${euros(cents)} EUR`);
     }
 
     /** Returns the number of a new card. */
@@ -428,8 +480,8 @@ export class Cashier {
 
     * takeAFrozenCard() {
         const { stolen, lost, successor } = this.frozen;
-        const card = this.pick([stolen, lost]);
         const tab = this.pick(['Pay out', 'Top up', 'New card']);
+        const card = tab === 'Top up' ? stolen : this.pick([stolen, lost]);
         yield* this.open(tab);
 
         // She may press the button without waiting for the balance.
@@ -445,13 +497,13 @@ export class Cashier {
 
     /** Types the name of one of the shop's own accounts where a card belongs. */
     * typeAShopsAccount() {
-        const name = this.pick(['cash', 'sales', 'float', ...this.isModel ? ['reserve'] : []]);
+        const name = this.pick(['cash', 'sales', 'float', this.site, ...this.isModel ? ['reserve', 'B'] : []]);
         const tab = this.pick([SALE, 'Top up', 'Pay out']);
         yield* this.open(tab);
         yield* this.do('escape');
         yield* this.open(tab);
-        yield* this.type(`${this.pick([name, this.account(name)])}\n${tab === 'Pay out' ? '' : '2.00\n'}`);
-        assert.match(this.screen.text, /is a shop’s account, and no card/);
+        yield* this.type(`${this.pick([name, name === 'B' ? 'B@B' : this.account(name)])}\n${tab === 'Pay out' ? '' : '2.00\n'}`);
+        assert.match(this.screen.text, /is a (shop’s|site’s own) account, and no card/);
     }
 
     /** Adds a card to a refused sale by hand, and gets its number wrong at first. */
@@ -522,10 +574,23 @@ export class Cashier {
         yield* this.type(`${order}\n${shown}\n1.00\n`);
         this.intend('sales', lost, 100);
         assert.equal(this.screen.cards, `Card ${masked(successor)}`);
-        assert.equal(this.screen.text.includes(successor), shown === successor, 'a thief learns no number');
+        assert.ok(!this.screen.text.includes(successor), 'a thief learns no number');
 
         yield* this.do('click', 'Print receipt');
         assert.ok(this.screen.receipt.includes(`Card ${masked(successor)}`));
+    }
+
+    * topUpAReplacedCard() {
+        const { lost, successor } = this.frozen;
+        yield* this.open('Top up');
+        yield* this.type(`${lost}\n9.00\n`);
+        yield* this.checkBooks();
+        yield* this.do('click', 'Load 9.00 EUR onto the new card');
+        this.intend('cash', lost, 900);
+
+        assert.equal(this.screen.cards, `Card ${masked(successor)}`);
+        assert.ok(!this.screen.text.includes(successor), 'a thief learns no number');
+        assert.ok(!this.screen.buttons.includes('Void this load'), 'the old card cannot pay it back');
     }
 
     /** Voids a sale of which another till refunds a part or all, before the question or while it is open. */
@@ -542,7 +607,7 @@ export class Cashier {
         this.goods -= cents;
         if (isBefore) yield* this.do('click', 'Void this sale');
 
-        if (isBefore && cents < 900) assert.match(this.screen.text, /^2\.00 EUR .* refunded\. The other 7\.00 EUR/);
+        if (isBefore && cents < 900) assert.match(this.screen.text, /^Already refunded: 2\.00 EUR on .*20\d\d.* The other 7\.00 EUR/);
         if (!isBefore || cents < 900) yield* this.do('click', 'Void it');
         if (cents < 900) this.intend('sales', card, 700);
         assert.equal(this.screen.title, cents < 900 ? 'Voided 7.00 EUR' : 'Already refunded');

@@ -9,7 +9,7 @@ const SETUP = {
     site: 'A',
     rights: { read: [], debit: ['*@*'], except: [] },
     prefixes: ['card-'],
-    floats: ['reserve@A'],
+    shopAccounts: ['reserve@A'],
     tabs: ['Take a payment', 'Refund an order', 'New card', 'Top up', 'Pay out', 'Check a balance', 'Close the day'],
     presets: { sales: 'sales@A', cash: 'cash@A', inCash: 'on' },
 };
@@ -60,12 +60,14 @@ class Ledger {
         const funds = Object.entries(cards).map(([number, cents]) => [`card-${number}@A`, cents]);
         this.funds = new Map([['sales@A', 0], ['cash@A', 1e12], ...[...this.frozen].map((card) => [card, 5000]), ...funds]);
         this.funds.set(`card-${FOREIGN}@B`, 5000).set('cash@B', 1e12).set('sales@B', 0);
-        this.funds.set('float@A', 9000).set('reserve@A', 9000);
+        this.funds.set('float@A', 9000).set('reserve@A', 9000).set('A', 9000).set('B', 9000);
+        this.funds.set(fullName(FROZEN.successor), 0);
+        this.successors.set(fullName(FROZEN.lost), fullName(FROZEN.successor));
     }
 
     decide({ body, isGivenUp }) {
         const { id } = body;
-        if (!this.outcomes.has(id)) this.outcomes.set(id, { id, ...isGivenUp ? refused('cancelled') : this.pay(body) });
+        if (!this.outcomes.has(id)) this.outcomes.set(id, { id, time_ms: Date.UTC(2030, 0, 1), ...isGivenUp ? refused('cancelled') : this.pay(body) });
 
         const outcome = structuredClone(this.outcomes.get(id));
         return outcome.kept_text ? { ...outcome, kept_text: String(keptOf(outcome)) } : outcome;
@@ -95,7 +97,8 @@ class Ledger {
             left -= cents;
             return [from, to, cents];
         }));
-        return { ...approval, kept_text: approval.amount_text, reference, note, at };
+        this.forward(to);
+        return { ...approval, kept_text: approval.amount_text, reference, note, at, listed: payers };
     }
 
     /** Refunds the last of `to` first, which are the payers unless the request names them. */
@@ -115,7 +118,7 @@ class Ledger {
         });
         const approval = this.move(movements.filter(([, , cents]) => cents));
         for (const { to: payee } of approval.parts) this.forward(payee);
-        return approval;
+        return { ...approval, refund_of: payment.id };
     }
 
     replace(lost, successor) {
@@ -132,8 +135,9 @@ class Ledger {
     }
 
     /** Returns an outcome as a look-up has it, which lacks the balances. */
-    lookUp(id) {
-        if (!this.outcomes.has(id)) return { id, outcome: 'unknown', next_step: 'repeat' };
+    lookUp(id, from = []) {
+        const isOfOthers = [from].flat().some((payer) => this.outcomes.get(id)?.listed?.includes(payer) === false);
+        if (!this.outcomes.has(id) || isOfOthers) return { id, outcome: 'unknown', next_step: 'repeat' };
         const found = structuredClone(this.outcomes.get(id));
         delete found.accounts;
         delete found.kept_text;
@@ -146,8 +150,10 @@ class Ledger {
             if (cents) this.movements.push(`${from} ${to} ${cents}`);
         }
 
-        const parts = movements.map(([from, to, cents]) => ({ from, to, amount_text: String(cents) }));
-        const accounts = [...new Set(parts.flatMap(({ from, to }) => [from, to]))].map((account) => this.balance(account));
+        // Like a node, the model has no part for a payer that was not needed.
+        const parts = movements.filter(([, , cents], at) => cents || (!at && !movements.some((other) => other[2])))
+            .map(([from, to, cents]) => ({ from, to, amount_text: String(cents) }));
+        const accounts = [...new Set(movements.flatMap(([from, to]) => [from, to]))].map((account) => this.balance(account));
         const total = movements.reduce((all, [, , cents]) => all + cents, 0);
         return { outcome: 'approved', ...parts[0], parts, accounts, amount_text: String(total) };
     }
@@ -213,7 +219,7 @@ export class Desk {
             card: draft.card,
             cardField: this.#textIn('card'),
             added: this.core.addedLine(this.#state),
-            cards: cards.map(({ number }) => `Card ${number}`).join(' '),
+            cards: cards.map(({ caption }) => caption).join(' '),
             amount: draft.amount,
             texts: TEXT_FIELDS.map((field) => draft[field]).join(),
             buttons: Object.keys(actions).map(plain),
@@ -406,16 +412,19 @@ export class Desk {
     #ports = {
         account: (text) => {
             if (/^card-\d+@A$/.test(text)) return text;
-            const names = [fullName(text), `${text}@A`];
+            const names = [fullName(text), `${text}@A`, text.replace(/^(\w)@\1$/, '$1')];
             return names.find((name) => this.ledger.funds.has(name)) ?? new this.core.Failed(404);
         },
         newAccount: (text) => (/[ß"]/.test(text) ? new this.core.Failed(400) : fullName(text)),
         accountsNamed: (name) => [...this.ledger.funds.keys()].filter((account) => account.startsWith(`${name}@`)),
         rules: () => this.rules,
         balance: (account) => this.ledger.balance(account),
-        isFrozen: (account) => this.ledger.frozen.has(account),
-        payments: (reference) => [...this.ledger.outcomes.values()].filter((one) => one.reference === reference && !one.paid_before),
-        lookUp: ({ id }) => this.ledger.lookUp(id),
+        condition: (account) => this.ledger.balance(account),
+        lastEntry: () => undefined,
+        payments: (reference) => structuredClone([...this.ledger.outcomes.values()].filter((one) => one.reference === reference && !one.paid_before)),
+        search: () => ({ rows: [], absent: [] }),
+        refunds: ({ id }) => [...this.ledger.outcomes.values()].filter((one) => one.refund_of === id).reverse(),
+        lookUp: ({ id, from }) => this.ledger.lookUp(id, from),
         owner: () => this.#owner,
         storedOrders: () => [...this.storage.values()].map((text) => JSON.parse(text)),
         now: () => this.#now,
