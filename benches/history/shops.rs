@@ -69,6 +69,7 @@ impl Shops {
         chain.approve(Action::Open { account: breakage }, Details::default());
         chain.settle()?;
         let mut rule = ExpiryRule::new("card-", breakage);
+        rule.grace_ms = 86_400_000;
         rule.after = Some(Term::new(CARD_YEARS, Period::Year));
         chain.change(Change::Expiry(rule))?;
         let shops = (0..count).map(|number| Shop::open(&mut chain, number)).collect::<Result<_>>()?;

@@ -119,6 +119,7 @@ export interface RefillParams extends AccountParams {
      * zone. The default is that of the present refill, or UTC.
      */
     zone?: string;
+    /** If the source has insufficient funds, it pays as much as it has. A change that omits this keeps the setting. */
     up_to?: boolean;
 }
 

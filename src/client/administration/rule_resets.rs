@@ -4,26 +4,23 @@ use std::time::Duration;
 
 use crate::client::{AccountsQuery, Client};
 use crate::ledger::ExpiryRule;
-use crate::types::Unit;
 
 /// A setting of an expiry rule that has a default.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum RuleSetting {
     After,
     Zone,
-    Grace,
     Renew,
     Packs,
 }
 
 impl RuleSetting {
-    const ALL: [Self; 5] = [Self::After, Self::Zone, Self::Grace, Self::Renew, Self::Packs];
+    const ALL: [Self; 4] = [Self::After, Self::Zone, Self::Renew, Self::Packs];
 
     fn differs(self, old: &ExpiryRule, new: &ExpiryRule) -> bool {
         match self {
             Self::After => old.after != new.after,
             Self::Zone => old.zone != new.zone,
-            Self::Grace => old.grace_ms != new.grace_ms,
             Self::Renew => old.renew != new.renew,
             Self::Packs => old.packs != new.packs,
         }
@@ -73,14 +70,5 @@ impl Client {
         let Ok(query) = AccountsQuery::with_prefix(prefix) else { return false };
         let page = self.list_accounts(&query, within).await;
         page.is_ok_and(|page| page.accounts.iter().any(|listed| listed.packs.is_some()))
-    }
-}
-
-impl ExpiryRule {
-    /// Returns the stored rule with packs from which this rule takes some or all accounts, if this rule has no term.
-    pub(crate) fn overridden_packs<'a>(&self, stored: &'a [Self]) -> Option<&'a Self> {
-        let covers =
-            |old: &&Self| self.prefix.starts_with(&*old.prefix) && Unit::of(old.rest_to) == Unit::of(self.rest_to);
-        stored.iter().rfind(covers).filter(|old| old.packs && self.after.is_none())
     }
 }

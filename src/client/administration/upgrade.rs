@@ -166,10 +166,18 @@ impl Client {
     /// Returns the height of the chain that contains the rule. All reachable nodes have that height.
     ///
     /// # Errors
-    /// expired balances is missing, has another unit or can expire itself.
+    /// [`ClientError`]; [`ClientError::Failed`] if the account for expired balances is missing, has another unit or can
+    /// expire itself.
     pub async fn set_expiry_rule(&self, rule: ExpiryRule, deadline: Duration) -> Result<FromNode<Height>, ClientError> {
+        let began = Instant::now();
+        let rule = match rule.grace_ms {
+            ExpiryRule::GRACE_OMITTED => rule.completed(&self.expiry_rules(deadline).await?),
+            _ => rule,
+        };
+
         let ask = |within| CallBody::Expiry { rule: rule.clone(), within_ms: millis(within) };
-        self.change_money(deadline, ask, |levels| levels.expiry_rules.contains(&rule)).await
+        self.change_money(deadline.saturating_sub(began.elapsed()), ask, |levels| levels.expiry_rules.contains(&rule))
+            .await
     }
 
     /// Returns the expiry rules of the bank, ordered by their prefixes.

@@ -51,19 +51,25 @@ fn is_in_force(asked: &Schedule, balance: &WholeBalance) -> bool {
     asks_for(asked, &present, None)
 }
 
+/// The settings with which a refill that omits them is sent now. They may have changed since its first attempt.
+#[derive(Default)]
+struct KeptSettings {
+    zone: ZoneName,
+    up_to: bool,
+}
+
 /// Returns true if a request asks for the end or the refill that was `made`, apart from what its sender leaves open.
-///
-/// A refill without a zone is sent with `default_zone`, which may have changed since the first attempt.
-fn asks_for(asked: &Schedule, made: &Schedule, default_zone: Option<&ZoneName>) -> bool {
+fn asks_for(asked: &Schedule, made: &Schedule, kept: Option<&KeptSettings>) -> bool {
     let (Schedule::Refill(asked), Schedule::Refill(made)) = (asked, made) else { return asked == made };
 
     let has_same_periods = if asked.zone == made.zone {
         asked.start_ms.is_none() || asked.start_ms == made.start_ms
     } else {
-        default_zone == Some(&asked.zone)
+        kept.is_some_and(|kept| kept.zone == asked.zone)
     };
-    let terms = |refill: &Refill| (refill.source, refill.total, refill.every, refill.up_to);
-    has_same_periods && terms(asked) == terms(made)
+    let has_same_up_to = asked.up_to == made.up_to || kept.is_some_and(|kept| kept.up_to == asked.up_to);
+    let terms = |refill: &Refill| (refill.source, refill.total, refill.every);
+    has_same_periods && has_same_up_to && terms(asked) == terms(made)
 }
 
 impl Client {
@@ -122,13 +128,14 @@ impl Client {
         let Outcome::Approved(approval) = receipt.outcome else { return Ok(receipt) };
 
         // The fast path: the account has these terms, so no node needs to search for the id.
-        let mut default_zone = None;
+        let mut kept = None;
         if !self.attempt.is_unresponsive(approval.origin) {
             let question = CallBody::WholeBalance { account, read: ReadLevel::Local, seen: Height(0), within_ms: 0 };
             match self.try_once(approval.origin, Instant::now() + READ_WITHIN, question).await {
                 Ok(ReplyBody::WholeBalance { balance, .. }) if is_in_force(asked, &balance) => return Ok(receipt),
                 Ok(ReplyBody::WholeBalance { balance, .. }) => {
-                    default_zone = Some(balance.refill.map(|refill| refill.zone).unwrap_or_default());
+                    let present = balance.refill.map(|Refill { zone, up_to, .. }| KeptSettings { zone, up_to });
+                    kept = Some(present.unwrap_or_default());
                 }
                 // A client that may not read the account could not even confirm its first attempt.
                 Err((ClientError::Failed(_), _)) => return Ok(receipt),
@@ -139,7 +146,7 @@ impl Client {
         // A later change may have replaced the terms, so only the entry can tell a late retry from a conflict.
         let within = delivery.left().max(READ_WITHIN);
         match self.approved_schedule(receipt.id.unwrap_or(id), account, approval, within).await {
-            Some(made) if asks_for(asked, &made, default_zone.as_ref()) => Ok(receipt),
+            Some(made) if asks_for(asked, &made, kept.as_ref()) => Ok(receipt),
             Some(_) => Err(ClientError::Conflict(id)),
             None => Ok(Outcome::Unknown(Unknown { id, why: Why::Deadline { within, last: None } }).into()),
         }

@@ -44,7 +44,8 @@ pub(in crate::http) struct NewRule {
     #[serde(default, deserialize_with = "given")]
     #[schema(value_type = Option<String>)]
     zone: Setting<String>,
-    /// The grace period between an account's expiry and the sweep of its funds, in milliseconds [default: a day].
+    /// The grace period between an account's expiry and the sweep of its funds, in milliseconds [default: that of the
+    /// present rule, or else 30 days, or one day with `packs`].
     #[serde(default, deserialize_with = "given")]
     #[schema(value_type = Option<u64>)]
     grace_ms: Setting<u64>,
@@ -75,11 +76,13 @@ impl NewRule {
         let mut rule = ExpiryRule::for_pattern(&self.accounts, self.rest_to).map_err(wrong("accounts"))?;
         rule.after = self.after.value.as_deref().map(str::parse).transpose().map_err(wrong("after"))?;
         rule.zone = zone_name(self.zone.value.clone())?.unwrap_or_default();
-        rule.grace_ms = self.grace_ms.value.unwrap_or(rule.grace_ms);
         rule.renew = self.renew.value.unwrap_or_default();
         rule.packs = self.packs.value.unwrap_or_default();
         rule.check_options().map_err(Problem::usage)?;
-        Ok(rule)
+
+        // `null` asks for the default, whatever the stored rule has.
+        rule.grace_ms = self.grace_ms.value.unwrap_or(rule.grace_ms);
+        Ok(if self.grace_ms.is_given { rule.completed(&[]) } else { rule })
     }
 
     /// Returns the name of a setting's field, unless the request has that field.
@@ -87,18 +90,22 @@ impl NewRule {
         let (name, is_given) = match setting {
             RuleSetting::After => ("after", self.after.is_given),
             RuleSetting::Zone => ("zone", self.zone.is_given),
-            RuleSetting::Grace => ("grace_ms", self.grace_ms.is_given),
             RuleSetting::Renew => ("renew", self.renew.is_given),
             RuleSetting::Packs => ("packs", self.packs.is_given),
         };
         (!is_given).then_some(name)
     }
 
-    /// Fails if `rule` would reset a setting of a stored rule only because this request omits it.
-    async fn check_resets(&self, client: &Client, rule: &ExpiryRule, within: Duration) -> Result<(), Problem> {
-        let stored = client.expiry_rules(within).await.map_err(not_possible)?;
+    /// Fails if `rule` would reset a setting of a `stored` rule only because this request omits it.
+    async fn check_resets(
+        &self,
+        client: &Client,
+        stored: &[ExpiryRule],
+        rule: &ExpiryRule,
+        within: Duration,
+    ) -> Result<(), Problem> {
         let is_given = |setting| self.omitted_field(setting).is_none();
-        let Some(resets) = client.rule_resets(&stored, rule, is_given, within).await else { return Ok(()) };
+        let Some(resets) = client.rule_resets(stored, rule, is_given, within).await else { return Ok(()) };
 
         let fields: Vec<_> = resets.settings.iter().filter_map(|setting| self.omitted_field(*setting)).collect();
         Err(Problem::usage(format!(
@@ -140,8 +147,8 @@ pub(in crate::http) async fn get_rules(
 
 /// Sets the rule by which some accounts expire. It replaces an earlier one with the same `accounts`.
 ///
-/// A change is rejected if it omits a setting whose stored value is not the default. To reset a setting, send `null`
-/// or `false`.
+/// A change keeps an omitted `grace_ms`, and is rejected if it omits another setting whose stored value is not the
+/// default. To reset a setting, send `null` or `false`.
 #[utoipa::path(
     tag = "accounts",
     params(TimeoutParams),
@@ -159,7 +166,10 @@ pub(in crate::http) async fn set_rule(
     let within = timeout.within_ms.0;
     let began = Instant::now();
 
-    new.0.check_resets(&client, &rule, within / 2).await?;
+    let stored = client.expiry_rules(within / 2).await.map_err(not_possible)?;
+    let rule = rule.completed(&stored);
+    new.0.check_resets(&client, &stored, &rule, within / 2).await?;
+
     client.set_expiry_rule(rule.clone(), within.saturating_sub(began.elapsed())).await.map_err(not_possible)?;
     Ok(web::Json(RuleList { rules: vec![RuleJson::from(&rule)], incomplete: None }))
 }
@@ -244,9 +254,8 @@ pub(in crate::http) struct NewRefill {
     /// The time of the next refill, at most one period ahead, in milliseconds since 1970. Without `start_ms`, a period
     /// begins there [default: at once for a new refill, and else the next period].
     next_ms: Option<u64>,
-    /// If the payer has insufficient funds, pay as much as it has.
-    #[serde(default)]
-    up_to: bool,
+    /// If the payer has insufficient funds, pay as much as it has [default: as in the present refill, or false].
+    up_to: Option<bool>,
     /// Instead of `total`, `from` and `every`: stops the refills.
     #[serde(default)]
     stop: bool,
@@ -283,14 +292,14 @@ pub(in crate::http) async fn set_refill(
             let mut refill = Refill::new(source, total.amount, every.parse().map_err(wrong("every"))?);
             refill.start_ms = checked_time("start_ms", start_ms)?;
             refill.wanted_next_ms = checked_time("next_ms", next_ms)?;
-            refill.up_to = up_to;
-            refill.zone = match zone_name(zone)? {
-                Some(zone) => zone,
-                None => {
-                    let present = caller.client().await?.refill_of(*account, settling.within_ms.0).await?;
-                    present.map(|refill| refill.zone).unwrap_or_default()
-                }
+
+            let zone = zone_name(zone)?;
+            let present = match (&zone, up_to) {
+                (Some(_), Some(_)) => None,
+                _ => caller.client().await?.refill_of(*account, settling.within_ms.0).await?,
             };
+            refill.up_to = up_to.unwrap_or(present.as_ref().is_some_and(|present| present.up_to));
+            refill.zone = zone.or(present.map(|present| present.zone)).unwrap_or_default();
             Order::refill(*account, refill)
         }
         _ => return Err(Problem::usage("give total, from and every; or only stop")),

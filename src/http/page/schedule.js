@@ -199,7 +199,13 @@ export const refillForm = (account, visit) => whenRead(async () => {
 });
 
 /** @type {ExpiryRule} */
-const NEW_RULE = { accounts: '', rest_to: '', after: null, zone: LOCAL_ZONE, grace_ms: DAY_MS };
+const NEW_RULE = { accounts: '', rest_to: '', after: null, zone: LOCAL_ZONE, grace_ms: 30 * DAY_MS };
+
+/**
+ * The default for packs is short, because expired credits can be spent until they are swept.
+ * @type {ExpiryRule}
+ */
+const NEW_PACKS_RULE = { ...NEW_RULE, grace_ms: DAY_MS };
 
 /**
  * Returns the rule that a pattern starts from: its own, or else the one that covers its accounts so far.
@@ -253,7 +259,8 @@ async function saveRule(accounts, changed, site, task) {
     if ((renew || packs) && !after) throw new Failed(400, `Enter the time after which a ${packs ? 'pack' : 'card'} expires.`);
 
     const rest_to = changed.rest ? await task.oneAccount(accountOf(changed.rest, site)) : old.rest_to;
-    const grace_ms = changed.grace ? Math.round(Number(changed.grace) * DAY_MS) : old.grace_ms;
+    const { grace_ms: unchanged_ms } = old === NEW_RULE && packs ? NEW_PACKS_RULE : old;
+    const grace_ms = changed.grace ? Math.round(Number(changed.grace) * DAY_MS) : unchanged_ms;
     const rule = { accounts, after: after || null, zone, renew: Boolean(renew), packs: Boolean(packs), rest_to, grace_ms };
 
     if (rest_to !== old.rest_to && isOfCustomer(rest_to, [...rules, { ...rule, accounts: accounts.replace(/@\*$/, '') }])) {
@@ -271,7 +278,10 @@ export const rulesPanel = ({ rights, site }) => whenRead(async () => {
     const list = el('div');
     let stored = await readRules();
 
-    const load = () => edits.show(ruleValues(storedRule(stored.rules, pattern.value)), edits.changed);
+    const load = () => {
+        const rule = storedRule(stored.rules, pattern.value);
+        edits.show(ruleValues(rule === NEW_RULE && edits.changed.packs ? NEW_PACKS_RULE : rule), edits.changed);
+    };
     const form = taskForm('Set the rule', [
         field('Accounts', 'accounts', { required: true, placeholder: 'gift-*', input: load }),
         field('Expire after (optional)', 'after', { placeholder: '3 years' }),
@@ -291,6 +301,7 @@ export const rulesPanel = ({ rights, site }) => whenRead(async () => {
     });
     const pattern = form.querySelector('input');
     const edits = new Edits(form);
+    form.querySelector('[name=packs]').addEventListener('change', load);
 
     /** @param {ExpiryRule} rule */
     const editButton = (rule) => el('button', { click: () => {

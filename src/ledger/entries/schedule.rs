@@ -14,6 +14,14 @@ use crate::types::{AccountId, Amount, Hasher, UnitTable};
 /// and the expiry date have different time zones.
 const LAST_DAYS_MS: u64 = 2 * DAY_MS;
 
+/// The default grace period. It outlasts the outages in which a site may have extended a card.
+#[cfg(feature = "client")]
+const GRACE_MS: u64 = 30 * DAY_MS;
+
+/// The default grace period of packs. It is short, because expired credits can be spent until they are swept.
+#[cfg(feature = "client")]
+const PACKS_GRACE_MS: u64 = DAY_MS;
+
 /// The bank's rule for accounts that can expire, chosen by the beginning of their names.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[non_exhaustive]
@@ -28,7 +36,7 @@ pub struct ExpiryRule {
     pub after: Option<Term>,
     /// The zone of that day.
     pub zone: ZoneName,
-    /// The time between the end of an account and its sweep, in milliseconds.
+    /// The time between the end of an account and its sweep, in milliseconds, or [`Self::GRACE_OMITTED`].
     pub grace_ms: u64,
     /// True if each top-up extends the expiry date of its account to `after` from that day. An account without an
     /// expiry date gets none, and no date becomes earlier.
@@ -41,10 +49,39 @@ pub struct ExpiryRule {
 }
 
 impl ExpiryRule {
-    /// Creates a rule that gives no account an end by itself, with a grace of one day.
+    /// The `grace_ms` that keeps the grace period of an existing rule. A new rule gets 30 days, or one day with packs.
+    ///
+    /// The value is not `u64::MAX`, because a rule that is never to sweep may have that period.
+    pub const GRACE_OMITTED: u64 = u64::MAX - 1;
+
+    /// Creates a rule that gives no account an end by itself, and [omits the grace period](Self::GRACE_OMITTED).
     pub fn new(prefix: &str, rest_to: AccountId) -> Self {
         let zone = ZoneName::default();
-        Self { prefix: prefix.into(), rest_to, after: None, zone, grace_ms: DAY_MS, renew: false, packs: false }
+        let grace_ms = Self::GRACE_OMITTED;
+        Self { prefix: prefix.into(), rest_to, after: None, zone, grace_ms, renew: false, packs: false }
+    }
+
+    /// Fills in an omitted grace period: that of the `stored` rule whose place this one takes, or else the default.
+    #[cfg(feature = "client")]
+    pub(crate) fn completed(self, stored: &[Self]) -> Self {
+        let old = stored.iter().find(|old| old.prefix == self.prefix).or_else(|| self.overridden_packs(stored));
+        let grace_ms = match old {
+            _ if self.grace_ms != Self::GRACE_OMITTED => self.grace_ms,
+            Some(old) => old.grace_ms,
+            None if self.packs => PACKS_GRACE_MS,
+            None => GRACE_MS,
+        };
+        Self { grace_ms, ..self }
+    }
+
+    /// Returns the stored rule with packs from which this rule takes some or all accounts, if this rule has no term.
+    #[cfg(feature = "client")]
+    pub(crate) fn overridden_packs<'a>(&self, stored: &'a [Self]) -> Option<&'a Self> {
+        use crate::types::Unit;
+
+        let covers =
+            |old: &&Self| self.prefix.starts_with(&*old.prefix) && Unit::of(old.rest_to) == Unit::of(self.rest_to);
+        stored.iter().rfind(covers).filter(|old| old.packs && self.after.is_none())
     }
 
     /// Returns the rule that covers an account. `rules` are ordered by their beginnings.
@@ -160,7 +197,8 @@ pub struct Refill {
     /// its periods, also in another zone, and a new refill counts from the beginning of today.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub start_ms: Option<u64>,
-    /// True if a source that has too little pays what it has. Otherwise it pays when it has enough.
+    /// True if a source that has too little pays what it has. Otherwise it pays when it has enough. To keep this
+    /// and the zone in a change, start from the refill in the account's balance.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub up_to: bool,
     /// The time from which the next refill is due, in milliseconds since 1970. The home sets it.

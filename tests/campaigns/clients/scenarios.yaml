@@ -437,6 +437,12 @@ an account is refilled:
   - {stop_refill: {account: plan-$n, reference: $n-3}, at: solo, expect: {status: done}}
   - {<<: *refill, expect: *superseded}
 
+a changed refill keeps up_to:
+  - {open_account: {account: cap-$n, reference: $n-1}, at: solo, expect: {status: done}}
+  - {set_refill: {account: cap-$n, amount: 1, source: solo, every: day, up_to: true, reference: $n-2}, at: solo, expect: {status: done}}
+  - {set_refill: {account: cap-$n, amount: 2, source: solo, every: day, reference: $n-3}, at: solo, expect: {status: done}}
+  - {get: {path: /v1/accounts/cap-$n, query: {read: fresh}}, at: solo, expect: {refill: {total: 2, up_to: true}}}
+
 a call waits for settlement beyond one attempt:
   - *sell
   - pay: {<<: *sale, wait: settled}

@@ -147,12 +147,12 @@ test('downloads, forms and messages', async (test) => {
 
         await fill(page, { 'Unspent funds go to': 'cash@A' });
         await press(page, 'Set the rule');
-        await says(said, /The rule is set\..* Existing cards keep their dates, and those without one never expire/);
+        await says(said, /The rule is set\. Funds are swept 30 days .* Existing cards keep their dates, and those without one never expire/);
         assert.equal((await get(at, '/v1/accounts/gift-1@A')).expires_ms, undefined);
     });
 
     await test.test('no message names a field of the API', async () => {
-        const valid = { 'Accounts': 'gift-*', 'Expire after': '1y', 'Grace period': '1', 'Time zone': 'UTC', 'Unspent funds go to': 'cash@A' };
+        const valid = { 'Accounts': 'gift-*', 'Expire after': '1y', 'Grace period': '30', 'Time zone': 'UTC', 'Unspent funds go to': 'cash@A' };
         for (const [wrong, message] of [
             [{ 'Accounts': 'gift' }, /^Not doneWrite a prefix followed by a star/],
             [{ 'Expire after': 'soon' }, /^Not doneWrite a number of days/],

@@ -264,7 +264,7 @@ test('a rule with packs keeps them, and their dates are not those of the account
     await page.getByLabel('renews').check();
     await setRule({ 'Expire after': '1y' }, 'but not both');
     await page.getByLabel('renews').uncheck();
-    await setRule({}, 'after a pack expires');
+    await setRule({}, '1 day after a pack expires');
     await pay('treasury@hq', 'packs-ann@hq', 500, { open: true });
 
     await page.reload();

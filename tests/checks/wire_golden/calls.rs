@@ -107,7 +107,7 @@ fn asks() -> Vec<Example> {
         Upgrade: "call.upgrade" => CallBody::Upgrade { without: [node("C")].into(), within_ms: 10_000 },
         Unit: "call.unit" => CallBody::Unit { unit: "EUR:2".parse().unwrap(), within_ms: 10_000 },
         FurtherUnit: "call.further_unit" => CallBody::FurtherUnit { further: points(), within_ms: 10_000 },
-        Expiry: "call.expiry" => CallBody::Expiry { rule: ExpiryRule::new("gift-", account("A")), within_ms: 10_000 },
+        Expiry: "call.expiry" => CallBody::Expiry { rule: expiry_rule(), within_ms: 10_000 },
         Schedule: "call.schedule" => CallBody::Schedule {
             id: id('V'), account: account("gift-1@A"), schedule: Schedule::End(End::At(1_800_000_000_000)),
             opens: false, reference: "".into(), wait: Wait::Settled, within_ms: 5_000,
@@ -251,6 +251,12 @@ fn journal_page() -> JournalPage {
     });
     page.next = Some(JournalCursor::default());
     page
+}
+
+fn expiry_rule() -> ExpiryRule {
+    let mut rule = ExpiryRule::new("gift-", account("A"));
+    rule.grace_ms = 86_400_000;
+    rule
 }
 
 fn debts_page() -> DebtsPage {

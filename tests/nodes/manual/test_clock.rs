@@ -21,7 +21,7 @@ async fn results_after(setup: &str, script: &str) -> Vec<Value> {
 
 #[tokio::test]
 async fn a_jump_ends_holds_and_sweeps_cards_before_it_returns() {
-    let setup = "open breakage@A; expiry --for 'gift-*' --after 20d --rest-to breakage@A; A B 1 settled; \
+    let setup = "open breakage@A; expiry --for 'gift-*' --after 20d --grace 1d --rest-to breakage@A; A B 1 settled; \
         transfer A gift-7@A 50 --open --wait settled; transfer gift-7@A B 5 --at B; hold gift-7@A C 10 --at C";
     let script = "advance 19d; balance breakage@A; holds C; advance 3d; balance breakage@A";
     let [early, before, holds, late, after] = &results_after(setup, script).await[..] else { panic!() };
@@ -29,6 +29,15 @@ async fn a_jump_ends_holds_and_sweeps_cards_before_it_returns() {
     assert_eq!((&early["offset_ms"], &late["offset_ms"]), (&json!(19 * DAY_MS), &json!(22 * DAY_MS)));
     assert_eq!((&before["settled"], &holds["holds"]), (&json!(0), &json!([])));
     assert_eq!((&after["settled"], &late["blocked"]), (&json!(45), &json!([])));
+}
+
+#[tokio::test]
+async fn a_card_that_an_offline_site_has_extended_keeps_its_money_through_a_weekend() {
+    let setup = "open breakage@A; expiry --for 'gift-*' --after 1d --rest-to breakage@A; \
+        transfer A gift-7@A 50 --open --wait settled; settle; partition C; \
+        expire gift-7@A --on 2999-03-31 --at C --wait local; advance 4d; heal; advance 40d";
+    let [card] = &results_after(setup, "balance gift-7@A --read fresh").await[..] else { panic!() };
+    assert_eq!(card["can_spend"], 50, "{card}");
 }
 
 #[tokio::test]
@@ -76,7 +85,7 @@ async fn without_a_quorum_only_the_time_moves() {
 
 #[tokio::test]
 async fn a_sweep_that_has_waited_for_a_site_is_made_right_after_it_is_back() {
-    let setup = "open rest@A; expiry --for 'gift-*' --after 30d --renew --rest-to rest@A; \
+    let setup = "open rest@A; expiry --for 'gift-*' --after 30d --renew --grace 1d --rest-to rest@A; \
         transfer A gift-7@A 50 --open --wait settled; partition C";
     let script = "advance 40d; heal; advance 0s; balance rest@A";
     let [offline, _, healed, rest] = &results_after(setup, script).await[..] else { panic!() };

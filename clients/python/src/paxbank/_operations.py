@@ -239,12 +239,13 @@ class Operations(ABC, Generic[P, C]):
         start: datetime | None = None,
         next: datetime | None = None,
         zone: str | None = None,
-        up_to: bool = False,
+        up_to: bool | None = None,
         **options: Unpack[ChangeOptions],
     ) -> C:
         """Tops an account up to `amount` in each period, of which one begins at `start`.
 
-        A new refill is paid at once, and a changed one in the next period, unless `next` sets that time.
+        A new refill is paid at once, and a changed one in the next period, unless `next` sets that time. A change
+        keeps the `start`, `zone` and `up_to` that it omits.
 
         Pass `zone`, such as "Europe/Berlin", because the time zones of `start` and `next` are not sent. Without it, a
         new refill follows the calendar of UTC, in which 1 March in Berlin begins on the last day of February. A

@@ -20,7 +20,7 @@ use crate::output::json::RuleJson;
 use crate::output::render::rule_text;
 use crate::types::AccountId;
 use crate::types::shell::option;
-use crate::types::time::{duration_text, parse_duration};
+use crate::types::time::parse_duration;
 
 const EXAMPLES: &str = "Examples:
   paxbank expiry                                            shows the rules
@@ -33,8 +33,8 @@ const EXAMPLES: &str = "Examples:
 const NOTES: &str = "\
 When an account has expired, a sweep moves its remaining funds to the account in --rest-to. A rule covers only
 accounts in the unit of that account. If several rules cover an account, the one with the longest prefix applies. A
-new rule with the same --for replaces the old one, but existing accounts keep their expiry dates. If the change omits
-a setting that is not at its default, the command asks before it resets that setting, and a script needs --yes.
+new rule with the same --for replaces the old one, but existing accounts keep their expiry dates. A change without
+--grace keeps the grace period. Before it resets any other omitted setting, the command asks, and a script needs --yes.
 
 With --renew, a site extends a card with each top-up, even while it is offline. The sweep of such a card therefore
 waits until every site has been online since the card expired.
@@ -72,7 +72,8 @@ pub(in crate::cli) struct SetRule {
     /// Give each load of a new account its own expiry date, and spend the earliest credits first.
     #[arg(long, requires = "after", conflicts_with = "renew")]
     packs: bool,
-    /// The grace period between an account's expiry and the sweep of its funds, such as 0s, 12h or 30d [default: 1d].
+    /// The grace period between an account's expiry and the sweep of its funds, such as 0s or 12h [default: that of
+    /// the present rule, or else 30d, or 1d with --packs].
     #[arg(long, value_name = "TIME", requires = "accounts", value_parser = parse_duration)]
     grace: Option<Duration>,
     /// Correct the sweeps, expiry dates and refills that a wrong clock or a long outage has affected.
@@ -114,6 +115,7 @@ impl SetRule {
 
         let mut left = self.deadline.start();
         let old_rules = unless_interrupted(client.expiry_rules(left()), "Nothing was changed.").await?;
+        let rule = rule.completed(&old_rules);
         let is_given = |setting| self.is_given(setting);
         if let Some(resets) = client.rule_resets(&old_rules, &rule, is_given, left() / 2).await {
             confirm_resets(&resets, consent)?;
@@ -168,7 +170,6 @@ impl SetRule {
         match setting {
             RuleSetting::After => self.after.is_some(),
             RuleSetting::Zone => self.zone.is_given(),
-            RuleSetting::Grace => self.grace.is_some(),
             RuleSetting::Renew => self.renew,
             RuleSetting::Packs => self.packs,
         }
@@ -192,7 +193,6 @@ fn confirm_resets(resets: &RuleResets<'_>, consent: Consent) -> Result<(), Comma
     let flag = |setting: &RuleSetting| match setting {
         RuleSetting::After => old.after.map(|term| option("after", term)).unwrap_or_default(),
         RuleSetting::Zone => option("zone", &old.zone),
-        RuleSetting::Grace => option("grace", duration_text(Duration::from_millis(old.grace_ms))),
         RuleSetting::Renew => "--renew".to_owned(),
         RuleSetting::Packs => "--packs".to_owned(),
     };

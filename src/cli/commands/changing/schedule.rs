@@ -41,8 +41,8 @@ const REFILL_EXAMPLES: &str = "Examples:
 
 const REFILL_NOTES: &str = "\
 The first refill is made immediately. A change takes effect in the next period, because no period is paid twice. Use
---next to choose another time in either case. A changed refill keeps its time zone and start, unless you give new
-ones. The next due time is printed on stderr, and by paxbank balance.
+--next to choose another time in either case. A changed refill keeps its time zone, its start and --up-to, unless
+you give new ones. The next due time is printed on stderr, and by paxbank balance.
 
 A monthly or yearly refill needs --zone if the offset in --start or --next puts that time on another date.
 
@@ -91,9 +91,9 @@ pub(in crate::cli) struct SetRefill {
     /// The date or time of the next refill, at most one period ahead. Without --start, a period starts then.
     #[arg(long, value_name = "DAY", value_parser = moment)]
     next: Option<Moment>,
-    /// If the payer has insufficient funds, pay as much as it has.
-    #[arg(long)]
-    up_to: bool,
+    /// If the payer has insufficient funds, pay as much as it has. --up-to=false ends that.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    up_to: Option<bool>,
     /// Stop the refills. The account keeps its balance.
     #[arg(long, conflicts_with_all = ["to", "from", "every", "start", "next", "up_to"])]
     stop: bool,
@@ -183,7 +183,7 @@ impl SetRefill {
         refill.zone = zone.bank_name()?;
         refill.start_ms = self.start.as_ref().map(|start| zone.of(start).0);
         refill.wanted_next_ms = self.next.as_ref().map(|next| zone.of(next).0);
-        refill.up_to = self.up_to;
+        refill.up_to = self.up_to.unwrap_or(old.as_ref().is_some_and(|old| old.up_to));
         if matches!(every, Period::Month | Period::Year) {
             check_date("start", self.start.as_ref(), &zone, self.zone.is_given())?;
             check_date("next", self.next.as_ref(), &zone, self.zone.is_given())?;
@@ -238,8 +238,7 @@ fn earlier_refill_text(account: AccountId, refill: &Refill, paid_until_ms: u64, 
     let command = command.option("from", refill.source).option("every", refill.every.name());
     let paid_until = zone.text(paid_until_ms);
     let day = paid_until.trim_end_matches(" 00:00:00");
-    let up_to = if refill.up_to { " --up-to" } else { "" };
-    format!(". The old period is paid until {day}. To go on from there: {}{up_to}", command.option("next", day))
+    format!(". The old period is paid until {day}. To go on from there: {}", command.option("next", day))
 }
 
 impl ChangeArgs {

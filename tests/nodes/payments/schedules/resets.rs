@@ -1,12 +1,15 @@
-//! Tests that a change of an expiry rule resets no setting that it merely omits.
+//! Tests that a change of an expiry rule or a refill resets no setting that it merely omits.
 
+use paxos_banking::client::ExpiryRule;
 use serde_json::{Value, json};
 
 use super::run_all;
-use crate::common::bank::{Bank, Stores};
+use crate::common::bank::{Bank, Stores, account};
 use crate::common::commands::{ends, succeeds};
+use crate::common::process::PATIENCE;
 
 const GIFTS: &str = "expiry --for gift-* --rest-to C";
+const DAY_MS: u64 = 86_400_000;
 
 async fn rules(bank: &Bank) -> Value {
     bank.settled().await;
@@ -22,7 +25,6 @@ async fn a_command_that_omits_a_stored_setting_stops_and_names_its_flag() {
     let before = rules(&bank).await;
 
     for (given, advice) in [
-        ("--after 5y --zone Europe/Berlin --renew", "add --grace 30days."),
         ("--after 5y --grace 30d --renew", "add --zone Europe/Berlin."),
         ("--zone Europe/Berlin --grace 7d", "add --after '3 years' --renew."),
     ] {
@@ -35,6 +37,71 @@ async fn a_command_that_omits_a_stored_setting_stops_and_names_its_flag() {
     run_all(&bank, &[&format!("{GIFTS} --after 3y --renew --zone UTC --grace 1d")]).await;
     run_all(&bank, &[&format!("{GIFTS} --after 5y --renew"), &format!("{GIFTS} --yes")]).await;
     assert_eq!(rules(&bank).await[0]["after"], Value::Null);
+}
+
+#[tokio::test]
+async fn a_new_rule_gets_30_days_of_grace_unless_it_has_packs_and_a_change_keeps_its_own() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    let commands = [
+        "expiry --for a-* --rest-to C",
+        "expiry --for b-* --rest-to C --after 1y --packs",
+        "expiry --for c-* --rest-to C --after 1y --grace 1d",
+        "expiry --for c-* --rest-to C --after 2y",
+        "expiry --for d-* --rest-to C --grace 2d",
+    ];
+    run_all(&bank, &commands).await;
+
+    for (prefix, packs) in [("d-", false), ("e-", false), ("f-", true)] {
+        let mut rule = ExpiryRule::new(prefix, account("C"));
+        rule.after = Some("1y".parse().unwrap());
+        rule.packs = packs;
+        bank.client().set_expiry_rule(rule, PATIENCE).await.unwrap();
+    }
+
+    let rules = rules(&bank).await;
+    let days: Vec<_> =
+        rules.as_array().unwrap().iter().map(|rule| rule["grace_ms"].as_u64().unwrap() / DAY_MS).collect();
+    assert_eq!(days, [30, 1, 1, 2, 30, 1]);
+}
+
+#[cfg(feature = "http")]
+#[tokio::test]
+async fn a_changed_refill_keeps_up_to_until_that_is_ended() {
+    use crate::http::requests::{Http, bank};
+
+    let bank = bank(1_000, &["A"]).await;
+    let http = Http::of(&bank, "A").await;
+    let refill = |flags: &str| format!("refill cap@A --from A --every day {flags}");
+    let terms = async || {
+        let refill = succeeds(&bank, "balance cap@A").await["refill"].take();
+        (refill["total"].as_u64().unwrap(), refill["up_to"] == true)
+    };
+
+    let first = refill("--to 20 --reference first");
+    run_all(&bank, &["open cap@A", &first, &refill("--to 20 --up-to"), &refill("--to 30")]).await;
+    assert_eq!(terms().await, (30, true));
+
+    // A late retry is no conflict, although the setting that it omits has changed.
+    run_all(&bank, &[&first]).await;
+    assert_eq!(terms().await, (30, true));
+
+    let mut change = json!({ "total": 40, "from": "A", "every": "day", "zone": "UTC" });
+    assert_eq!(http.post("/v1/accounts/cap@A/refill", &change).await.0, 200);
+    assert_eq!(terms().await, (40, true));
+
+    for (total, flags) in [(40, ""), (50, "--update --yes")] {
+        let import =
+            format!("echo 'account,refill to,refill every\ncap@A,{total},day' | paxbank open - --from A {flags}");
+        let output = bank.shell(&import).await;
+        assert!(output.status.success(), "{output:?}");
+        assert_eq!(terms().await, (total, true));
+    }
+
+    change["up_to"] = false.into();
+    assert_eq!(http.post("/v1/accounts/cap@A/refill", &change).await.0, 200);
+    assert_eq!(terms().await, (40, false));
+    run_all(&bank, &[&refill("--to 60 --up-to"), &refill("--to 60 --up-to=false")]).await;
+    assert_eq!(terms().await, (60, false));
 }
 
 #[tokio::test]
@@ -64,18 +131,21 @@ async fn a_request_must_repeat_each_stored_setting_or_reset_it_with_null_or_fals
     }
     let before = rules(&bank).await;
 
-    for fields in [&["zone"][..], &["grace_ms"], &["renew"], &["after", "renew"]] {
+    for fields in [&["zone"][..], &["renew"], &["after", "renew"]] {
         let mut partial = whole.clone();
         partial.as_object_mut().unwrap().retain(|name, _| !fields.contains(&name.as_str()));
         let (status, answer) = http.post("/v1/expiry", &partial).await;
         assert!(status == 400 && answer.to_string().contains(&fields.join(", ")), "{status} {answer}");
     }
+    let mut without_grace = whole.clone();
+    without_grace.as_object_mut().unwrap().remove("grace_ms");
+    assert_eq!(http.post("/v1/expiry", &without_grace).await.0, 200);
     assert_eq!(rules(&bank).await, before);
 
     let reset =
         json!({ "accounts": "gift-*", "rest_to": "C", "after": null, "zone": null, "grace_ms": null, "renew": false });
     assert_eq!(http.post("/v1/expiry", &reset).await.0, 200);
     let rule = rules(&bank).await[0].take();
-    assert_eq!(json!([rule["after"], rule["zone"], rule["grace_ms"]]), json!([null, "UTC", 86_400_000]));
+    assert_eq!(json!([rule["after"], rule["zone"], rule["grace_ms"]]), json!([null, "UTC", 30 * DAY_MS]));
     assert_ne!(rule["renew"], true);
 }

@@ -191,8 +191,12 @@ impl TableOpener {
         let Some(schedule) = self.schedules.get(&account) else { return Ok(()) };
         let Differences { refill: differs, .. } = present.map(|present| schedule.compare(present)).unwrap_or_default();
         let has_refill = present.is_some_and(|present| present.refill.is_some());
-        let order =
-            schedule.refill.clone().map_or(Order::stop_refill(account), |refill| Order::refill(account, refill));
+        // A table has no column for `up_to`, so the account keeps that setting.
+        let up_to = present.and_then(|present| present.refill.as_ref()).is_some_and(|refill| refill.up_to);
+        let order = match schedule.refill.clone() {
+            Some(refill) => Order::refill(account, Refill { up_to, ..refill }),
+            None => Order::stop_refill(account),
+        };
         let mut is_set = false;
         if schedule.refill.is_some() && !(has_refill && differs) {
             let once = order.clone().reference(&fit_reference(&format!("refill {account}")));

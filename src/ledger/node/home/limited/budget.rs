@@ -256,7 +256,10 @@ mod tests {
         const END_MS: u64 = 1_800_000_000_000;
         Sites::run(&[("gift@A", 30), ("rest@C", 0), ("new@C", 0)], |sites| {
             sites.change("A", Change::Level(LEVEL_WITH_SCHEDULES));
-            sites.change("A", Change::Expiry(ExpiryRule::new("gift", account("rest@C"))));
+            sites.change(
+                "A",
+                Change::Expiry(ExpiryRule { grace_ms: 86_400_000, ..ExpiryRule::new("gift", account("rest@C")) }),
+            );
             let order = AccountOrder::new((1.into(), account("gift@A"), None), Wait::Local, Details::default());
             sites.at("A").execute(1, &Order::Account(order.scheduling(Schedule::End(End::At(END_MS)), false).into()));
             sites.settle(&["A"]);
@@ -303,7 +306,15 @@ mod tests {
         Sites::run(&[("cash@B", 30), ("rest@C", 0)], |sites| {
             let after = Some(Term::new(1, Period::Day));
             sites.change("B", Change::Level(LEVEL_WITH_PACKS));
-            sites.change("B", Change::Expiry(ExpiryRule { after, packs: true, ..ExpiryRule::new("packs-", rest) }));
+            sites.change(
+                "B",
+                Change::Expiry(ExpiryRule {
+                    after,
+                    packs: true,
+                    grace_ms: 86_400_000,
+                    ..ExpiryRule::new("packs-", rest)
+                }),
+            );
             sites.at("B").open(ticket(0), Opening { id: 1.into(), account: ann, wait: Wait::Local });
             sites.settle(&["B"]);
 
