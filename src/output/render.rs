@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 #[doc(hidden)]
 pub use reasons::refusal_text;
-pub(crate) use reasons::{explain_refusal, new_ids_advice, no_quorum_text, obstacle_text};
+pub(crate) use reasons::{EXTEND_ADVICE, explain_refusal, new_ids_advice, no_quorum_text, obstacle_text};
 #[cfg(feature = "cli")]
 pub(crate) use schedules::{packs_text, refill_text, rule_text};
 #[doc(hidden)]

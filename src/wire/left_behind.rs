@@ -23,7 +23,7 @@ pub struct SiteRemains {
     pub height: Height,
     /// The accounts and parts of the site that are frozen or closed.
     pub frozen: Vec<AccountId>,
-    /// The successors that these freezes name. Money follows them again once the site's limits are deleted (T6).
+    /// The successors that these freezes name. Money follows them only after a confirmation (T6).
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub successors: BTreeMap<AccountId, AccountId>,
     /// The open holds on its accounts and parts.

@@ -10,7 +10,7 @@ use super::last_heard::LastHeard;
 use super::members::PeerStatuses;
 use super::remarks::Conditions;
 use super::welcome::homes;
-use crate::ledger::{DueWork, ExpiryRule, SiteAllowance, Totals, Voters};
+use crate::ledger::{DueWork, ExpiryRule, SiteAllowance, Totals, Unresolved, Voters};
 use crate::types::text;
 use crate::types::{AccountId, Amount, Ballot, FurtherUnit, Hash, Height, NodeId, Unit, UnitTable};
 
@@ -222,6 +222,8 @@ pub struct Levels {
     /// True if the bank has a rule for packs, or a pack account.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(crate) has_packs: bool,
+    #[serde(default, skip_serializing_if = "Unresolved::is_empty")]
+    pub(crate) unresolved: Unresolved,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) conditions: Option<Conditions>,
     /// The time before which the node's chain has all entries of a site, for each site where that is known (V11).
@@ -249,6 +251,7 @@ impl Levels {
             expiry_rules: Vec::new(),
             due: DueWork::default(),
             has_packs: false,
+            unresolved: Unresolved::default(),
             conditions: None,
             settled_before_ms: BTreeMap::new(),
         }

@@ -12,7 +12,7 @@ use super::LedgerActor;
 use crate::actors::message::{AdminCommand, ChangeBank, Collected};
 use crate::ledger::bank::schedules::ExpiryRuleError;
 use crate::ledger::effect::Effect;
-use crate::ledger::{Change, DueWork, ExpiryRule, Home, HomeAction, Ticket};
+use crate::ledger::{Change, DueWork, ExpiryRule, Home, HomeAction, Ticket, Unresolved};
 
 /// Like `ChangeBank`, for a change that the caller has built.
 #[derive(Debug, ActixMessage)]
@@ -58,6 +58,7 @@ pub(crate) struct KnownSchedules {
     pub(crate) rules: Vec<ExpiryRule>,
     pub(crate) due: DueWork,
     pub(crate) has_packs: bool,
+    pub(crate) unresolved: Unresolved,
 }
 
 impl Handler<ChangeBank> for LedgerActor {
@@ -122,7 +123,12 @@ impl Handler<ReadSchedules> for LedgerActor {
         self.update_time();
         let bank = self.core.bank();
         let rules = bank.expiry_rules().to_vec();
-        MessageResult(KnownSchedules { rules, due: self.core.due_work(), has_packs: bank.has_packs() })
+        MessageResult(KnownSchedules {
+            rules,
+            due: self.core.due_work(),
+            has_packs: bank.has_packs(),
+            unresolved: self.core.unresolved(),
+        })
     }
 }
 

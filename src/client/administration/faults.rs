@@ -34,6 +34,7 @@ pub(crate) enum Fault {
     LimitReached,
     LimitsMissing,
     ForwardingWaits,
+    ReplacedTwice,
     DueWorkLate,
     DueWorkFails,
     MistimedAccounts,

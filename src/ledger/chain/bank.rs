@@ -20,12 +20,14 @@ use crate::types::{AccountId, Amount, Hash, Height, NodeId, Seq, TransferId, Uni
 
 mod fault;
 mod money;
+pub(in crate::ledger) mod namings;
 pub(crate) mod packs;
 mod restoration;
 pub(crate) mod schedules;
 mod trial;
 
 pub use fault::{BlockFault, EntryFault};
+use namings::Namings;
 use packs::PackEvent;
 use schedules::{ExpiryRules, ScheduleEvent, Schedules};
 pub(in crate::ledger) use trial::Trial;
@@ -48,6 +50,7 @@ pub struct Bank {
     newest_ids: IgnoredInEq<BTreeMap<NodeId, TransferId>>,
     /// The time of the first entry of the chain, or of the first that an older checkpoint shows.
     first_entry_ms: IgnoredInEq<Option<u64>>,
+    namings: IgnoredInEq<Namings>,
 }
 
 /// The effects of a block that [`Bank::check`] has accepted. [`Bank::advance`] applies them.
@@ -97,6 +100,7 @@ impl Bank {
             schedules: Schedules::default(),
             newest_ids: IgnoredInEq::default(),
             first_entry_ms: IgnoredInEq::default(),
+            namings: IgnoredInEq::default(),
         }
     }
 
@@ -110,9 +114,20 @@ impl Bank {
         (rules, members, marks): (Rules, Members, Encumbrances),
         schedules: Schedules,
     ) -> Self {
-        let newest_ids = IgnoredInEq::default();
-        let first_entry_ms = IgnoredInEq::default();
-        Self { height, tip, state, balances, watermarks, rules, members, marks, schedules, newest_ids, first_entry_ms }
+        Self {
+            height,
+            tip,
+            state,
+            balances,
+            watermarks,
+            rules,
+            members,
+            marks,
+            schedules,
+            newest_ids: IgnoredInEq::default(),
+            first_entry_ms: IgnoredInEq::default(),
+            namings: IgnoredInEq::default(),
+        }
     }
 
     /// Returns the height of the last applied block.
@@ -209,9 +224,10 @@ impl Bank {
         Self { newest_ids: IgnoredInEq(newest_ids), ..self }
     }
 
-    /// Updates the greatest known ids from a block. The block may be older than this state.
+    /// Updates the greatest known ids, and the other facts that no hash covers. The block may be older than this state.
     pub(crate) fn learn_ids(&mut self, block: &Block) {
         self.learn_first_entry(block);
+        self.learn_namings(block);
         for (run, summary) in block.summaries() {
             let newest = self.newest_ids.0.entry(run.origin).or_insert(0_u128.into());
             *newest = summary.greatest_id.max(*newest);

@@ -164,8 +164,8 @@ fn is_founder(joined: &Height) -> bool {
     *joined == Height(0)
 }
 
-fn has_no_heights(heights: &IgnoredInEq<BTreeMap<NodeId, Height>>) -> bool {
-    heights.0.is_empty()
+fn has_no_nodes<T>(by_node: &IgnoredInEq<BTreeMap<NodeId, T>>) -> bool {
+    by_node.0.is_empty()
 }
 
 /// The store of one node, as the chain records it.
@@ -233,8 +233,11 @@ pub struct Members {
     #[serde(default, skip_serializing_if = "Option::is_none")]
     restored: Option<LastRestore>,
     /// The heights at which nodes have left a bank with named voters. Checkpoints of earlier releases lack them.
-    #[serde(default, skip_serializing_if = "has_no_heights")]
+    #[serde(default, skip_serializing_if = "has_no_nodes")]
     left_at: IgnoredInEq<BTreeMap<NodeId, Height>>,
+    /// Whether a node was a shop when it left, or when a restore ended its store. Earlier releases did not record that.
+    #[serde(default, skip_serializing_if = "has_no_nodes")]
+    was_shop: IgnoredInEq<BTreeMap<NodeId, bool>>,
 }
 
 /// The new home of the accounts of a node that has left (R18).
@@ -306,6 +309,20 @@ impl Members {
     pub(crate) fn last_block_for(&self, node: NodeId) -> Option<Height> {
         self.voters().and(self.heirs.get(&node))?;
         Some(self.left_at.0.get(&node).copied().unwrap_or(self.changed))
+    }
+
+    /// Returns true if a node has left the bank as a shop, whose server may have been stolen (T6).
+    pub(crate) fn is_removed_shop(&self, node: NodeId) -> bool {
+        // Without a record, an invited shop is known by having joined without an address.
+        let looks_invited = || {
+            let has_only_dialled = |member: &Member| member.joined > Height(0) && member.address.is_none();
+            self.voters().is_some() && self.nodes.get(&node).is_some_and(has_only_dialled)
+        };
+        self.heirs.contains_key(&node) && self.was_shop.0.get(&node).copied().unwrap_or_else(looks_invited)
+    }
+
+    fn is_shop(&self, node: NodeId) -> bool {
+        self.voters().is_some_and(|voters| !voters.contains(&node))
     }
 
     /// Returns the present home of the accounts named `...@node`: the node itself, or its heir if it has left.
@@ -380,6 +397,13 @@ impl Members {
         next.voteless = None;
         next.voters.remove(&change.node);
         next.left_at.0.extend(self.voters().map(|_| (change.node, height)));
+
+        // A voter that has not come back after a restore has never served as a shop.
+        let has_ended = self.nodes.get(&change.node).is_some_and(|member| member.incarnation == ENDED_STORE);
+        if !has_ended || !self.was_shop.0.contains_key(&change.node) {
+            next.was_shop.0.insert(change.node, self.is_shop(change.node));
+        }
+
         let node = change.heir;
         let above = change.horizon;
         next.heirs.insert(change.node, Heir { node, above });
@@ -504,6 +528,27 @@ mod tests {
         let without_b = without_c.after_removal(&remove("B", "A", 9), Height(10));
         assert_eq!(["A", "B", "C"].map(|name| without_b.home_of(node(name))), [node("A"); 3]);
         assert_eq!(without_b.heirs()[&node("C")].above, 9.into(), "B had decided for its accounts, too");
+    }
+
+    #[test]
+    fn t6_only_a_node_without_a_vote_leaves_as_a_shop() {
+        let remove = |members: &Members, name: &str| {
+            members.after_removal(&Removal::new(node(name), node("A"), 7.into(), BTreeMap::new()), Height(20))
+        };
+        let mut members = Members::default();
+        for (name, store) in [("early", 4), ("voter", 5), ("shop", 6)] {
+            members.record_addition(&Addition::new(node(name), Incarnation(store), BTreeMap::new()), Height(store));
+        }
+        members = remove(&members, "early");
+        members.voters = ["A", "B", "voter"].map(node).into();
+        assert!(!members.is_removed_shop(node("shop")));
+
+        let names = ["early", "voter", "B", "shop", "C"];
+        members = names[1..].iter().fold(members, |members, name| remove(&members, name));
+        assert_eq!(names.map(|name| members.is_removed_shop(node(name))), [false, false, false, true, true]);
+
+        members.was_shop.0.clear();
+        assert_eq!(["B", "shop"].map(|name| members.is_removed_shop(node(name))), [false, true], "an older checkpoint");
     }
 
     #[test]

@@ -117,6 +117,8 @@ pub struct Encumbrances {
     successors: BTreeMap<(AccountId, AccountId), AccountId>,
     /// The parts in `successors`, by the account that they name.
     by_successor: BTreeSet<(AccountId, AccountId)>,
+    /// The replaced accounts whose parts name different successors.
+    contested: BTreeSet<AccountId>,
     /// The holds of 0, with which sites claim payments for a refund (C7).
     claims: BTreeSet<HoldId>,
     debts: Debts,
@@ -156,6 +158,13 @@ impl Encumbrances {
         if let Some(successor) = successor {
             self.successors.insert(key, successor);
             self.by_successor.insert((successor.whole(), part));
+        }
+
+        let named: BTreeSet<_> = self.successors_of(part).map(|(_, successor)| successor.whole()).collect();
+        if named.len() > 1 {
+            self.contested.insert(part.whole());
+        } else {
+            self.contested.remove(&part.whole());
         }
     }
 
@@ -245,6 +254,11 @@ impl Encumbrances {
         let whole = account.whole();
         let own = self.successors.range((whole, AccountId::FIRST)..).take_while(move |((of, _), _)| *of == whole);
         own.map(|((_, part), successor)| (*part, *successor))
+    }
+
+    /// Returns the replaced accounts whose parts name different successors.
+    pub(in crate::ledger) fn contested(&self) -> impl Iterator<Item = AccountId> {
+        self.contested.iter().copied()
     }
 
     /// Returns the parts whose freezes name an account as their successor.

@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use super::memory::Memory;
 use super::settled_at::SettledAt;
 use crate::ledger::chain::accounts::AccountsBuilder;
+use crate::ledger::chain::bank::namings::Naming;
 use crate::ledger::chain::bank::packs::Loads;
 use crate::ledger::chain::bank::schedules::{EndRecord, ExpiryRules, Schedules};
 use crate::ledger::chain::bank::{Bank, Rules};
@@ -27,6 +28,7 @@ use crate::ledger::entries::encumbrances::{AccountEvent, Held, HoldId};
 use crate::ledger::entries::entry::{AccountState, Operation};
 use crate::ledger::entries::level::{self, LEVEL_FIRST, LEVEL_NEWEST, LEVEL_WITH_UNIT};
 use crate::ledger::entries::schedule::{ExpiryRule, Refill};
+use crate::ledger::ignored_in_eq::IgnoredInEq;
 use crate::types::{AccountId, Amount, FurtherUnit, Hash, Height, NodeId, Seq, TransferId, Unit};
 pub use saving::Saving;
 
@@ -112,6 +114,13 @@ pub struct Checkpoint {
     /// The greatest id that each origin has settled, for the horizon of a lost store (R16).
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub newest_ids: Vec<(NodeId, TransferId)>,
+    /// The first naming of each successor (C10). Checkpoints of earlier releases lack them.
+    #[serde(default, skip_serializing_if = "has_no_namings")]
+    pub(in crate::ledger) namings: IgnoredInEq<Vec<Naming>>,
+}
+
+fn has_no_namings(namings: &IgnoredInEq<Vec<Naming>>) -> bool {
+    namings.0.is_empty()
 }
 
 impl CheckpointAt {
@@ -154,6 +163,7 @@ impl Checkpoint {
             refills: Vec::new(),
             packs: Vec::new(),
             newest_ids: Vec::new(),
+            namings: IgnoredInEq::default(),
         }
     }
 
@@ -184,6 +194,7 @@ impl Checkpoint {
             refills,
             packs,
             newest_ids,
+            namings,
         } = part;
         if at != self.at {
             return Err(format!("it is a part of the checkpoint at height {}, not {}", at.height, self.at.height));
@@ -202,6 +213,7 @@ impl Checkpoint {
         self.refills.extend(refills);
         self.packs.extend(packs);
         self.newest_ids.extend(newest_ids);
+        self.namings.0.extend(namings.0);
         Ok(())
     }
 
@@ -293,7 +305,8 @@ impl Checkpoint {
             (rules, members.clone(), marks),
             schedules,
         );
-        Ok(bank.with_first_entry_ms(first_entry_ms).with_newest_ids(self.newest_ids.iter().copied().collect()))
+        let bank = bank.with_first_entry_ms(first_entry_ms).with_namings(&self.namings.0);
+        Ok(bank.with_newest_ids(self.newest_ids.iter().copied().collect()))
     }
 
     /// Returns which blocks hold the node's own entries, up to the tail.

@@ -1,5 +1,6 @@
 //! Floats: the accounts out of which a site advances money (A5), and the list of what is owed to one.
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
@@ -156,6 +157,9 @@ pub struct DebtsPage {
     pub repaid: Amount,
     /// The debts of this page, ordered by the accounts that owe.
     pub debts: Vec<Debt>,
+    /// The amounts of these debts that their accounts cannot cover, and that no refill will.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub uncovered: BTreeMap<AccountId, Amount>,
     /// The account after which the next page begins; `None` on the last page.
     pub next: Option<AccountId>,
 }
@@ -174,6 +178,7 @@ impl DebtsPage {
             advanced: Amount::ZERO,
             repaid: Amount::ZERO,
             debts: Vec::new(),
+            uncovered: BTreeMap::new(),
             next: None,
         }
     }

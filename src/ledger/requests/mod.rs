@@ -24,4 +24,5 @@ pub(crate) mod request;
 pub(crate) mod same_request;
 pub(super) mod site_limits;
 pub(crate) mod split;
+pub(super) mod unresolved;
 pub(super) mod whole_balance;

@@ -74,10 +74,25 @@ pub(crate) struct DebtJson {
     amount: Amount,
     /// `amount` as a text.
     amount_text: Digits,
+    /// The amount that the account cannot cover, and that no refill will. Absent if the site will collect the debt.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    uncovered: Option<Amount>,
+    /// `uncovered` as a text.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    uncovered_text: Option<Digits>,
 }
 
-impl From<&Debt> for DebtJson {
-    fn from(&Debt { account, amount, .. }: &Debt) -> Self {
-        Self { account: account.whole(), part: account, amount, amount_text: Digits(amount) }
+impl DebtJson {
+    /// Returns one of the debts of a page.
+    pub(crate) fn new(&Debt { account, amount, .. }: &Debt, page: &DebtsPage) -> Self {
+        let uncovered = page.uncovered.get(&account).copied();
+        Self {
+            account: account.whole(),
+            part: account,
+            amount,
+            amount_text: Digits(amount),
+            uncovered,
+            uncovered_text: uncovered.map(Digits),
+        }
     }
 }

@@ -18,6 +18,9 @@ pub fn refusal_text(grounds: &Grounds, unit: Unit) -> String {
     explain_refusal(grounds, &Outcome::Refused(grounds.clone()).into(), unit)
 }
 
+/// The advice for an account that has expired.
+pub(crate) const EXTEND_ADVICE: &str = "Extend it with paxbank expire.";
+
 /// Returns the message of a refusal, with all circumstances that its receipt reports. `unit` is that of the payer.
 pub(crate) fn explain_refusal(grounds: &Grounds, receipt: &Receipt, unit: Unit) -> String {
     let explanation = Explanation { refusal: grounds.refusal().clone(), spendable: grounds.spendable(), receipt, unit };
@@ -196,7 +199,7 @@ impl Explanation<'_> {
             .map_or_else(|| "The account".into(), |account| account.to_string());
         let last_day = payer.and_then(ReceiptAccount::valid_through);
         let last_day = last_day.map(|day| format!(" It was valid through {day}.")).unwrap_or_default();
-        format!("{account} has expired.{last_day} Extend it with paxbank expire.")
+        format!("{account} has expired.{last_day} {EXTEND_ADVICE}")
     }
 
     fn obstacle(&self) -> Option<String> {

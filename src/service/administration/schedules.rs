@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use crate::actors::ledger::{CheckExpiryRule, KnownSchedules, ReadSchedules, SetExpiryRule};
 use crate::actors::message::Collected;
-use crate::ledger::{AccountOrder, Action, ExpiryRule, LEVEL_WITH_SCHEDULES, Schedule};
+use crate::ledger::{AccountOrder, Action, ExpiryRule, LEVEL_WITH_ADVANCES, Schedule};
 use crate::service::patience::await_reply;
 use crate::service::paying::preparing::AwaitedSettlement;
 use crate::service::{Service, bad_call, stopped};
@@ -59,13 +59,14 @@ impl Service {
         }
     }
 
-    /// Adds the expiry rules and the due work to a status. A node that has stopped knows none.
+    /// Adds the expiry rules, the due work and the unresolved matters to a status. A node that has stopped knows none.
     pub(in crate::service) async fn with_schedules(&self, mut status: Status) -> Status {
-        if let Some(levels) = status.levels.as_mut().filter(|levels| levels.chain >= LEVEL_WITH_SCHEDULES) {
+        if let Some(levels) = status.levels.as_mut().filter(|levels| levels.chain >= LEVEL_WITH_ADVANCES) {
             let known = self.ports.schedules.send(ReadSchedules).await.unwrap_or_default();
             levels.expiry_rules = known.rules;
             levels.due = known.due;
             levels.has_packs = known.has_packs;
+            levels.unresolved = known.unresolved;
         }
         status
     }

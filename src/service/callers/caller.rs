@@ -180,6 +180,7 @@ impl Reads {
     fn filter_levels(&self, levels: &mut Levels) {
         levels.floats.retain(|float| self.may_read(*float));
         levels.due.retain_names(|account| self.may_read(account));
+        levels.unresolved.retain_names(|account| self.may_read(account));
         if !self.is_granted(|grants, _| grants.may_read_all() || grants.supply) {
             levels.total = None;
             for (_, total) in &mut levels.further_units {

@@ -256,7 +256,9 @@ async fn t6_money_follows_the_replacement_of_a_shop_only_within_its_limit() {
     office.edit("daily = [\"200\"]", "daily = 500");
     office.until(&has(210)).await;
 
-    office.ok("paxbank members remove north --heir A --stolen --yes --deadline 50s | grep 'Keep .site.north'").await;
+    office
+        .ok("paxbank members remove north --heir A --stolen --yes --deadline 50s | grep 'only after you repeat'")
+        .await;
     office.until("paxbank settle").await;
     office.ok(&format!("{}; {}", top_up(1), has(210))).await;
     office.until("paxbank doctor | grep 'no longer forwarded.*card-old@south'").await;

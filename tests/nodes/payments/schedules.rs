@@ -7,6 +7,7 @@ mod renewals;
 mod repair;
 mod resets;
 mod tables;
+mod unresolved;
 
 use std::time::Duration;
 

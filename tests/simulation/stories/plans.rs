@@ -226,11 +226,6 @@ impl ChainOfShops {
         assert_eq!(self.total(new).await, TOTAL, "C9, C10: {new} is swept after a replacement at {site}");
 
         let end = |chain: &Self| End::from(chain.shops.0.record.borrow().chain.tip().expires_ms(new));
-        if site == shop() {
-            assert_eq!(end(self), End::At(new_end_ms), "E2: a limited site has changed the date of {new}");
-            self.change(Order::replace(old, new)).await;
-            settle_all(&self.shops.0).await;
-        }
         assert_eq!(end(self), old_end, "C9, C10: the date of {new} after a replacement at {site}");
     }
 

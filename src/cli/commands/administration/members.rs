@@ -21,7 +21,7 @@ use crate::cli::signals::unless_interrupted;
 use crate::cli::{CommandFailure, Finished, Output, Report, remark};
 use crate::client::members::Departure;
 use crate::client::{Client, FromNode};
-use crate::types::shell::option;
+use crate::types::shell::{option, paxbank};
 use crate::types::text::followed_by;
 use crate::types::{Height, NodeId};
 use crate::wire::client::MemberStatus;
@@ -97,6 +97,8 @@ A running node stops approving payments, settles its log, and leaves. You can th
 yet, the command waits for it. If the node does not respond, its unsettled approvals are lost, but paxbank members
 lost can list them from its store. The node's name cannot be reused. Stop a limited site before you remove it.
 
+If a shop leaves with everything settled, the command confirms its card replacements, so use --stolen after a theft.
+
 Exit status: 0 the node has left, 2 usage error or the node stopped before it left, 3 timed out (safe to repeat), 130
 interrupted.";
 
@@ -154,19 +156,26 @@ impl Remove {
             ),
         };
         let mut human = format!("{gone} has left (from node {node} at height {told}). {rest}");
-        if report.allowance_of(gone).is_some() {
+        if report.is_orderly_for_shop(gone, departure) {
+            let confirming = client.confirm_replacements(gone, successor, self.deadline.deadline);
+            match unless_interrupted(confirming, &stopped_following(gone)).await {
+                Ok(failures) => human.extend(failures.into_iter().map(|(old, new)| {
+                    format!("\nThis replacement could not be confirmed: {}", paxbank("replace").arg(old).arg(new))
+                })),
+                Err(failure) => remark(followed_by(&failure.message, &stopped_following(gone))),
+            }
+        } else if report.is_shop(gone) {
             human = format!("{human}\n{}", stopped_following(gone));
         }
         Ok(Report { human, json: json!({ "removed": gone, "heir": successor, "height": told, "node": node }) }.into())
     }
 }
 
-/// Returns the advice about the lost cards that a limited site had replaced. Since it has left, money that reaches such
-/// a card is no longer passed on to the new one (T6).
+/// Returns the advice about the lost cards that a removed shop had replaced (T6).
 fn stopped_following(site: NodeId) -> String {
     format!(
-        "Money no longer follows the cards that {site} has replaced. To let it go on, delete [site.{site}] from the \
-         access file of the voters."
+        "Money follows the cards that {site} has replaced only after you repeat their paxbank replace. If money waits, \
+         paxbank doctor prints those commands."
     )
 }
 

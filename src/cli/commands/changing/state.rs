@@ -1,6 +1,7 @@
 //! `paxbank freeze`, `close`, `reopen` and `replace`: change the state of an account.
 
 use clap::Args;
+use serde_json::Value;
 
 use crate::cli::commands::money::transfer::{checked_reference, finished, parse_text};
 use crate::cli::commands::shared::sending::{Typed, send_change};
@@ -11,7 +12,7 @@ use crate::cli::{CommandFailure, Finished, Output};
 use crate::client::{AccountChange, ClientError, Order, Receipt, Refusal};
 use crate::ledger::{AccountState, Details};
 use crate::output::json::{OutcomeJson, ReachJson};
-use crate::output::render::{action_text_of, details_text};
+use crate::output::render::{EXTEND_ADVICE, action_text_of, details_text};
 use crate::types::shell::paxbank;
 use crate::types::text::printable;
 use crate::types::{AccountId, NodeId, ShortName, TransferId, Unit, nodes_text};
@@ -49,7 +50,7 @@ Exit status: 0 reopened, 1 refused, 2 usage error or not confirmed, 3 no node re
 unknown, or an unreachable site keeps the account frozen: retry with the printed id in --id.";
 
 const REPLACE_EXAMPLES: &str = "Examples:
-  paxbank open card1043@A && paxbank replace card1042@A card1043@A
+  paxbank replace card1042@A card1043@A
   paxbank replace card1042@A card7@B --at B --wait local    at site B, while it is offline";
 
 const REPLACE_NOTES: &str = "\
@@ -57,8 +58,8 @@ The old account is frozen. Each site repays the account's advances from its site
 new account. Offline sites, which the command lists, do so when they reconnect. Until the old account is reopened,
 later top-ups, refunds, released holds and debts are forwarded too. Its payments can be refunded to the new account.
 
-The new account gets the old one's expiry date if that is later, or none if the old one had none. A limited site cannot
-set that date, so repeat the command at head office when paxbank doctor asks for it.
+The new account gets the old one's expiry date if that is later, or none if the old one had none. If the new account
+does not exist yet, the command checks the old one, and asks you to open the new one only if nothing else is in the way.
 
 The command is safe to repeat. It requires permission to freeze the old account, and to debit both accounts.
 
@@ -210,19 +211,42 @@ impl StateArgs {
             return Err(CommandFailure { message, ..error.clone().into() });
         }
         let present = result.as_ref().ok().and_then(|receipt| receipt.state).filter(|present| *present != state);
-        let moved = successor.zip(result.as_ref().ok()).and_then(|(new, receipt)| successor_text(new, receipt));
+        let replacement = successor.zip(result.as_ref().ok());
+        let moved = replacement.and_then(|(new, receipt)| successor_text(new, receipt));
+        let next_steps = replacement.and_then(|(_, receipt)| steps_for_expired_card(account, self.at, receipt));
         let mut finished = finished(&what, id, account, order.wait, result, Typed::CommandLine)?;
 
         let unchanged = present.map(|present| format!("Nothing has changed now: the account is {}.", present.name()));
         let reached = reach_text(&reach, account, state);
         let remark = if reach.is_incomplete() { reached.or(unchanged) } else { unchanged.or(reached) };
         if let Some(report) = &mut finished.report {
+            if let Some(steps) = next_steps {
+                let with_steps = |text: &str| text.replace(EXTEND_ADVICE, &steps);
+                report.human = with_steps(&report.human);
+                if let Some(Value::String(message)) = report.json.pointer_mut("/reason/message") {
+                    *message = with_steps(message);
+                }
+            }
             for line in moved.into_iter().chain(remark) {
                 report.human.push_str(&format!("\n{line}"));
             }
         }
         Ok(if reach.is_incomplete() { Finished { status: 4, ..finished } } else { finished })
     }
+}
+
+/// Returns the advice for a lost card that cannot be replaced, because it has expired.
+fn steps_for_expired_card(old: AccountId, at: Option<NodeId>, receipt: &Receipt) -> Option<String> {
+    if receipt.refusal()? != (Refusal::AccountExpired { account: Some(old.whole()) }) {
+        return None;
+    }
+
+    let freeze = paxbank("freeze").arg(old).option_if("at", at);
+    let extend = paxbank("expire").arg(old).option("on", "DAY").option_if("at", at);
+    Some(format!(
+        "Nothing was changed. Freeze the lost card before you extend it, so that its finder cannot pay with it: \
+         {freeze} && {extend}. Then repeat this command."
+    ))
 }
 
 /// Returns a line about the new account of a replacement.

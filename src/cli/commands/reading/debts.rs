@@ -3,6 +3,7 @@
 use clap::Args;
 use serde_json::Value;
 
+use crate::cli::commands::shared::debt_advice;
 use crate::cli::commands::shared::listing::Listing;
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::{CommandFailure, Finished, Output};
@@ -18,6 +19,7 @@ const EXAMPLES: &str = "Examples:
 const NOTES: &str = "\
 A site that runs with --advance lends money from its float to customers whose funds are at unreachable sites. It
 collects each debt automatically after it reconnects. If the site does not respond, the list is as of the last block.
+For a debt that its account cannot cover, the list has the payment that settles it.
 
 Exit status: 0 success, 1 unknown account, 2 usage error, 3 no node could answer.";
 
@@ -48,9 +50,15 @@ impl ShowDebts {
             listing.item(|| summary(&page), Value::default);
         }
         loop {
+            let advice = debt_advice::for_page(&client, &page.told, self.deadline.deadline).await;
             for debt in &page.told.debts {
-                let line = || format!("{} owes {}", debt.account.whole(), unit.show(debt.amount));
-                listing.item(line, || json::value(&DebtJson::from(debt)));
+                let mut line = format!("{} owes {}", debt.account.whole(), unit.show(debt.amount));
+                let mut row = json::value(&DebtJson::new(debt, &page.told));
+                if let Some((amount, advice)) = page.told.uncovered.get(&debt.account).zip(advice.get(&debt.account)) {
+                    line += &format!("\n  It cannot cover {}, and no refill will. {advice}", unit.show(*amount));
+                    row["advice"] = advice.as_str().into();
+                }
+                listing.item(|| line, || row);
             }
             if page.told.next.is_none() || !listing.is_read() {
                 return Ok(listing.end(""));

@@ -6,14 +6,19 @@
 
 use std::time::Duration;
 
+use futures_util::StreamExt as _;
+use futures_util::stream::iter;
 use tokio::time::{Instant, sleep};
 
 use super::{POLL_INTERVAL, failed};
 use crate::client::sites::survey::Ability;
-use crate::client::{Client, ClientError, FromNode, NodeError, StatusReport, millis, moment_after};
-use crate::types::{Height, NodeId};
+use crate::client::{Client, ClientError, FromNode, NodeError, Order, Outcome, StatusReport, millis, moment_after};
+use crate::types::{AccountId, Height, NodeId};
 use crate::wire::client::{CallBody, FailureCode, MemberStatus, ReplyBody, SiteRemains, State};
 use crate::wire::members::entries_wait;
+
+/// Number of replacements that are confirmed at once. They share their blocks.
+const CONFIRMATIONS_IN_FLIGHT: usize = 64;
 
 /// The way in which a node has left the bank.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,6 +37,9 @@ impl Client {
     /// A reachable node first stops approving and settles its log, and the call waits until it is ready to do so. An
     /// unreachable node counts as gone for good, so its unsettled approvals are lost.
     ///
+    /// If a shop leaves with everything settled, the call also confirms the card replacements that it has made, as far
+    /// as this client may replace those cards. Money follows no other replacement of a removed shop.
+    ///
     /// Returns the height from which the node has left. The successor then serves clients, and all connected nodes know
     /// of the change.
     ///
@@ -43,8 +51,33 @@ impl Client {
         heir: NodeId,
         deadline: Duration,
     ) -> Result<FromNode<Height>, ClientError> {
-        let runs = self.status().await?.is_running(node);
-        Ok(self.remove_as(node, heir, runs, deadline).await?.0)
+        let report = self.status().await?;
+        let (removed_at, departure) = self.remove_as(node, heir, report.is_running(node), deadline).await?;
+        if report.is_orderly_for_shop(node, departure) {
+            // The shop has left either way, and `doctor` lists the cards whose money waits.
+            drop(self.confirm_replacements(node, heir, deadline).await);
+        }
+        Ok(removed_at)
+    }
+
+    /// Repeats the card replacements of a removed shop at its heir, so that money keeps following them (T6). Returns
+    /// those that are not confirmed, as the old and the new account.
+    pub(crate) async fn confirm_replacements(
+        &self,
+        shop: NodeId,
+        heir: NodeId,
+        deadline: Duration,
+    ) -> Result<Vec<(AccountId, AccountId)>, ClientError> {
+        // For a site that has left, this call only lists what it has left behind.
+        let replacements = self.shut_out(shop, heir, deadline).await?.told.successors;
+
+        let confirm = |(part, new): (AccountId, AccountId)| async move {
+            let answer = self.send(&Order::replace(part.whole(), new).at(heir).within(deadline)).await;
+            let is_confirmed = answer.is_ok_and(|receipt| matches!(receipt.outcome, Outcome::Approved(_)));
+            (!is_confirmed).then_some((part.whole(), new))
+        };
+        let failures: Vec<_> = iter(replacements).map(confirm).buffered(CONFIRMATIONS_IN_FLIGHT).collect().await;
+        Ok(failures.into_iter().flatten().collect())
     }
 
     /// Removes a stolen site that is not a voter, even if it is still running. Only the voters are asked. The site
@@ -202,6 +235,17 @@ impl StatusReport {
             _ => false,
         };
         self.nodes.get(&node).is_some_and(Option::is_some) || self.failed.values().any(has_greeted)
+    }
+
+    /// Returns true if a shop, of which this is the last report, has left with everything settled. A shop that has gone
+    /// silent, or that had left before, may have been stolen.
+    pub(crate) fn is_orderly_for_shop(&self, node: NodeId, departure: Departure) -> bool {
+        let is_orderly = match departure {
+            Departure::InOrder => true,
+            Departure::Lost => self.last_heard(node).is_some_and(|last| last.is_closed),
+            Departure::Earlier => false,
+        };
+        is_orderly && self.is_shop(node)
     }
 
     fn has_left(&self, node: NodeId) -> bool {

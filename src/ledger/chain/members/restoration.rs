@@ -102,6 +102,10 @@ impl Members {
             Self { changed: UNCHANGED, restored, voters: change.voters.clone(), voteless: None, ..self.clone() };
 
         for (node, watermark) in watermarks {
+            if !self.heirs.contains_key(node) {
+                next.was_shop.0.insert(*node, self.is_shop(*node));
+            }
+
             let member = next.nodes.entry(*node).or_insert_with(|| Member::new(ENDED_STORE));
             member.incarnation = ENDED_STORE;
 

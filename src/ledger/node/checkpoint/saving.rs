@@ -7,6 +7,7 @@ use super::{Checkpoint, CheckpointAt};
 use crate::ledger::chain::accounts::{Accounts, Place};
 use crate::ledger::chain::bank::packs::Loads;
 use crate::ledger::chain::bank::schedules::EndRecord;
+use crate::ledger::ignored_in_eq::IgnoredInEq;
 use crate::ledger::node::memory::Walk;
 use crate::ledger::{Bank, LEVEL_WITH_UNIT, Memory, Refill, SettledAt};
 use crate::types::{AccountId, Amount, Height, Seq};
@@ -101,6 +102,7 @@ impl Saving {
             successors: bank.marks().successors().collect(),
             expiry_rules: bank.expiry_history().cloned().collect(),
             newest_ids: bank.newest_ids().collect(),
+            namings: IgnoredInEq(bank.namings().collect()),
             ..Checkpoint::empty(at.clone())
         };
 
@@ -139,7 +141,8 @@ impl Saving {
         }
 
         if let Some(other_rows) = self.other_rows.take() {
-            let Checkpoint { settled, holds, states, debts, successors, expiry_rules, newest_ids, .. } = other_rows;
+            let Checkpoint { settled, holds, states, debts, successors, expiry_rules, newest_ids, namings, .. } =
+                other_rows;
             for newest in newest_ids {
                 self.reserve_row().newest_ids.push(newest);
             }
@@ -160,6 +163,9 @@ impl Saving {
             }
             for pair in successors {
                 self.reserve_row().successors.push(pair);
+            }
+            for naming in namings.0 {
+                self.reserve_row().namings.0.push(naming);
             }
         }
 

@@ -8,6 +8,7 @@
 
 mod obstacles;
 mod repay;
+mod uncovered;
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -307,6 +308,7 @@ impl Floats {
             debtors: debtors as u64,
             advanced: since_start(&self.advanced),
             repaid: since_start(&self.repaid),
+            uncovered: debts.iter().filter_map(|debt| Some((debt.account, uncovered::amount(local, debt)?))).collect(),
             debts,
             next,
             ..page

@@ -120,18 +120,19 @@ impl Home {
             has_fetched,
         };
 
-        let (Chore::Sweep(at) | Chore::Refill(at)) = chore;
+        let (Chore::Sweep(at) | Chore::Refill(at) | Chore::PassDate(at)) = chore;
         let account = self.local.bank.balances().name_at(at);
         let next = match chore {
             Chore::Sweep(_) if self.local.has_packs(account) => judge.sweep_packs(account, at, collected_ms),
             Chore::Sweep(_) => judge.sweep(account, self.agenda.sweep_times(&self.local, at, voters_ms)),
             Chore::Refill(_) => judge.refill(account, false),
+            Chore::PassDate(_) => judge.pass_date(account),
         };
 
         // Without a clearance, no money may move, and requested money cannot have arrived. The chore stays first on the
         // agenda until a collection ends (F4).
         let needs_collection = match next {
-            NextStep::Sweep { .. } | NextStep::Refill(_) => clearance.is_none(),
+            NextStep::Sweep { .. } | NextStep::Refill(_) | NextStep::PassDate(_) => clearance.is_none(),
             NextStep::HearSites { since, .. } => self.can_hear_more_sites(since, due_ms),
             _ => clearance.is_none() && has_fetched,
         };
@@ -173,6 +174,13 @@ impl Home {
             NextStep::MoveRefill(entries) => {
                 for entry in *entries {
                     self.append_own(step, entry);
+                }
+            }
+            NextStep::PassDate(date) => {
+                if self.local.usable_place(date.part).is_some()
+                    || self.open_part(step, self.clock.id_of_now(), date.part)
+                {
+                    self.append_own(step, date.entry());
                 }
             }
         }

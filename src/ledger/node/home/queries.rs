@@ -8,7 +8,7 @@ use super::{Home, Tracing, holds, successors};
 use crate::ledger::requests::log_search::{LogExcerpt, LogQuery};
 use crate::ledger::{
     AccountState, AllowanceNotice, Answer, Backlogs, Bank, DebtsPage, Details, Entry, Extras, Found, Held, HoldId,
-    Operation, Pack, Past, Refill, Request, SiteAllowance, Used, WholeBalance, ZoneName,
+    Operation, Pack, Past, Refill, Request, SiteAllowance, Unresolved, Used, WholeBalance, ZoneName,
 };
 use crate::types::{AccountId, Amount, NodeId, Seq, TransferId};
 
@@ -289,6 +289,15 @@ impl Home {
 
     pub(crate) fn site_allowance(&self, site: NodeId) -> SiteAllowance {
         self.limited.site_allowance(&self.local, site)
+    }
+
+    /// Returns the debts and card replacements that may need a person's decision.
+    pub(crate) fn unresolved(&self) -> Unresolved {
+        Unresolved {
+            creditors: self.local.bank.marks().debts().floats().take(Unresolved::LISTED_MAX).collect(),
+            split_cards: successors::split_cards(&self.local, &self.limited),
+            confirmations: self.limited.awaited_confirmations(&self.local, &self.forwarding),
+        }
     }
 
     /// Returns the allowances of all limited sites of the bank, and of former ones for which money waits.

@@ -29,7 +29,7 @@ use crate::types::AccountId;
 pub(super) use agenda::{Agenda, Chore, LoadsEnd};
 pub(super) use chores::{ChoreJudge, NextStep};
 pub(super) use early_sales::EarlySales;
-pub(super) use mistimed::Timing;
+pub(super) use mistimed::{Timing, is_dated_by_rule};
 pub(super) use packs::{valid_credits, with_load_date, with_reversed_mark};
 pub(super) use renewals::{is_possible_renewal, with_renewal};
 pub(super) use stopped_renewals::StoppedRenewals;

@@ -1,10 +1,12 @@
 //! Replaced accounts (C1 to C4). A freeze can name a *successor*, such as the new card for a lost one. From then on,
 //! each site uses the old account's money to pay its debts, and *forwards* the rest to the successor.
 //!
-//! This file decides the request, `forward.rs` moves the money, and `dates.rs` passes on the expiry date.
+//! This file decides the request, `forward.rs` moves the money, and `dates.rs` passes on the expiry date. `rivals.rs`
+//! finds the cards that were replaced twice.
 
 mod dates;
 mod forward;
+mod rivals;
 
 use std::collections::BTreeSet;
 
@@ -14,8 +16,9 @@ use crate::ledger::refusal::Refusal;
 use crate::ledger::requests::log_search::LogKey;
 use crate::ledger::{AccountOrder, Grounds, Leg, Price};
 use crate::types::{AccountId, Amount};
-pub(super) use dates::{InheritedDate, unconfirmed_date};
+pub(super) use dates::{InheritedDate, unconfirmed_date, writes_date_of};
 pub(super) use forward::{ForwardQueue, Succession, funded_parts};
+pub(super) use rivals::split_cards;
 
 /// The most entries that one transfer to a successor needs: the opening of a part, and the transfer itself.
 pub(super) const FORWARDING_ENTRIES_MAX: usize = 2;
@@ -28,7 +31,7 @@ fn named_successors(local: &LocalBank, account: AccountId) -> impl Iterator<Item
 }
 
 /// Returns the account that has taken the place of this one.
-fn successor_of(local: &LocalBank, account: AccountId) -> Option<AccountId> {
+pub(super) fn successor_of(local: &LocalBank, account: AccountId) -> Option<AccountId> {
     named_successors(local, account).next()
 }
 
@@ -90,12 +93,13 @@ pub(super) fn grounds_against_successor(
         Some(named) if named == new && receiver_for(local, old).is_none() => because(Refusal::NotOpen { account: new }),
         Some(named) if named == new => return None,
         Some(successor) => because(Refusal::Replaced { successor }),
-        None if local.usable_place(new).is_none() => because(Refusal::UnknownAccount { account: new }),
-        None if !local.bank.units().is_one_unit(old, new) => because(Refusal::OtherUnit),
-        None if !local.state_of(new).is_open() => because(Refusal::NotOpen { account: new }),
+        // An unknown successor comes after all other obstacles, so that nobody opens a card in vain.
         None if local.has_expired(old) => expired_account_grounds(local, old),
-        None if local.has_expired(new) => expired_account_grounds(local, new),
+        None if !local.bank.units().is_one_unit(old, new) => because(Refusal::OtherUnit),
         None if order.most.is_some_and(|most| moved() > most) => because(Refusal::OverLimit),
+        None if local.usable_place(new).is_none() => because(Refusal::UnknownAccount { account: new }),
+        None if !local.state_of(new).is_open() => because(Refusal::NotOpen { account: new }),
+        None if local.has_expired(new) => expired_account_grounds(local, new),
         None => return None,
     })
 }

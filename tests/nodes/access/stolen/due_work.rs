@@ -46,27 +46,26 @@ async fn replace_at_the_shop(office: &Office) {
     office.until(&has("card-5@north", 30)).await;
 }
 
+const NEVER_EXPIRES: &str = "paxbank balance card-5@north --output json | jq -e '.total == 30 and .expires_ms == null'";
+
 #[tokio::test]
-async fn c10_head_office_passes_on_the_date_of_a_card_that_a_limited_shop_has_replaced() {
+async fn c10_a_voter_passes_on_the_date_of_a_card_that_a_limited_shop_has_replaced() {
     let office = Office::start().await;
     replace_at_the_shop(&office).await;
-    office.until("paxbank doctor | grep 'head office: paxbank replace card-4@north card-5@north'").await;
+    office.until(NEVER_EXPIRES).await;
+    office.until("! paxbank doctor | grep card-5").await;
 
-    // The shop's log is not blocked, and the expired card keeps its money.
+    // The shop's log is not blocked. After a later change, the expired card keeps its money until a person decides.
     office.ok("till transfer card-1@A sales@north 10 --at north --wait settled").await;
     office.until("paxbank expire card-5@north --on 2020-01-01").await;
+    office.until("paxbank doctor | grep 'head office: paxbank replace card-4@north card-5@north'").await;
     office.ok("paxbank settle; paxbank replace card-4@north card-5@north").await;
-    office.until("paxbank balance card-5@north --output json | jq -e '.total == 30 and .expires_ms == null'").await;
+    office.until(NEVER_EXPIRES).await;
     office.until("! paxbank doctor | grep card-5").await;
 }
 
-#[tokio::test]
-async fn c10_a_replacement_stays_unconfirmed_after_its_shop_is_removed() {
-    let mut office = Office::start().await;
-    replace_at_the_shop(&office).await;
-
-    office.nodes.remove("north").unwrap().terminate().await;
-    office.ok("paxbank members remove north --heir A --yes --deadline 50s").await;
+/// Makes the voters forget the limits of the north, and waits until A has read that.
+async fn delete_section(office: &Office) {
     let reloads = || office.nodes["A"].log().matches("new credentials are in force").count();
     let (before, began) = (reloads(), Instant::now());
     office.edit("[site.north]", "[site.south]");
@@ -74,10 +73,38 @@ async fn c10_a_replacement_stays_unconfirmed_after_its_shop_is_removed() {
         assert!(began.elapsed() < PATIENCE, "{}", office.nodes["A"].log());
         sleep(Duration::from_millis(50)).await;
     }
+}
 
-    office.until("paxbank doctor | grep 'head office: paxbank replace card-4@north card-5@north'").await;
-    office.until("paxbank replace card-4@north card-5@north").await;
-    office.until("paxbank balance card-5@north --output json | jq -e '.total == 30 and .expires_ms == null'").await;
+#[tokio::test]
+async fn t6_an_orderly_removal_confirms_the_replacements_of_its_shop() {
+    let mut office = Office::start().await;
+    replace_at_the_shop(&office).await;
+
+    office.nodes.remove("north").unwrap().terminate().await;
+    office.ok("paxbank members remove north --heir A --yes --deadline 50s").await;
+    office.ok("paxbank transfer B card-4@north 500 --wait settled").await;
+    office.until(&has("card-5@north", 530)).await;
+}
+
+#[tokio::test]
+async fn t6_no_money_follows_the_replacement_of_a_stolen_shop_whose_section_is_deleted() {
+    let mut office = Office::start().await;
+    replace_at_the_shop(&office).await;
+
+    // The second removal must not pass for an orderly one.
+    office.nodes.remove("north").unwrap().terminate().await;
+    office.ok("paxbank members remove north --heir A --stolen --yes --deadline 50s").await;
+    office.until("paxbank members remove north --heir A --yes --deadline 50s").await;
+    delete_section(&office).await;
+
+    office.ok("paxbank transfer B card-4@north 500 --wait settled; paxbank settle").await;
+    let confirm = "paxbank replace card-4@north card-5@north";
+    office.until(&format!("paxbank doctor | grep 'confirm it: {confirm}'")).await;
+    office.ok(&has("card-5@north", 30)).await;
+
+    office.until(confirm).await;
+    office.until(&has("card-5@north", 530)).await;
+    office.until("! paxbank doctor | grep card-4").await;
 }
 
 #[tokio::test]

@@ -204,7 +204,7 @@ async fn e8_the_debt_of_a_swept_pack_account_is_paid_only_out_of_the_sweeps_duri
     assert_eq!(demo.json("balance packs-ann@A").await["owed"], 7);
     assert_eq!(demo.json("balance rest@A").await["total"], 50);
     let doctor = demo.text("paxbank doctor || true").await;
-    assert!(doctor.contains("more than was swept: 1") && !doctor.contains("wrong clock"), "{doctor}");
+    assert!(doctor.contains("7 that it cannot cover") && !doctor.contains("wrong clock"), "{doctor}");
 
     demo.prompt("transfer A packs-ann@A 10; advance 0s; advance 0s").await;
     assert!(!demo.text("paxbank doctor || true").await.contains("--repair"));

@@ -68,7 +68,7 @@ async fn e8_after_a_leap_of_the_clocks_cards_get_their_money_and_all_plans_their
     let Some((bank, clocks)) = Clocks::start().await else { return };
     let setup = [
         "open rest@C",
-        "expiry --for gift-* --after 90d --rest-to rest@C",
+        "expiry --for gift-* --after 90d --rest-to rest@C --grace 1d",
         "transfer A gift-1@A 50 --open --wait settled",
         "transfer A gift-2@A 7 --open --wait settled",
         "expire gift-2@A --on 2020-01-01",
@@ -229,6 +229,13 @@ async fn e8_an_advance_to_a_swept_card_is_paid_out_of_the_sweep_and_the_rest_is_
 
     assert_eq!(repair(&bank, &["owe an advance: 2"]).await, json!([2, 1]));
     until(&bank, "balance float@C", |balance| balance["total"] == 480).await;
+
+    // Without funds in the account of the site, the operator has to choose the payer.
+    run_all(&bank, &["transfer C B --all --wait settled"]).await;
+    let left = succeeds(&bank, "expiry --repair").await.to_string();
+    assert!(left.contains("as PAYER: paxbank transfer PAYER gift-2..A@C 20"), "{left}");
+
+    run_all(&bank, &["transfer B C 20 --wait settled", "settle"]).await;
     let left = succeeds(&bank, "expiry --repair").await;
     let (_, write_off) = left["repairs"][0]["text"].as_str().unwrap().split_once("write that off: ").unwrap();
     assert!(bank.shell(&format!("{write_off} --wait settled")).await.status.success(), "{write_off}");

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{INTERRUPTED, Remove, loss_warning, unless_interrupted};
+use super::{INTERRUPTED, Remove, loss_warning, stopped_following, unless_interrupted};
 use crate::cli::consent::Consent;
 use crate::cli::{CommandFailure, Finished, Output, Report};
 use crate::client::FromNode;
@@ -27,10 +27,7 @@ impl Remove {
         ];
         lines.extend(list(&told, &units));
         if !successors.is_empty() {
-            lines.push(format!(
-                "Keep [site.{gone}] in the access file, so that no money is forwarded to a card that the thief has \
-                 named. To confirm a genuine replacement, repeat its paxbank replace."
-            ));
+            lines.push(stopped_following(gone));
         }
         let json = json!({
             "removed": gone, "heir": successor, "height": height, "node": node, "frozen": frozen, "holds": holds,

@@ -17,7 +17,7 @@ pub(super) use self::packs::reload_reference;
 use super::super::schedule::rule_of;
 use crate::client::{Client, ClientError, ListedPayment, PaymentsQuery, ReadLevel, StatusReport, Sweep};
 use crate::ledger::{AccountState, ExpiryRule, OverdueReason, Refill, WholeBalance, ZoneName};
-use crate::types::{AccountId, Amount};
+use crate::types::{AccountId, Amount, Unit};
 
 /// A sweep is dated in the future if it is this far ahead of the bank's time, in milliseconds.
 const AHEAD_MS: u64 = 60_000;
@@ -50,8 +50,8 @@ pub(in crate::cli::commands) enum Harm {
     /// A sweep has taken money that this part needs for its debt. `sweep.amount` is the amount to refund, and
     /// `refunded` is the sum of the sweep's earlier refunds.
     SweptDebt { part: AccountId, sweep: Sweep, refunded: Amount },
-    /// This part owes more than was swept.
-    BadDebt { part: AccountId, amount: Amount },
+    /// This part owes more than was swept. `payer` is the account of its site, if that can pay the amount.
+    BadDebt { part: AccountId, amount: Amount, payer: Option<AccountId> },
 }
 
 /// The number of sweeps or other payments to read from one list.
@@ -141,11 +141,26 @@ impl<'a> Search<'a> {
                 // A pack account is swept many times, and only a sweep during the loan has taken the lender's money.
                 let from_ms = if balance.packs.is_some() { self.indebted_since_ms(&balance).await? } else { 0 };
                 let sweeps = self.sweeps_of(account, from_ms).await?.into_iter();
-                debts(&balance, sweeps.map(|(payment, sweep)| (sweep, payment.refunded.unwrap_or_default())).collect())
+                let sweeps = sweeps.map(|(payment, sweep)| (sweep, payment.refunded.unwrap_or_default()));
+
+                let mut harms = debts(&balance, sweeps.collect());
+                for harm in &mut harms {
+                    if let Harm::BadDebt { part, amount, payer } = harm {
+                        *payer = self.payer_of_write_off(*part, *amount).await;
+                    }
+                }
+                harms
             }
             _ => Vec::new(),
         };
         Ok(harms.into_iter().map(|harm| Finding { account, harm }).collect())
+    }
+
+    /// Returns the account of the site at which a part owes, if it can pay this amount.
+    async fn payer_of_write_off(&self, part: AccountId, amount: Amount) -> Option<AccountId> {
+        let payer = AccountId::of_node(part.home());
+        let available = self.balance(payer).await.ok()?.available();
+        (Unit::of(payer) == Unit::of(part) && available >= amount).then_some(payer)
     }
 
     fn late_refill(&self, balance: WholeBalance) -> Option<Harm> {
@@ -236,7 +251,7 @@ fn debts(balance: &WholeBalance, mut sweeps: Vec<(Sweep, Amount)>) -> Vec<Harm> 
         }
 
         if part_shortfall > Amount::ZERO {
-            harms.push(Harm::BadDebt { part: part.account, amount: part_shortfall });
+            harms.push(Harm::BadDebt { part: part.account, amount: part_shortfall, payer: None });
         }
     }
     harms
@@ -262,7 +277,7 @@ mod tests {
             Harm::SweptDebt { part: at_b, sweep: sweep(1, 10), refunded },
             Harm::SweptDebt { part: at_b, sweep: sweep(2, 5), refunded },
             Harm::SweptDebt { part: at_c, sweep: sweep(2, 7), refunded },
-            Harm::BadDebt { part: at_c, amount: Amount::new(13) },
+            Harm::BadDebt { part: at_c, amount: Amount::new(13), payer: None },
         ];
         assert_eq!(debts(&balance, vec![(sweep(1, 10), refunded), (sweep(2, 12), refunded)]), expected);
     }

@@ -8,6 +8,7 @@ use futures_util::stream::iter;
 use serde_json::{Value, json};
 
 use super::findings::{Finding, Harm, Search, SweepLimit, reload_reference};
+use crate::cli::commands::shared::debt_advice::write_off;
 use crate::cli::consent::Consent;
 use crate::cli::moment::{OtherZone, Zone};
 use crate::cli::signals::unless_interrupted;
@@ -206,10 +207,12 @@ impl Finding {
             Harm::SweptDebt { part, sweep: Sweep { to, amount, .. }, .. } => {
                 format!("{account} gets {} back from {to}, for its debt at {}", unit.show(*amount), part.home())
             }
-            Harm::BadDebt { part, amount } => {
-                let payer = AccountId::of_node(part.home());
-                let write_off = paxbank("transfer").arg(payer).arg(part).arg(unit.typed(*amount));
-                format!("{account} owes {} that was not swept. To write that off: {write_off}", unit.show(*amount))
+            Harm::BadDebt { part, amount, payer } => {
+                format!(
+                    "{account} owes {} that was not swept. {}",
+                    unit.show(*amount),
+                    write_off(*payer, *part, *amount)
+                )
             }
         }
     }

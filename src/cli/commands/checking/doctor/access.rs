@@ -187,33 +187,6 @@ pub(super) fn check_allowances(report: &StatusReport, findings: &mut CheckResult
     }
 }
 
-/// Names the cards whose money waits, because a limited site has replaced them (T6).
-pub(super) fn check_forwarding(statuses: &[&Status], findings: &mut CheckResults) {
-    let mut by_site: BTreeMap<NodeId, BTreeSet<String>> = BTreeMap::new();
-    for (site, allowance) in statuses.iter().flat_map(|status| &status.access).flat_map(|access| &access.allowances) {
-        for account in &allowance.unforwarded {
-            by_site.entry(*site).or_default().insert(account.to_string());
-        }
-    }
-    for (site, accounts) in by_site {
-        let subject = format!("site {site}");
-        let accounts = Vec::from_iter(accounts).join(", ");
-        if statuses.iter().any(|status| status.heirs.contains_key(&site)) {
-            let message =
-                format!("has left, so funds are no longer forwarded from the cards that it replaced: {accounts}");
-            // The site may have been stolen, and deleting its section would confirm the thief's replacements too.
-            let advice = "If a replacement is genuine, repeat its paxbank replace as an administrator. Otherwise, run \
-                          paxbank reopen.";
-            findings.warning(Fault::ForwardingWaits, &subject, message, advice);
-        } else {
-            let message =
-                format!("its daily limit delays the forwarding of funds from the cards that it replaced: {accounts}");
-            let advice = "Raise its `daily` in the voters' access file, or repeat paxbank replace as an administrator.";
-            findings.warning(Fault::ForwardingWaits, &subject, message, advice);
-        }
-    }
-}
-
 fn is_secured(status: &Status, peer: &NodeId) -> bool {
     status.peers.get(peer).is_some_and(|peer| peer.secured || peer.through.is_some())
 }

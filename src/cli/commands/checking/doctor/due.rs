@@ -7,15 +7,11 @@ use crate::cli::commands::changing::expiry::findings::{Finding, Harm, Search, Sw
 use crate::client::{Client, Fault, STATUS_WITHIN, Status, StatusReport};
 use crate::ledger::OverdueReason;
 use crate::types::nodes_text;
-use crate::types::shell::paxbank;
 
 /// Number of early sweeps at which the search for them ends.
 const SWEEPS_MAX: usize = 100;
 
 const REPAIR_ADVICE: &str = "Correct any wrong clock, and then run paxbank expiry --repair.";
-
-const BAD_DEBTS: &str = "accounts that owe more than they have, and more than was swept";
-const DEBT_ADVICE: &str = "Their next funds repay that. To write it off instead, see paxbank expiry --repair.";
 
 /// Time after which work that is due has waited too long. Many accounts at one midnight take some minutes.
 const LATE_MS_MAX: u64 = 10 * 60_000;
@@ -54,15 +50,6 @@ pub(super) fn check(status: &Status, findings: &mut CheckResults) {
             };
             findings.warning(Fault::DueWorkFails, subject, message, advice);
         }
-    }
-
-    for (old, new) in &due.unconfirmed {
-        let repeat = paxbank("replace").arg(old).arg(new);
-        let message = format!(
-            "{new} lacks the later expiry date of {old}, which a limited site has replaced. To set it, run this at \
-             head office: {repeat}"
-        );
-        findings.warning(Fault::DueWorkFails, subject, message, None);
     }
 
     if !due.sweeps_wait_for.is_empty() {
@@ -118,7 +105,8 @@ fn report_harm(found: &[Finding], findings: &mut CheckResults) {
                 "accounts with a pack that a wrong clock has dated"
             }
             Harm::SweptDebt { .. } => "accounts with expired funds that owe an advance",
-            Harm::BadDebt { .. } => BAD_DEBTS,
+            // `lending` lists each of these debts.
+            Harm::BadDebt { .. } => continue,
         };
         by_kind.entry(kind).or_default().insert(account);
     }
@@ -127,9 +115,6 @@ fn report_harm(found: &[Finding], findings: &mut CheckResults) {
         let at_least = if found.len() >= SWEEPS_MAX { "at least " } else { "" };
         let example = accounts.first().map(|account| format!(", such as {account}")).unwrap_or_default();
         let message = format!("{kind}: {at_least}{}{example}", accounts.len());
-        match kind {
-            BAD_DEBTS => findings.warning(Fault::BadDebts, "bank", message, DEBT_ADVICE),
-            _ => findings.warning(Fault::MistimedAccounts, "bank", message, REPAIR_ADVICE),
-        }
+        findings.warning(Fault::MistimedAccounts, "bank", message, REPAIR_ADVICE);
     }
 }

@@ -1,13 +1,17 @@
-//! Checks, before an outage, that each float would lend.
+//! Checks that each float would lend in an outage, and that its debts will be collected afterwards.
 //!
 //! A *float* is an account out of which a site advances money that a customer has at unreachable sites (A5). A node
 //! itself reports a float that is missing or frozen.
 
+use std::collections::BTreeSet;
+
 use super::CheckResults;
+use crate::cli::commands::shared::debt_advice;
 use crate::cli::moment::Zone;
 use crate::client::{Client, Fault, ReadLevel, STATUS_WITHIN, StatusReport};
-use crate::types::AccountId;
 use crate::types::shell::paxbank;
+use crate::types::{AccountId, Unit};
+use crate::wire::client::LIST_PAGE_MAX;
 
 pub(super) async fn check_all(client: &Client, report: &StatusReport, findings: &mut CheckResults) {
     for status in report.nodes.values().flatten() {
@@ -24,6 +28,30 @@ pub(super) async fn check_all(client: &Client, report: &StatusReport, findings: 
                 check_funds(client, float, findings).await;
             }
             check_expiry(client, float, findings).await;
+        }
+    }
+
+    let levels = report.believed().flat_map(|status| &status.levels);
+    let creditors: BTreeSet<_> = levels.flat_map(|levels| &levels.unresolved.creditors).copied().collect();
+    for float in creditors {
+        check_debts(client, float, findings).await;
+    }
+}
+
+/// Lists the debts to a float that nothing will repay.
+async fn check_debts(client: &Client, float: AccountId, findings: &mut CheckResults) {
+    let mut after = None;
+    while let Ok(page) = client.debts(float, after, LIST_PAGE_MAX, STATUS_WITHIN).await {
+        for (part, advice) in debt_advice::for_page(client, &page.told, STATUS_WITHIN).await {
+            let amount = Unit::of(float).show(page.told.uncovered[&part]);
+            let message =
+                format!("{} owes {float} {amount} that it cannot cover, and no refill will. {advice}", part.whole());
+            findings.warning(Fault::BadDebts, "bank", message, None);
+        }
+
+        after = page.told.next;
+        if after.is_none() {
+            return;
         }
     }
 }

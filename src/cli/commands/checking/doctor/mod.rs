@@ -1,8 +1,10 @@
 //! `paxbank doctor`: looks for problems of a bank, its stores and this machine, and gives advice.
 //!
-//! - [`Doctor::run`] is the command. Its checks are in `nodes`, `lost_blocks`, `due`, `lending`, `stores` and `access`
+//! - [`Doctor::run`] is the command. Its checks are in `nodes`, `lost_blocks`, `due`, `lending`, `cards`, `stores`
+//!   and `access`
 
 mod access;
+mod cards;
 mod due;
 mod lending;
 mod lost_blocks;

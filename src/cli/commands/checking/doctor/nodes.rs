@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{CheckResults, Subject, access, due, lending, lost_blocks};
+use super::{CheckResults, Subject, access, cards, due, lending, lost_blocks};
 use crate::cli::commands::shared::clocks::{SKEW_MAX_MS, local_clock_error, seconds};
 use crate::client::{
     Client, Concern, Fault, LastHeard, NodeError, RejectionCause, STATUS_WITHIN, State, Status, StatusReport,
@@ -35,6 +35,7 @@ pub(super) async fn check_all(client: &Client, findings: &mut CheckResults) {
             lost_blocks::check_all(client, newer.as_ref().unwrap_or(&report), findings).await;
             due::check_bank(client, &report, findings).await;
             lending::check_all(client, &report, findings).await;
+            cards::check_all(&report, findings);
         }
         Err(error) => match error.node_error().as_deref() {
             Some(NodeError::Nobody { failed }) => {
@@ -101,7 +102,6 @@ fn check_bank(report: &StatusReport, findings: &mut CheckResults) {
     if report.voters().is_some() {
         check_founders(&statuses, findings);
         access::check_allowances(report, findings);
-        access::check_forwarding(&statuses, findings);
         findings.merge_nodes();
     }
 }

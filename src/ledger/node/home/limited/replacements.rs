@@ -7,6 +7,8 @@
 //! For example, a shop with a limit of 200 replaces a card with 70, which then gets a top-up of 140. The 70 are
 //! forwarded, but only 30 of the top-up, because half of the limit is left for sales. The rest follows in portions as
 //! the allowance refills.
+//!
+//! A shop that has been removed has no allowance, whatever the access file says, because the chain records no theft.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +17,7 @@ use super::budget::Bucket;
 use crate::ledger::node::home::own_entry::is_of_home;
 use crate::ledger::node::home::successors::ForwardQueue;
 use crate::ledger::node::home::{Links, LocalBank, successors};
-use crate::ledger::{Bank, Block, Encumbrances};
+use crate::ledger::{Bank, Block, Encumbrances, Unresolved};
 use crate::types::{AccountId, Amount, NodeId, Seq, sum};
 
 /// The longest chain of replacements that is followed. The bound is needed because replacements can form a cycle.
@@ -27,8 +29,8 @@ const PORTIONS_PER_DAY: u64 = 24;
 /// The most accounts with unforwarded money that a status names for one site.
 const UNFORWARDED_MAX: usize = 10;
 
-/// Follows the replacements from `old` to `new`, and returns the limited sites that have named a successor which no
-/// unlimited site has confirmed. Returns `None` if the replacements do not lead to `new`.
+/// Follows the replacements from `old` to `new`, and returns the limited sites and removed shops that have named a
+/// successor which no other site has confirmed. Returns `None` if the replacements do not lead to `new`.
 pub(super) fn limited_namers(
     bank: &Bank,
     marks: &Encumbrances,
@@ -36,13 +38,15 @@ pub(super) fn limited_namers(
     old: AccountId,
     new: AccountId,
 ) -> Option<BTreeSet<NodeId>> {
+    let is_limited = |site: &NodeId| limited.contains(site) || bank.members().is_removed_shop(*site);
+
     let mut account = bank.whole_of(old);
     let mut namers = BTreeSet::new();
     for _ in 0..SUCCESSORS_MAX {
         let freezes = marks.successors_of(account).filter(|(part, _)| bank.whole_of(*part) == account);
         let named: Vec<_> = freezes.map(|(part, successor)| (part.home(), bank.whole_of(successor))).collect();
         let &(namer, successor) = named.first()?;
-        if named.iter().all(|(site, other)| *other != successor || limited.contains(site)) {
+        if named.iter().all(|(site, other)| *other != successor || is_limited(site)) {
             namers.insert(namer);
         }
 
@@ -108,17 +112,38 @@ impl LimitedSites {
         old: AccountId,
         new: AccountId,
     ) -> bool {
-        // A site that has left may have been limited, and its section is then deleted from the access file.
         let sites = local.encumbrances.successors_of(old).map(|(part, _)| part.home());
-        let limited = sites.filter(|site| !local.bank.has_node(*site)).chain(self.listed.iter().copied()).collect();
+        let limited = sites.filter(|site| !self.trusts(local, *site)).chain(self.listed.iter().copied()).collect();
 
         let namers = limited_namers(&local.bank, &local.encumbrances, &limited, old, new);
         namers.is_some_and(|namers| !namers.is_empty())
     }
 
+    /// Returns true if a site is a member without limits. One that has left may have been limited.
+    pub(in crate::ledger::node::home) fn trusts(&self, local: &LocalBank, site: NodeId) -> bool {
+        local.bank.has_node(site) && !self.listed.contains(&site) && !self.certified.contains(&site)
+    }
+
+    /// Returns the replacements by removed shops for whose confirmation money waits at this node.
+    pub(in crate::ledger::node::home) fn awaited_confirmations(
+        &self,
+        local: &LocalBank,
+        forwarding: &ForwardQueue,
+    ) -> BTreeSet<(AccountId, AccountId)> {
+        let is_awaited = |&(old, new): &(AccountId, AccountId)| {
+            self.namers_of(local, old, new).is_some_and(|namers| namers.iter().any(|site| !local.bank.has_node(*site)))
+        };
+        let step_from = |old| Some((old, successors::successor_of(local, old)?));
+
+        // These accounts have a last successor, so their replacements form no circle.
+        let waiting = forwarding.accounts_to_forward(local);
+        let steps = waiting.flat_map(|(old, _)| std::iter::successors(step_from(old), move |(_, new)| step_from(*new)));
+        steps.filter(is_awaited).take(Unresolved::LISTED_MAX).collect()
+    }
+
     /// Like [`limited_namers`], by the chain and the log.
     fn namers_of(&self, local: &LocalBank, old: AccountId, new: AccountId) -> Option<BTreeSet<NodeId>> {
-        if self.listed.is_empty() {
+        if self.listed.is_empty() && local.bank.members().heirs().is_empty() {
             return Some(BTreeSet::new());
         }
 

@@ -1,5 +1,5 @@
 //! The queue of this home's *chores*, and the pace at which they are done. A chore is the sweep of an expired account,
-//! or a periodic refill.
+//! a periodic refill, or the expiry date for a card that a limited site has issued as a replacement.
 //!
 //! The agenda only says when to look at an account, and `chores.rs` then decides by the account's state. An outdated
 //! item is therefore harmless, and need not be removed. The agenda is not stored, because a start computes it from
@@ -46,6 +46,8 @@ const JUMP_MS: u64 = 60_000;
 pub(in crate::ledger::node::home) enum Chore {
     Refill(Place),
     Sweep(Place),
+    /// The account, which may have another home, lacks the expiry date of a card that it replaces (C10).
+    PassDate(Place),
 }
 
 /// The times for which the sweep of an account waits.
@@ -155,9 +157,11 @@ impl Agenda {
             self.note_all(local);
             self.heard_sites = HeardSites::default();
         }
-        let replaced = local.bank.marks().successors().map(|(part, _)| part);
-        for chore in timing.all_suspects().chain(timing.unconfirmed_among(replaced)) {
+        for chore in timing.all_suspects() {
             self.add(0, chore);
+        }
+        for (due_ms, chore) in timing.unconfirmed_among(local.bank.marks().successors().map(|(part, _)| part)) {
+            self.add(due_ms, chore);
         }
         for debt in local.bank.marks().debts().iter() {
             self.note_money(local, debt.account);
@@ -213,10 +217,10 @@ impl Agenda {
             self.note_timing(timing, at, &event.schedule);
         }
 
-        // A successor that lacks its date is reported at once, so that it can get the date before it expires (C10).
+        // A successor that lacks its date gets it at once, or is reported, long before it expires (C10).
         if local.encumbrances.has_successors() {
-            for chore in timing.unconfirmed_among(changed) {
-                self.add(0, chore);
+            for (due_ms, chore) in timing.unconfirmed_among(changed) {
+                self.add(due_ms, chore);
             }
         }
 

@@ -11,6 +11,7 @@ use super::{Agenda, EarlySales, LoadsEnd, Timing, packs};
 use crate::ledger::chain::accounts::Place;
 use crate::ledger::node::home::limited::LimitedSites;
 use crate::ledger::node::home::own_entry::OwnEntry;
+use crate::ledger::node::home::successors::InheritedDate;
 use crate::ledger::node::home::{Clock, LocalBank, successors};
 use crate::ledger::{AccountState, Details, DueMark, ExpiryRule, OverdueReason, Refill, Schedule};
 use crate::types::{AccountId, Amount, NodeId, sum};
@@ -18,6 +19,9 @@ use crate::types::{AccountId, Amount, NodeId, sum};
 /// Longest pause between two attempts to hear the missing sites during a grace period. Each may need a collection.
 /// A short grace period gets ten attempts.
 pub(super) const HEAR_AGAIN_MS_MAX: u64 = 10 * 60_000;
+
+/// Time after which a change of an expiry date is normally settled.
+const SETTLED_AFTER_MS: u64 = 2_000;
 
 /// The next step for an account that may be due.
 pub(in crate::ledger::node::home) enum NextStep {
@@ -49,6 +53,7 @@ pub(in crate::ledger::node::home) enum NextStep {
     Refill(OwnEntry),
     /// The entries that give the refill of a replaced account to its successor.
     MoveRefill(Box<[OwnEntry; 2]>),
+    PassDate(InheritedDate),
 }
 
 /// The state by which a home decides on sweeps and refills.
@@ -196,6 +201,16 @@ impl ChoreJudge<'_> {
 
         let due_ms = end.latest_ms().saturating_add(rule.grace_ms);
         (due_ms > self.voters_ms).then_some(NextStep::Later(due_ms))
+    }
+
+    /// Returns the next step in giving a successor the date of the card that a limited site has replaced (C10).
+    pub(in crate::ledger::node::home) fn pass_date(&self, account: AccountId) -> NextStep {
+        match InheritedDate::for_limited_site(self.local, self.limited, account, self.voters_ms) {
+            None => NextStep::Nothing,
+            // Only its block tells a change of the date from a renewal.
+            Some(_) if self.local.has_unsettled_end(account) => NextStep::Later(self.voters_ms + SETTLED_AFTER_MS),
+            Some(date) => NextStep::PassDate(date),
+        }
     }
 
     /// Returns why this home can sweep no account of a rule now.

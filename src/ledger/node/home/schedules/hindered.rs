@@ -41,6 +41,7 @@ impl Hindered {
             (Chore::Sweep(at), OverdueReason::OwesAdvance) => _ = self.debtors.insert(at),
             (Chore::Sweep(at), OverdueReason::Unconfirmed) => _ = self.unconfirmed.insert(at),
             (Chore::Sweep(at), _) => _ = self.sweeps.insert(at, why),
+            (Chore::PassDate(_), _) => {}
         }
     }
 
@@ -71,6 +72,7 @@ impl Hindered {
                 self.spent_sources.remove(&at);
                 self.late_refills.remove(&at);
             }
+            Chore::PassDate(_) => {}
         }
     }
 
@@ -129,6 +131,7 @@ impl Hindered {
                     || self.spent_sources.contains_key(&at)
                     || self.late_refills.contains(&at)
             }
+            Chore::PassDate(_) => false,
         }
     }
 

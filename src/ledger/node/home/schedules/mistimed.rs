@@ -5,16 +5,16 @@
 //! repair would be unsafe too, because it would pay all refills again after a clock was set back. So the home only
 //! reports these accounts, and an operator starts the repair.
 //!
-//! The same goes for a successor that lacks the date of the card that a limited site has replaced (C10).
+//! This file also finds the successors that lack the date of a card that a limited site has replaced (C10).
 
 use std::collections::BTreeSet;
 
 use super::Chore;
-use crate::ledger::AccountState;
 use crate::ledger::chain::bank::schedules::EndRecord;
 use crate::ledger::entries::calendar::DAY_MS;
 use crate::ledger::node::home::limited::LimitedSites;
 use crate::ledger::node::home::{Clock, LocalBank, successors};
+use crate::ledger::{AccountState, Bank};
 use crate::types::AccountId;
 
 /// The longest time between computing an expiry date and dating its entry, in milliseconds.
@@ -40,15 +40,25 @@ impl Timing<'_> {
         refills.chain(ends.filter_map(|(account, _)| local.own_place(account)).map(Chore::Sweep))
     }
 
-    /// Returns the sweeps of this home that wait for the confirmation of a replacement, among these accounts and their
-    /// last successors.
-    pub(super) fn unconfirmed_among(self, parts: impl IntoIterator<Item = AccountId>) -> Vec<Chore> {
+    /// Returns the chores for the accounts that lack the date of a replaced card, among these accounts and their last
+    /// successors, each with its due time. The home holds back the sweep, and one voter writes the date.
+    pub(super) fn unconfirmed_among(self, parts: impl IntoIterator<Item = AccountId>) -> Vec<(u64, Chore)> {
         let local = self.local;
         let last = |part| successors::last_successor(local, part).unwrap_or_else(|| local.bank.whole_of(part));
-        let places: BTreeSet<_> = parts.into_iter().filter_map(|part| local.own_place(last(part))).collect();
+        let accounts: BTreeSet<_> = parts.into_iter().map(last).collect();
 
-        let lacks_date = |account| successors::unconfirmed_date(local, self.limited, account).is_some();
-        places.into_iter().filter(|at| lacks_date(local.bank.balances().name_at(*at))).map(Chore::Sweep).collect()
+        let mut chores = Vec::new();
+        for account in accounts {
+            if successors::unconfirmed_date(local, self.limited, account).is_none() {
+                continue;
+            }
+            chores.extend(local.own_place(account).map(|at| (0, Chore::Sweep(at))));
+            // The date needs a collection that begins from now on, which shows any later change.
+            if successors::writes_date_of(local, account) {
+                chores.extend(local.bank.balances().place(account).map(|at| (self.voters_ms, Chore::PassDate(at))));
+            }
+        }
+        chores
     }
 
     /// Returns true if the next refill of an account is more than two periods ahead.
@@ -59,12 +69,8 @@ impl Timing<'_> {
     /// Returns true if an expiry rule has computed the account's settled expiry date from a wrong opening date.
     pub(super) fn has_wrong_term(self, account: AccountId) -> bool {
         let bank = &self.local.bank;
-        let Some(&EndRecord(end, entry_ms)) = bank.schedules().ends.get(&account) else { return false };
-
-        let rules = bank.expiry_history().filter(|rule| account.name().starts_with(&*rule.prefix));
-        let mut terms = rules
-            .flat_map(|rule| [entry_ms, entry_ms.saturating_sub(DATING_DELAY_MAX_MS)].map(|ms| rule.end_of_new(ms)));
-        self.is_wrong_date(entry_ms) && terms.any(|term| term == Some(end))
+        let Some(&record @ EndRecord(_, entry_ms)) = bank.schedules().ends.get(&account) else { return false };
+        self.is_wrong_date(entry_ms) && is_dated_by_rule(bank, account, record)
     }
 
     /// Returns true if an entry is dated more than a day before the bank's first entry, or by a shop whose estimate of
@@ -74,6 +80,14 @@ impl Timing<'_> {
         let first_ms = self.local.bank.first_entry_ms().filter(|first_ms| *first_ms <= self.voters_ms);
         Some(entry_ms.saturating_add(DAY_MS)) < first_ms || self.clock.lag_of_entry_ms(entry_ms) > DAY_MS
     }
+}
+
+/// Returns true if an expiry date is the one that a rule gives to an opening or a renewal at the time of its entry.
+pub(in crate::ledger::node::home) fn is_dated_by_rule(bank: &Bank, account: AccountId, record: EndRecord) -> bool {
+    let EndRecord(end, entry_ms) = record;
+    let times_ms = [entry_ms, entry_ms.saturating_sub(DATING_DELAY_MAX_MS)];
+    let rules = bank.expiry_history().filter(|rule| account.name().starts_with(&*rule.prefix));
+    rules.flat_map(|rule| times_ms.map(|ms| rule.end_of_new(ms))).any(|term| term == Some(end))
 }
 
 /// Returns true if an account owes more than it has. Frozen accounts do not count, because a thief may have caused their

@@ -3,14 +3,18 @@
 //! For example, a lost card is valid for three more years, and the rule gives new cards two months. The site that
 //! decides the replacement then gives the old date to the new card, the *successor*.
 //!
-//! A limited site may change no date. Its replacement is *unconfirmed* until a site without limits repeats it.
+//! A limited site may change no date, so one voter writes it instead. The replacement still is *unconfirmed* until a
+//! site without limits repeats it.
 
 use std::collections::BTreeSet;
+use std::iter::once;
 
 use super::{Succession, is_replaced, last_successor, successor_of};
+use crate::ledger::chain::bank::schedules::EndRecord;
 use crate::ledger::node::home::LocalBank;
 use crate::ledger::node::home::limited::LimitedSites;
 use crate::ledger::node::home::own_entry::OwnEntry;
+use crate::ledger::node::home::schedules::is_dated_by_rule;
 use crate::ledger::{AccountOrder, AccountState, Details, End, Schedule};
 use crate::types::{AccountId, Amount};
 
@@ -41,8 +45,22 @@ impl InheritedDate {
             Some(_) => return None,
         };
 
-        let end = local.last_date_of(old)?;
-        let is_later = end.latest_ms() > local.expires_ms(new)?.max(local.wall_ms);
+        Self::if_later(local, new, local.last_date_of(old)?, local.wall_ms)
+    }
+
+    /// Returns the date that a voter gives to an account which a limited site has made a successor (C10).
+    pub(in crate::ledger::node::home) fn for_limited_site(
+        local: &LocalBank,
+        limited: &LimitedSites,
+        account: AccountId,
+        voters_ms: u64,
+    ) -> Option<Self> {
+        let (_, end) = latest_unconfirmed_date(local, limited, account, |step| passes_date_unasked(local, step))?;
+        Self::if_later(local, account, end, voters_ms)
+    }
+
+    fn if_later(local: &LocalBank, new: AccountId, end: End, now_ms: u64) -> Option<Self> {
+        let is_later = end.latest_ms() > local.expires_ms(new)?.max(now_ms);
         if !is_later || local.state_of(new) == AccountState::Closed {
             return None;
         }
@@ -59,12 +77,42 @@ impl InheritedDate {
     }
 }
 
+/// Returns true if this node is the one voter that passes a date on to an account: its home, or else the first voter.
+/// The entry of a second voter could be settled late, and undo a change that was made after the first.
+pub(in crate::ledger::node::home) fn writes_date_of(local: &LocalBank, account: AccountId) -> bool {
+    let mut candidates = once(local.bank.home_of(account)).chain(local.bank.nodes());
+    candidates.find(|node| !local.voters.is_shop(*node)) == Some(local.me)
+}
+
+/// Returns true if a date may follow a replacement although nobody has confirmed it.
+fn passes_date_unasked(local: &LocalBank, Succession { old, new }: Succession) -> bool {
+    let bank = &local.bank;
+    let Some(named_ms) = bank.named_ms_unless_redated(old, new) else { return false };
+    let Some(&record @ EndRecord(end, dated_ms)) = bank.schedules().ends.get(&new) else { return false };
+
+    let is_named_by_member =
+        bank.marks().successors_of(old).any(|(part, named)| bank.whole_of(named) == new && bank.has_node(part.home()));
+    // The naming of an offline site is settled after the changes that were made during its outage.
+    let is_redated = dated_ms > named_ms && !is_dated_by_rule(bank, new, record);
+    is_named_by_member && !is_redated && end.latest_ms() > named_ms
+}
+
 /// Returns the unconfirmed replacement that would give an account the latest date, with that date, if it is later than
 /// the account's own. Earlier replacements count too, because their money has been passed on to this account.
 pub(in crate::ledger::node::home) fn unconfirmed_date(
     local: &LocalBank,
     limited: &LimitedSites,
     account: AccountId,
+) -> Option<(Succession, End)> {
+    latest_unconfirmed_date(local, limited, account, |_| true)
+}
+
+/// Like [`unconfirmed_date`], along the replacements for which `is_followed` returns true.
+fn latest_unconfirmed_date(
+    local: &LocalBank,
+    limited: &LimitedSites,
+    account: AccountId,
+    is_followed: impl Fn(Succession) -> bool,
 ) -> Option<(Succession, End)> {
     if is_replaced(local, account) {
         return None;
@@ -75,7 +123,7 @@ pub(in crate::ledger::node::home) fn unconfirmed_date(
     // Each account has one successor, and this one has none, so the search meets no circle.
     let mut unvisited = vec![account];
     while let Some(new) = unvisited.pop() {
-        for old in predecessors(local, new) {
+        for old in predecessors(local, new).into_iter().filter(|&old| is_followed(Succession { old, new })) {
             unvisited.push(old);
             if let Some(end) = local.last_date_of(old)
                 && end.latest_ms() > latest_ms

@@ -1,6 +1,7 @@
 //! Tests of the expiry date that a successor gets from the card that it replaces (C9, C10).
 
 use super::*;
+use crate::ledger::node::home::successors;
 use crate::ledger::{RepetitionFacts, SiteLimits};
 
 const OLD: &str = "gift-1@A";
@@ -67,18 +68,139 @@ fn c9_the_repetition_of_a_lost_replacement_leaves_the_date_to_its_own_row() {
     });
 }
 
-/// Runs a test in which the limited site C has replaced a card that lasts until `LATER` by one that ends at `END`.
+fn limit_c(sites: &mut Sites) {
+    sites.limit("C", SiteLimits { parts: vec!["*@*".parse().unwrap()], daily: vec!["1000".into()], entries: 100 });
+}
+
+/// Lets the limited site C replace a card that lasts until `LATER` by one that ends at `END`, and settles nothing.
+fn replace_at_limited_site(sites: &mut Sites) {
+    set_ends(sites, End::At(LATER), End::At(END));
+    limit_c(sites);
+
+    assert_eq!(send(at(sites, "C", NOON), replace(3, "gift-1..A@C", NEW)), "approved");
+    assert_eq!(end_at(sites, "C", NEW), End::At(END), "the voters would reject a change of the date");
+}
+
+/// Runs a test in which a change of the successor's date has kept the voter from writing the old one.
 fn run_with_limited_replacement(test: impl Fn(&mut Sites)) {
     run(|sites| {
-        set_ends(sites, End::At(LATER), End::At(END));
-        sites.limit("C", SiteLimits { parts: vec!["*@*".parse().unwrap()], daily: vec!["1000".into()], entries: 100 });
+        replace_at_limited_site(sites);
+        settle(sites, &NODES);
+        set_end(sites, 100, NEW, End::At(END));
 
-        assert_eq!(send(at(sites, "C", NOON), replace(3, "gift-1..A@C", NEW)), "approved");
-        assert_eq!(end_at(sites, "C", NEW), End::At(END), "the voters would reject a change of the date");
+        work(sites, NOON + 1_000);
+        assert_eq!((total(sites, NEW), end_at(sites, "A", NEW)), (55, End::At(END)));
+        test(sites);
+    });
+}
+
+#[test]
+fn c10_a_voter_writes_the_date_once_and_confirms_nothing() {
+    run(|sites| {
+        replace_at_limited_site(sites);
         settle(sites, &NODES);
         work(sites, NOON + 1_000);
-        assert_eq!(total(sites, NEW), 55);
-        test(sites);
+        assert_eq!(NODES.map(|site| end_at(sites, site, NEW)), [End::At(LATER); 3]);
+        assert!(sites.running("A").due_work().is_empty());
+        let home = sites.running("A");
+        assert!(home.limited.is_unconfirmed(&home.local, account(OLD), account(NEW)));
+
+        // Neither the shop's repeat nor a restart undoes a later change.
+        assert_eq!(set(at(sites, "A", NOON + 10_000), 4, NEW, Schedule::End(End::At(END))), "approved");
+        settle(sites, &NODES);
+        assert_eq!(send(at(sites, "C", NOON + 20_000), replace(5, "gift-1..A@C", NEW)), "approved");
+        settle(sites, &NODES);
+        work(sites, NOON + 30_000);
+        assert_eq!(end_at(sites, "A", NEW), End::At(END));
+    });
+}
+
+#[test]
+fn c10_only_one_voter_writes_the_date_of_a_shops_own_card() {
+    run(|sites| {
+        limit_c(sites);
+        assert_eq!(send(at(sites, "C", NOON), order(1, "gift-3@C", None)), "approved");
+        assert_eq!(send(at(sites, "C", NOON), replace(2, "gift-1..A@C", "gift-3@C")), "approved");
+        settle(sites, &NODES);
+
+        let writes = NODES.map(|site| successors::writes_date_of(&sites.running(site).local, account("gift-3@C")));
+        assert_eq!(writes, [true, false, false]);
+        work(sites, NOON + 1_000);
+        assert_eq!(end_at(sites, "C", "gift-3@C"), End::Never);
+    });
+}
+
+#[test]
+fn c10_a_successor_that_expires_before_its_naming_is_settled_gets_the_date() {
+    run(|sites| {
+        replace_at_limited_site(sites);
+        settle(sites, &NODES);
+        work(sites, END + 1_000);
+        assert_eq!(end_at(sites, "A", NEW), End::At(LATER));
+    });
+}
+
+#[test]
+fn c10_no_voter_overrules_a_date_that_the_offline_shop_did_not_know() {
+    // The first change has let the successor expire before it is named. The second is made after the naming.
+    for (changed_ms, end) in [(NOON, End::At(NOON + 1_000)), (NOON + 20_000, End::At(END + 1))] {
+        run(|sites| {
+            set_ends(sites, End::At(LATER), End::At(END));
+            limit_c(sites);
+            assert_eq!(set(at(sites, "A", changed_ms), 3, NEW, Schedule::End(end)), "approved");
+            settle(sites, &["A", "B"]);
+
+            assert_eq!(send(at(sites, "C", NOON + 10_000), replace(4, "gift-1..A@C", NEW)), "approved");
+            settle(sites, &NODES);
+            work(sites, NOON + 30_000);
+            assert_eq!(end_at(sites, "A", NEW), end);
+            assert_eq!(unconfirmed(sites), [[OLD, NEW]]);
+        });
+    }
+}
+
+#[test]
+fn c10_a_checkpoint_keeps_the_namings() {
+    run(|sites| {
+        replace_at_limited_site(sites);
+        settle(sites, &NODES);
+
+        let opening = OPENING.iter().chain(&[("shop@B", 0)]).map(|(name, units)| (account(name), Amount::new(*units)));
+        let genesis = Genesis::new(NODES.map(node), opening).unwrap().in_unit("kWh:0".parse().unwrap());
+        let bank = sites.running("A").bank();
+        let parts = Checkpoint::parts(bank, &Memory::new(1), &SettledAt::default(), (Seq(0), Height(0)), 1);
+        let restored = Checkpoint::joined(parts).unwrap().bank(&genesis).unwrap();
+        assert_eq!(restored.named_ms_unless_redated(account(OLD), account(NEW)), Some(NOON));
+    });
+}
+
+#[test]
+fn c1_a_card_that_two_sites_have_replaced_is_listed_until_its_new_cards_are_joined() {
+    let rivals = |sites: &mut Sites| -> Vec<_> {
+        let split_cards = sites.running("A").unresolved().split_cards;
+        let rivals = split_cards.iter().flat_map(|split| &split.rivals);
+        rivals.map(|rival| format!("{} at {}: {}", rival.card, rival.site, rival.may_receive)).collect()
+    };
+    run(|sites| {
+        limit_c(sites);
+        assert_eq!(send(at(sites, "C", NOON), replace(1, "gift-1..A@C", NEW)), "approved");
+        assert_eq!(send(at(sites, "A", NOON), replace(2, OLD, "plan@A")), "approved");
+        settle(sites, &NODES);
+        let mut listed = rivals(sites);
+        listed.sort();
+        assert_eq!(listed, ["gift-2@A at C: false", "plan@A at A: true"]);
+
+        assert_eq!(send(at(sites, "A", NOON), replace(3, NEW, "plan@A")), "approved");
+        assert!(rivals(sites).is_empty());
+    });
+}
+
+#[test]
+fn c1_an_expired_card_is_refused_before_its_successor_has_to_exist() {
+    run(|sites| {
+        end_first_card(sites);
+        assert_eq!(send(at(sites, "A", END - 1), replace(2, OLD, "gift-3@A")), "unknown_account");
+        assert_eq!(send(at(sites, "A", END), replace(3, OLD, "gift-3@A")), "account_expired");
     });
 }
 

@@ -1,0 +1,124 @@
+//! Advises how to settle the debts that their accounts cannot cover (A6), for `paxbank debts` and `paxbank doctor`.
+//!
+//! For example, an order lists a bonus and then a plan, and the bonus borrows 15 that it has spent elsewhere. Without
+//! the outage, the plan would have paid those 15, so the advice is a payment from the plan.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::stream::iter;
+use tokio::time::timeout;
+
+use crate::client::{Client, ClientError, DebtMark, DebtsPage, DueMark, Payer};
+use crate::types::shell::paxbank;
+use crate::types::{AccountId, Amount, TransferId, Unit, sum};
+use crate::wire::client::StatementEntry;
+
+/// Number of accounts whose history is read at once.
+const READS_IN_FLIGHT: usize = 16;
+
+/// Returns the advice for each uncovered debt of a page, by the site balance that owes.
+pub(in crate::cli::commands) async fn for_page(
+    client: &Client,
+    page: &DebtsPage,
+    within: Duration,
+) -> BTreeMap<AccountId, String> {
+    let advise = async |(&part, &amount): (&AccountId, &Amount)| {
+        // A client that cannot read the history still learns of the debt.
+        let commands = timeout(within, settling_commands(client, part, amount, within)).await;
+        let advice = match commands.ok().and_then(Result::ok).filter(|commands| !commands.is_empty()) {
+            Some(commands) => format!("To settle it: {}", commands.join("; ")),
+            None => write_off(None, part, amount),
+        };
+        (part, advice)
+    };
+    iter(&page.uncovered).map(advise).buffered(READS_IN_FLIGHT).collect().await
+}
+
+/// Returns the sentence with the payment that writes off a debt. Without a `payer`, the reader chooses one.
+pub(in crate::cli::commands) fn write_off(payer: Option<AccountId>, part: AccountId, amount: Amount) -> String {
+    let payment = |payer: &str| paxbank("transfer").arg(payer).arg(part).arg(Unit::of(part).typed(amount));
+    match payer {
+        Some(payer) => format!("To write that off: {}", payment(&payer.to_string())),
+        None => format!("To write that off, choose the account that bears the loss as PAYER: {}", payment("PAYER")),
+    }
+}
+
+/// A share of a debt that the later payers of its orders can settle.
+struct Settlement {
+    /// The newest of its advances, whose id keeps the payment from being made twice.
+    advance: TransferId,
+    amount: Amount,
+}
+
+/// Returns the commands that settle the newest advances of a part, up to the `uncovered` amount.
+async fn settling_commands(
+    client: &Client,
+    part: AccountId,
+    mut uncovered: Amount,
+    within: Duration,
+) -> Result<Vec<String>, ClientError> {
+    let mut statement = client.whole_statement(part.whole(), 0..u64::MAX, within).await?;
+    let mut by_payers: BTreeMap<Vec<AccountId>, Settlement> = BTreeMap::new();
+    let mut orders = BTreeMap::new();
+    let mut swept = Amount::ZERO;
+    let mut returned = Amount::ZERO;
+
+    // The statement begins with the newest entry, so each order precedes its advance, whose id has the order's time.
+    while uncovered > Amount::ZERO
+        && let Some(entry) = statement.next().await?
+    {
+        let StatementEntry { id: Some(id), credit, debit, details, site, returns_sweep, .. } = entry else { continue };
+        let details = details.unwrap_or_default();
+        let is_here = site.unwrap_or(part.whole().home()) == part.home();
+
+        match details.debt {
+            // The sweep has taken money that was the lender's, so the customer must not pay again.
+            Some(DebtMark::Advance) if swept > returned => return Ok(vec!["paxbank expiry --repair".to_owned()]),
+            Some(DebtMark::Advance) if is_here => {
+                let amount = credit.min(uncovered);
+                uncovered = uncovered.saturating_sub(amount);
+                let Some(&order) = orders.get(&id.unix_ms()) else { continue };
+
+                let payers = later_payers(client, order, part, within).await?;
+                let settlement = by_payers.entry(payers).or_insert(Settlement { advance: id, amount: Amount::ZERO });
+                settlement.amount = sum([settlement.amount, amount]);
+            }
+            None if details.due == Some(DueMark::Expired) => swept = sum([swept, debit]),
+            None if returns_sweep => returned = sum([returned, credit]),
+            None if is_here && debit > Amount::ZERO => {
+                let order = details.from_hold.unwrap_or(id);
+                orders.insert(order.unix_ms(), order);
+            }
+            _ => {}
+        }
+    }
+
+    by_payers.retain(|payers, _| !payers.is_empty());
+    Ok(by_payers.iter().map(|(payers, settlement)| settlement.command(payers, part)).collect())
+}
+
+/// Returns the accounts that an order has listed after the one that `part` belongs to.
+async fn later_payers(
+    client: &Client,
+    order: TransferId,
+    part: AccountId,
+    within: Duration,
+) -> Result<Vec<AccountId>, ClientError> {
+    let findings = client.search_id(order, Payer::Account(part), within).await?;
+    let entries = findings.found.iter().filter(|found| found.from == part).flat_map(|found| &found.parts);
+    let payers = entries.map(|entry| entry.from.whole());
+    Ok(payers.skip_while(|payer| *payer != part.whole()).filter(|payer| *payer != part.whole()).collect())
+}
+
+impl Settlement {
+    fn command(&self, payers: &[AccountId], part: AccountId) -> String {
+        let list: Vec<_> = payers.iter().map(AccountId::to_string).collect();
+        let has_several_homes = payers.iter().any(|payer| payer.home() != payers[0].home());
+
+        let payment = paxbank("transfer").arg(list.join(",")).arg(part).arg(Unit::of(part).typed(self.amount));
+        let payment = payment.option_if("at", has_several_homes.then(|| part.home()));
+        payment.option("reference", format_args!("debt-{}", self.advance)).to_string()
+    }
+}
