@@ -53,6 +53,12 @@ impl RedisStore {
             for risk in connection.failover_risks(&self.address, self.replicas)? {
                 warn!("{}: {risk}", self.address);
             }
+
+            // A node that has accepted unsafe settings does not check them again, and would miss a later Sentinel.
+            let channels = connection.last_state.watchers.channels;
+            if self.address.accept_unsafe && connection.find_sentinel(&self.address, channels)? == Sentinel::Confirmed {
+                warn!("{}: a Sentinel monitors it, and an automatic failover can lose approved payments", self.address);
+            }
             self.watchers = connection.last_state.watchers;
         }
         Ok(())

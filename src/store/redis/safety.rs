@@ -233,6 +233,7 @@ impl RedisConnection {
 
     /// Returns all settings with wrong values, with advice.
     fn unsafe_settings(&mut self, address: &RedisAddress, info: &Info<'_>) -> Result<Option<StoreError>, StoreError> {
+        let sentinel = self.sentinel_setting(address, info)?;
         let mut settings = Vec::new();
         for (name, needed) in SETTINGS {
             let unsafe_setting = |found| UnsafeSetting { name: name.to_owned(), found, needed: needed.to_owned() };
@@ -245,13 +246,13 @@ impl RedisConnection {
                     let message = error_text(&error);
                     // The server will not show the other settings either.
                     let advice = self.server(address, info).show_settings(&message);
-                    return Ok(Some(with_advice(address, settings_without_config(info, &message), &advice)));
+                    let settings = sentinel.into_iter().chain(settings_without_config(info, &message)).collect();
+                    return Ok(Some(with_advice(address, settings, &advice)));
                 }
                 Err(error) => return Err(connection_error(address, &error)),
             }
         }
 
-        let sentinel = self.sentinel_setting(address, info)?;
         if settings.is_empty() {
             let error = |one| StoreError::Unsafe { address: address.to_string(), settings: vec![one], fix: None };
             return Ok(sentinel.map(error));

@@ -2,7 +2,7 @@
 
 use std::process::Stdio;
 
-use tokio::process::Command;
+use tokio::process::{Child, Command};
 
 use crate::common::bank::Bank;
 use crate::common::process::fails_to_start;
@@ -14,6 +14,30 @@ async fn doctor(redis: &RedisServer, flags: &[&str]) -> String {
     let mut command = Command::new(env!("CARGO_BIN_EXE_paxbank"));
     command.args(["doctor", "--store", &redis.address_tcp()]).args(flags).env_remove("PAXBANK_NODES");
     String::from_utf8(command.output().await.unwrap().stdout).unwrap()
+}
+
+fn start_sentinel(redis: &RedisServer) -> Child {
+    let settings = redis.path().join("sentinel.conf");
+    let own_port = crate::common::ports::free_port();
+    let text = format!("bind 127.0.0.1\nport {own_port}\nsentinel monitor bank 127.0.0.1 {} 1\n", redis.port());
+    std::fs::write(&settings, text).unwrap();
+
+    let mut sentinel = Command::new("redis-server");
+    sentinel.arg(settings).arg("--sentinel").stdout(Stdio::null()).kill_on_drop(true).spawn().unwrap()
+}
+
+#[tokio::test]
+async fn a_sentinel_is_reported_although_the_settings_are_hidden_and_accepted() {
+    let mut bank = Bank::prepared_on(&["A"], 100).await;
+    bank.redis["A"].cli(&["ACL", "SETUSER", "default", "-config"]);
+    let accepting = [bank.arguments("A"), vec!["--accept-unsafe-store".to_owned()]].concat();
+    bank.run_with("A", &accepting).await;
+    assert!(!bank.nodes["A"].logged("using the store anyway").await.to_string().contains("Sentinel"));
+
+    let _sentinel = start_sentinel(&bank.redis["A"]);
+    bank.nodes["A"].logged("a Sentinel monitors it").await;
+    let said = doctor(&bank.redis["A"], &[]).await;
+    assert!(said.contains("a Sentinel monitors it") && said.contains("unreadable"), "{said}");
 }
 
 #[tokio::test]
@@ -32,12 +56,7 @@ async fn a_replica_that_is_not_awaited_gets_a_warning_and_a_sentinel_stops_the_n
     let knows_waitaof = !redis.cli(&["COMMAND", "INFO", "WAITAOF"]).is_empty();
     assert_eq!(said.contains("upgrade to Redis 7.2"), !knows_waitaof, "{said}");
 
-    let settings = redis.path().join("sentinel.conf");
-    let own_port = crate::common::ports::free_port();
-    std::fs::write(&settings, format!("bind 127.0.0.1\nport {own_port}\nsentinel monitor bank 127.0.0.1 {port} 1\n"))
-        .unwrap();
-    let mut sentinel = Command::new("redis-server");
-    let _sentinel = sentinel.arg(settings).arg("--sentinel").stdout(Stdio::null()).kill_on_drop(true).spawn().unwrap();
+    let _sentinel = start_sentinel(redis);
     assert!(node.logged("stopped for good").await.to_string().contains("a Sentinel monitors it"));
     let said = doctor(redis, &["--redis-replicas", "1"]).await;
     assert!(said.contains("a Sentinel monitors it") && !said.contains(unawaited) && !said.contains(SAFE), "{said}");
