@@ -198,6 +198,8 @@ pub struct Board {
     begins_alone: bool,
     /// Only a block admits an empty store of this node (V7).
     no_new_bank: bool,
+    /// The founders, if a section for any other site in the access file implies `no_new_bank` at the next start.
+    guarded_founders: Option<BTreeSet<NodeId>>,
     /// The voters. Empty unless a block has named them.
     voters: BTreeSet<NodeId>,
     /// See [`BankSummary::founds_alone`].
@@ -276,6 +278,7 @@ impl Board {
             is_founder: nodes.contains(&node),
             begins_alone: false,
             no_new_bank: false,
+            guarded_founders: None,
             voters: BTreeSet::new(),
             founds_alone: false,
             room: Room::default(),
@@ -292,8 +295,8 @@ impl Board {
 
     /// Sets whether only a block admits an empty store of this node.
     #[must_use]
-    pub(crate) fn with_no_new_bank(self, no_new_bank: bool) -> Self {
-        Self { no_new_bank, ..self }
+    pub(crate) fn with_no_new_bank(self, no_new_bank: bool, guarded_founders: Option<BTreeSet<NodeId>>) -> Self {
+        Self { no_new_bank, guarded_founders, ..self }
     }
 
     /// Adds a warning to the status if the disk or the memory of the store fills up.

@@ -261,8 +261,9 @@ impl ReconcileActor {
         }
         if self.core.waits_for_block() {
             warn!(
-                "the store is new and --no-new-bank is set, so the node waits. If it was the only voter, stop it, \
-                 and run paxbank restore. paxbank doctor has the advice for other cases"
+                "the store is new and --no-new-bank is set, or implied by a shop in the access file, so the node \
+                 waits. If it was the only voter, stop it, and run paxbank restore. paxbank doctor has the advice for \
+                 other cases"
             );
             return;
         }

@@ -53,6 +53,8 @@ fn with_sources(mut parsed: Arguments, given: &ArgMatches, file: Option<&ConfigF
     let has_store = file.is_some_and(|file| file.settings.contains_key("store"));
     let sources = SettingSources {
         is_store_from_file: has_store && given.value_source("store").is_none(),
+        has_no_new_bank: file.is_some_and(|file| file.settings.contains_key("no-new-bank"))
+            || given.value_source("no_new_bank").is_some_and(|source| source != ValueSource::DefaultValue),
         unknown_variables: unknown_variables(),
     };
     match &mut parsed.command {

@@ -169,6 +169,8 @@ pub(crate) use reading::journal::{Coverage, GUESSED_TIME, MovementPages};
 pub use reading::pages::{ChainPages, LogPages};
 pub use reading::reads::FromNode;
 pub use reading::report::{PeriodReport, ReportLine, ReportQuery};
+#[cfg(feature = "cli")]
+pub(crate) use reading::settling::PriorSettlement;
 pub use reading::statements::{PastBalance, WholeStatement};
 pub use reading::totals::{PaymentTotals, TotalsError, TotalsLine};
 pub(crate) use short::Lookup;

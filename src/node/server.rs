@@ -92,6 +92,8 @@ pub struct ServerConfig {
     pub(crate) own_client: Option<Arc<OwnClient>>,
     /// The process has no other node, so a shop sets its time (D7).
     pub(crate) sets_process_time: bool,
+    /// A shop's section in the access file implies [`NodeConfig::no_new_bank`] (V7).
+    pub(crate) is_guarded_by_shops: bool,
 }
 
 impl ServerConfig {
@@ -121,15 +123,17 @@ impl ServerConfig {
             keeper: None,
             own_client: None,
             sets_process_time: false,
+            is_guarded_by_shops: false,
         }
     }
 
-    /// Takes the node's limits from its certificate and its access file.
+    /// Takes the node's limits from its certificate and its access file, and whether it may create a ledger.
     fn apply_limits_of_access(&mut self) {
         let Some(credentials) = self.access.as_ref().map(Access::now) else { return };
         self.node.is_limited = credentials.identity().is_limited();
         self.node.dials_out |= self.node.is_limited;
         self.node.site_limits.extend(credentials.site_limits());
+        self.node.no_new_bank |= self.is_guarded_by_shops && credentials.has_added_site(self.node.genesis.nodes());
     }
 }
 
@@ -504,7 +508,7 @@ fn new_board(config: &ServerConfig, addresses: &LocalAddresses) -> Board {
     Board::new(node.id, node.genesis.nodes(), store.describe(), node.client_address.clone())
         .with_access(config.access.clone(), addresses.is_reachable())
         .with_room(Room { memory: store.memory_warning(), ..config.room.clone() })
-        .with_no_new_bank(node.no_new_bank)
+        .with_no_new_bank(node.no_new_bank, config.is_guarded_by_shops.then(|| node.genesis.nodes().clone()))
 }
 
 /// Gives the Ledger its clocks, and the facts with which calls are checked. It must have them before any client

@@ -18,11 +18,14 @@ use tokio::io::DuplexStream;
 use tokio::sync::oneshot;
 
 use super::Node;
-use crate::actors::board::{Board, Halted, Relayed, Serve};
+use crate::actors::board::{Absences, Board, Halted, Relayed, Serve};
 use crate::actors::index::{IndexPort, ReadPast};
-use crate::actors::ledger::KeepBankFacts;
+use crate::actors::ledger::{KeepBankFacts, ShareTime};
 use crate::actors::liaison::ToShopNetwork;
 use crate::client::{Client, ClientError, Payer};
+#[cfg(feature = "cli")]
+use crate::client::{PeriodReport, ReportQuery};
+use crate::ledger::home::SavedTime;
 use crate::ledger::{Block, Genesis};
 use crate::output::json::event::{entries_of, payment_event};
 use crate::output::json::{self, OutcomeJson};
@@ -93,7 +96,10 @@ impl SimulatedListener {
         let filter = ReferenceFilter::default();
         let index = IndexThread::spawn(folder.path().join("index"), genesis.clone(), filter.clone())?;
         block_on(index.open((Height(0), genesis.id()), Vec::new()))?;
-        let ports = node.client_ports(board.clone().recipient());
+        let mut ports = node.client_ports(board.clone().recipient());
+        if let Some(ports) = Arc::get_mut(&mut ports) {
+            ports.settled_logs = Some(board.clone().recipient());
+        }
         node.ledger.do_send(KeepBankFacts(ports.facts().clone()));
         let service = Service { node: node.id, genesis, ports, searches: Arc::default() };
         let listener =
@@ -249,6 +255,25 @@ fn block_on(answer: oneshot::Receiver<Result<Height, String>>) -> io::Result<Hei
 /// No node could be reached.
 pub async fn outcome(bank: &Client, id: TransferId, payer: AccountId, within: Duration) -> Result<Value, ClientError> {
     Ok(json::value(&OutcomeJson::look_up(bank, id, &[Payer::from(payer)], within).await?))
+}
+
+/// Returns the result of `paxbank report`.
+///
+/// # Errors
+/// No node could be reached.
+#[cfg(feature = "cli")]
+pub async fn report(bank: &Client, query: &ReportQuery, within: Duration) -> Result<PeriodReport, ClientError> {
+    Ok(bank.settled_report(query, &[], within).await?.told)
+}
+
+/// Makes a Board remember up to which time each log is settled (V11), in memory. It also needs [`share_time`].
+pub fn with_settled_times(board: Board) -> Board {
+    board.with_absences(Absences::default())
+}
+
+/// Makes a node tell its Board the clocks that it knows.
+pub fn share_time(node: &Node, board: &Addr<Board>) {
+    node.ledger.do_send(ShareTime { saved: SavedTime::default(), board: board.clone().recipient() });
 }
 
 /// Returns the events of `paxbank follow --payments` and of webhooks for a block.

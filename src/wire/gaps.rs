@@ -40,6 +40,9 @@ pub struct Gaps {
     /// The connected sites that a till's read has not asked, because its site is offline or its time was over.
     #[serde(skip)]
     pub(crate) unasked: BTreeSet<NodeId>,
+    /// The absent shops that had stopped with everything settled, and that `--closed` would therefore accept.
+    #[serde(skip)]
+    pub(crate) closed: BTreeSet<NodeId>,
     /// The node reaches no majority, so no block settles its own entries either.
     pub is_cut_off: bool,
     /// The node knows that it lacks blocks, or has not caught up since its start.
@@ -71,11 +74,14 @@ impl Gaps {
     /// Like [`Gaps::of`], for an answer about a period. An absent site is no gap if its entries of that period are
     /// known to be settled.
     pub(crate) fn during(status: &Status, period_ms: &Range<u64>) -> Option<Self> {
-        let mut gaps = Self::of(status)?;
-        let unsettled = status.sites_unsettled_in(period_ms);
-        gaps.not_heard.retain(|site| [&gaps.waiting, &gaps.replaying, &unsettled].iter().any(|set| set.contains(site)));
-        gaps.is_cut_off &= !unsettled.is_empty();
-        (gaps != Self::default()).then_some(gaps)
+        Self::of(status)?.limited_to(&status.sites_unsettled_in(period_ms))
+    }
+
+    /// Removes the absent sites other than these. Returns `None` if no gap is left.
+    pub(crate) fn limited_to(mut self, unsettled: &BTreeSet<NodeId>) -> Option<Self> {
+        self.not_heard.retain(|site| [&self.waiting, &self.replaying, unsettled].iter().any(|set| set.contains(site)));
+        self.is_cut_off &= !unsettled.is_empty();
+        (self != Self::default()).then_some(self)
     }
 
     /// Like [`Gaps::of`], for an answer about the chain alone. That lacks nothing while other sites are merely off.
@@ -107,6 +113,13 @@ impl Gaps {
             clauses
                 .push(format!("sales of {} that a restore has lost are not replayed yet", nodes_text(&self.replaying)));
         }
+        if !self.closed.is_empty() {
+            let sites = self.closed.iter().map(|site| site.as_str()).collect::<Vec<_>>().join(",");
+            clauses.push(format!(
+                "{} stopped with everything settled, so add --closed {sites} if nothing was sold there since",
+                nodes_text(&self.closed)
+            ));
+        }
         clauses.join("; ")
     }
 
@@ -131,17 +144,19 @@ impl Gaps {
 }
 
 impl Status {
+    /// Returns true if a site has stopped with everything settled, and has not been seen since (V10).
+    pub(crate) fn is_closed(&self, site: NodeId) -> bool {
+        self.last_heard(site).is_some_and(|last| last.is_closed)
+    }
+
     /// Returns the sites, including this node, that may have entries of a period which the node's chain lacks.
     pub(crate) fn sites_unsettled_in(&self, period_ms: &Range<u64>) -> BTreeSet<NodeId> {
         // A shop that has stopped before the period's last day may have opened again without a connection (V10).
         let last_day_ms = start_of_last_day(period_ms, self.clock_ms.unwrap_or_else(wall_clock_ms));
-        let has_closed = |site| self.last_heard(site).is_some_and(|last| last.is_closed && last.at_ms >= last_day_ms);
-
         let settled_before_ms = |site| self.levels.as_ref()?.settled_before_ms.get(&site).copied();
         let is_settled = |site| {
-            settled_before_ms(site) >= Some(period_ms.end)
-                || has_closed(site)
-                || site == self.node && self.log == Some(0)
+            let needed_ms = if self.is_closed(site) { last_day_ms } else { period_ms.end };
+            settled_before_ms(site) >= Some(needed_ms) || site == self.node && self.log == Some(0)
         };
         self.homes.keys().copied().filter(|site| !self.heirs.contains_key(site) && !is_settled(*site)).collect()
     }

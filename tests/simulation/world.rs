@@ -16,7 +16,7 @@ use paxos_banking::actors::message::{BankView, NodeEvent};
 use paxos_banking::cluster::RunningNode;
 use paxos_banking::entropy::Entropy;
 use paxos_banking::ledger::{AdvanceAlso, Float, Genesis, HomeLimits, SiteLimits};
-use paxos_banking::node::simulated::{ShopNews, SimulatedListener};
+use paxos_banking::node::simulated::{self, ShopNews, SimulatedListener};
 use paxos_banking::node::{Node, NodeConfig, Seams, Timing};
 use paxos_banking::service::Service;
 #[cfg(feature = "http")]
@@ -119,6 +119,8 @@ pub struct World {
     pub late: BTreeSet<NodeId>,
     /// Nodes that have no links with each other while they have no vote (D2). Their settings name the other founders.
     pub dialling_out: BTreeSet<NodeId>,
+    /// True if new processes remember up to which time each log is settled (V11).
+    pub keeps_settled_times: bool,
     running: BTreeMap<NodeId, Running>,
     /// Processes that were replaced by another one of the same node, and may not know it yet.
     replaced: BTreeMap<NodeId, Running>,
@@ -192,6 +194,7 @@ impl World {
             outdated_sender,
             late: BTreeSet::new(),
             dialling_out: BTreeSet::new(),
+            keeps_settled_times: false,
             running: BTreeMap::new(),
             replaced: BTreeMap::new(),
             last_process: 0,
@@ -356,7 +359,8 @@ impl World {
             limits.ids_remembered_max /= 2;
         }
         let mut config = NodeConfig { limits, timing, ..NodeConfig::new(id, self.genesis.clone()) };
-        let board = Board::new(id, self.genesis.nodes(), "simulated".to_owned(), None).start();
+        let board = Board::new(id, self.genesis.nodes(), "simulated".to_owned(), None);
+        let board = if self.keeps_settled_times { simulated::with_settled_times(board) } else { board }.start();
         let watcher = Watcher { process, record: self.record.clone(), board: board.clone().recipient() }.start();
         self.record.borrow_mut().started(id, process);
         let seams = Seams {
@@ -387,6 +391,9 @@ impl World {
         node.node().share_backlogs(&board, [].into());
         if let Some(clock) = self.clocks.get(&id) {
             node.node().use_clock(*clock);
+        }
+        if self.keeps_settled_times {
+            simulated::share_time(node.node(), &board);
         }
         if let Some(floats) = self.floats.get(&id) {
             node.node().use_floats(floats.clone());

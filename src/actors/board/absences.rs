@@ -19,7 +19,7 @@ use tracing::debug;
 
 pub(crate) use self::reports::{ReadSiteNews, SiteEvent};
 pub(crate) use self::settled::LogsSettled;
-use self::settled::SettledMark;
+use self::settled::{SettledMark, WatchedClock};
 use super::Board;
 use crate::actors::message::{Happened, HelloHeard, LinkChanged};
 use crate::ledger::{Backlog, Backlogs, Change, Float};
@@ -71,6 +71,8 @@ type Contacts = BTreeMap<NodeId, Contact>;
 #[derive(Default)]
 pub(crate) struct Absences {
     contacts: Contacts,
+    /// The clocks of this node and of its peers.
+    clocks: BTreeMap<NodeId, WatchedClock>,
     /// The thread that writes the file, so that the Board never waits for a disk.
     writer: Option<mpsc::SyncSender<Contacts>>,
     /// The time of the last save. `None` while a change has to be saved at once.
@@ -103,7 +105,7 @@ impl Absences {
             }
         };
         let thread = std::thread::Builder::new().name("sites".to_owned()).spawn(write);
-        Self { contacts, writer: thread.ok().map(|_| writer), saved_ms: None }
+        Self { contacts, writer: thread.ok().map(|_| writer), ..Self::default() }
     }
 
     pub(crate) fn backlogs(&self) -> Backlogs {
@@ -202,9 +204,10 @@ impl Board {
     }
 
     pub(super) fn record_contact(&mut self, event: &Happened) {
+        let me = self.status.node;
         self.change_absences(|absences| {
             absences.record(event);
-            absences.record_settlements(event);
+            absences.record_settlements(me, event);
         });
     }
 
@@ -223,9 +226,10 @@ impl Handler<SiteClosed> for Board {
     type Result = ();
 
     fn handle(&mut self, SiteClosed(peer, height): SiteClosed, _: &mut Context<Self>) {
+        let me = self.status.node;
         self.change_absences(|absences| {
             absences.set(peer, Some(height));
-            absences.advance_mark(peer, SettledMark { before_ms: wall_clock_ms(), height });
+            absences.record_empty_log(me, peer, height);
         });
     }
 }

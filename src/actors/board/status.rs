@@ -100,7 +100,7 @@ impl Board {
         let mut levels = Levels::new(LEVEL_FIRST, readable_levels.chain([(self.status.node, LEVEL_NEWEST)]).collect());
         levels.voters.clone_from(&self.voters);
         if let Some(absences) = &self.absences {
-            levels.settled_before_ms = absences.settled_before_ms(self.status.height);
+            levels.settled_before_ms = absences.settled_before_ms(self.status.node, self.status.height);
         }
         let is_repeating = matches!(self.remark, Remark::Repeating);
         let not_repeated = if let Remark::NotRepeated(why) = &self.remark { Some(why.clone()) } else { None };
@@ -131,7 +131,7 @@ impl Board {
         status.replaying = self.replaying_shops();
         status.longer_chains = self.longer_chains();
         status.guesses.clone_from(&self.time.saved.guesses);
-        status.may_begin_anew = self.founds_alone && !self.no_new_bank;
+        status.may_begin_anew = self.founds_alone && !self.no_new_bank && !self.is_guarded_by_shops();
 
         for (kind, warning) in [
             (NodeWarning::LostBlocks, self.loss_warning.clone()),
@@ -225,6 +225,12 @@ impl Board {
         }
     }
 
+    /// Returns true if the access file, as it is now, would keep this node from creating a ledger (V7).
+    fn is_guarded_by_shops(&self) -> bool {
+        let (Some(access), Some(founders)) = (&self.access, &self.guarded_founders) else { return false };
+        access.now().has_added_site(founders)
+    }
+
     /// Returns the advice for a founder whose new store only a block can admit.
     fn advice_for_new_store(&self) -> String {
         let Status { node, homes, height, .. } = &self.status;
@@ -236,12 +242,13 @@ impl Board {
         }
         if homes.len() == 1 {
             return "No other voter has connected. If it was the only voter, stop it, and continue from the backup \
-                    with paxbank restore (after paxbank init, with --into)"
+                    with paxbank restore (after paxbank init, with --into). If this is the bank's first start, pass \
+                    --no-new-bank=false"
                 .to_owned();
         }
         format!(
             "If most voters still have their stores, run {}, and otherwise paxbank restore. If this is the bank's \
-             first start, leave out --no-new-bank",
+             first start, pass --no-new-bank=false",
             paxbank("members replace").arg(node)
         )
     }

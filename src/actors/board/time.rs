@@ -1,4 +1,4 @@
-//! Keeps the time of a shop outside of its Ledger: in a file for the next start, and for the rest of the process (D7).
+//! Keeps the time of a site outside of its Ledger: in a file for the next start, and for the rest of the process (D7).
 
 use std::path::{Path, PathBuf};
 use std::sync::mpsc;
@@ -9,24 +9,25 @@ use tracing::debug;
 use super::Board;
 use crate::ledger::home::SavedTime;
 use crate::store::durable;
-use crate::types::{Height, Seq, codec};
+use crate::types::{Height, NodeId, Seq, codec};
 use crate::wire::clock::set_process_time;
 
-/// The time after which the file is renewed, in milliseconds.
-const SAVE_INTERVAL_MS: u64 = 60_000;
-
-/// Like [`SAVE_INTERVAL_MS`], if the shop has got new entries. After a restart, it must date none before these. A start
-/// without a connection takes about as long.
+/// The time after which the file is renewed if the site has got new entries, in milliseconds. After a restart, it must
+/// date none before these. A start without a connection takes about as long.
 const BUSY_SAVE_INTERVAL_MS: u64 = 4_000;
 
-/// The time of a shop, as its Ledger knows it.
+/// The time of a site, as its Ledger knows it.
 #[derive(ActixMessage)]
 #[rtype(result = "()")]
 pub(crate) struct TimeKnown {
     pub(crate) now_ms: u64,
+    /// True at a shop, whose time is not that of its machine.
+    pub(crate) is_from_voters: bool,
     pub(crate) saved: SavedTime,
     /// The ends of the chain and of the log.
     pub(crate) position: (Height, Seq),
+    /// A peer, and the time that it has just reported for its own clock.
+    pub(crate) peer_clock: Option<(NodeId, u64)>,
 }
 
 #[derive(Default)]
@@ -77,13 +78,17 @@ impl Board {
 impl Handler<TimeKnown> for Board {
     type Result = ();
 
-    fn handle(&mut self, TimeKnown { now_ms, saved, position }: TimeKnown, _: &mut Context<Self>) {
+    fn handle(&mut self, time: TimeKnown, _: &mut Context<Self>) {
+        let TimeKnown { now_ms, is_from_voters, saved, position, peer_clock } = time;
+        self.record_clocks(now_ms, peer_clock);
+
         let keeper = &mut self.time;
-        if keeper.sets_process_time {
+        if keeper.sets_process_time && is_from_voters {
             set_process_time(Some(now_ms));
         }
+
         let age_ms = saved.floor_ms.unwrap_or(0).abs_diff(keeper.saved.floor_ms.unwrap_or(0));
-        let interval_ms = if position == keeper.position { SAVE_INTERVAL_MS } else { BUSY_SAVE_INTERVAL_MS };
+        let interval_ms = if position == keeper.position { SavedTime::INTERVAL_MS } else { BUSY_SAVE_INTERVAL_MS };
         if age_ms >= interval_ms || saved.guesses != keeper.saved.guesses {
             if let Some(writer) = &keeper.writer {
                 drop(writer.send(saved.clone()));

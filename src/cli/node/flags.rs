@@ -138,7 +138,7 @@ pub(in crate::cli) struct NodeFlags {
           hide_short_help = true)]
     pub force_admission: Excused,
     /// Never create a new bank: with an empty store, wait to be admitted by paxbank members replace. Set this on the
-    /// founders after the bank's first start.
+    /// founders after the bank's first start. A shop's section in the access file implies it, except with --restored.
     #[arg(long, env = "PAXBANK_NODE_NO_NEW_BANK", value_name = "true|false", action = ArgAction::Set,
           num_args = 0..=1, require_equals = true, default_missing_value = "true", default_value = "false",
           hide_short_help = true)]

@@ -21,6 +21,8 @@ use crate::types::shell::quoted;
 pub(in crate::cli) struct SettingSources {
     /// True if the address of the store comes from the configuration file.
     pub(in crate::cli) is_store_from_file: bool,
+    /// True if `no-new-bank` is given, whether as true or as false.
+    pub(in crate::cli) has_no_new_bank: bool,
     /// Variables that are named like settings, but are none.
     pub(in crate::cli) unknown_variables: Vec<String>,
 }
@@ -49,6 +51,12 @@ impl NodeFlags {
             }
         }
         Ok(())
+    }
+
+    /// Returns true if a shop's section in the access file keeps this node from creating a ledger (V7). A restored
+    /// ledger has its shops from the start.
+    pub(super) fn is_guarded_by_shops(&self, origin: &BankOrigin) -> bool {
+        self.founders_of_new_ledger(origin).is_some() && self.restored.is_none() && !self.sources.has_no_new_bank
     }
 
     /// Like [`Self::guard_new_ledger`], for `paxbank config`, which connects to no Redis.

@@ -69,6 +69,7 @@ pub(super) async fn start(
     let client_address = (!flags.dial_out).then(|| flags.advertised(&client_listener)).transpose()?;
 
     let id = flags.id;
+    let is_guarded_by_shops = flags.is_guarded_by_shops(&origin);
     let configured_bank = origin.describe();
     let store_failure = |error: &StoreError| add_configured_bank(cannot_start(error), error, &configured_bank);
     let (directory, disk_use) = match address.directory() {
@@ -102,6 +103,7 @@ pub(super) async fn start(
         voter_addresses,
         voter_aliases: kept.as_ref().map(KeptSettings::aliases).unwrap_or_default(),
         sets_process_time: true,
+        is_guarded_by_shops,
         own_client: repeater.as_ref().map(Repeater::own_client),
         keeper: kept.map(|kept| kept.start_keeper(address.clone())).transpose()?,
         ..ServerConfig::new(node, store, peer_listener, client_listener)

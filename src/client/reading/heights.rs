@@ -1,7 +1,8 @@
 //! The heights of the chains of all nodes. A client needs them to continue a list that another client began, because it
 //! has not seen the earlier pages.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -43,17 +44,35 @@ impl Heights {
         self.0.values().filter(|status| at.is_none_or(|at| at == status.node)).max_by_key(rank)
     }
 
-    /// Adds to `status` the times up to which other voters know the logs to be settled, if its chain includes theirs.
+    /// Adds to `status` what other voters know about settled logs: their marks and farewells if its chain includes
+    /// theirs, and any later contact with a shop that it considers closed.
     pub(super) fn add_settled_times(&self, status: &mut Status) {
-        let voters = self.0.values().filter(|other| other.height <= status.height && !status.is_shop(other.node));
-        let times: Vec<_> =
-            voters.flat_map(|other| &other.levels).flat_map(|levels| &levels.settled_before_ms).collect();
+        let voters: Vec<_> = self.0.values().filter(|other| !status.is_shop(other.node)).collect();
+        for other in voters {
+            let is_included = other.height <= status.height;
+            for (site, peer) in &mut status.peers {
+                if let (Some(known), Some(last)) = (&mut peer.last_heard, other.last_heard(*site))
+                    && last.at_ms > known.at_ms
+                    && last.is_closed != known.is_closed
+                    && (is_included || !last.is_closed)
+                {
+                    *known = last;
+                }
+            }
 
-        let Some(levels) = &mut status.levels else { return };
-        for (site, before_ms) in times {
-            let known_ms = levels.settled_before_ms.entry(*site).or_default();
-            *known_ms = (*known_ms).max(*before_ms);
+            if is_included && let (Some(levels), Some(others)) = (&mut status.levels, &other.levels) {
+                for (site, before_ms) in &others.settled_before_ms {
+                    let known_ms = levels.settled_before_ms.entry(*site).or_default();
+                    *known_ms = (*known_ms).max(*before_ms);
+                }
+            }
         }
+    }
+
+    /// Returns the sites whose guesses of the time affect a period. Only a voter itself knows of its own guesses (D7).
+    pub(super) fn sites_that_guessed(&self, status: &Status, period_ms: &Range<u64>) -> BTreeSet<NodeId> {
+        let voters = self.0.values().filter(|other| !status.is_shop(other.node));
+        voters.chain([status]).flat_map(|status| status.sites_that_guessed(period_ms)).collect()
     }
 
     /// Returns true if the nodes that have responded have links to no others. These may be offline.

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 use std::time::Duration;
 
+use super::heights::Heights;
 use crate::client::{Client, ClientError, Gaps, LastHeard, Metadata, PeriodSums, Status};
 use crate::types::{AccountId, Height, NodeId, UnitTable};
 use crate::wire::client::{CallBody, JournalCall, JournalPage, Movement, ReplyBody, ReportCall, ReportCursor};
@@ -61,13 +62,15 @@ impl Client {
         let empty_period = || CallBody::Journal(JournalCall { seen, ..JournalCall::default() });
         let node = self.ask_any(Some(longest), empty_period, page_within).await?.node;
         let call = JournalCall { from_ms: period_ms.start, to_ms: period_ms.end, seen, after: None };
-        self.movements_at(&self.status_for_books(node, &heights, page_within).await?, call, page_within).await
+        let status = self.status_for_books(node, &heights, page_within).await?;
+        self.movements_at(&status, &heights, call, page_within).await
     }
 
     /// Reads the first page at the node of `status`.
     async fn movements_at(
         &self,
         status: &Status,
+        heights: &Heights,
         call: JournalCall,
         page_within: Duration,
     ) -> Result<MovementPages, ClientError> {
@@ -78,7 +81,7 @@ impl Client {
             height: page.height,
             gaps: Gaps::during(status, &period_ms),
             sites_off: status.unlinked_sites().into_iter().map(|site| (site, status.last_heard(site))).collect(),
-            guessed_time: status.sites_that_guessed(&period_ms),
+            guessed_time: heights.sites_that_guessed(status, &period_ms),
             period_ms,
         };
         let next = page.next.map(|next| JournalCall { after: Some(next), ..call });

@@ -28,6 +28,6 @@ mod in_time;
 pub(super) mod journal;
 pub(super) mod pages;
 #[cfg(feature = "cli")]
-mod settling;
+pub(super) mod settling;
 #[cfg(feature = "cli")]
 mod till_balance;

@@ -149,7 +149,7 @@ impl Client {
             has_new_money,
             gaps,
             sites_off,
-            guessed_time: status.sites_that_guessed(&query.period_ms),
+            guessed_time: heights.sites_that_guessed(&status, &query.period_ms),
         };
         Ok(FromNode { node, told: report })
     }

@@ -6,44 +6,82 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::client::{AccountsQuery, Client, ClientError, Gaps, ReadLevel, millis, moment_after};
+use crate::client::{
+    AccountsQuery, Client, ClientError, FromNode, Gaps, PeriodReport, ReadLevel, ReportQuery, millis, moment_after,
+};
 use crate::types::{Height, NodeId};
 use crate::wire::client::{CallBody, FailureCode, ReplyBody, State};
 
 /// The result of settling before a read.
-#[derive(Default)]
 pub(crate) struct PriorSettlement {
     /// The height from which a chain has the collected entries.
     height: Height,
-    /// The sites whose logs were not collected, and may have entries of the period.
+    /// The sites that may have had unsettled entries of the period before the settlement.
+    unsettled: BTreeSet<NodeId>,
+    /// Those of them whose logs were not collected.
     missed: BTreeSet<NodeId>,
+    /// True if the node could not collect any log, although some may be needed.
+    was_skipped: bool,
+    /// The shops that have stopped with everything settled (V10).
+    closed: BTreeSet<NodeId>,
+    /// Those of them that the caller knows to have stayed closed.
+    accepted: BTreeSet<NodeId>,
 }
 
 impl PriorSettlement {
-    /// Adds the sites that the settlement has missed to the gaps of an answer from a chain of this height.
+    /// Completes the gaps of an answer about the period, from a chain of this height.
     ///
-    /// The answering node does not know these gaps if such a site is connected, for example because it hangs.
+    /// The answering node does not know that the settlement has missed a site if that site is connected, for example
+    /// because it hangs.
     pub(crate) fn add_gaps(&self, gaps: &mut Option<Gaps>, height: Height) {
-        let is_behind = height < self.height;
-        if is_behind || !self.missed.is_empty() {
-            let gaps = gaps.get_or_insert_default();
-            gaps.is_behind |= is_behind;
-            gaps.slow.extend(&self.missed - &gaps.not_heard);
-            gaps.not_heard.extend(&self.missed);
-        }
+        let mut all = gaps.take().unwrap_or_default();
+        all.is_behind |= height < self.height;
+        all.slow.extend(&self.missed - &all.not_heard);
+        all.not_heard.extend(&self.missed);
+
+        // Sales that wait for a limit or a replay are missing, however their shop has stopped.
+        let is_only_absent = |site: &NodeId| !all.waiting.contains(site) && !all.replaying.contains(site);
+        all.not_heard.retain(|site| !(self.accepted.contains(site) && is_only_absent(site)));
+        all.closed = all.not_heard.intersection(&self.closed).copied().filter(is_only_absent).collect();
+
+        // The node may have reconnected since, but its chain need not have the other logs yet.
+        all.is_behind |= self.was_skipped && all == Gaps::default();
+        *gaps = (all != Gaps::default()).then_some(all);
+    }
+
+    /// Like [`Self::add_gaps`], for a list or a statement, in which a node counts every absent site as a gap.
+    pub(crate) fn add_gaps_of_list(&self, gaps: &mut Option<Gaps>, height: Height) {
+        *gaps = gaps.take().and_then(|gaps| gaps.limited_to(&self.unsettled));
+        self.add_gaps(gaps, height);
     }
 }
 
 impl Client {
-    /// Settles the logs of all reachable sites, at the node `at` or else at any node. Returns at once without a quorum.
+    /// Settles the logs of all reachable sites, and then returns the report of a period.
+    pub(crate) async fn settled_report(
+        &self,
+        query: &ReportQuery,
+        stayed_closed: &[NodeId],
+        within: Duration,
+    ) -> Result<FromNode<PeriodReport>, ClientError> {
+        let settlement = self.settle_for_period(&query.period_ms, query.unsettled, stayed_closed, within).await?;
+        let mut report = self.report(query, within).await?;
+        settlement.add_gaps(&mut report.told.gaps, report.told.height);
+        Ok(report)
+    }
+
+    /// Settles the logs of all reachable sites, at the client's own site or else at any node. Returns at once without a
+    /// quorum. The shops in `stayed_closed` are no gaps if they have stopped with everything settled.
     ///
     /// A settlement that fails is no error, because the settled books can still be read.
     pub(crate) async fn settle_for_period(
         &self,
         period_ms: &Range<u64>,
-        at: Option<NodeId>,
+        at_own_site: bool,
+        stayed_closed: &[NodeId],
         within: Duration,
     ) -> Result<PriorSettlement, ClientError> {
+        let at = if at_own_site { Some(self.own_site(within).await?) } else { None };
         self.nodes(within).await?;
         let heights = self.learn_heights(within).await;
 
@@ -54,19 +92,26 @@ impl Client {
             (None, None) => self.status_of(self.own_site(within).await?, within).await?,
         };
         heights.add_settled_times(&mut status);
-        let unsettled = status.sites_unsettled_in(period_ms);
 
-        let (height, not_heard) = if status.state == State::Ready && status.can_settle() {
+        let closed: BTreeSet<_> = status.unlinked_sites().into_iter().filter(|site| status.is_closed(*site)).collect();
+        let accepted = stayed_closed.iter().copied().filter(|site| closed.contains(site)).collect();
+        let unsettled = &status.sites_unsettled_in(period_ms) - &accepted;
+
+        let can_settle = status.state == State::Ready && status.can_settle();
+        let (height, not_heard) = if can_settle {
             match self.collect_logs(status.node, within).await {
                 Ok(collected) => collected,
                 // This client may neither read an account nor settle.
-                Err(error) if error.has_code(FailureCode::BadCall) => return Ok(PriorSettlement::default()),
-                Err(_) => (Height(0), unsettled.clone()),
+                Err(error) if error.has_code(FailureCode::BadCall) => (status.height, BTreeSet::new()),
+                Err(_) => (status.height, unsettled.clone()),
             }
         } else {
-            (Height(0), status.unlinked_sites())
+            (status.height, status.unlinked_sites())
         };
-        Ok(PriorSettlement { height, missed: &not_heard & &unsettled })
+
+        let missed = &not_heard & &unsettled;
+        let was_skipped = !can_settle && !unsettled.is_empty();
+        Ok(PriorSettlement { height, unsettled, missed, was_skipped, closed, accepted })
     }
 
     /// Makes a node collect all logs. Returns the height of its chain, and the sites that did not respond.

@@ -1,4 +1,4 @@
-//! The periods whose reports may be wrong, because a shop has dated entries by a guess (D7).
+//! The periods whose reports may be wrong, because a site has dated entries by a guess (D7).
 
 use std::ops::Range;
 
@@ -13,7 +13,7 @@ const MINUTE_MS: u64 = 60_000;
 /// The largest number of periods. Beyond it, the two that are closest become one.
 const PERIODS_MAX: usize = 16;
 
-/// The periods in which a shop has made entries by a guess of the time, and those into which it has dated them.
+/// The periods in which a site has made entries by a guess of the time, and those into which it has dated them.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Guesses {

@@ -400,13 +400,13 @@ impl Service {
     }
 
     pub(in crate::service) async fn collect(&self, within: Duration) -> Result<Collected, Failure> {
-        let requested_ms = wall_clock_ms();
+        let requested = tokio::time::Instant::now();
         let (reply_to, collected) = oneshot::channel();
         self.ports.collect.send(Collect(reply_to)).await.map_err(|_| stopped())?;
         let collected = self.explain_timeout(await_reply(collected, within).await).await?;
 
         if let Some(board) = &self.ports.settled_logs {
-            board.do_send(LogsSettled { requested_ms, collected: collected.clone() });
+            board.do_send(LogsSettled { requested, collected: collected.clone() });
         }
         Ok(collected)
     }

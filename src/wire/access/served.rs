@@ -106,6 +106,13 @@ impl Credentials {
         self.rights().map(|rights| rights.sites.clone()).unwrap_or_default()
     }
 
+    /// Returns true if the access file has a section for a site that is no founder. Such a site joins a ledger that
+    /// already exists (V7).
+    pub(crate) fn has_added_site(&self, founders: &BTreeSet<NodeId>) -> bool {
+        let Ok(rights) = self.rights() else { return false };
+        rights.sites.keys().chain(rights.settings.keys()).any(|site| !founders.contains(site))
+    }
+
     pub(crate) fn settings_of(&self, node: NodeId) -> Option<&NodeSettings> {
         self.rights().ok()?.settings.get(&node)
     }

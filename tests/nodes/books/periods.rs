@@ -8,7 +8,8 @@ use tokio::time::{Instant, sleep};
 
 use crate::common::bank::{Bank, Stores, node};
 use crate::common::commands::{ends, succeeds};
-use crate::common::process::PATIENCE;
+use crate::common::preload::PreloadedLibrary;
+use crate::common::process::{PATIENCE, Place};
 use crate::common::proxy::Way;
 
 const BOOKS: [&str; 4] = ["report", "journal", "clearing", "payments --group-by till"];
@@ -33,6 +34,11 @@ async fn assert_lack(bank: &Bank, period: &str, sites: &[&str]) {
 
         let csv = bank.shell(&format!("paxbank {command} --csv")).await;
         assert!(csv.status.code() == Some(status) && !csv.stdout.is_empty(), "{command}: {csv:?}");
+    }
+    for list in ["payments", "payments --unsettled", "statement A", "statement A --unsettled"] {
+        let csv = bank.shell(&format!("paxbank {list} {period} --csv")).await;
+        assert!(csv.status.code() == Some(status) && !csv.stdout.is_empty(), "{list}: {csv:?}");
+        assert_eq!(String::from_utf8_lossy(&csv.stderr).contains("missing"), status == 4, "{list}: {csv:?}");
     }
 }
 
@@ -72,6 +78,10 @@ async fn v11_an_absent_site_is_missing_only_from_the_periods_that_ended_after_it
 async fn v11_a_site_without_entries_counts_as_settled_after_any_voter_has_collected_its_log() {
     let mut bank = Bank::start(Stores::Redb, 1_000).await;
     let january = end_period().await;
+    // A node's reading of another clock may be more than a second behind.
+    for _ in 0..3 {
+        end_period().await;
+    }
     // Only the node that collects learns of it, and a busy machine can make it miss a site.
     let began = Instant::now();
     while !bank.client().settle(Some(node("A")), PATIENCE).await.unwrap().told.1.is_empty() {
@@ -81,6 +91,47 @@ async fn v11_a_site_without_entries_counts_as_settled_after_any_voter_has_collec
     bank.kill("C").await;
     assert_lack(&bank, &january, &[]).await;
     assert_lack(&bank, ALWAYS, &["C"]).await;
+
+    // A list without an end is never final, so it only warns.
+    for list in ["payments", "statement A"] {
+        assert!(bank.shell(&format!("paxbank {list} --from 2000-01-01 --csv")).await.status.success());
+    }
+}
+
+#[tokio::test]
+async fn d7_a_voter_that_starts_offline_with_an_old_clock_dates_its_sales_today() {
+    let clocks = PreloadedLibrary::new();
+    let mut bank = Bank::prepared(Stores::Redb, 1_000).await;
+    bank.places.insert("C", Place { environment: clocks.environment("C"), ..Place::default() });
+    for name in ["A", "B", "C"] {
+        bank.run(name).await;
+    }
+    bank.all_ready().await;
+    succeeds(&bank, "transfer C A 1 --reference early --wait settled").await;
+    let has_saved_time = || {
+        let mut files = bank.store_directory("C").read_dir().unwrap();
+        files.any(|file| file.unwrap().path().extension().is_some_and(|extension| extension == "time"))
+    };
+    let began = Instant::now();
+    while !has_saved_time() {
+        assert!(began.elapsed() < PATIENCE, "C never saves the time");
+        sleep(Duration::from_millis(50)).await;
+    }
+
+    bank.set_around("C", Way::Cut);
+    bank.kill("C").await;
+    clocks.set_clock("C", -40 * 24 * 3_600);
+    bank.run("C").await;
+    bank.until("C", |status| status.reason.as_ref().is_some_and(|reason| reason.contains("clock is behind"))).await;
+    succeeds(&bank, "transfer C A 2 --reference late --at C --alone --deadline 50s").await;
+
+    bank.set_around("C", Way::Open);
+    bank.all_ready().await;
+    bank.settled().await;
+    let [from, to] = [wall_clock_ms() - 3_600_000, wall_clock_ms() + 3_600_000]
+        .map(|ms| jiff::Timestamp::from_second((ms / 1_000).cast_signed()).unwrap());
+    let report = succeeds(&bank, &format!("report --from {from} --to {to} --site C")).await;
+    assert_eq!(json!([report["lines"][0]["debits"], report["guessed_time"]]), json!([3, ["C"]]), "{report}");
 }
 
 #[tokio::test]

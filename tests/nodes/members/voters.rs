@@ -159,6 +159,13 @@ async fn v10_head_office_knows_which_shops_have_stopped_with_everything_settled(
     }
     let later = bank.json_with_status("report --from 2099-01-01 --to 2099-01-01", 4).await;
     assert_eq!(later["incomplete"]["not_heard"], json!(["S"]), "it may have started without a line");
+    for book in ["report", "journal", "clearing", "payments --group-by a", "payments --csv", "statement A --csv"] {
+        let command = format!("{book} --from 2099-01-01 --to 2099-01-01");
+        bank.ends(&command, 4, "add --closed S if nothing was sold there since").await;
+        bank.ends(&format!("{command} --closed T"), 4, "--closed S").await;
+        let accepted = bank.ends(&format!("{command} --closed T,S"), 0, "").await;
+        assert!(!accepted.contains("may be missing"), "{accepted}");
+    }
 
     bank.kill(&["A"]).await;
     bank.run("A", &[]).await;
@@ -170,6 +177,8 @@ async fn v10_head_office_knows_which_shops_have_stopped_with_everything_settled(
     bank.kill(&["S"]).await;
     bank.all_ready().await;
     assert_eq!(bank.json_with_status(REPORT, 4).await["incomplete"]["not_heard"], json!(["S"]));
+    let silent = bank.ends(&format!("{REPORT} --closed S"), 4, "cannot reach S").await;
+    assert!(!silent.contains("--closed"), "{silent}");
     for (command, status) in [(REPORT, 4), ("status", 0), ("doctor", 0)] {
         bank.ends(command, status, "Z, and may have unsettled entries").await;
     }

@@ -3,7 +3,7 @@
 use clap::Args;
 use serde_json::{Value, json};
 
-use crate::cli::commands::shared::listing::{Listing, with_status_of_gaps};
+use crate::cli::commands::shared::listing::{ClosedArgs, Listing, with_status_of_gaps};
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::csv::{CsvArgs, Dialect};
 use crate::cli::moment::{Moment, Zone, moment};
@@ -46,6 +46,8 @@ pub(in crate::cli) struct ShowClearing {
     #[arg(long, value_name = "TEXT")]
     contains: Option<String>,
     #[command(flatten)]
+    closed: ClosedArgs,
+    #[command(flatten)]
     csv: CsvArgs,
     #[command(flatten)]
     zone: Zone,
@@ -63,7 +65,8 @@ impl ShowClearing {
         let query = ClearingQuery { period_ms, site: self.site, contains: self.contains };
 
         let client = self.nodes.client()?;
-        let settlement = client.settle_for_period(&query.period_ms, None, self.deadline.deadline).await?;
+        let settlement =
+            client.settle_for_period(&query.period_ms, false, &self.closed.shops, self.deadline.deadline).await?;
         let mut clearing = client.clearing(&query, self.deadline.deadline).await?;
         settlement.add_gaps(&mut clearing.coverage.gaps, clearing.coverage.height);
         let gaps = clearing.coverage.gaps.as_ref();

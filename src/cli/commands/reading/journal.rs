@@ -3,7 +3,7 @@
 use clap::Args;
 use serde_json::Value;
 
-use crate::cli::commands::shared::listing::{Listing, with_status_of_gaps};
+use crate::cli::commands::shared::listing::{ClosedArgs, Listing, with_status_of_gaps};
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::csv::{CsvArgs, Dialect};
 use crate::cli::moment::{Moment, Zone, moment};
@@ -49,6 +49,8 @@ pub(in crate::cli) struct WriteJournal {
     #[arg(long, value_name = "TEXT", value_delimiter = ',', requires = "summary")]
     prefix: Vec<Prefix>,
     #[command(flatten)]
+    closed: ClosedArgs,
+    #[command(flatten)]
     csv: CsvArgs,
     /// In CSV, add a column metadata.KEY for each of these keys.
     #[arg(long, value_name = "KEY,...", conflicts_with = "summary")]
@@ -72,7 +74,8 @@ impl WriteJournal {
         };
 
         let client = self.nodes.client()?;
-        let settlement = client.settle_for_period(&query.period_ms, None, self.deadline.deadline).await?;
+        let settlement =
+            client.settle_for_period(&query.period_ms, false, &self.closed.shops, self.deadline.deadline).await?;
         let mut journal = Journal::open(&client, query, self.deadline.deadline).await?;
         let coverage = journal.coverage_mut();
         settlement.add_gaps(&mut coverage.gaps, coverage.height);

@@ -1,5 +1,6 @@
 //! `paxbank payments`: lists or totals the settled payments that meet some conditions.
 
+use std::cell::OnceCell;
 use std::future::pending;
 
 use clap::Args;
@@ -9,7 +10,7 @@ use super::balance::warn_of_unknown;
 use super::totals;
 use crate::cli::commands::money::transfer::parse_text;
 use crate::cli::commands::shared::listing::{
-    ListLimit, ListPage, PagedList, RowForm, UnsettledArgs, with_status_of_gaps,
+    ClosedArgs, ListLimit, ListPage, PagedList, RowForm, UnsettledArgs, with_status_of_gaps,
 };
 use crate::cli::commands::shared::metadata::MetadataArgs;
 use crate::cli::commands::shared::sending::{TypedAmount, parse_amount};
@@ -40,14 +41,14 @@ bank's own unit.
 A payment is listed once it is settled. With --unsettled, the list starts with the newer payments that the first node
 in --nodes has approved. To find an unsettled payment at any site, use paxbank find with its reference.
 
-With --group-by, the command first settles the payments of all reachable sites, as paxbank report does, and prints a
-line of totals for each combination of values. A refund counts under the metadata and the date of its sale, so a later
-refund changes the totals of a past period.
+With --group-by, the command prints a line of totals for each combination of values. A refund counts under the metadata
+and the date of its sale, so a later refund changes the totals of a past period.
 
-If the list may be incomplete, a warning on stderr says why and names the sites (incomplete in JSON).
+If the list may be incomplete, a warning on stderr says why and names the sites (incomplete in JSON). With --group-by,
+--closed, or both --csv and --to, the command settles first and exits as paxbank report does.
 
 Exit status: 0 success (even if no payment matches); 2 usage error, no node has an index, or the position is beyond
-the chain; 3 no node could answer; 4 the totals of --group-by were printed, but are incomplete.";
+the chain; 3 no node could answer; 4 the result was printed after settling, but is incomplete.";
 
 /// Lists or totals settled payments by period, account, metadata or other filters.
 #[derive(Args)]
@@ -93,6 +94,8 @@ pub(in crate::cli) struct ListPayments {
     #[command(flatten)]
     unsettled: UnsettledArgs,
     #[command(flatten)]
+    closed: ClosedArgs,
+    #[command(flatten)]
     csv: CsvArgs,
     /// In CSV, add a column metadata.KEY for each of these keys.
     #[arg(long, value_name = "KEY,...", requires = "csv")]
@@ -110,7 +113,8 @@ impl ListPayments {
         let conditions = self.query(&client).await?;
 
         if let Some(group_by) = &self.group_by {
-            let totals = totals::read(&client, &conditions, group_by, self.deadline.deadline).await?;
+            let totals =
+                totals::read(&client, &conditions, group_by, &self.closed.shops, self.deadline.deadline).await?;
             if totals.told.lines.is_empty() && totals.told.gaps.is_none() {
                 self.warn_of_unknown_accounts(&client).await;
             }
@@ -118,11 +122,23 @@ impl ListPayments {
             return Ok(with_status_of_gaps(totals::show(totals, group_by, output, csv), gaps.as_ref()));
         }
 
+        let within = self.deadline.deadline;
+        // The rest of a list is older than its first page, whose exit status has covered it.
+        let settlement = match self.before {
+            Some(_) => None,
+            None => self.closed.settle_for_list(&client, &self.period, csv, self.unsettled, within).await?,
+        };
+
+        let gaps_of_books = OnceCell::new();
         let fetch = async |next: Option<PaymentCursor>, count| {
             let query = PaymentsQuery { before: next.or(self.before), count, ..conditions.clone() };
-            let FromNode { node, told: page } = client.list_payments(&query, self.deadline.deadline).await?;
+            let FromNode { node, told: mut page } = client.list_payments(&query, within).await?;
             if page.payments.is_empty() && next.is_none() && page.gaps.is_none() {
                 self.warn_of_unknown_accounts(&client).await;
+            }
+            if let (Some(settlement), None) = (&settlement, next) {
+                settlement.add_gaps_of_list(&mut page.gaps, page.height);
+                gaps_of_books.get_or_init(|| page.gaps.clone());
             }
             Ok(ListPage { node, height: page.height, rows: page.payments, next: page.next, gaps: page.gaps })
         };
@@ -133,8 +149,9 @@ impl ListPayments {
             unsettled: Some(self.unsettled),
         };
         let metadata_columns = self.metadata_columns.clone().unwrap_or_default();
-        list.print(output.into(), self.limit, fetch, PaymentRows { csv, zone: &self.period.zone, metadata_columns })
-            .await
+        let rows = PaymentRows { csv, zone: &self.period.zone, metadata_columns };
+        let finished = list.print(output.into(), self.limit, fetch, rows).await?;
+        Ok(with_status_of_gaps(finished, gaps_of_books.get().and_then(Option::as_ref)))
     }
 
     /// Warns of a mistyped account, which may explain an empty result. If the result has gaps, callers skip this check,

@@ -3,7 +3,7 @@
 use clap::{Args, ValueEnum};
 use serde_json::{Value, json};
 
-use crate::cli::commands::shared::listing::{Listing, UnsettledArgs, report_gaps, with_status_of_gaps};
+use crate::cli::commands::shared::listing::{ClosedArgs, Listing, UnsettledArgs, report_gaps, with_status_of_gaps};
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::csv::CsvArgs;
 use crate::cli::moment::{Moment, Zone, moment};
@@ -30,9 +30,9 @@ columns refills and breakage (the funds of expired accounts) work the same way, 
 
 The command first settles the payments of all reachable sites, if there is a quorum. If payments may still be missing,
 stderr says why and lists the sites (incomplete in JSON). An absent site does not count as missing if it was settled
-after the period's end, or if it stopped with everything settled on the period's last day or today. Stderr also shows
-the last contact with each offline site (sites_off), and the sites that had to estimate the time of sales
-(guessed_time).
+after the period's end, or if it stopped with everything settled on the period's last day or today. For a shop that
+stopped earlier, use --closed. Stderr also shows the last contact with each offline site (sites_off), and the sites that
+had to estimate the time of sales (guessed_time).
 
 Exit status: 0 success, 2 usage error, 3 no node could answer, 4 the report was printed, but is incomplete.";
 
@@ -66,6 +66,8 @@ pub(in crate::cli) struct MakeReport {
     #[command(flatten)]
     unsettled: UnsettledArgs,
     #[command(flatten)]
+    closed: ClosedArgs,
+    #[command(flatten)]
     csv: CsvArgs,
     #[command(flatten)]
     zone: Zone,
@@ -96,11 +98,8 @@ impl MakeReport {
         };
 
         let client = self.nodes.client()?;
-        let within = self.deadline.deadline;
-        let at = if query.unsettled { Some(client.own_site(within).await?) } else { None };
-        let settlement = client.settle_for_period(&query.period_ms, at, within).await?;
-        let FromNode { node, told: mut report } = client.report(&query, within).await?;
-        settlement.add_gaps(&mut report.gaps, report.height);
+        let FromNode { node, told: report } =
+            client.settled_report(&query, &self.closed.shops, self.deadline.deadline).await?;
 
         let from = &self.from.text;
         let to = &self.to.text;

@@ -4,7 +4,9 @@ use clap::Args;
 use serde_json::{Value, json};
 
 use crate::cli::commands::money::hold;
-use crate::cli::commands::shared::listing::{ListFormat, Listing, UnsettledArgs, report_gaps};
+use crate::cli::commands::shared::listing::{
+    ClosedArgs, ListFormat, Listing, UnsettledArgs, report_gaps, with_status_of_gaps,
+};
 use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::csv::CsvArgs;
 use crate::cli::moment::{Moment, PeriodArgs, Zone};
@@ -34,9 +36,10 @@ name that it has in the chain, such as alice..A@B.
 An entry's time is when its site approved it, by that site's clock (before format level 2, the time in its id). Dates
 are in UTC unless you give --zone. A site that was offline can still add entries to a past month, so a statement shows
 the chain height that it is based on. If it may be incomplete, a warning on stderr says why and names the sites
-(incomplete in JSON).
+(incomplete in JSON). With --closed, or both --csv and --to, the command settles first and exits as paxbank report does.
 
-Exit status: 0 success, 1 unknown account, 2 usage error or no node has an index, 3 no node could answer.";
+Exit status: 0 success, 1 unknown account, 2 usage error or no node has an index, 3 no node could answer, 4 the
+statement was printed after settling, but is incomplete.";
 
 /// Lists the settled entries of an account, with a running balance.
 #[derive(Args)]
@@ -49,6 +52,8 @@ pub(in crate::cli) struct ShowStatement {
     period: PeriodArgs,
     #[command(flatten)]
     unsettled: UnsettledArgs,
+    #[command(flatten)]
+    closed: ClosedArgs,
     #[command(flatten)]
     csv: CsvArgs,
     /// In CSV, add a column metadata.KEY for each of these keys.
@@ -70,10 +75,16 @@ impl ShowStatement {
         let client = self.nodes.client()?;
         let within = self.deadline.deadline;
         self.account = client.full_name(ShortName(self.account), within).await?;
+        let settlement = self.closed.settle_for_list(&client, &self.period, dialect, self.unsettled, within).await?;
         let mut statement = match self.unsettled.is_wanted {
             true => client.site_statement(self.account, period, within).await?,
             false => client.whole_statement(self.account, period, within).await?,
         };
+        if let Some(settlement) = &settlement {
+            let page = &mut statement.head.told;
+            settlement.add_gaps_of_list(&mut page.gaps, page.height);
+        }
+
         // Only the current holds are known.
         let holds = match self.period.to {
             None => self.holds(&client, &statement.head).await,
@@ -115,7 +126,8 @@ impl ShowStatement {
             listing.item(|| row(&opening, balance), || Value::Null);
         }
         let [opening, opening_text] = json::sum(balance.0);
-        Ok(listing.end_with(&[("opening", opening), ("opening_text", opening_text)], ""))
+        let finished = listing.end_with(&[("opening", opening), ("opening_text", opening_text)], "");
+        Ok(if settlement.is_some() { with_status_of_gaps(finished, statement.head.gaps.as_ref()) } else { finished })
     }
 
     /// Returns the holds on the account, from the node that has answered.

@@ -11,15 +11,17 @@ use crate::client::{Client, FromNode, PaymentTotals, PaymentsQuery, TotalsError,
 use crate::ledger::metadata::MetadataKeys;
 use crate::output::json::{self, PaymentTotalsJson, REFUNDS_NOTICE};
 use crate::output::render::metadata_value_text;
+use crate::types::NodeId;
 
 pub(in crate::cli::commands) async fn read(
     client: &Client,
     query: &PaymentsQuery,
     group_by: &MetadataKeys,
+    stayed_closed: &[NodeId],
     page_within: Duration,
 ) -> Result<FromNode<PaymentTotals>, CommandFailure> {
     let keys: Vec<_> = group_by.iter().collect();
-    let settlement = client.settle_for_period(&(query.from_ms..query.to_ms), None, page_within).await?;
+    let settlement = client.settle_for_period(&(query.from_ms..query.to_ms), false, stayed_closed, page_within).await?;
     let mut totals = client.payment_totals(query, &keys, page_within).await.map_err(|error| match error {
         TotalsError::Client(error) => error.into(),
         error => CommandFailure::usage(error.to_string()),

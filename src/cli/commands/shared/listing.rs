@@ -1,12 +1,15 @@
 //! Prints a long result as it arrives, with no more than a page of it in memory.
 
 use std::fmt::Display;
+use std::time::Duration;
 
 use clap::Args;
 use serde_json::{Value, json};
 
+use crate::cli::csv::Dialect;
+use crate::cli::moment::PeriodArgs;
 use crate::cli::{CommandFailure, Finished, Output, Printed, print, remark};
-use crate::client::{ClientError, Coverage, Gaps};
+use crate::client::{Client, ClientError, Coverage, Gaps, PriorSettlement};
 use crate::output::json::{GapsJson, SiteOffJson};
 use crate::types::{Height, NodeId};
 use crate::wire::client::LIST_PAGE_MAX;
@@ -58,6 +61,33 @@ pub(in crate::cli::commands) struct UnsettledArgs {
     /// Also list, and mark, the entries that the first node in --nodes has approved but not settled yet.
     #[arg(long = "unsettled")]
     pub(in crate::cli::commands) is_wanted: bool,
+}
+
+/// The flag for shops that were closed at the end of a period.
+#[derive(Args, Clone)]
+pub(in crate::cli::commands) struct ClosedArgs {
+    /// Shops that have sold nothing since they shut down. The result counts as complete without them, but only if they
+    /// stopped with everything settled.
+    #[arg(long = "closed", value_name = "SITE,...", value_delimiter = ',')]
+    pub(in crate::cli::commands) shops: Vec<NodeId>,
+}
+
+impl ClosedArgs {
+    /// Settles before a list or a statement that goes into the books: CSV of a period with an end, or any with this flag.
+    pub(in crate::cli::commands) async fn settle_for_list(
+        &self,
+        client: &Client,
+        period: &PeriodArgs,
+        csv: Option<Dialect>,
+        unsettled: UnsettledArgs,
+        within: Duration,
+    ) -> Result<Option<PriorSettlement>, CommandFailure> {
+        let is_export = csv.is_some() && period.to.is_some();
+        if !is_export && self.shops.is_empty() {
+            return Ok(None);
+        }
+        Ok(Some(client.settle_for_period(&period.range()?, unsettled.is_wanted, &self.shops, within).await?))
+    }
 }
 
 /// Reports why the answer of a node may lack entries: on stderr for people, and in the returned field for JSON.

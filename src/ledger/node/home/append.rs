@@ -39,7 +39,7 @@ impl Home {
         let refill = step.repeated_ms.and_then(|time_ms| self.as_repeated_refill(request, details, time_ms));
         let details = refill.as_ref().or(details);
 
-        let time_ms = step.repeated_ms.unwrap_or(self.clock.wall_ms());
+        let time_ms = step.repeated_ms.unwrap_or(self.clock.date_ms());
         let renewing = schedules::with_renewal(&self.local, &action, details, time_ms);
         let details = renewing.as_ref().or(details);
 
@@ -93,10 +93,10 @@ impl Home {
         step.appended.push(*operation);
         step.settle |= self.limits.settle_at_entries.is_some_and(|limit| self.local.book.len() >= limit);
 
-        if let Some(event) = ScheduleEvent::of(operation, Some(self.clock.wall_ms()), details) {
+        if let Some(event) = ScheduleEvent::of(operation, Some(self.clock.date_ms()), details) {
             self.local.apply_schedule(event);
         }
-        if let Some(event) = PackEvent::of(operation, step.repeated_ms.or(Some(self.clock.wall_ms())), details) {
+        if let Some(event) = PackEvent::of(operation, step.repeated_ms.or(Some(self.clock.date_ms())), details) {
             self.local.apply_to_packs(event);
             self.agenda.note_money(&self.local, event.part);
         }

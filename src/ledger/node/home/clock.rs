@@ -8,15 +8,16 @@
 //! contains. A *horizon* is the id up to which unknown ids count as expired. An *heir* takes over the accounts of a
 //! node that leaves.
 //!
-//! The wall clock of a shop is not that of its machine, but follows the voters (`shop_time.rs`).
+//! The wall clock of a shop is not that of its machine, but follows the voters (`known_time.rs`). A voter that has
+//! started with an old clock dates its entries in the same way.
 
-mod shop_time;
+mod known_time;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::time::Duration;
 
-pub(crate) use self::shop_time::SavedTime;
-use self::shop_time::ShopTime;
+use self::known_time::KnownTime;
+pub(crate) use self::known_time::SavedTime;
 use super::LocalBank;
 use super::limited::LimitedSites;
 use crate::ledger::ignored_in_eq::IgnoredInEq;
@@ -58,8 +59,13 @@ pub(super) struct Clock {
     wall_ms: u64,
     /// The last reading of the machine's own clock.
     machine_ms: Option<u64>,
-    /// `None` at a node with a vote, whose wall clock is that of its machine.
-    shop_time: Option<ShopTime>,
+    /// The time that new entries get. It differs from `wall_ms` only after a start with a clock that may be old.
+    date_ms: u64,
+    known_time: KnownTime,
+    /// False at a node with a vote, whose wall clock is that of its machine.
+    is_shop: bool,
+    /// True at a voter whose machine's clock has been behind the known time ever since the start.
+    is_behind: bool,
     /// True if all nodes read the same wall clock, as with the test clock of a demo.
     is_shared: bool,
     /// The latest new id that is accepted.
@@ -87,7 +93,10 @@ impl Clock {
             now: Deadline(0),
             wall_ms: 0,
             machine_ms: None,
-            shop_time: is_shop.then(ShopTime::default),
+            date_ms: 0,
+            known_time: KnownTime::default(),
+            is_shop,
+            is_behind: false,
             is_shared: false,
             newest: u128::MAX.into(),
             others: BTreeMap::new(),
@@ -114,10 +123,13 @@ impl Clock {
     /// Sets the time of the machine's clock, and with it the wall clock.
     pub(super) fn set_machine_ms(&mut self, machine_ms: u64) {
         self.machine_ms = Some(machine_ms);
-        self.wall_ms = match &self.shop_time {
-            Some(time) if !self.is_shared => time.time_ms(machine_ms, self.now),
-            _ => machine_ms,
-        };
+        self.is_behind = self.is_behind && !self.is_shared && self.known_time.has_passed(machine_ms, self.now);
+
+        let follows_voters = self.is_behind || self.is_shop && !self.is_shared;
+        let time_ms = if follows_voters { self.known_time.time_ms(machine_ms, self.now) } else { machine_ms };
+        self.wall_ms = if self.is_shop { time_ms } else { machine_ms };
+        self.date_ms = if self.is_shared { time_ms } else { time_ms.max(self.known_time.earliest_date_ms()) };
+
         // A shop that only guesses the time accepts all ids, because the guess may be days behind the tills' clocks.
         self.newest = if self.is_guess() { u128::MAX.into() } else { newest_at(self.wall_ms) };
     }
@@ -210,60 +222,68 @@ fn latest_credible_ms(lost_ms: u64, clocks: &BTreeMap<NodeId, u64>) -> u64 {
     accepted.chain(of_majority).fold(lost_ms, Ord::max)
 }
 
-/// The time of a shop (D7).
+/// The time that a site takes from the voters (D7).
 impl Clock {
     /// Returns true if the wall clock is the guess of a shop that has not heard a majority of the voters since its
     /// start.
     pub(super) fn is_guess(&self) -> bool {
-        self.machine_ms.is_some() && self.shop_time.as_ref().is_some_and(ShopTime::is_guess)
+        self.machine_ms.is_some() && self.is_shop && self.known_time.is_guess()
     }
 
-    /// Returns the time for a new entry. A shop remembers if that is a guess.
+    /// Returns true at a voter that has started with an old clock, until that clock is corrected.
+    pub(super) fn is_behind(&self) -> bool {
+        self.is_behind
+    }
+
+    #[inline]
+    pub(super) fn date_ms(&self) -> u64 {
+        self.date_ms
+    }
+
+    /// Returns the time for a new entry, and remembers if that is a guess.
     pub(super) fn date_entry(&mut self) -> u64 {
-        if self.machine_ms.is_some()
-            && let Some(time) = &mut self.shop_time
-        {
-            time.record_entry(self.wall_ms, self.now);
+        if self.machine_ms.is_some() && (self.is_shop || self.is_behind) {
+            self.known_time.record_entry(self.date_ms, self.now);
         }
-        self.wall_ms
+        self.date_ms
     }
 
-    /// Returns how far the wall clock was behind when it dated this id by a guess, or else 0.
+    /// Returns how far the wall clock of a shop was behind when it dated this id by a guess, or else 0.
     pub(super) fn lag_ms(&self, id: TransferId) -> u64 {
-        self.shop_time.as_ref().map_or(0, |time| time.lag_ms(id.unix_ms()))
+        if self.is_shop { self.known_time.lag_ms(id.unix_ms()) } else { 0 }
     }
 
-    /// Like [`Self::lag_ms`], for the time of an entry.
+    /// Returns how far a guess was behind when it gave an entry this time, or else 0.
     pub(super) fn lag_of_entry_ms(&self, time_ms: u64) -> u64 {
-        self.shop_time.as_ref().map_or(0, |time| time.lag_of_entry_ms(time_ms))
+        self.known_time.lag_of_entry_ms(time_ms)
     }
 
     pub(super) fn long_lags(&self) -> Vec<ClockLag> {
-        self.shop_time.as_ref().map(ShopTime::long_lags).unwrap_or_default()
+        self.known_time.long_lags()
     }
 
-    pub(super) fn saved_time(&self) -> Option<SavedTime> {
-        Some(self.shop_time.as_ref()?.saved(self.now))
+    pub(super) fn saved_time(&self) -> SavedTime {
+        self.known_time.saved(self.now)
     }
 
-    pub(super) fn resume_time(&mut self, saved: SavedTime) {
-        if let Some(time) = &mut self.shop_time {
-            time.resume(saved, self.now);
-        }
+    /// Continues with the time of an earlier process. A sole voter is a majority, so its clock overrides that time.
+    pub(super) fn resume_time(&mut self, local: &LocalBank, saved: SavedTime) {
+        self.known_time.resume(saved, self.now);
+        self.is_behind = !self.is_shop && self.machine_ms.is_some();
+        self.follow_voters(local);
     }
 
-    /// Sets the time of a shop to the median of the voters' clocks, once it knows a majority of them.
+    /// Sets the known time from the voters' clocks, once a majority of them is known.
     fn follow_voters(&mut self, local: &LocalBank) {
-        if self.shop_time.is_none() {
-            return;
-        }
         let Some(machine_ms) = self.machine_ms else { return };
 
-        let times = self.times_of_voters(local);
-        if times.len() >= local.voters.majority()
-            && let Some(time) = &mut self.shop_time
-        {
-            time.follow(&times, self.wall_ms, self.now);
+        let times = self.times_of_voters(local, self.wall_ms);
+        let majority = local.voters.majority();
+        if times.len() >= majority {
+            match self.is_shop {
+                true => self.known_time.follow(&times, self.date_ms, self.now),
+                false => self.known_time.follow_as_voter(&times, majority, self.date_ms, self.now),
+            }
         }
         self.set_machine_ms(machine_ms);
     }
@@ -283,14 +303,14 @@ impl Clock {
             return Some(self.wall_ms);
         }
 
-        let times = self.times_of_voters(local);
+        let times = self.times_of_voters(local, self.date_ms);
         times.get(times.len().checked_sub(local.voters.majority())?).copied()
     }
 
-    /// Returns the times of the voters whose clocks are known, in ascending order.
-    fn times_of_voters(&self, local: &LocalBank) -> Vec<u64> {
+    /// Returns the times of the voters whose clocks are known, in ascending order. This node counts with `own_ms`.
+    fn times_of_voters(&self, local: &LocalBank, own_ms: u64) -> Vec<u64> {
         let is_voter = |node: NodeId| local.voters.include(node) && local.bank.has_node(node);
-        let own = (self.wall_ms > 0).then_some((local.me, self.wall_ms));
+        let own = (own_ms > 0).then_some((local.me, own_ms));
         let clocks = self.others_ms().chain(own);
         let mut times: Vec<_> = clocks.filter(|(node, _)| is_voter(*node)).map(|(_, ms)| ms).collect();
         times.sort_unstable();

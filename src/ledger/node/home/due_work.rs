@@ -88,7 +88,7 @@ impl Home {
 
     /// Returns the time of the voters, or else that of this node.
     pub(super) fn bank_ms(&self) -> u64 {
-        self.clock.voters_ms(&self.local).unwrap_or(self.clock.wall_ms())
+        self.clock.voters_ms(&self.local).unwrap_or(self.clock.date_ms())
     }
 
     /// Takes the next step for the first account that is due. Returns false if there is none, or if it has to wait.

@@ -26,19 +26,20 @@ impl Home {
     /// A site without a vote takes the time from the voters instead, once it has heard their clocks.
     pub fn keep_time(&mut self, wall_ms: u64) {
         self.clock.set_machine_ms(wall_ms);
-        self.local.wall_ms = self.clock.wall_ms();
+        self.local.wall_ms = self.clock.date_ms();
         self.holds.start_quiet_period(self.clock.now());
     }
 
-    /// Gives a shop the facts about the time that its earlier process has saved (D7).
+    /// Gives a site the facts about the time that its earlier process has saved (D7).
     pub(crate) fn resume_time(&mut self, saved: SavedTime) {
-        self.clock.resume_time(saved);
+        self.clock.resume_time(&self.local, saved);
+        self.local.wall_ms = self.clock.date_ms();
     }
 
     /// Takes over the clocks that another node knows.
     pub fn hear_clocks(&mut self, sender: NodeId, reported: &BTreeMap<NodeId, u64>) {
         self.clock.hear(&self.local, sender, reported);
-        self.local.wall_ms = self.clock.wall_ms();
+        self.local.wall_ms = self.clock.date_ms();
     }
 
     /// Returns and removes the reason why the last id was rejected because of its time.

@@ -170,8 +170,18 @@ impl Home {
         self.clock.is_guess()
     }
 
-    /// Returns the facts about the time that a shop needs after its next start. `None` at a node with a vote.
-    pub(crate) fn saved_time(&self) -> Option<SavedTime> {
+    /// Returns true if this voter has started with a clock that is behind its last known time, and still is (D7).
+    pub(crate) fn has_old_clock(&self) -> bool {
+        self.clock.is_behind()
+    }
+
+    /// Returns true if the wall clock follows the voters instead of the machine.
+    pub(crate) fn has_voters_time(&self) -> bool {
+        self.local.voters.is_shop(self.local.me)
+    }
+
+    /// Returns the facts about the time that this site needs after its next start.
+    pub(crate) fn saved_time(&self) -> SavedTime {
         self.clock.saved_time()
     }
 

@@ -150,6 +150,25 @@ async fn b9_only_an_only_voter_is_restored_into_its_folder() {
 }
 
 #[tokio::test]
+async fn v7_a_shop_in_the_access_file_keeps_head_office_from_beginning_the_ledger_again() {
+    let mut office = Office::after_init().await;
+    office.kill_hq().await;
+    office.ok("sed -i '/^no-new-bank/d' keys/hq.toml").await;
+    office.run_hq("").await;
+    office.as_admin(&format!("paxbank invite keys north --client-listen {}", free_address())).await;
+    office.as_admin("paxbank export bank.jsonl --force").await;
+
+    office.lose_disk().await;
+    office.run_hq("").await;
+    office.until_finding("keeps it from starting a bank").await;
+
+    office.lose_disk().await;
+    office.ok("paxbank restore bank.jsonl --continue --voters hq --out restored.jsonl").await;
+    office.run_hq("--restored restored.jsonl").await;
+    office.as_admin("paxbank transfer hq card@hq 1.00 --open --reference R-1 --wait settled").await;
+}
+
+#[tokio::test]
 async fn b10_doctor_warns_if_the_only_voter_serves_an_old_file_or_an_empty_ledger() {
     let mut office = Office::after_init().await;
     office.as_admin(&format!("paxbank invite keys north --client-listen {}", free_address())).await;

@@ -48,7 +48,8 @@ impl Chain {
             chain.write_access(name, "");
         }
         for name in &MACHINES[..3] {
-            chain.run_at_office(name).await;
+            // The access files already have the shops' sections.
+            chain.run_at_office_with(name, "--no-new-bank=false").await;
         }
         chain.until(OFFICE, "paxbank members voters H1 H2 H3").await;
         Some(chain)
@@ -94,11 +95,15 @@ impl Chain {
     }
 
     pub async fn run_at_office(&mut self, name: &'static str) {
+        self.run_at_office_with(name, "").await;
+    }
+
+    async fn run_at_office_with(&mut self, name: &'static str, more: &str) {
         let host = name.replace('H', "10.0.0.");
         let flags = format!(
             "--id {name} --founders H1,H2,H3 --opening 100000 --peer H1=10.0.0.1:7001,H2=10.0.0.2:7001,H3=10.0.0.3:7001
              --peer-listen {host}:7001 --client-listen {host}:8001 --http-listen {host}:8080
-             --identity keys/{name}.pem --access {name}.toml"
+             --identity keys/{name}.pem --access {name}.toml {more}"
         );
         self.run_node(OFFICE, name, &flags).await;
     }

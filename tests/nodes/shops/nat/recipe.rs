@@ -153,7 +153,7 @@ async fn the_recipe_of_a_chain_of_shops() {
     let books = bakery.follow(CLOSE).await;
     assert!(!books.contains("may be missing"), "{books}");
     let doctor = bakery.ok("hq", "paxbank doctor").await;
-    assert!(doctor.contains("north is offline: stopped with everything settled") && doctor.contains("--no-new-bank"));
+    assert!(doctor.contains("north is offline: stopped with everything settled") && !doctor.contains("--no-new-bank"));
     bakery.follow(REOPEN).await;
     let own_books = bakery.ok("south", "paxbank report --from 2000-01-01 --to 2099-12-31").await;
     assert!(own_books.contains("sales@south") && !own_books.contains("sales@north"), "{own_books}");

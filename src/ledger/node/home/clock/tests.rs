@@ -1,4 +1,5 @@
 use super::super::tests::{answer, approved, home, home_with, request, submit, ticket};
+use super::known_time::UNSAVED_MAX_MS;
 use super::*;
 use crate::ledger::node::home::{Home, HomeLimits};
 use crate::ledger::{Answer, HomeStart, Memory, Opening, Request, Wait};
@@ -71,4 +72,72 @@ fn one_clock_that_is_ahead_does_not_move_the_time_of_the_voters() {
     assert_eq!(home.voters_ms(), Some(NOW_MS));
     home.set_now(Deadline(500));
     assert_eq!(home.voters_ms(), Some(NOW_MS + 500));
+}
+
+/// Returns the voter A of three, restarted with a clock that is 1,000 hours behind the time that it had saved.
+fn restarted_with_old_clock() -> Home {
+    let mut home = home();
+    home.keep_time(NOW_MS - 1_000 * HOUR_MS);
+    let mut saved = SavedTime::default();
+    saved.floor_ms = Some(NOW_MS);
+    home.resume_time(saved);
+    home
+}
+
+fn hear(home: &mut Home, voter: &str, clock_ms: u64) {
+    let voter = voter.parse().unwrap();
+    home.hear_clocks(voter, &[(voter, clock_ms)].into());
+}
+
+#[test]
+fn d7_a_voter_with_an_old_clock_dates_entries_by_its_known_time_but_announces_its_clock() {
+    let mut home = restarted_with_old_clock();
+    let guess_ms = NOW_MS + UNSAVED_MAX_MS;
+    assert_eq!((home.clock.date_entry(), home.bank_ms()), (guess_ms, guess_ms));
+    assert!(home.saved_time().guesses.affect(&(NOW_MS..NOW_MS + HOUR_MS)));
+    assert_eq!(Vec::from_iter(home.clocks().into_values()), [NOW_MS - 1_000 * HOUR_MS]);
+    assert!(!home.is_guessing_time(), "holds expire by the machine's clock");
+
+    hear(&mut home, "B", NOW_MS + 9 * HOUR_MS);
+    assert_eq!(home.clock.date_entry(), guess_ms, "either of the two clocks may be wrong");
+    hear(&mut home, "C", NOW_MS + 9 * HOUR_MS);
+    assert_eq!(home.clock.date_entry(), NOW_MS + 9 * HOUR_MS);
+
+    home.keep_time(NOW_MS + 9 * HOUR_MS + 7);
+    assert_eq!((home.clock.date_entry(), home.has_old_clock()), (NOW_MS + 9 * HOUR_MS + 7, false));
+}
+
+#[test]
+fn v11_after_a_start_no_entry_is_dated_into_the_time_that_the_earlier_process_may_have_reached() {
+    for is_shop in [false, true] {
+        let mut saved = SavedTime::default();
+        saved.floor_ms = Some(NOW_MS);
+        let mut clock = Clock::new(is_shop);
+        clock.known_time.resume(saved, Deadline(0));
+
+        // The machine has restored its clock from a file.
+        clock.set_machine_ms(NOW_MS + 5_000);
+        assert_eq!((clock.wall_ms(), clock.date_entry()), (NOW_MS + 5_000, NOW_MS + UNSAVED_MAX_MS));
+
+        clock.set_now(Deadline(70_000));
+        clock.set_machine_ms(NOW_MS + 75_000);
+        assert_eq!(clock.date_entry(), NOW_MS + 75_000);
+    }
+}
+
+#[test]
+fn d7_a_majority_of_the_voters_can_set_the_time_back() {
+    let mut home = restarted_with_old_clock();
+    hear(&mut home, "B", NOW_MS - 1_000 * HOUR_MS);
+    assert_eq!((home.clock.date_entry(), home.has_old_clock()), (NOW_MS - 1_000 * HOUR_MS, false));
+}
+
+#[test]
+fn d7_one_fast_clock_does_not_move_the_time_that_a_voter_saves() {
+    let mut home = home();
+    home.keep_time(NOW_MS);
+    hear(&mut home, "B", NOW_MS);
+    home.keep_time(NOW_MS + 1_000 * HOUR_MS);
+    hear(&mut home, "B", NOW_MS);
+    assert_eq!(home.saved_time().floor_ms, Some(NOW_MS));
 }

@@ -1,7 +1,8 @@
-//! The time of a shop, whose machine may have no battery for its clock (D7).
+//! The time that a site knows apart from its machine's clock, which may have no battery (D7).
 //!
-//! The shop takes the time from the voters, and goes on from there by its steady clock. Until it has heard a majority
-//! of them after a start, it *guesses*.
+//! The site takes the time from the voters, and goes on from there by its steady clock. Until it has heard a majority
+//! of them after a start, it *guesses*. A shop always uses this time. A voter only dates entries by it, and only if its
+//! clock may be behind after a start.
 
 use std::ops::RangeInclusive;
 
@@ -20,6 +21,10 @@ const AGREEMENT_MS: u64 = 3_600_000;
 /// The time by which a new id may be older than its entry, in milliseconds.
 const ID_AGE_MS: u64 = 10_000;
 
+/// The longest time for which a process runs beyond its saved time, in milliseconds. Saves happen on a tick, and the
+/// known time may lag behind the clocks.
+pub(super) const UNSAVED_MAX_MS: u64 = SavedTime::INTERVAL_MS + 5_000;
+
 /// A guess that has turned out to be behind the voters' time.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
 struct Lag {
@@ -28,13 +33,18 @@ struct Lag {
     by_ms: u64,
 }
 
-/// The facts about the time that a shop keeps for its next start.
+/// The facts about the time that a site keeps for its next start.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct SavedTime {
     /// A time that the voters' clocks have reached, in milliseconds since 1970.
     pub(crate) floor_ms: Option<u64>,
     pub(crate) guesses: Guesses,
     lags: Vec<Lag>,
+}
+
+impl SavedTime {
+    /// The longest time between two saves, in milliseconds.
+    pub(crate) const INTERVAL_MS: u64 = 60_000;
 }
 
 /// A time of the voters, and the time of the steady clock at that moment.
@@ -44,11 +54,11 @@ struct Reading {
     at: Deadline,
 }
 
-/// A shop's knowledge of the voters' time, and of the errors of its earlier guesses.
+/// A site's knowledge of the voters' time, and of the errors of its earlier guesses.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct ShopTime {
-    /// The last known time of the voters. While the shop guesses, the reading comes from an earlier process, and so
-    /// does not include the time for which the shop was switched off.
+pub(super) struct KnownTime {
+    /// The last known time of the voters. While the site guesses, the reading comes from an earlier process, and so
+    /// does not include the time for which the site was switched off.
     reading: Option<Reading>,
     has_heard_voters: bool,
     guesses: Guesses,
@@ -56,7 +66,7 @@ pub(super) struct ShopTime {
     lags: Vec<Lag>,
 }
 
-impl ShopTime {
+impl KnownTime {
     /// Continues with the facts of an earlier process. Call this before any voter is heard.
     pub(super) fn resume(&mut self, saved: SavedTime, now: Deadline) {
         self.reading = saved.floor_ms.map(|ms| Reading { ms, at: now });
@@ -77,7 +87,21 @@ impl ShopTime {
         self.reading.map(|Reading { ms, at }| ms.saturating_add(now.0.saturating_sub(at.0)))
     }
 
-    /// Returns the shop's time while the clock of its machine shows `machine_ms`.
+    /// Returns true if a clock that shows `machine_ms` is certainly wrong, because the voters have passed that time.
+    pub(super) fn has_passed(&self, machine_ms: u64, now: Deadline) -> bool {
+        self.floor_ms(now).is_some_and(|floor_ms| floor_ms > machine_ms.saturating_add(TOLERANCE_MS))
+    }
+
+    /// Returns the earliest date for an entry. The earlier process ran on after its last save, and reports up to its
+    /// end may count as complete (V11). A clock that shows a time in between may be old, too.
+    pub(super) fn earliest_date_ms(&self) -> u64 {
+        match self.reading {
+            Some(saved) if self.is_guess() => saved.ms.saturating_add(UNSAVED_MAX_MS),
+            _ => 0,
+        }
+    }
+
+    /// Returns the site's time while the clock of its machine shows `machine_ms`.
     pub(super) fn time_ms(&self, machine_ms: u64, now: Deadline) -> u64 {
         match self.floor_ms(now) {
             None => machine_ms,
@@ -110,7 +134,20 @@ impl ShopTime {
         }
     }
 
-    /// Returns how far the shop's time was behind when it showed `dated_ms`, or 0 if it made no entry by that guess.
+    /// Like [`Self::follow`], for a voter, whose own clock is among the times. The known time only moves if a majority
+    /// of the clocks is before it or after it, so that one wrong clock never changes it.
+    pub(super) fn follow_as_voter(&mut self, times_ms: &[u64], majority: usize, own_ms: u64, now: Deadline) {
+        let reached_ms = times_ms[times_ms.len() - majority];
+        let limit_ms = times_ms[majority - 1].max(reached_ms);
+        if self.is_guess() && limit_ms - reached_ms > AGREEMENT_MS {
+            return;
+        }
+
+        let time_ms = self.floor_ms(now).unwrap_or(reached_ms).clamp(reached_ms, limit_ms);
+        self.follow(&[time_ms], own_ms, now);
+    }
+
+    /// Returns how far the site's time was behind when it showed `dated_ms`, or 0 if it made no entry by that guess.
     pub(super) fn lag_ms(&self, dated_ms: u64) -> u64 {
         self.lags.iter().find(|lag| lag.dated_ms.contains(&dated_ms)).map_or(0, |lag| lag.by_ms)
     }
@@ -157,8 +194,8 @@ mod tests {
 
     const NOW_MS: u64 = 1_800_000_000_000;
 
-    fn after_a_start(floor_ms: u64) -> ShopTime {
-        let mut time = ShopTime::default();
+    fn after_a_start(floor_ms: u64) -> KnownTime {
+        let mut time = KnownTime::default();
         time.resume(SavedTime { floor_ms: Some(floor_ms), ..SavedTime::default() }, Deadline(0));
         time
     }
@@ -184,7 +221,7 @@ mod tests {
     #[test]
     fn d7_of_two_voters_that_disagree_the_shop_follows_only_one_that_its_own_time_confirms() {
         for times_ms in [[NOW_MS - 3 * DAY_MS, NOW_MS], [NOW_MS, NOW_MS + DAY_MS]] {
-            let mut time = ShopTime::default();
+            let mut time = KnownTime::default();
             time.follow(&times_ms, 60_000, Deadline(0));
             assert!(time.is_guess());
             time.follow(&times_ms, NOW_MS - 9_000, Deadline(0));
@@ -197,7 +234,7 @@ mod tests {
         let mut time = after_a_start(NOW_MS);
         time.record_entry(NOW_MS + 5, Deadline(5));
         time.follow(&[NOW_MS + 9 + 10 * DAY_MS], NOW_MS + 9, Deadline(9));
-        let mut next = ShopTime::default();
+        let mut next = KnownTime::default();
         next.resume(time.saved(Deadline(9)), Deadline(0));
         let lags = [NOW_MS - DAY_MS, NOW_MS + 5, NOW_MS + 10 * DAY_MS].map(|dated_ms| next.lag_ms(dated_ms));
         assert_eq!(lags, [0, 10 * DAY_MS, 0]);
