@@ -11,8 +11,14 @@ const DAY: Duration = Duration::from_hours(24);
 
 const SYNTAX: &str = "expected numbers with the units y, mo, w, d, h, m, s or ms, such as 500ms, 10s, 1h30m or 31d";
 
+const COMMA: &str = "a comma between digits is ambiguous. Write 86400s or 1.5h, for example";
+
 /// Parses a duration whose months and years follow the calendar.
 pub(crate) fn parse_span(text: &str) -> Result<Span, &'static str> {
+    // The library takes such a comma for a decimal separator, so 86,400s would be 86.4 seconds.
+    if text.as_bytes().array_windows().any(|[a, b, c]| a.is_ascii_digit() && *b == b',' && c.is_ascii_digit()) {
+        return Err(COMMA);
+    }
     text.parse::<Span>().ok().filter(|span| !span.is_negative()).ok_or(SYNTAX)
 }
 
@@ -73,6 +79,14 @@ mod tests {
         }
         for wrong in ["", "10", "s", "-1s", "1d ago", "1M", "99999999999999999999s", "18446744073709551615h"] {
             assert_eq!(parse_duration(wrong), Err(SYNTAX), "{wrong:?}");
+        }
+    }
+
+    #[test]
+    fn a_comma_may_separate_units_but_not_digits() {
+        assert_eq!(parse_duration("1h, 30m"), Ok(Duration::from_mins(90)));
+        for wrong in ["86,400s", "1,5h", "1h 1,000s", "PT1,5S"] {
+            assert_eq!(parse_duration(wrong), Err(COMMA), "{wrong}");
         }
     }
 
