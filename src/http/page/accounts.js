@@ -2,7 +2,7 @@
 // The list of accounts.
 
 import { CounterView } from './counter/view.js';
-import { nowMs, startOf } from './days.js';
+import { LOCAL_ZONE, nowMs, startOf } from './days.js';
 import { el, sum } from './dom.js';
 import { endText, packDate } from './expiry.js';
 import { choice, field, valuesOf } from './forms.js';
@@ -76,7 +76,7 @@ export function accounts(root, visit) {
         show: accountTable,
         empty: ({ search }) => ['No account was found.',
             search && [' A new account is listed once it is settled, but you can ', el('a', { href: searchFor(search) }, 'search for its exact name'), '.']].flat(),
-        csv: { list: 'accounts', parameters: async (values) => parameters(values) },
+        csv: { list: 'accounts', parameters: async (values) => ({ ...parameters(values), zone: LOCAL_ZONE }) },
     });
     form.addEventListener('input', () => {
         const { search } = valuesOf(form);

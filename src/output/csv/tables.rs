@@ -71,8 +71,13 @@ impl ExpiryColumns {
     }
 
     /// Returns the cells of an account. Each time is the last second in which the money is valid.
+    ///
+    /// Each time has its offset, so that `paxbank open` reads it back whatever zone the account's rule has.
     fn cells<'a>(&self, dialect: Dialect, listed: &ListedAccount) -> Vec<Cow<'a, str>> {
-        let last_second = |end_ms: Option<u64>| end_ms.map(|ms| time_in(&self.zone, ms.saturating_sub(1)));
+        let last_second = |end_ms: Option<u64>| {
+            let time = timestamp(end_ms?.saturating_sub(1)).to_zoned_datetime(self.zone.clone());
+            Some(time.strftime("%Y-%m-%d %H:%M:%S%:z").to_string())
+        };
         let mut cells = vec![last_second(listed.expires_ms).unwrap_or_default().into()];
 
         if self.has_packs {

@@ -99,7 +99,7 @@ async fn each_entrance_shows_the_packs_and_only_the_expired_one_becomes_breakage
         let download = http.get(&format!("/v1/accounts.csv?expires_before_ms={first_ms}")).await.1;
         for table in [&csv, download.as_str().unwrap()] {
             let rows: Vec<_> = table.lines().skip(1).collect();
-            assert_eq!(rows, ["packs-ann@A,open,650,0,,0,,350,2101-01-31 23:59:59"]);
+            assert_eq!(rows, ["packs-ann@A,open,650,0,,0,,350,2101-01-31 23:59:59+00:00"]);
         }
     }
 
