@@ -14,7 +14,7 @@ use crate::input::genesis_table::{GenesisTable, Renamed, ignore_flag};
 use crate::input::table::TableOptions;
 use crate::output::render::set_totals;
 use crate::types::text::{brief, printable};
-use crate::types::{Amount, FurtherUnit, NodeId, Unit, UnitTable, UnitWord};
+use crate::types::{FurtherUnit, NodeId, Unit, UnitTable, UnitWord};
 use crate::wire::clock::system_clock_ms;
 
 const EXAMPLES: &str = "Examples:
@@ -33,8 +33,9 @@ Names that are not valid for an account are transliterated to ASCII, and reporte
 rejected with its line number: for example, two rows for one account, 50 in a unit with decimals, an account without a
 home site, or a total that does not add up. Titles and correct totals are skipped, and listed on stderr.
 
-A genesis file has no expiry dates and no frozen accounts. The command therefore asks before it leaves out a column with
-such dates or states, unless --ignore-column names that column. A script stops instead, unless it passes --yes.
+A card whose status is not known to be good gets no balance. The command asks if a status is unknown, because it cannot
+load that card later, and before it leaves out expiry dates, which a genesis file cannot have. A script stops instead,
+unless it passes --yes. A column that --ignore-column names is not examined.
 
 Exit status: 0 success, 2 usage error, an invalid row or an unanswered question.";
 
@@ -84,7 +85,8 @@ impl MakeGenesis {
         let name = shown(&self.file);
         let (input, options) = opened(&self.file, &TableOptions { drops_notes: true, ..self.table.clone() })?;
         let table = GenesisTable::read_with_options(input, &nodes, self.home, &options);
-        let table = table.map_err(|error| CommandFailure::usage(format!("{name}, {error}")))?;
+        let mut table = table.map_err(|error| CommandFailure::usage(format!("{name}, {error}")))?;
+        table.withhold_inactive(system_clock_ms(), |_| false);
         let genesis = table.genesis(&nodes).map_err(|error| CommandFailure::usage(format!("--nodes: {error}")))?;
 
         report_reading(&table, "the file has each old name in a comment");
@@ -105,6 +107,7 @@ impl MakeGenesis {
         let mut json = json!({
             "cluster": genesis.id(), "accounts": genesis.balances().len(),
             "renamed": renamed_json(&table), "skipped": table.skipped.json(), "genesis": human,
+            "inactive": table.inactive.json(),
         });
         set_totals(&mut json, genesis.totals());
         Ok(Report { human, json }.into())
@@ -125,9 +128,7 @@ fn doubts_of_columns(table: &GenesisTable) -> Vec<String> {
         )
     };
 
-    let mut funded = table.accounts().iter().filter(|(_, balance)| *balance > Amount::ZERO);
-    let dead = funded.find_map(|(account, _)| left_out.dead_state_doubt(table.line_by_account[account], *account));
-    titles.into_iter().map(date_doubt).chain(dead).collect()
+    titles.into_iter().map(date_doubt).chain(table.inactive.unknown_states()).collect()
 }
 
 /// Prints the warnings about a table and its first changed names on stderr. `hint` says where the other names are.

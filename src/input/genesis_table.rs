@@ -4,13 +4,17 @@ mod arithmetic;
 mod card_names;
 mod card_numbers;
 mod columns;
+mod inactive;
 mod left_out;
 mod name_forms;
 mod other_names;
+mod qualifiers;
 mod reader;
 mod rows;
+mod states;
 mod sums;
 mod suspects;
+mod words;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write as _;
@@ -18,6 +22,7 @@ use std::io::Read;
 
 pub(crate) use self::card_names::BetterName;
 pub(crate) use self::card_numbers::{CODE_LENGTH_MIN, is_bare_number, is_lower_case_code, number_after_word};
+use self::inactive::InactiveRows;
 use self::left_out::LeftOutColumns;
 pub(crate) use self::left_out::ignore_flag;
 pub(crate) use self::other_names::OtherName;
@@ -78,6 +83,8 @@ pub(crate) struct ScheduleCells {
     pub(crate) expires_zone: Option<ZoneName>,
     /// True if the table has the column `refill to`, in which an empty cell means no refill.
     pub(crate) names_refill: bool,
+    /// True if the table has a column of balances.
+    pub(crate) has_balance: bool,
     pub(crate) refill_to: Option<Amount>,
     pub(crate) refill_every: Option<String>,
     pub(crate) refill_from: Option<String>,
@@ -99,6 +106,8 @@ pub struct GenesisTable {
     pub(crate) totals: BTreeMap<String, (Unit, Amount)>,
     pub(crate) columns: ColumnUses,
     pub(crate) left_out: LeftOutColumns,
+    /// Empty until [`Self::withhold_inactive`] has judged the rows.
+    pub(crate) inactive: InactiveRows,
     pub(crate) skipped: SkippedRows,
     /// Sentences about doubtful readings, which the user must confirm.
     pub(crate) doubts: Vec<String>,
@@ -188,7 +197,8 @@ impl GenesisTable {
         let reading = reading.chain(self.lacks_balances.then(|| no_balances.to_owned()));
         let skipped = self.skipped.sentences().into_iter();
         let names = [address, self.prefixed_words_warning(), self.scanner_warning()].into_iter().flatten();
-        skipped.chain(self.columns.left_out()).chain(reading).chain(self.sum_warnings()).chain(names)
+        let rows = skipped.chain(self.columns.left_out()).chain(reading).chain(self.sum_warnings());
+        rows.chain(names).chain(self.inactive.warnings())
     }
 
     /// Returns the error for an account of a table that [`Self::has_dotted_numbers`].

@@ -27,6 +27,7 @@ mod column_uses;
 mod columns;
 mod control;
 mod date_columns;
+mod date_text;
 mod dates;
 mod decoding;
 mod denomination;
@@ -36,6 +37,7 @@ mod identifiers;
 mod long_numbers;
 mod marks;
 mod options;
+mod prompt_output;
 mod rivals;
 mod row_reader;
 mod sheet_reader;
@@ -52,7 +54,7 @@ pub(crate) use amounts::{Amounts, CellAmountError};
 pub(crate) use column_uses::ColumnUses;
 pub(crate) use columns::{CellContent, CellRole, Column, ColumnCount, ColumnKind, Fallback, Layout};
 pub(crate) use date_columns::{DateColumns, split_date_title};
-pub(crate) use dates::{DateOrder, Dates, day_in, is_never, possible_day};
+pub(crate) use dates::{DateOrder, Dates, days_in, is_between_1970_and, is_damaged_date, is_month, is_never};
 pub(crate) use denomination::Denomination;
 pub(crate) use header::{Header, heading};
 pub(crate) use identifier_form::check_not_destroyed;
@@ -75,6 +77,9 @@ use workbook::check_readable;
 /// The error for a row that ends within a cell.
 const OPEN_QUOTE: &str =
     "a quoted cell is not closed in this line. Write the row on one line, and use \"\" for a quote inside a cell";
+
+/// The text that PostgreSQL and MySQL write for an empty cell.
+pub(crate) const NULL_MARK: &str = "\\N";
 
 /// The characters that may stand between cells, apart from blanks.
 pub(crate) const SEPARATORS: [char; 4] = [',', ';', '\t', '|'];

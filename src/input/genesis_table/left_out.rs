@@ -1,60 +1,53 @@
-//! Notices columns that are left out, although they show that some cards must not be spent.
+//! Examines the columns that are neither read nor named by a flag.
 //!
-//! Titles can be in any language, so the cells decide. Only expiry dates lie both in the past and in the future, and a
-//! state such as `blocked` is no name of a cashier or a place.
+//! `states` judges those that say whether a card is alive, and `qualifiers` those that change what a balance means.
+//! This file also notices expiry dates under an unknown title, which are the only dates both past and future.
 
 use std::collections::BTreeMap;
 
-use jiff::Timestamp;
+use jiff::SignedDuration;
 use jiff::civil::Date;
 use jiff::tz::TimeZone;
 
+use super::TableError;
 use super::columns::{GenesisColumnKind, is_expiry_title};
+use super::inactive::StateCell;
+use super::qualifiers::QualifierColumn;
 use super::rows::without_apostrophe;
-use crate::input::table::{Cell, DateOrder, Header, TableOptions, day_in, is_never, possible_day};
-use crate::types::AccountId;
+use super::states::{StateColumn, Verdict};
+use crate::input::table::{Cell, Header, TableOptions, days_in, is_damaged_date, is_never};
 use crate::types::shell::option;
 use crate::types::text::brief;
+use crate::types::time::timestamp;
+use crate::types::{AccountId, Amount};
 
-/// States of a card that must not be spent, in lower case.
-#[rustfmt::skip]
-const DEAD_STATES: &[&str] = &[
-    "disabled", "blocked", "frozen", "closed", "inactive", "deactivated", "suspended", "locked", "cancelled",
-    "canceled", "void", "voided", "revoked", "terminated", "deleted", "expired", "invalid", "lost", "stolen",
-    "gesperrt", "deaktiviert", "inaktiv", "storniert", "abgelaufen", "geschlossen", "bloqué", "bloquée", "désactivé",
-    "désactivée", "bloqueado", "bloqueada", "desactivado", "desactivada", "bloccato", "bloccata", "geblokkeerd",
-];
+/// Length of the longest cell that may be a date.
+const DATE_BYTES_MAX: usize = 100;
 
-/// Titles of columns in which a no marks such a card.
-const LIVE_TITLES: [&str; 3] = ["active", "enabled", "valid"];
+/// The offset of the time zone in which each day begins first.
+const EASTMOST: SignedDuration = SignedDuration::from_hours(14);
 
-const YES: [&str; 7] = ["true", "t", "yes", "y", "1", "x", "ja"];
-const NO: [&str; 6] = ["false", "f", "no", "n", "0", "nein"];
-
-/// Length of the longest cell that may be a date or a state.
-const CELL_BYTES_MAX: usize = 60;
-
-const ORDERS: [DateOrder; 3] = [DateOrder::DayFirst, DateOrder::MonthFirst, DateOrder::YearFirst];
-
-/// The columns of a file that are neither read nor named by a flag.
+/// The unread columns of a file.
 #[derive(Debug, Default)]
 pub(crate) struct LeftOutColumns {
-    by_title: BTreeMap<String, LeftOutColumn>,
-    /// The positions and titles of such columns in the current table.
-    current: Vec<(usize, String)>,
-    dead_by_line: BTreeMap<u64, DeadState>,
+    columns: Vec<LeftOutColumn>,
+    /// The index of each column, by its title and that of the balances beside it. A file may repeat its header.
+    by_titles: BTreeMap<(String, String), usize>,
+    /// The position and the index of each column in the current table.
+    current: Vec<(usize, usize)>,
+    /// True if the current table has a column of expiry dates that is read.
+    reads_expiry: bool,
 }
 
 #[derive(Debug)]
 struct LeftOutColumn {
-    /// The letters of the title in lower case, without a leading `is`.
-    key: String,
-    /// Number of cells with a value.
+    title: String,
+    states: Option<StateColumn>,
+    qualifiers: QualifierColumn,
+    /// Number of cells with a value, in the tables whose expiry dates are not read.
     filled: u64,
-    /// The dates in each of [`ORDERS`].
+    /// The dates in these cells with the day first, the month first and the year first.
     dates: [DateRange; 3],
-    /// The days of earlier cells in each of [`ORDERS`]. Most days occur in many rows, and reading one is slow.
-    readings_by_day: BTreeMap<Box<str>, [Option<Date>; 3]>,
 }
 
 #[derive(Clone, Copy, Debug, Default)]
@@ -64,74 +57,95 @@ struct DateRange {
     latest: Option<Date>,
 }
 
-/// A cell that marks the card in its row as dead.
-#[derive(Debug)]
-struct DeadState {
-    title: String,
-    value: String,
-}
-
 impl LeftOutColumns {
     /// Begins the table below a header.
     pub(super) fn next_table(&mut self, header: &Header<GenesisColumnKind>, options: &TableOptions) {
-        let titles = header.unread_titles().filter(|(_, title)| !options.names_column(title));
-        self.current = titles.map(|(at, title)| (at, title.to_owned())).collect();
+        let balance_title = header.title(GenesisColumnKind::Balance).unwrap_or_default();
+        self.reads_expiry = header.position(GenesisColumnKind::Expires).is_some();
 
-        for (_, title) in &self.current {
-            self.by_title.entry(title.clone()).or_insert_with(|| LeftOutColumn::new(title));
+        self.current.clear();
+        for (at, title) in header.unread_titles().filter(|(_, title)| !options.names_column(title)) {
+            let index = self.by_titles.entry((title.to_owned(), balance_title.to_owned())).or_insert_with(|| {
+                self.columns.push(LeftOutColumn::new(title, balance_title));
+                self.columns.len() - 1
+            });
+            self.current.push((at, *index));
         }
     }
 
-    pub(super) fn add_row(&mut self, line: u64, cells: &[Cell<'_>]) {
-        for (at, title) in &self.current {
-            let Some((cell, column)) = cells.get(*at).zip(self.by_title.get_mut(title)) else { continue };
-            let text = without_apostrophe(&cell.text);
-            if text.is_empty() || text.len() > CELL_BYTES_MAX {
+    /// Fails if a cell may be a date that cannot be decoded, because that could hide an expired card.
+    pub(super) fn add_row(
+        &mut self,
+        line: u64,
+        account: AccountId,
+        balance: Amount,
+        cells: &[Cell<'_>],
+    ) -> Result<(), String> {
+        for (at, index) in &self.current {
+            let column = &mut self.columns[*index];
+            let text = cells.get(*at).map_or("", |cell| without_apostrophe(&cell.text));
+            if let Some(states) = &mut column.states {
+                states.add(line, text);
+            }
+            if is_never(text) {
                 continue;
             }
 
-            let is_date = column.add_date(text);
-            if column.is_dead_state(text, is_date) {
-                let state = || DeadState { title: title.clone(), value: text.to_owned() };
-                self.dead_by_line.entry(line).or_insert_with(state);
+            if text.len() <= DATE_BYTES_MAX && is_damaged_date(text) {
+                return Err(format!("the date {text:?} cannot be decoded"));
+            }
+            column.qualifiers.add(line, account, balance, text);
+            if !self.reads_expiry {
+                column.add_date(text);
             }
         }
+        Ok(())
+    }
+
+    /// Fails if a column shows that a balance is in another currency, or is a debt.
+    pub(super) fn check_qualifiers(&self) -> Result<(), TableError> {
+        for LeftOutColumn { title, qualifiers, .. } in &self.columns {
+            if let Some((line, what)) = qualifiers.mistake() {
+                let shown = brief(title, 40);
+                let flag = ignore_flag(title);
+                let what = format!("in the column {shown:?}, {what}. If that column means something else, pass {flag}");
+                return Err(TableError { line, what });
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the gravest cell of each line whose card is not known to be alive.
+    pub(super) fn states_by_line(&self, now_ms: u64) -> BTreeMap<u64, StateCell> {
+        let now = timestamp(now_ms);
+        let today = TimeZone::UTC.to_datetime(now.checked_add(EASTMOST).unwrap_or(now)).date();
+
+        let mut by_line = BTreeMap::new();
+        for LeftOutColumn { title, states, .. } in &self.columns {
+            for (value, verdict, lines) in states.iter().flat_map(|states| states.findings(today)) {
+                let is_dead = verdict == Verdict::Dead;
+                for line in lines {
+                    if by_line.get(line).is_none_or(|earlier: &StateCell| is_dead && !earlier.is_dead) {
+                        by_line.insert(*line, StateCell { title: title.clone(), value: value.to_owned(), is_dead });
+                    }
+                }
+            }
+        }
+        by_line
     }
 
     /// Returns the titles of the columns that have both past and future dates.
     pub(crate) fn titles_with_mixed_dates(&self, now_ms: u64) -> impl Iterator<Item = &str> {
-        let now = i64::try_from(now_ms).ok().and_then(|now_ms| Timestamp::from_millisecond(now_ms).ok());
-        let today = TimeZone::UTC.to_datetime(now.unwrap_or_default()).date();
-        let columns = self.by_title.iter().filter(move |(_, column)| column.has_mixed_dates(today));
-        columns.map(|(title, _)| title.as_str())
+        let today = TimeZone::UTC.to_datetime(timestamp(now_ms)).date();
+        let columns = self.columns.iter().filter(move |column| column.has_mixed_dates(today));
+        columns.map(|column| column.title.as_str())
     }
 
     /// Returns the titles of the columns with dates that `paxbank open` would read as expiry dates.
     pub(crate) fn expiry_titles(&self) -> impl Iterator<Item = &str> {
-        let columns = self.by_title.iter().filter(|(title, column)| column.filled > 0 && is_expiry_title(title));
-        columns.map(|(title, _)| title.as_str())
+        let columns = self.columns.iter().filter(|column| column.filled > 0 && is_expiry_title(&column.title));
+        columns.map(|column| column.title.as_str())
     }
-
-    /// Returns true if a cell in this line marks its card as dead.
-    pub(crate) fn is_dead(&self, line: u64) -> bool {
-        self.dead_by_line.contains_key(&line)
-    }
-
-    /// Returns the reason to stop if the account in this line gets money, and the line marks it as dead.
-    pub(crate) fn dead_state_doubt(&self, line: u64, account: AccountId) -> Option<String> {
-        let DeadState { title, value } = self.dead_by_line.get(&line)?;
-        Some(format!(
-            "{account} would get money, although line {line} has {value:?} in the column {:?}. Delete the rows of such \
-             cards, or pass {} if that column does not matter.",
-            brief(title, 40),
-            ignore_flag(title)
-        ))
-    }
-}
-
-fn is_dead(word: &str) -> bool {
-    // A file in Windows-1252 is accepted if only left-out columns have accents, which are then undecodable.
-    DEAD_STATES.contains(&word) || !word.is_ascii() && DEAD_STATES.contains(&word.replace('\u{fffd}', "é").as_str())
 }
 
 /// Returns the flag that leaves out a column on purpose.
@@ -141,68 +155,35 @@ pub(crate) fn ignore_flag(title: &str) -> String {
 }
 
 impl LeftOutColumn {
-    fn new(title: &str) -> Self {
-        let letters: String = title.to_lowercase().chars().filter(|c| c.is_alphabetic()).collect();
-        let key = letters.strip_prefix("is").unwrap_or(&letters).to_owned();
-        Self { key, filled: 0, dates: Default::default(), readings_by_day: BTreeMap::new() }
+    fn new(title: &str, balance_title: &str) -> Self {
+        Self {
+            title: title.to_owned(),
+            states: StateColumn::new(title, balance_title),
+            qualifiers: QualifierColumn::new(title),
+            filled: 0,
+            dates: Default::default(),
+        }
     }
 
-    /// Counts a cell, and returns true if it is a date.
-    fn add_date(&mut self, text: &str) -> bool {
-        if is_never(text) {
-            return false;
-        }
+    fn add_date(&mut self, text: &str) {
         self.filled += 1;
-
-        // Every telephone number of ten digits would be a Unix time.
-        if !text.contains(|c: char| c.is_ascii_digit()) || (text.len() != 8 && text.parse::<u64>().is_ok()) {
-            return false;
+        if text.len() > DATE_BYTES_MAX {
+            return;
         }
 
-        let Some(day) = possible_day(text) else { return false };
-        let readings = self.readings_of(day);
-        for (reading, range) in readings.into_iter().zip(&mut self.dates) {
-            let Some(day) = reading else { continue };
+        for (day, range) in days_in(text).into_iter().zip(&mut self.dates) {
+            let Some(day) = day else { continue };
             range.count += 1;
             range.earliest = Some(range.earliest.unwrap_or(day).min(day));
             range.latest = range.latest.max(Some(day));
         }
-        readings != [None; 3]
-    }
-
-    fn readings_of(&mut self, day: &str) -> [Option<Date>; 3] {
-        if let Some(readings) = self.readings_by_day.get(day) {
-            return *readings;
-        }
-
-        let readings = ORDERS.map(|order| day_in(day, order));
-        if readings != [None; 3] {
-            self.readings_by_day.insert(day.into(), readings);
-        }
-        readings
-    }
-
-    fn is_dead_state(&self, text: &str, is_date: bool) -> bool {
-        let text = text.to_lowercase();
-
-        // A reason may follow the state, as in `Blocked (fraud)`. `Frozen Foods` is a customer.
-        let bytes = text.as_bytes();
-        let end = (0..bytes.len())
-            .find(|at| matches!(bytes[*at..], [b'(' | b':' | b',' | b';', ..] | [b' ', b'-', b' ', ..]));
-        let state = &text[..end.unwrap_or(text.len())];
-
-        // The state may also be the title of a flag, or of a date such as `Disabled at`.
-        let is_dead_since = || ["at", "on", "date"].iter().filter_map(|end| self.key.strip_suffix(end)).any(is_dead);
-        is_dead(state.trim())
-            || (YES.contains(&text.as_str()) && is_dead(&self.key))
-            || (NO.contains(&text.as_str()) && LIVE_TITLES.contains(&self.key.as_str()))
-            || (is_date && is_dead_since())
     }
 
     /// Returns true if most cells are dates, which are both past and future in each order that fits them best.
     fn has_mixed_dates(&self, today: Date) -> bool {
         // A short year of birth, as in 12/03/85, is read as a future one.
-        if self.key.contains("birth") || self.key == "dob" {
+        let letters = self.title.to_lowercase().replace(|c: char| !c.is_alphabetic(), "");
+        if letters.contains("birth") || letters == "dob" || self.states.as_ref().is_some_and(StateColumn::is_marker) {
             return false;
         }
 

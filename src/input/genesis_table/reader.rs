@@ -9,16 +9,17 @@ use std::io::Read;
 use super::card_numbers::{UntitledColumns, check_comment, check_not_masked, is_bare_number, is_dotted_number};
 use super::columns::{GenesisColumnKind, LAYOUT, LAYOUT_WITH_SCHEDULES};
 use super::other_names::{COLUMNS_MAX, OtherName};
+use super::qualifiers::DEBT_ADVICE;
 use super::rows::{AccountCells, account, row, without_apostrophe};
 use super::sums::SumRows;
 use super::suspects::sum_message;
 use super::{GenesisTable, Renamed, RespelledRow, ScheduleCells, TableError};
 use crate::input::table::{
-    Amounts, Cell, CellType, DateColumns, Header, Identifiers, Layout, ProvenMark, RivalColumns, RowReader, RowText,
-    SheetReader, SumLabel, TableOptions, Totals, TotalsCandidate, heading, may_be_rounded, note_without_mark,
-    repaired_spellings, split_date_title,
+    Amounts, Cell, CellAmountError, CellType, DateColumns, Header, Identifiers, Layout, NULL_MARK, ProvenMark,
+    RivalColumns, RowReader, RowText, SheetReader, SumLabel, TableOptions, Totals, TotalsCandidate, heading,
+    may_be_rounded, note_without_mark, repaired_spellings, split_date_title,
 };
-use crate::types::{AccountId, Amount, NodeId, Unit};
+use crate::types::{AccountId, Amount, AmountError, NodeId, SumError, Unit};
 
 /// A table that is being read.
 pub(super) struct TableReader<'a> {
@@ -205,7 +206,12 @@ impl<'a> TableReader<'a> {
         let unit = Unit::of(account);
         let currency = row.currency.as_ref().map_or("", |cell| &cell.text);
         self.balances.check_unit(unit, currency).map_err(|what| format!("{account}: {what}"))?;
-        let balance = self.balances.read(line, unit, cell).map_err(|error| format!("{account}: {error}"))?;
+        let balance = self.balances.read(line, unit, cell).map_err(|error| match error {
+            CellAmountError::Sum(SumError::Amount(AmountError::Negative(text))) => {
+                format!("{account}: the balance {text:?} is negative. {DEBT_ADVICE}")
+            }
+            error => format!("{account}: {error}"),
+        })?;
         if self.has_sum_label_in_first_cell(row, balance) && label != SumLabel::Denied {
             return Err(sum_message());
         }
@@ -264,7 +270,7 @@ impl<'a> TableReader<'a> {
         let are_others_dotted = self.table.has_dotted_numbers || self.table.accounts.is_empty();
         self.table.has_dotted_numbers = are_others_dotted && is_dotted_number(&row.account);
         self.table.accounts.push((account, balance));
-        self.table.left_out.add_row(line, &row.cells);
+        self.table.left_out.add_row(line, account, balance, &row.cells)?;
         let prefix = &self.options.prefix;
         if account.name().starts_with(prefix) && !without_apostrophe(&row.account.text).starts_with(prefix) {
             self.table.prefixed.insert(account);
@@ -343,9 +349,9 @@ impl<'a> TableReader<'a> {
             let text = row.cells.get(header.position(kind)?).map_or("", |cell| without_apostrophe(&cell.text));
             Some(text.to_owned())
         };
-        let filled = |kind| cell(kind).filter(|text| !text.is_empty());
+        let filled = |kind| cell(kind).filter(|text| !text.is_empty() && text != NULL_MARK);
         let total = header.position(GenesisColumnKind::RefillTo).and_then(|at| row.cells.get(at));
-        let total = total.filter(|cell| !cell.text.is_empty());
+        let total = total.filter(|cell| !cell.text.is_empty() && cell.text != NULL_MARK);
         let total = total.map(|cell| self.balances.read(line, Unit::of(account), cell));
         let cells = ScheduleCells {
             line,
@@ -353,6 +359,7 @@ impl<'a> TableReader<'a> {
             expires: cell(GenesisColumnKind::Expires),
             expires_zone: expires_title.and_then(|title| split_date_title(title).1),
             names_refill: header.position(GenesisColumnKind::RefillTo).is_some(),
+            has_balance: row.balance.is_some(),
             refill_to: total.transpose().map_err(|error| format!("the refill of {account}: {error}"))?,
             refill_every: filled(GenesisColumnKind::RefillEvery),
             refill_from: filled(GenesisColumnKind::RefillFrom),
@@ -412,6 +419,7 @@ impl<'a> TableReader<'a> {
         if let Some((line, what)) = self.rivals.doubt("balance").or(missing_header.map(|what| (1, what))) {
             return Err(TableError { line, what });
         }
+        self.table.left_out.check_qualifiers()?;
 
         // Report the first mistake in this order.
         let units: Vec<_> = self.table.totals.values().map(|(unit, _)| *unit).collect();

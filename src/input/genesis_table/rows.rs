@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::columns::GenesisColumnKind;
 use crate::input::table::{
-    Cell, CellRole, Header, Separator, SheetReader, cells, is_empty, split_number, without_margins,
+    Cell, CellRole, Header, NULL_MARK, Separator, SheetReader, cells, is_empty, split_number, without_margins,
 };
 use crate::types::names::error::advice_if_domain;
 use crate::types::{AccountId, NodeId};
@@ -81,7 +81,8 @@ pub(super) fn row<'a>(
     }
     sheet.read_below(header, line, &mut cells)?;
 
-    let cell = |kind| header.position(kind).and_then(|at| cells.get(at)).filter(|cell| !cell.text.is_empty()).cloned();
+    let is_filled = |cell: &&Cell<'_>| !cell.text.is_empty() && cell.text != NULL_MARK;
+    let cell = |kind| header.position(kind).and_then(|at| cells.get(at)).filter(is_filled).cloned();
     let has_balances = header.position(GenesisColumnKind::Balance).is_some();
     if !has_balances {
         header.check_no_amount("balance", &cells)?;

@@ -350,3 +350,49 @@ fn an_amount_near_the_sum_of_many_rows_is_rejected_unless_it_is_round() {
     assert!(with_last(10_013).unwrap_err().contains("20023 with \"gift-21\", and 10010 without it"));
     assert!(with_last(10_000).is_ok());
 }
+
+#[test]
+fn the_output_of_psql_and_sqlcmd_is_read_without_its_rule_and_its_count() {
+    for table in [
+        "  card   | balance\n---------+---------\n ann@A   |      25\n bob@A   |       7\n(2 rows)\n\n",
+        "card,balance\n----,-------\nann@A,25\nbob@A,7\n\n(2 rows affected)\n",
+        "ann@A,25\nbob@A,7\n\n(2 Zeilen betroffen)\n",
+        "Changed database context to 'shop'.\n\
+         card   Sold by    balance\n\
+         ------ ---------- -------\n\
+         ann@A  Zoë Berg        25\n\
+         bob@A                   7\n\n(2 rows affected)\n",
+    ] {
+        let table = read(table).unwrap_or_else(|error| panic!("{table:?}: {error}"));
+        let rows: Vec<_> = table.accounts().iter().map(|(account, balance)| format!("{account}={balance}")).collect();
+        assert_eq!(rows, ["ann@A=25", "bob@A=7"]);
+    }
+}
+
+#[test]
+fn a_row_gets_money_only_if_its_state_is_good_whatever_other_columns_say() {
+    const GOOD: [&str; 4] = ["Active", "unused", "gültig", "oui"];
+    const OTHERS: [&str; 8] = ["Blocked", "Frozen", "redeemed", "no", "pending", "", "not active", "Active (held)"];
+
+    for seed in 0..200 {
+        let mut entropy = crate::types::entropy::Entropy::from_seed(seed);
+        let mut any = |words: &[&'static str]| words[usize::try_from(entropy.below(words.len() as u64)).unwrap()];
+        let titles =
+            [any(&["Design", "Reason", "Email status"]), any(&["Status", "Card state", "is_active", "Statut"])];
+
+        let mut file = format!("card;{};amount;{}\n", titles[0], titles[1]);
+        let mut expected = Vec::new();
+        for number in 0..8 {
+            let choices = [any(&GOOD), any(&OTHERS)];
+            let state = any(&choices);
+            file += &format!("card-{number}@A;{};5;{state}\n", any(&OTHERS));
+            expected.push(if GOOD.contains(&state) { 5 } else { 0 });
+        }
+
+        let mut table = read(&file).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
+        table.withhold_inactive(0, |_| false);
+        let balances: Vec<_> = table.accounts().iter().map(|(_, balance)| balance.units()).collect();
+        assert_eq!(balances, expected, "seed {seed}:\n{file}");
+        assert_eq!(table.inactive.accounts().count(), expected.iter().filter(|balance| **balance == 0).count());
+    }
+}

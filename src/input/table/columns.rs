@@ -320,11 +320,15 @@ pub(super) fn is_title_among(given: &str, title: &str, titles: &[String]) -> boo
     is_title(given, title) && !names_other_key()
 }
 
-/// Returns true if a title has one of the `wanted` words, and is not about a detail or a circumstance.
+/// Returns true if a title has one of the `wanted` words, and is not about a detail, a circumstance or a flag.
 fn has_word(title: &str, wanted: &[&str]) -> bool {
     let words = words(title);
     let has = |wanted: &[&str]| words.iter().any(|word| wanted.contains(&word.as_str()));
-    has(wanted) && !has(&DETAILS) && !words.last().is_some_and(|last| CIRCUMSTANCES.contains(&last.as_str()))
+    let is_flag = words.first().is_some_and(|first| first == "is");
+    has(wanted)
+        && !has(&DETAILS)
+        && !is_flag
+        && !words.last().is_some_and(|last| CIRCUMSTANCES.contains(&last.as_str()))
 }
 
 /// Returns the words of a title in lower case. A capital after a small letter begins a word: `amountUsed`.

@@ -1,10 +1,13 @@
 //! Reads a column of expiry dates, as shop systems and spreadsheets write them.
 
-use clap::ValueEnum;
-use deunicode::deunicode;
-use jiff::Timestamp;
-use jiff::civil::{Date, Time};
+use std::ops::RangeInclusive;
 
+use clap::ValueEnum;
+use jiff::Timestamp;
+use jiff::civil::Date;
+
+use super::NULL_MARK;
+use super::date_text::{DateText, DayNumbers, day_fields, is_number, split_time};
 use crate::input::moment::{Moment, moment};
 use crate::types::text::brief;
 
@@ -12,42 +15,16 @@ use crate::types::text::brief;
 #[rustfmt::skip]
 const NEVER: &[&str] = &[
     "", "-", "0", "n/a", "na", "no", "none", "null", "nil", "never", "never expires", "no expiry", "no expiration",
-    "does not expire", "unlimited",
+    "does not expire", "unlimited", NULL_MARK,
 ];
 
 /// Beginnings of the days that databases write instead of none.
 const NEVER_DAYS: [&str; 3] = ["0000-", "0001-", "9999-"];
 
-/// The names of each month without accents, in English, German, French, Spanish, Italian, Portuguese, Dutch and the
-/// Scandinavian languages. The beginning of a name counts too, such as `Januar`.
-const MONTHS: [&str; 12] = [
-    "january januari janner janvier enero gennaio janeiro",
-    "february februari fevrier febrero febbraio fevereiro",
-    "march marzo maerz mrz mars marco maart mrt marts",
-    "april avril abril aprile",
-    "mayo maio maggio mei maj",
-    "june junio juin giugno junho",
-    "july julio juillet luglio julho",
-    "augustus augusti aout agosto",
-    "september septembre septiembre settembre setembro",
-    "october oktober octobre octubre ottobre outubro",
-    "november novembre noviembre novembro",
-    "december dezember decembre diciembre dicembre dezembro desember",
-];
+/// Years that are only plausible in the Thai calendar, which is 543 years ahead.
+const THAI_YEARS: RangeInclusive<i16> = 2500..=2699;
 
-/// The names of each day of the week, from Monday on.
-const WEEKDAYS: [&str; 7] = [
-    "monday montag lundi lunes lunedi segunda maandag mandag",
-    "tuesday dienstag mardi martes martedi terca dinsdag tirsdag tisdag",
-    "wednesday mittwoch mercredi miercoles mercoledi quarta woensdag onsdag",
-    "thursday donnerstag jeudi jueves giovedi quinta donderdag torsdag",
-    "friday freitag vendredi viernes venerdi sexta vrijdag fredag",
-    "saturday samstag samedi sabado sabato zaterdag lordag",
-    "sunday sonntag dimanche domingo domenica zondag sondag",
-];
-
-/// Words in long dates that say nothing, as in `31 de marzo de 2027`.
-const FILLERS: [&str; 5] = ["de", "den", "of", "at", "feira"];
+const ORDERS: [DateOrder; 3] = [DateOrder::DayFirst, DateOrder::MonthFirst, DateOrder::YearFirst];
 
 /// The order of the numbers in dates such as 03/04/2027.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -96,12 +73,17 @@ impl Dates {
         }
 
         let shown = brief(text, 40);
+        let stated = if self.proof.is_none() { self.order } else { None };
         let iso = match (readings(text), self.order) {
-            (_, Some(DateOrder::YearFirst)) => reading(text, DateOrder::YearFirst)
-                .ok_or_else(|| format!("{shown:?} is not a date with the year first. Write it like 2027-03-31"))?,
+            _ if let Some(iso) = stated.and_then(|order| reading_as(text, order, true)) => iso,
+            (_, Some(DateOrder::YearFirst)) => {
+                return Err(format!("{shown:?} is not a date with the year first. Write it like 2027-03-31"));
+            }
             ([None, None], _) => {
-                let is_year_first = reading(text, DateOrder::YearFirst).is_some();
-                let flag = if is_year_first { "; if the year comes first, give --date-order year-first" } else { "" };
+                let flag = match ORDERS.iter().any(|order| reading_as(text, *order, true).is_some()) {
+                    true => ", or state its order with --date-order year-first, day-first or month-first",
+                    false => "",
+                };
                 return Err(format!("{shown:?} is not a date. Write it like 2027-03-31, or never{flag}"));
             }
             ([Some(one), Some(other)], _) if one == other => one,
@@ -125,6 +107,12 @@ impl Dates {
             }
         };
 
+        if let Some(year) = iso.get(..4).and_then(|year| year.parse().ok()).filter(|year| THAI_YEARS.contains(year)) {
+            return Err(format!(
+                "{shown:?} seems to have a Thai year. Write {} instead of {year}, or never if the card does not expire",
+                year - 543
+            ));
+        }
         if NEVER_DAYS.iter().any(|day| iso.starts_with(day)) { Ok(None) } else { moment(&iso).map(Some) }
     }
 
@@ -156,19 +144,64 @@ pub(crate) fn is_never(text: &str) -> bool {
 
 /// Returns true if a cell is a date in some order.
 pub(super) fn is_date(text: &str) -> bool {
-    DateOrder::value_variants().iter().any(|order| reading(text, *order).is_some())
+    ORDERS.iter().any(|order| reading(text, *order).is_some())
 }
 
-/// Returns a cell without its time, or `None` if the rest can be a day in no order.
-pub(crate) fn possible_day(text: &str) -> Option<&str> {
+/// Returns true if a cell has a month instead of a day.
+pub(crate) fn is_month(text: &str) -> bool {
+    DateText::split(text).is_some_and(|date| date.is_month()) && is_date(text)
+}
+
+/// Returns the day in a cell with the day first, the month first and the year first, whatever its time is.
+///
+/// Unix times do not count, because telephone numbers look the same.
+pub(crate) fn days_in(text: &str) -> [Option<Date>; 3] {
+    // The fast path: most cells of other kinds have too few digits.
+    if text.bytes().filter(u8::is_ascii_digit).nth(2).is_none() || needs_stated_order(text) {
+        return [None; 3];
+    }
+    let Some(date) = DateText::split(text) else { return [None; 3] };
+    ORDERS.map(|order| date.day(order, false).filter(|day| day.year >= 1970)?.date())
+}
+
+/// Returns true if a cell may be a day after 1970 that is not later than `last`. Some systems write 1970 for none.
+pub(crate) fn is_between_1970_and(last: Date, text: &str) -> bool {
+    let is_between = |day: DayNumbers| {
+        let year = if THAI_YEARS.contains(&day.year) { day.year - 543 } else { day.year };
+        year > 1970 && DayNumbers { year, ..day }.date().is_some_and(|day| day <= last)
+    };
+
+    // An amount such as 12.2020 or 150100 is no date here.
+    let unix_time = unix_time(text).map(|time| time.to_string());
+    let Some(date) = DateText::split(unix_time.as_deref().unwrap_or(text)) else { return false };
+    !date.is_month()
+        && !needs_stated_order(text)
+        && ORDERS.iter().filter_map(|order| date.day(*order, true)).any(is_between)
+}
+
+/// Returns true if a cell has the shape of a date, and bytes that could not be decoded.
+pub(crate) fn is_damaged_date(text: &str) -> bool {
+    if text.is_ascii() || !text.contains(char::REPLACEMENT_CHARACTER) {
+        return false;
+    }
+
+    // The bytes may be an accent in a name that we know, or a no-break space.
+    let is_date_with = |letter: &str| days_in(&text.replace(char::REPLACEMENT_CHARACTER, letter)) != [None; 3];
+    if ["a", "c", "e", "i", "o", "u", " "].into_iter().any(is_date_with) {
+        return true;
+    }
+
+    // They may also be the name of a month in another script, or the signs for year, month and day.
     let (day, _) = split_time(text);
-    let has_only_digits = text.bytes().all(|byte| byte.is_ascii_digit());
-    (has_only_digits || (3..=4).contains(&day_fields(day).count())).then_some(day)
-}
-
-/// Returns the day that a cell has in one order, without its time.
-pub(crate) fn day_in(text: &str, order: DateOrder) -> Option<Date> {
-    reading(text, order)?.get(..10)?.parse().ok()
+    let numbers: Vec<_> = day.split(|c: char| !c.is_ascii_digit()).filter(|number| !number.is_empty()).collect();
+    let iso = match numbers[..] {
+        [year, month, number] if year.len() == 4 && day.starts_with(year) => format!("{year}-{month}-{number}"),
+        [number, year] if day.starts_with(number) && day_fields(day).count() <= 4 && year.starts_with("20") => {
+            format!("{year}-01-{number}")
+        }
+        _ => return false,
+    };
+    iso.find('-') == Some(4) && is_date(&iso)
 }
 
 /// Returns the order of day and month that a cell proves, or that its points suggest.
@@ -190,107 +223,43 @@ fn readings(text: &str) -> [Option<String>; 2] {
     [DateOrder::DayFirst, DateOrder::MonthFirst].map(|order| reading(text, order))
 }
 
+/// Returns a cell in ISO 8601, in an order that the user has not stated.
 fn reading(text: &str, order: DateOrder) -> Option<String> {
-    iso_text(text, order).filter(|iso| match NEVER_DAYS.iter().find_map(|year| iso.strip_prefix(year)) {
+    reading_as(text, order, false)
+}
+
+fn reading_as(text: &str, order: DateOrder, is_stated: bool) -> Option<String> {
+    iso_text(text, order, is_stated).filter(|iso| match NEVER_DAYS.iter().find_map(|year| iso.strip_prefix(year)) {
         // No moment can have such a year. The rest of 12/31/9999 still proves an order.
         Some(rest) => rest.starts_with("00-00") || moment(&format!("2000-{rest}")).is_ok(),
         None => moment(iso).is_ok(),
     })
 }
 
-fn iso_text(text: &str, order: DateOrder) -> Option<String> {
-    if text.bytes().all(|byte| byte.is_ascii_digit()) {
-        return match text.len() {
-            8 => Some(format!("{}-{}-{}", &text[..4], &text[4..6], &text[6..])),
-            10 => Some(Timestamp::from_second(text.parse().ok()?).ok()?.to_string()),
-            13 => Some(Timestamp::from_millisecond(text.parse().ok()?).ok()?.to_string()),
-            _ => None,
-        };
+fn iso_text(text: &str, order: DateOrder, is_stated: bool) -> Option<String> {
+    if let Some(time) = unix_time(text) {
+        return Some(time.to_string());
+    }
+    if needs_stated_order(text) && !is_stated {
+        return None;
     }
 
-    let (day, time) = split_time(text);
-    Some(iso_day(day, order)? + &iso_time(time)?)
+    let date = DateText::split(text)?;
+    let DayNumbers { year, month, day } = date.day(order, is_stated)?;
+    Some(format!("{year:04}-{month:02}-{day:02}{}", date.iso_time()?))
 }
 
-/// Splits a cell into its day and its time, which begins with the digits before the first colon.
-fn split_time(text: &str) -> (&str, &str) {
-    let day_length = text
-        .split_once(':')
-        .map_or(text.len(), |(before, _)| before.trim_end_matches(|c: char| c.is_ascii_digit()).len());
-    let (day, time) = text.split_at(day_length);
-    (day.trim_end_matches('T'), time)
-}
-
-fn day_fields(day: &str) -> impl Iterator<Item = &str> {
-    let fields = day.split(|c: char| c.is_whitespace() || matches!(c, '-' | '/' | '.' | ',' | '年' | '月' | '日'));
-    fields.filter(|field| !field.is_empty() && !FILLERS.contains(field))
-}
-
-fn iso_day(text: &str, order: DateOrder) -> Option<String> {
-    let fields: Vec<_> = day_fields(text).collect();
-    let (weekday, [first, second, third]) = match fields.split_last_chunk::<3>()? {
-        ([], date) => (None, *date),
-        ([weekday], date) => (Some(*weekday), *date),
-        _ => return None,
-    };
-
-    let is_name = |field: &str| field.starts_with(char::is_alphabetic);
-    let [year, month, day] = match order {
-        _ if is_name(first) => [third, first, second],
-        _ if first.len() == 4 && !first.ends_with(char::is_alphabetic) => [first, second, third],
-        _ if is_name(second) => [third, second, first],
-        DateOrder::YearFirst => [first, second, third],
-        // In 27-03-31, the year could also be the first number.
-        _ if third.len() == 2 && text.contains('-') => return None,
-        DateOrder::DayFirst => [third, second, first],
-        DateOrder::MonthFirst => [third, first, second],
-    };
-
-    let month = month.parse().ok().or_else(|| month_named(month))?;
-    let day: u8 = day.trim_end_matches(['s', 't', 'n', 'd', 'r', 'h', 'e']).parse().ok()?;
-    let century = if year.len() == 2 { "20" } else { "" };
-    let iso = format!("{century}{year}-{month:02}-{day:02}");
-
-    // If the day of the week contradicts the date, either of them may be meant.
-    if let Some(weekday) = weekday {
-        let index = iso.parse::<Date>().ok()?.weekday().to_monday_zero_offset();
-        return begins_one_of(WEEKDAYS[usize::from(index.unsigned_abs())], weekday).then_some(iso);
+fn unix_time(text: &str) -> Option<Timestamp> {
+    match text.len() {
+        10 if is_number(text) => Timestamp::from_second(text.parse().ok()?).ok(),
+        13 if is_number(text) => Timestamp::from_millisecond(text.parse().ok()?).ok(),
+        _ => None,
     }
-    Some(iso)
 }
 
-/// Returns the number of the only month whose name begins with a word of at least three letters.
-fn month_named(word: &str) -> Option<usize> {
-    let mut months = (1..=MONTHS.len()).filter(|month| begins_one_of(MONTHS[month - 1], word));
-    let month = months.next()?;
-    (word.chars().count() >= 3 && months.next().is_none()).then_some(month)
-}
-
-fn begins_one_of(names: &str, word: &str) -> bool {
-    let word = deunicode(word).to_lowercase();
-    !word.is_empty() && names.split(' ').any(|name| name.starts_with(&word))
-}
-
-/// Returns the text that follows the day in ISO 8601. It is empty for midnight, which spreadsheets add to a mere day.
-fn iso_time(text: &str) -> Option<String> {
-    if text.is_empty() {
-        return Some(String::new());
-    }
-    let text = text.to_uppercase().replace(char::is_whitespace, "");
-    let (hour, rest) = text.split_once(':')?;
-    let (minutes, rest) = rest.split_at(rest.find(|c: char| !matches!(c, '0'..='9' | ':' | '.')).unwrap_or(rest.len()));
-    let hour: u8 = hour.parse().ok()?;
-    let (hour, offset) = match rest.split_at_checked(2) {
-        Some(("AM", offset)) => (hour % 12, offset),
-        Some(("PM", offset)) => (hour % 12 + 12, offset),
-        _ => (hour, rest),
-    };
-    let time: Time = format!("{hour:02}:{minutes}").parse().ok()?;
-    Some(match offset {
-        "" if time == Time::midnight() => String::new(),
-        "UTC" | "GMT" => format!("T{time}Z"),
-        _ => format!("T{time}{offset}"),
-    })
+/// Returns true for digits such as 310328 and 31032028, which could be any number.
+fn needs_stated_order(text: &str) -> bool {
+    is_number(text) && (text.len() == 6 || (text.len() == 8 && &text[4..6] > "12"))
 }
 
 #[cfg(test)]
@@ -322,6 +291,73 @@ mod tests {
         assert_eq!(day("31-Dez-27").as_deref(), Ok("2027-12-31"));
         for wrong in ["1 jui 2027", "1 ma 2027", "Monday, March 31, 2027", "until 31 March 2027"] {
             assert!(day(wrong).is_err(), "{wrong}");
+        }
+    }
+
+    /// Returns a single cell in ISO 8601.
+    fn iso(text: &str, order: Option<DateOrder>) -> Result<String, String> {
+        let moment = Dates::new(order, std::iter::once((2, text))).read(text)?;
+        Ok(moment.map_or("never".to_owned(), |moment| moment.text))
+    }
+
+    #[test]
+    fn the_forms_of_windows_java_javascript_and_databases_are_read() {
+        for (text, expected) in [
+            ("31/03/2048 11:59:59 p. m.", "2048-03-31T23:59:59"),
+            ("31/03/2048 12:00:00\u{a0}a.\u{a0}m.", "2048-03-31"),
+            ("31.3.2048 23.59.59", "2048-03-31T23:59:59"),
+            ("31. 3. 2048 klo 9.05", "2048-03-31T09:05:00"),
+            ("31-03-2048 11.59.59.5 PM +02:00", "2048-03-31T23:59:59.5+02:00"),
+            ("Di. 31.03.48", "2048-03-31"),
+            ("Tue Mar 31 23:59:59 UTC 2048", "2048-03-31T23:59:59Z"),
+            ("Tue Mar 31 23:59:59 CEST 2048", "2048-03-31T23:59:59+02"),
+            ("Tue Mar 31 23:59:59 GMT-03:00 2048", "2048-03-31T23:59:59-03:00"),
+            ("Tue Mar 31 2048 23:59:59 GMT+0530 (India Standard Time)", "2048-03-31T23:59:59+0530"),
+            ("03/2048", "2048-03-31"),
+            ("Feb 2048", "2048-02-29"),
+            ("12/9999", "never"),
+            ("\\N", "never"),
+        ] {
+            assert_eq!(iso(text, None).as_deref(), Ok(expected), "{text}");
+        }
+        for wrong in ["13/2048", "03/48", "Tue Mar 31 23:59:59 CST 2048", "31.3.2048 25.00", "310348", "31032048"] {
+            assert!(iso(wrong, None).is_err(), "{wrong}");
+        }
+    }
+
+    #[test]
+    fn a_stated_order_decides_every_date_that_does_not_begin_with_a_long_year() {
+        for (text, expected) in [
+            ("11-03-28", ["2028-03-11", "2028-11-03", "2011-03-28"]),
+            ("11.03.28", ["2028-03-11", "2028-11-03", "2011-03-28"]),
+            ("110328", ["2028-03-11", "2028-11-03", "2011-03-28"]),
+            ("11-Mar-28", ["2028-03-11", "2028-03-11", "2011-03-28"]),
+            ("11 Mar 2028", ["2028-03-11"; 3]),
+            ("2028-03-11", ["2028-03-11"; 3]),
+            ("20280311", ["2028-03-11"; 3]),
+        ] {
+            assert_eq!(ORDERS.map(|order| iso(text, Some(order)).unwrap()), expected, "{text}");
+        }
+        assert_eq!(iso("11032028", Some(DateOrder::MonthFirst)).as_deref(), Ok("2028-11-03"));
+        assert!(iso("15-03-28", Some(DateOrder::MonthFirst)).is_err());
+    }
+
+    #[test]
+    fn thai_years_are_rejected_but_other_far_years_are_not() {
+        for text in ["31/03/2564", "2500-01-01", "12/2699"] {
+            assert!(iso(text, None).unwrap_err().contains("Thai year"), "{text}");
+        }
+        assert!(["2499-12-31", "2700-01-01", "31/12/2999"].iter().all(|text| iso(text, None).is_ok()));
+    }
+
+    #[test]
+    fn undecodable_bytes_matter_in_a_date_but_not_in_an_address() {
+        let is_damaged = |text: &str| is_damaged_date(&text.replace('?', "\u{fffd}"));
+        for date in ["31 M?rz 2020", "d?c. 2020", "31-ao?t-20", "31.01.2020?10:00", "31 ????? 2020", "2020?N3??31??"] {
+            assert!(is_damaged(date), "{date}");
+        }
+        for other in ["M?ller", "Hauptstra?e 12-14", "12 Rue Andr? 75001", "M?hlweg 12, 2020", "31 March 2020"] {
+            assert!(!is_damaged(other), "{other}");
         }
     }
 

@@ -3,7 +3,8 @@
 //! Such bytes are harmless in comments and unused cells. But they show that the file is read in the wrong encoding, so
 //! any other character outside ASCII may be misread too, even if it could be decoded.
 //!
-//! A code page can decode any bytes, so a UTF-8 file that is read in one has no such bytes. The user is asked about it.
+//! A code page can decode most bytes, so a UTF-8 file that is read in one may have no such bytes.
+//! The user is asked about it.
 
 use std::borrow::Cow;
 
@@ -19,6 +20,8 @@ const REPLACEMENT: char = char::REPLACEMENT_CHARACTER;
 #[derive(Debug, Default)]
 pub(crate) struct DecodingCheck {
     has_named_encoding: bool,
+    /// True if that encoding is a code page, and no form of Unicode.
+    has_code_page: bool,
     /// The named code page, as long as every line is valid UTF-8 too.
     doubtful_code_page: Option<&'static Encoding>,
     /// True if a line has a plausible text outside ASCII when it is read as UTF-8.
@@ -34,10 +37,12 @@ pub(crate) struct DecodingCheck {
 
 impl DecodingCheck {
     pub(super) fn new(options: &TableOptions) -> Self {
+        // The library cannot encode UTF-16, and offers UTF-8 in its place.
+        let code_page = options.named_encoding().filter(|named| named.output_encoding() == *named);
         Self {
             has_named_encoding: options.named_encoding().is_some(),
-            // The library cannot encode UTF-16, and offers UTF-8 in its place.
-            doubtful_code_page: options.named_encoding().filter(|named| named.output_encoding() == *named),
+            has_code_page: code_page.is_some(),
+            doubtful_code_page: code_page,
             drops_notes: options.drops_notes,
             ..Self::default()
         }
@@ -45,18 +50,25 @@ impl DecodingCheck {
 
     /// Returns the text of a line, with replacement characters for its undecodable bytes and its NUL bytes.
     pub(super) fn text_of(&mut self, line: TextLine<'_>) -> String {
+        // A code page turns the bytes that it lacks into these control characters, so they show that it is the wrong one.
+        let has_code_page = self.has_code_page;
+        let is_gap = move |character: char| has_code_page && ('\u{80}'..='\u{9f}').contains(&character);
+
         if let Ok(text) = line.text() {
             self.compare_with_utf8(text);
-            return text.to_owned();
+            if !has_code_page || !text.contains(is_gap) {
+                return text.to_owned();
+            }
         }
 
         // In valid UTF-8, a replacement character was put there by another program, and says nothing about the rest.
         let text = String::from_utf8_lossy(line.bytes());
-        if matches!(text, Cow::Owned(_)) || self.has_named_encoding && text.contains(REPLACEMENT) {
+        let is_invalid = matches!(text, Cow::Owned(_));
+        if is_invalid || text.contains(is_gap) || self.has_named_encoding && text.contains(REPLACEMENT) {
             self.undecodable_line.get_or_insert(line.number());
         }
 
-        let text = text.replace('\0', "\u{fffd}");
+        let text = text.replace(|character| character == '\0' || is_gap(character), "\u{fffd}");
         if before_comment(&text).contains(REPLACEMENT) {
             self.first_damage.get_or_insert_with(|| damaged(line.number(), &text));
         }

@@ -4,6 +4,7 @@ use std::collections::VecDeque;
 use std::io::Read;
 
 use super::decoding::DecodingCheck;
+use super::prompt_output::{FixedColumns, is_rule_or_count};
 use super::{Header, TableOptions};
 use crate::types::text_file::{TextError, TextReader};
 
@@ -21,6 +22,8 @@ pub(crate) struct RowReader<R> {
     ahead: VecDeque<Result<RowText, TextError>>,
     /// The first line that continues a text, although it has a number in the column of the amounts.
     doubtful_line: Option<u64>,
+    /// The columns of the rule below the header, if only their widths separate the cells.
+    fixed_columns: Option<FixedColumns>,
     /// Must get each row, once the caller knows whether that is a header.
     pub(crate) decoding: DecodingCheck,
 }
@@ -36,7 +39,8 @@ pub(crate) struct RowText {
 impl<R: Read> RowReader<R> {
     pub(crate) fn new(input: R, options: &TableOptions) -> Self {
         let lines = TextReader::with_encoding(input, LINE_BYTES_MAX, options.named_encoding());
-        Self { lines, ahead: VecDeque::new(), doubtful_line: None, decoding: DecodingCheck::new(options) }
+        let decoding = DecodingCheck::new(options);
+        Self { lines, ahead: VecDeque::new(), doubtful_line: None, fixed_columns: None, decoding }
     }
 
     pub(super) fn next_line(&mut self) -> Result<Option<RowText>, TextError> {
@@ -44,7 +48,22 @@ impl<R: Read> RowReader<R> {
             return ahead.map(Some);
         }
         let Some(line) = self.lines.next_line()? else { return Ok(None) };
-        Ok(Some(RowText { line: line.number(), text: self.decoding.text_of(line) }))
+        let text = self.decoding.text_of(line);
+        let separated = self.fixed_columns.as_ref().and_then(|columns| columns.separate(&text));
+        Ok(Some(RowText { line: line.number(), text: separated.unwrap_or(text) }))
+    }
+
+    /// Separates the cells of a header and of all further lines, if the next line is a rule with their widths.
+    pub(super) fn follow_rule(&mut self, row: &mut RowText, is_header: impl Fn(&str) -> bool) {
+        let below = self.next_line().transpose();
+        if let Some(Ok(rule)) = &below
+            && let Some(columns) = FixedColumns::of(&rule.text)
+            && let Some(header) = columns.separate(&row.text).filter(|header| is_header(header))
+        {
+            row.text = header;
+            self.fixed_columns = Some(columns);
+        }
+        self.put_back(below.into_iter());
     }
 
     /// Makes the reader return these lines next.
@@ -54,12 +73,19 @@ impl<R: Read> RowReader<R> {
         }
     }
 
-    /// Returns the next line. Below a header, also the lines after it that continue a quoted text.
+    /// Returns the next line that may be a row. Below a header, also the lines after it that continue a quoted text.
     pub(crate) fn next_row<K: Copy + PartialEq>(
         &mut self,
         header: Option<&Header<K>>,
     ) -> Result<Option<RowText>, TextError> {
-        let Some(mut row) = self.next_line()? else { return Ok(None) };
+        let mut row = loop {
+            match self.next_line()? {
+                Some(row) if is_rule_or_count(&row.text) => {}
+                Some(row) => break row,
+                None => return Ok(None),
+            }
+        };
+
         let Some(header) = header else { return Ok(Some(row)) };
         for _ in 0..LINE_BREAKS_MAX {
             if row.text.len() > LINE_BYTES_MAX || row.text.starts_with('#') || !header.ends_within_cell(&row.text) {

@@ -81,6 +81,7 @@ impl<K: ColumnKind> Beginning<'_, K> {
                 continue;
             }
             self.complete_header(&mut row, reader);
+            reader.follow_rule(&mut row, |text| Header::read(text, self.layout, self.options).is_some());
             let is_over = match self.header_in(&row) {
                 Some(header) => {
                     let has_all_columns =

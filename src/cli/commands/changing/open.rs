@@ -69,12 +69,16 @@ same in ASCII. An account that has already had money gets no balance, unless you
 
 A file is rejected if its cards were already loaded under other names: at another home site, or with another prefix,
 letter case or separators. If they could also be new cards, the command asks before it sends anything. It also asks
-if it would override the file's dates or states, or if no till could charge the cards. A script stops with status 2
-instead, unless it passes --yes. A dry run reports these questions.
+if it would override the file's dates, or if no till could charge the cards. A script stops with status 2 instead,
+unless it passes --yes. A dry run reports these questions.
 
-The column note becomes the note of the payment, and expires becomes the expiry date of a new account. The columns
-refill to, refill every, refill from, refill start and refill next work like the flags of paxbank refill. Existing
-accounts with another expiry date or refill are listed on stderr. The exit status is the highest of all rows.
+A card that has expired, or whose status is not known to be good, is opened without its balance, and the other rows are
+loaded. An unknown status gives the exit status 1. --ignore-column loads all cards, whatever that column says.
+
+The column note becomes the note of the payment, and expires becomes the expiry date of a new or blank account. The
+columns refill to, refill every, refill from, refill start and refill next work like the flags of paxbank refill, but
+in a file with balances, refills begin with the next period. Existing accounts with another expiry date or refill are
+listed on stderr. The exit status is the highest of all rows.
 
 Under an expiry rule with --packs, each balance becomes a pack with the rule's term. A column expires would open
 ordinary accounts that never get packs, so the command asks first. To keep the dates of old balances, follow the recipe

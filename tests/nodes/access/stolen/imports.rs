@@ -36,15 +36,41 @@ async fn a_second_series_loads_beside_the_prefix_of_the_tills_unless_most_amount
     assert!(said.contains("may be the same card") && said.contains("3 loaded with 73"), "{said}");
 }
 
-#[tokio::test]
-async fn a_client_that_may_read_only_the_payer_is_warned_and_still_finds_earlier_loads() {
+/// Starts the node A alone, with a client that may open and load all accounts, but read only their payer.
+async fn office_with_importer() -> Office {
     let fingerprint = Fingerprint::of(b"pxb_of_the_importer");
     let mut office = Office::with_keys().await;
-    let rights = format!("'[client.importer]' 'tokens = [\"{fingerprint}\"]' 'debit = [\"A\"]' 'open = [\"*@*\"]'");
+    let rights = format!(
+        "'[client.importer]' 'tokens = [\"{fingerprint}\"]' 'debit = [\"A\"]' 'open = [\"*@*\"]' \
+         'schedule = [\"gift-*@*\"]'"
+    );
     office.ok(&format!("printf '%s\\n' {rights} >> keys/access.toml")).await;
     let flags = "--id A --opening 10000 --peer-listen 127.0.0.1:0 --client-listen 127.0.0.1:0 --identity keys/A.pem \
                  --access keys/access.toml --store redb:A";
     office.run("A", flags).await;
+    office
+}
+
+#[tokio::test]
+async fn a_blank_card_is_not_loaded_if_its_date_cannot_be_set() {
+    let office = office_with_importer().await;
+    office.until("paxbank open rest@A --wait settled").await;
+    let blank_card = "paxbank expiry --for 'gift-*' --rest-to rest@A --after 30d --packs
+        paxbank open gift-blank@A --wait settled";
+    office.ok(blank_card).await;
+
+    // This client cannot see that the card has packs, so it sends a date, which the bank refuses.
+    let import = "printf '%s\\n' card,balance,expires gift-blank,50,2099-03-31 gift-new,7,2099-03-31 \
+                  | PAXBANK_TOKEN=pxb_of_the_importer paxbank open - --from A --yes";
+    office.fails(import, "gift-blank@A  not loaded, because its expiry date could not be set").await;
+    for (card, total) in [("gift-blank@A", 0), ("gift-new@A", 7)] {
+        office.ok(&format!("paxbank balance {card} --read fresh --output json | jq -e '.total == {total}'")).await;
+    }
+}
+
+#[tokio::test]
+async fn a_client_that_may_read_only_the_payer_is_warned_and_still_finds_earlier_loads() {
+    let office = office_with_importer().await;
     office.until("echo wiatsxpy,7 | paxbank open - --from A").await;
     office.ok("paxbank transfer A sold@A 3 --open --wait settled").await;
 

@@ -79,7 +79,7 @@ async fn cards_move_in_with_their_ends_and_refills_and_a_later_run_undoes_no_cha
     assert_eq!(field("gift-1@A", "expires_ms").await, APRIL_2099_MS);
     assert_eq!(field("gift-2@A", "expired").await, true);
     assert_eq!(field("gift-3@A", "expires_ms").await, Value::Null);
-    assert_eq!(field("plan-1@A", "total").await, 100);
+    assert_eq!(field("plan-1@A", "total").await, 10);
 
     run_all(&bank, &["expire gift-1@A --never", "refill plan-1@A --stop"]).await;
     let (answer, remarks) = open(&bank, table, "").await;
@@ -99,13 +99,14 @@ async fn a_misread_table_is_corrected_by_an_update_which_can_be_repeated() {
     let cards = "card,balance,expires,refill to,refill every\ngift-1,70,70/03/15,,\ngift-2,30,71/12/08,,";
     let misread = "card,balance,expires,refill to,refill every\ngift-1,70,2015-03-07,,\ngift-2,30,2088-12-07,,";
     let (answer, _) = open(&bank, &format!("{misread}\nplan-1,0,,10,day\nplan-2,0,,10,day"), "").await;
-    assert_eq!([&answer["paid"], &answer["first_refills"]], [30, 20], "{answer}");
+    assert_eq!([&answer["paid"], &answer["first_refills"]], [30, 0], "{answer}");
     let table = format!("{cards}\nplan-1,0,,20,week\nplan-2,0,,,");
     let counts = async |flags: &str| {
         let (answer, _) = open(&bank, &table, &format!("--date-order year-first {flags}")).await;
         json!([answer["differing"], answer["updated"], answer["paid"], answer["first_refills"]])
     };
-    assert_eq!(counts("--dry-run").await, json!([4, 0, null, 0]));
+    // The first card is still blank, so it would get its date even without an update.
+    assert_eq!(counts("--dry-run").await, json!([3, 0, null, 0]));
     assert_eq!(counts("--dry-run --update").await, json!([0, 4, null, 0]));
     assert_eq!(counts("--update --yes").await, json!([0, 4, 70, 0]));
     assert_eq!(counts("--update").await, json!([0, 0, 0, 0]));
@@ -113,12 +114,12 @@ async fn a_misread_table_is_corrected_by_an_update_which_can_be_repeated() {
     let card = balance("gift-1@A").await;
     assert_eq!((&card["can_spend"], &card["expires"]), (&json!(70), &json!("2070-03-16T00:00:00Z")));
     let plan = balance("plan-1@A").await;
-    assert_eq!((&plan["total"], &plan["refill"]["every"]), (&json!(10), &json!("week")));
+    assert_eq!((&plan["total"], &plan["refill"]["every"]), (&json!(0), &json!("week")));
     assert_eq!(balance("plan-2@A").await["refill"], Value::Null);
 }
 
 #[tokio::test]
-async fn the_preview_and_the_result_name_the_ends_of_rules_and_the_first_refills() {
+async fn the_preview_and_the_result_name_the_ends_of_rules() {
     let bank = Bank::start(Stores::Redb, 1_000).await;
     run_all(&bank, &["expiry --for gift-* --rest-to A --after 1y"]).await;
     let next = day(15);
@@ -128,12 +129,12 @@ async fn the_preview_and_the_result_name_the_ends_of_rules_and_the_first_refills
     );
     for flags in ["--dry-run", ""] {
         let (answer, remarks) = open(&bank, &table, flags).await;
-        assert!(answer["first_refills"] == 88 && answer["accounts"][0]["expires_ms"].is_u64(), "{answer}");
+        assert!(answer["first_refills"] == 0 && answer["accounts"][0]["expires_ms"].is_u64(), "{answer}");
         assert!(remarks.contains("add --column 'expires=Gilt bis'\n"), "{remarks}");
     }
     let (answer, _) = open(&bank, &table, "").await;
     assert_eq!([&answer["paid"], &answer["first_refills"], &answer["differing"]], [0, 0, 0], "{answer}");
-    for (plan, total) in [("plan-1@A", 100), ("plan-2@A", 12)] {
+    for (plan, total) in [("plan-1@A", 12), ("plan-2@A", 12)] {
         assert_eq!(run_json(&bank, &format!("balance {plan} --read fresh")).await.1["total"], total);
     }
     for title in ["expired_at", "Expiry Date (UTC)", "expires_at_utc", "Exp. date", "Valid till", "Expiry (DD/MM/YYYY)"]
@@ -149,6 +150,77 @@ async fn the_preview_and_the_result_name_the_ends_of_rules_and_the_first_refills
 
 async fn total(bank: &Bank, account: &str) -> Value {
     run_json(bank, &format!("balance {account} --read fresh")).await.1["total"].clone()
+}
+
+#[tokio::test]
+async fn a_plan_is_refilled_at_once_only_if_its_file_has_no_balances() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    let start = day(-3);
+    let imported =
+        format!("card,balance,refill to,refill every,refill start\nann,30,100,week,{start}\nbob,0,100,week,");
+    for flags in ["--dry-run", "", "--update"] {
+        let (answer, _) = open(&bank, &imported, flags).await;
+        assert!(answer["first_refills"] == 0 && answer["updated"] == 0, "{flags}: {answer}");
+    }
+    for flags in ["--dry-run", ""] {
+        let (answer, _) = open(&bank, "card,refill to,refill every\neve,100,week", flags).await;
+        assert_eq!(answer["first_refills"], 100, "{flags}: {answer}");
+    }
+
+    assert_eq!([total(&bank, "ann@A").await, total(&bank, "bob@A").await, total(&bank, "eve@A").await], [30, 0, 100]);
+    let plan = run_json(&bank, "balance ann@A").await.1;
+    let refill = &plan["refill"];
+    assert_eq!(refill["next_ms"].as_u64(), refill["start_ms"].as_u64().map(|ms| ms + 7 * 86_400_000), "{plan}");
+}
+
+#[tokio::test]
+async fn a_blank_card_gets_the_date_of_its_row_before_its_first_load() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    let setup = [
+        "expiry --for gift-* --rest-to A --after 30d --zone Europe/Berlin",
+        "open gift-blank@A",
+        "open gift-old@A --expires 2020-01-01",
+        "transfer A gift-sold@A 9 --open --wait settled",
+    ];
+    run_all(&bank, &setup).await;
+
+    let table = "card,balance,expires\ngift-blank,50,2099-03-31\ngift-old,7,2099-03-31\ngift-sold,3,2099-03-31";
+    for flags in ["--load-anyway --dry-run", "--load-anyway", ""] {
+        let (answer, _) = open(&bank, table, flags).await;
+        assert!(answer["differing"] == 1 && answer["accounts"][2]["differs"].is_array(), "{flags}: {answer}");
+    }
+    for (card, money) in [("gift-blank@A", 50), ("gift-old@A", 7)] {
+        let balance = run_json(&bank, &format!("balance {card} --read fresh")).await.1;
+        assert_eq!([&balance["total"], &balance["expires_ms"]], [money, APRIL_2099_MS], "{balance}");
+    }
+}
+
+#[tokio::test]
+async fn an_unchanged_export_changes_no_date_in_any_zone() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    run_all(&bank, &["expiry --for gift-* --rest-to A --zone Pacific/Auckland"]).await;
+    open(&bank, "card,balance,expires\ngift-1,5,2048-03-31\ngift-2,5,2048-06-30T12:00:01Z", "").await;
+
+    for (export, import) in [("", ""), ("--zone America/Denver", ""), ("", "--zone Asia/Tokyo")] {
+        let output = bank.shell(&format!("paxbank accounts gift- --expires-before 2049-01-01 --csv {export}")).await;
+        let flags = format!("--update --ignore-column total,held,owed {import}");
+        let (answer, _) = open(&bank, &String::from_utf8(output.stdout).unwrap(), &flags).await;
+        assert!(answer["updated"] == 0 && answer["accounts"][1]["opened"] == "before", "{export}{import}: {answer}");
+    }
+}
+
+#[tokio::test]
+async fn blank_cards_share_their_blocks_when_they_are_loaded() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    let cards = |cells: &str| (0..400).map(|number| format!("\ncard-{number}{cells}")).collect::<String>();
+    let height = async || run_json(&bank, "balance A --read fresh").await.1["height"].as_u64().unwrap();
+    open(&bank, &format!("card{}", cards("")), "--deadline 60s").await;
+
+    let before = height().await;
+    let (answer, _) = open(&bank, &format!("card,balance{}", cards(",2")), "--deadline 60s").await;
+    assert_eq!(answer["paid"], 800, "{answer}");
+    let blocks = height().await - before;
+    assert!(blocks <= 60, "{blocks} blocks");
 }
 
 #[tokio::test]

@@ -81,8 +81,8 @@ impl TableOpener {
         }
 
         let earlier_money = has_had_money.then_some(effect);
-        // A load that renews the card is followed by the date of its row.
-        let is_dated = !has_had_money && self.date_to_restore(card.account).is_some();
+        // A blank card gets the date of its row with its first load.
+        let is_dated = !has_had_money && !effects.has_packs;
         let effects =
             RowEffects { kept: Differences { end: effects.kept.end && !is_dated, ..effects.kept }, ..effects };
         RowEffects { earlier_money, will_be_loaded: earlier_money != Some(EarlierMoney::NotLoaded), ..effects }
@@ -179,6 +179,27 @@ impl TableOpener {
         Ok(())
     }
 
+    /// Gives a blank card the date of its row, so that its first load does not expire with an earlier term. `present`
+    /// is `None` if the account could not be read.
+    pub(super) async fn date_blank_card(
+        &self,
+        card: &Card<'_>,
+        present: Option<&WholeBalance>,
+        effects: &mut RowEffects,
+    ) -> Result<(), CommandFailure> {
+        let Some(end) = self.schedules.get(&card.account).and_then(|schedule| schedule.end) else { return Ok(()) };
+        if present.is_some() && (!effects.kept.end || effects.has_packs) {
+            return Ok(());
+        }
+
+        self.change(card, &Order::expire(card.account, end), Wait::Settled).await.map_err(|failure| {
+            let message = format!("not loaded, because its expiry date could not be set: {}", failure.message);
+            CommandFailure { message, ..failure }
+        })?;
+        effects.kept.end = false;
+        Ok(())
+    }
+
     /// Sets the refill of a row, once. Only `--update` undoes a later change. `loaded` is the sum that this run has paid.
     pub(super) async fn set_refill(
         &self,
@@ -191,12 +212,15 @@ impl TableOpener {
         let Some(schedule) = self.schedules.get(&account) else { return Ok(()) };
         let Differences { refill: differs, .. } = present.map(|present| schedule.compare(present)).unwrap_or_default();
         let has_refill = present.is_some_and(|present| present.refill.is_some());
+
         // A table has no column for `up_to`, so the account keeps that setting.
         let up_to = present.and_then(|present| present.refill.as_ref()).is_some_and(|refill| refill.up_to);
-        let order = match schedule.refill.clone() {
+        let refill = if has_refill { schedule.refill.clone() } else { schedule.new_refill() };
+        let order = match refill {
             Some(refill) => Order::refill(account, Refill { up_to, ..refill }),
             None => Order::stop_refill(account),
         };
+
         let mut is_set = false;
         if schedule.refill.is_some() && !(has_refill && differs) {
             let once = order.clone().reference(&fit_reference(&format!("refill {account}")));

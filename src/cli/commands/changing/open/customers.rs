@@ -38,8 +38,15 @@ impl TableOpener {
                 Err(_) => sleep(SEARCH_INTERVAL).await,
             }
         };
+        self.check_opened_by(card, customer)
+    }
+
+    /// Like [`Self::check_opening`], once the customer of the opening is found.
+    pub(super) fn check_opened_by(&self, card: &Card<'_>, customer: Customer) -> Result<(), CommandFailure> {
         match customer {
-            Customer::Unknown if has_balance && card.spelling.is_converted => {
+            Customer::Unknown
+                if card.balance > Amount::ZERO && card.spelling.is_converted && !self.are_same_customers =>
+            {
                 Err(conflict(card, "exists, and may belong to another customer"))
             }
             customer => self.check_customer(card, customer),

@@ -1,7 +1,9 @@
-//! Finds the reasons for which `paxbank open FILE` stops before it overrides the dates and states in its file.
+//! Finds the reasons for which `paxbank open FILE` stops before it overrides the dates and refills in its file.
 //!
 //! A doubt counts only for a *pending* row, whose account this run would open or load. An import that was confirmed
 //! once can therefore be repeated without a question.
+
+use std::collections::BTreeSet;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::iter;
@@ -18,7 +20,7 @@ use crate::types::text::brief;
 use crate::types::{AccountId, Amount};
 
 impl TableOpener {
-    /// Returns the doubts about the dates and states in a table, each in whole sentences.
+    /// Returns the doubts about the dates and refills in a table, each in whole sentences.
     pub(super) async fn doubts_of_cells(&self, table: &GenesisTable, now_ms: u64) -> Vec<String> {
         let doubts = [
             self.uncovered_dates(table).await,
@@ -28,7 +30,6 @@ impl TableOpener {
             self.missing_packs(table).await,
             self.replaced_pack_dates(table).await,
             self.missing_refill_totals(table).await,
-            self.dead_cards(table).await,
         ];
         doubts.into_iter().flatten().chain(self.unread_dates(table, now_ms).await).collect()
     }
@@ -104,18 +105,8 @@ impl TableOpener {
         ))
     }
 
-    async fn dead_cards(&self, table: &GenesisTable) -> Option<String> {
-        let has_refill =
-            |account| self.schedules.get(&account).is_some_and(|row| row.refill.is_some() && !row.has_expired);
-        let funded = cards(table).filter(|card| card.balance > Amount::ZERO || has_refill(card.account));
-        let dead = funded.filter(|card| table.left_out.is_dead(table.line_by_account[&card.account]));
-
-        let account = self.first_pending(dead).await?;
-        table.left_out.dead_state_doubt(table.line_by_account[&account], account)
-    }
-
     async fn unread_dates(&self, table: &GenesisTable, now_ms: u64) -> Vec<String> {
-        let titles: Vec<_> = table.left_out.titles_with_mixed_dates(now_ms).collect();
+        let titles: BTreeSet<_> = table.left_out.titles_with_mixed_dates(now_ms).collect();
         if titles.is_empty() || self.first_pending(cards(table)).await.is_none() {
             return Vec::new();
         }

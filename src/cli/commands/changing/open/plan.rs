@@ -102,6 +102,7 @@ pub(super) fn preview(
     let accounts = if count == 1 { "account" } else { "accounts" };
     lines.push(format!("\n{count} {accounts} with {} in all{from}. Nothing was sent.", totals.join(" and ")));
     lines.extend(outlook.lines());
+    lines.extend(table.inactive.unknown_states());
 
     let row = |(Card { account, balance, note, .. }, effects): (Card<'_>, &RowEffects)| {
         let schedule = schedules.get(&account).cloned().unwrap_or_default();
@@ -109,7 +110,7 @@ pub(super) fn preview(
         let end = if effects.is_new { schedule.end.or(schedule.rule_end) } else { schedule.end };
         let end_ms = end.and_then(|end| end.ms());
         let refill =
-            schedule.refill.map(|refill| Refill { next_ms: refill.wanted_next_ms.unwrap_or_default(), ..refill });
+            schedule.new_refill().map(|refill| Refill { next_ms: refill.wanted_next_ms.unwrap_or_default(), ..refill });
         let mut json = json::value(&AccountScheduleJson::new(end_ms, false, refill.as_ref()));
         json["account"] = json!(account);
         json["note"] = json!(note);
@@ -124,7 +125,7 @@ pub(super) fn preview(
 
     let mut json = json!({
         "dry_run": true, "columns": table.columns.json(), "accounts": cards(table).zip(effects).map(row).collect::<Value>(),
-        "renamed": renamed_json(table), "skipped": table.skipped.json(),
+        "renamed": renamed_json(table), "skipped": table.skipped.json(), "inactive": table.inactive.json(),
     });
     let unit = payer.map_or_else(Unit::current, Unit::of);
     outlook.add_to(&mut json, unit);

@@ -6,7 +6,7 @@ use super::super::schedule::{other_date, rule_of};
 use crate::cli::moment::{OtherZone, Zone};
 use crate::cli::remark;
 use crate::input::genesis_table::{GenesisTable, ScheduleCells, TableError};
-use crate::input::table::{DateOrder, Dates};
+use crate::input::table::{DateOrder, Dates, is_month};
 use crate::ledger::calendar::DAY_MS;
 use crate::ledger::{End, ExpiryRule, Period, Refill, WholeBalance, ZoneName};
 use crate::types::{AccountId, Amount};
@@ -38,6 +38,8 @@ pub(super) struct RowSchedule {
     pub(super) names_refill: bool,
     /// The refill in the row. Its `wanted_next_ms` is set only if that time is still to come.
     pub(super) refill: Option<Refill>,
+    /// The same refill from its next period on, if the row's balance is what is left of the current one.
+    continued_refill: Option<Refill>,
     /// True if the row has the period of a refill, but the table has no column for its total.
     pub(super) lacks_refill_column: bool,
 }
@@ -87,12 +89,24 @@ impl RowSchedule {
             (None, Some(_)) => !self.names_refill,
             (row, None) => row.is_none(),
         };
-        Differences { end: self.end.is_some_and(|end| end.ms() != present.expires_ms), refill: !has_refill }
+
+        // An export has the last second in which an account is valid.
+        let has_end = self.end.is_none_or(|end| match (end.ms(), present.expires_ms) {
+            (Some(row_ms), Some(present_ms)) => (row_ms..=row_ms + 1_000).contains(&present_ms),
+            (row_ms, present_ms) => row_ms == present_ms,
+        });
+        Differences { end: !has_end, refill: !has_refill }
+    }
+
+    /// Returns the refill for an account that has none yet.
+    pub(super) fn new_refill(&self) -> Option<Refill> {
+        let refill = self.refill.as_ref()?;
+        Some(self.continued_refill.as_ref().unwrap_or(refill).clone())
     }
 
     /// Returns the sum that a new refill pays at once to an account that `has` this much.
     pub(super) fn first_refill(&self, has: Amount) -> Amount {
-        let at_once = self.refill.as_ref().filter(|refill| refill.wanted_next_ms.is_none() && !self.has_expired);
+        let at_once = self.new_refill().filter(|refill| refill.wanted_next_ms.is_none() && !self.has_expired);
         at_once.map_or(Amount::ZERO, |refill| refill.total.saturating_sub(has))
     }
 }
@@ -109,8 +123,8 @@ pub(super) struct ScheduleReader<'a> {
 }
 
 impl ScheduleReader<'_> {
-    /// Reads the ends and refills of a table, and prints the warnings about them. The balances of expired accounts
-    /// become 0.
+    /// Reads the ends and refills of a table, and prints the warnings about them. Expired and inactive accounts
+    /// lose their balances, and inactive ones their refills too.
     pub(super) fn read(&self, table: &mut GenesisTable) -> Result<Schedules, TableError> {
         let rows = std::mem::take(&mut table.schedules);
         let all_dates = rows.iter().flat_map(|row| {
@@ -136,10 +150,25 @@ impl ScheduleReader<'_> {
         {
             schedules.entry(account).or_default().unloaded = balance;
         }
+        self.withhold_inactive(table, &mut schedules);
+
         warn_of_cells(&rows, &schedules);
         self.add_pack_ends(table, &mut schedules);
         self.add_rule_ends(table, &mut schedules);
         Ok(schedules)
+    }
+
+    fn withhold_inactive(&self, table: &mut GenesisTable, schedules: &mut Schedules) {
+        let has_refill = |account| schedules.get(&account).is_some_and(|row| row.refill.is_some() && !row.has_expired);
+        table.withhold_inactive(self.now_ms, has_refill);
+
+        // Such a row neither starts a refill nor stops one.
+        for account in table.inactive.accounts() {
+            if let Some(row) = schedules.get_mut(&account) {
+                row.refill = None;
+                row.names_refill = false;
+            }
+        }
     }
 
     /// Adds the date that each balance gets if it is loaded into a pack account now.
@@ -234,7 +263,11 @@ impl ScheduleReader<'_> {
         // With a zone, a time in UTC is the usual export of a local midnight, so its other date is intended.
         let may_slip = matches!(every, Period::Month | Period::Year) && !self.zone.is_given();
         let mut read = |cell: &Option<String>| -> Result<Option<u64>, String> {
-            let Some(moment) = dates.read(cell.as_deref().unwrap_or_default())? else { return Ok(None) };
+            let text = cell.as_deref().unwrap_or_default();
+            if is_month(text) {
+                return Err(format!("a refill needs a day instead of the month {text:?}. Write it like 2027-03-01"));
+            }
+            let Some(moment) = dates.read(text)? else { return Ok(None) };
             if may_slip && let Some(date) = other_date(&moment, &zone) {
                 return Err(format!(
                     "{} has another date in UTC, {date}, and the refills would follow that date. Pass the time zone of \
@@ -255,9 +288,20 @@ impl ScheduleReader<'_> {
             return Err(format!("the date in the column refill next can be at most one {} ahead", refill.every.name()));
         }
 
+        if row.has_balance && refill.wanted_next_ms.is_none() {
+            schedule.continued_refill = Some(from_next_period(&refill, self.now_ms));
+        }
         schedule.refill = Some(refill);
         Ok(())
     }
+}
+
+/// Returns a refill that first pays in the period after `now_ms`. It names its start, because the bank would otherwise
+/// count the periods from that payment, whose day a short month may have moved.
+fn from_next_period(refill: &Refill, now_ms: u64) -> Refill {
+    let start_ms = refill.start_ms.or_else(|| refill.zone.day_start_ms(now_ms));
+    let started = Refill { start_ms, ..refill.clone() };
+    Refill { wanted_next_ms: Some(started.next_period_ms(now_ms)), ..started }
 }
 
 /// Prints the warnings about cells that may not have the effect that their author expects, but withhold no balance.
@@ -274,5 +318,24 @@ fn warn_of_cells(rows: &[ScheduleCells], schedules: &Schedules) {
             "accounts such as {account} expire on 1970-01-01, which some systems write for no expiry date. If so, \
              write never in those cells, and add --update."
         ));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn ms(time: &str) -> u64 {
+        time.parse::<jiff::Timestamp>().unwrap().as_millisecond().try_into().unwrap()
+    }
+
+    #[test]
+    fn a_plan_that_is_imported_on_the_31st_returns_to_that_day_after_february() {
+        let plan = Refill::new("plans@A".parse().unwrap(), Amount::new(100), Period::Month);
+        let imported = from_next_period(&plan, ms("2027-01-31T10:00:00Z"));
+
+        let first_ms = ms("2027-02-28T00:00:00Z");
+        assert_eq!(imported.wanted_next_ms, Some(first_ms));
+        assert_eq!(imported.next_period_ms(first_ms), ms("2027-03-31T00:00:00Z"));
     }
 }

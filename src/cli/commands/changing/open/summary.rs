@@ -53,7 +53,7 @@ impl RowResult {
     }
 }
 
-/// Returns the failed rows and the totals. The exit status is the highest of all rows.
+/// Returns the failed rows and the totals. The exit status is the highest of all rows, and 1 for an unknown state.
 pub(super) fn summary(
     rows: &[RowResult],
     table: &GenesisTable,
@@ -88,6 +88,8 @@ pub(super) fn summary(
         failures.len()
     ));
     lines.extend(outlook.lines());
+    let unknown_states = table.inactive.unknown_states();
+    lines.extend(unknown_states.clone());
     // A repeat does not resolve a conflict, whose message has its own advice.
     if failures.iter().any(|(_, failure)| !failure.has_code(Code::CONFLICT)) {
         lines.push("Correct the cause, and repeat the command: no account is loaded twice.".to_owned());
@@ -95,7 +97,7 @@ pub(super) fn summary(
 
     let mut json = json!({
         "accounts": rows.iter().map(|row| row.json(schedules)).collect::<Vec<_>>(),
-        "columns": table.columns.json(), "renamed": renamed_json(table),
+        "columns": table.columns.json(), "renamed": renamed_json(table), "inactive": table.inactive.json(),
         "opened": opened(Done::Now), "loaded": loaded(Done::Now).count(), "failed": failures.len(),
     });
     set_amount(&mut json, "paid", paid);
@@ -104,6 +106,6 @@ pub(super) fn summary(
         set_unit(&mut json, payer);
     }
 
-    let status = failures.iter().map(|(_, failure)| failure.status).max().unwrap_or(0);
+    let status = failures.iter().map(|(_, failure)| failure.status).fold(u8::from(unknown_states.is_some()), u8::max);
     Finished { report: Some(Report { human: lines.join("\n"), json }), status }
 }

@@ -13,10 +13,11 @@ use std::path::Path;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
+use futures_util::future::join_all;
 use futures_util::stream::iter;
 use tokio::sync::Semaphore;
 
-use super::earlier_money::not_loaded;
+use super::earlier_money::{Funding, SharedSettlement, not_loaded};
 use super::outlook::{EarlierMoney, RowEffects};
 use super::packs::replace_expiry_hint;
 use super::plan::{Card, cards, note_warnings};
@@ -33,7 +34,7 @@ use crate::cli::{CommandFailure, Finished, remark};
 use crate::client::{AccountChange, Client, Details, OneLeg, Order, OrderError, Outcome, Receipt, Refusal, Sent};
 use crate::input::genesis_table::{GenesisTable, former_account};
 use crate::input::table::{DateOrder, TableOptions};
-use crate::ledger::{Action, ExpiryRule, Wait};
+use crate::ledger::{Action, ExpiryRule, Wait, WholeBalance};
 use crate::output::json::OutcomeJson;
 use crate::output::render::outcome_text;
 use crate::types::{AccountId, Amount, NodeId, TransferId, Unit};
@@ -41,6 +42,9 @@ use crate::wire::client::Referred;
 
 /// Number of accounts in progress. They share their blocks and syncs.
 pub(super) const ACCOUNTS_IN_FLIGHT: usize = 256;
+
+/// Number of batches among which these accounts are divided, so that one is checked while another is settled.
+const BATCHES_IN_FLIGHT: usize = 2;
 
 /// Number of searches for earlier payments in progress. A node answers one at a time, so further searches would time
 /// out in its queue.
@@ -79,16 +83,33 @@ pub(super) struct TableOpener {
     pub(super) schedules: Schedules,
 }
 
+/// A row whose account is open, and checked for what it already has.
+struct OpenedRow {
+    opened: Done,
+    funding: Funding,
+}
+
+/// A row between its two steps.
+struct RowInProgress {
+    result: RowResult,
+    /// The account before this run, if it existed and the row has values to compare.
+    present: Option<WholeBalance>,
+    /// `None` if the row has failed, or needs no second step.
+    next: Option<OpenedRow>,
+}
+
 impl TableOpener {
     /// Opens and loads the accounts of a table.
     pub(super) async fn run(&self, table: &GenesisTable) -> Finished {
         let bar = progress(table.accounts().len() as u64, "accounts");
-        let rows = iter(cards(table)).map(|card| async move { self.open_and_load(&card).await });
-        let rows: Vec<RowResult> = rows.buffered(ACCOUNTS_IN_FLIGHT).inspect(|_| bar.inc(1)).collect().await;
+        let batches = iter(cards(table)).chunks(ACCOUNTS_IN_FLIGHT / BATCHES_IN_FLIGHT);
+        let batches = batches.map(|batch| self.run_batch(batch)).buffered(BATCHES_IN_FLIGHT);
+        let rows: Vec<RowResult> = batches.flat_map(iter).inspect(|_| bar.inc(1)).collect().await;
         bar.finish_and_clear();
         if self.has_unread_accounts.get() {
             remark(
-                "Existing accounts could not be read, and keep their expiry dates. Change a date with paxbank expire.",
+                "Existing accounts could not be read, and keep their expiry dates unless this run has loaded them. Change \
+                 a date with paxbank expire.",
             );
         }
 
@@ -203,7 +224,15 @@ impl TableOpener {
         }))
     }
 
-    async fn open_and_load(&self, card: &Card<'_>) -> RowResult {
+    /// Opens and checks all accounts of a batch before it loads any. The checks end one by one, so loads that followed
+    /// them at once would each need a block of their own.
+    async fn run_batch(&self, cards: Vec<Card<'_>>) -> Vec<RowResult> {
+        let settlement = SharedSettlement::new();
+        let rows = join_all(cards.iter().map(|card| self.begin_row(card, &settlement))).await;
+        join_all(cards.iter().zip(rows).map(|(card, row)| self.finish_row(card, row))).await
+    }
+
+    async fn begin_row(&self, card: &Card<'_>, settlement: &SharedSettlement) -> RowInProgress {
         let Card { account, balance, .. } = *card;
         let mut row =
             RowResult { account, balance, opened: None, loaded: None, effects: RowEffects::default(), failure: None };
@@ -217,37 +246,64 @@ impl TableOpener {
                     return Err(other_amount(paid.to, paid.amount));
                 }
                 row.loaded = Some(Done::Before);
-                return Ok(());
+                return Ok(None);
             }
 
             let opened = self.open(card).await?;
             row.opened = Some(opened);
             row.effects.is_new = opened == Done::Now;
-            present = if opened == Done::Before { self.read_existing(card).await? } else { None };
+            if opened == Done::Now {
+                return Ok(Some(OpenedRow { opened, funding: Funding::None }));
+            }
+
+            present = self.read_existing(card).await?;
             if let Some(present) = &present {
                 self.update_end(card, present, &mut row.effects).await?;
             }
+            let funding = match self.payer_of(card) {
+                Some(from) => self.find_funding(from, card, settlement).await?,
+                None => self.check_opening(card).await.map(|()| Funding::None)?,
+            };
+            Ok(Some(OpenedRow { opened, funding }))
+        };
 
-            if balance > Amount::ZERO
-                && let Some(from) = self.from
-            {
-                row.loaded = self.load(from, card, opened, &mut row.effects).await?;
+        match steps.await {
+            Ok(next) => RowInProgress { result: row, present, next },
+            Err(failure) => RowInProgress { result: RowResult { failure: Some(failure), ..row }, present, next: None },
+        }
+    }
+
+    async fn finish_row(&self, card: &Card<'_>, row: RowInProgress) -> RowResult {
+        let RowInProgress { result: mut row, present, next } = row;
+
+        let steps = async {
+            let Some(OpenedRow { opened, funding }) = next else { return Ok(()) };
+            if let Some(from) = self.payer_of(card) {
+                if opened == Done::Before && matches!(funding, Funding::None) {
+                    self.date_blank_card(card, present.as_ref(), &mut row.effects).await?;
+                }
+                row.loaded = self.load(from, card, funding, &mut row.effects).await?;
                 if let Some(loaded) = row.loaded {
                     self.restore_date(card, loaded, &mut row.effects).await?;
                 }
-            } else if opened == Done::Before {
-                self.check_opening(card).await?;
             }
 
             // The refill comes last, because its first amount depends on what was loaded.
-            let loaded = if row.loaded == Some(Done::Now) { balance } else { Amount::ZERO };
+            let loaded = if row.loaded == Some(Done::Now) { card.balance } else { Amount::ZERO };
             self.set_refill(card, present.as_ref(), loaded, &mut row.effects).await?;
             if row.effects.earlier_money == Some(EarlierMoney::NotLoaded) { Err(not_loaded(card)) } else { Ok(()) }
         };
 
-        let failure = steps.await.err();
+        if let Err(failure) = steps.await {
+            row.failure = Some(failure);
+        }
         row.effects.update = present.and_then(|present| self.describe_update(&present, row.effects.updated));
-        RowResult { failure, ..row }
+        row
+    }
+
+    /// Returns the account that pays the balance of a row, if the row has one.
+    fn payer_of(&self, card: &Card<'_>) -> Option<AccountId> {
+        if card.balance > Amount::ZERO { self.from } else { None }
     }
 
     async fn open(&self, card: &Card<'_>) -> Result<Done, CommandFailure> {
@@ -267,7 +323,7 @@ impl TableOpener {
         &self,
         from: AccountId,
         card: &Card<'_>,
-        opened: Done,
+        funding: Funding,
         effects: &mut RowEffects,
     ) -> Result<Option<Done>, CommandFailure> {
         let to = card.account;
@@ -277,35 +333,21 @@ impl TableOpener {
         // A date that is set after the load must come after its renewal in the chain.
         let wait = if self.date_to_restore(to).is_some() { Wait::Settled } else { self.wait };
 
-        let mut has_had_money = false;
-        // References are unique per payer, and an earlier run may have had another payer.
-        if opened == Done::Before {
-            let mut paid = self.find_load(Some(from.home()), to).await?;
-            if paid.is_none() {
-                self.check_opening(card).await?;
-                let money = self.has_had_money(to).await;
-                // The money may be the load of an import that runs at the same time.
-                if !matches!(money, Ok(false)) {
-                    paid = self.find_load(Some(from.home()), to).await?;
-                }
-                has_had_money = paid.is_none() && money?;
+        if let Funding::Load(paid) = &funding {
+            if paid.amount != amount {
+                return Err(other_amount(to, paid.amount));
             }
-
-            if let Some(paid) = &paid {
-                self.check_customer(card, card.spelling.customer_of(paid.id))?;
+            if paid.height.0 > 0 || wait == Wait::Local {
+                return Ok(Some(Done::Before));
             }
-            match paid {
-                Some(paid) if paid.amount != amount => return Err(other_amount(to, paid.amount)),
-                Some(paid) if paid.height.0 > 0 || wait == Wait::Local => return Ok(Some(Done::Before)),
-                Some(paid) if paid.from != from => {
-                    let message = format!("{} has loaded it, and that is not settled yet", paid.from);
-                    return Err(CommandFailure { code: "not_settled", status: 4, message });
-                }
-                // An unsettled payment of this payer is repeated, to wait for its block.
-                _ => {}
+            // An unsettled payment of this payer is repeated, to wait for its block.
+            if paid.from != from {
+                let message = format!("{} has loaded it, and that is not settled yet", paid.from);
+                return Err(CommandFailure { code: "not_settled", status: 4, message });
             }
         }
 
+        let has_had_money = matches!(funding, Funding::OtherMoney);
         if has_had_money && !self.loads_anyway {
             effects.earlier_money = Some(EarlierMoney::NotLoaded);
             return Ok(None);
@@ -368,23 +410,32 @@ impl TableOpener {
         Ok(found.told.into_iter().find(|paid| paid.to == former && spelling.customer_of(paid.id) != Customer::Other))
     }
 
+    /// Returns the load of an account if one node knows it. Every node knows all settled payments.
+    pub(super) async fn find_known_load(
+        &self,
+        first: Option<NodeId>,
+        to: AccountId,
+    ) -> Result<Option<Referred>, CommandFailure> {
+        let _permit = self.searches.acquire().await;
+        let found = self.client.referred_at(first, &load_reference(to), self.within).await?;
+        Ok(found.told.into_iter().find(|paid| paid.to == to))
+    }
+
     /// Returns the payment with which any payer has loaded an account. Fails if a node that may have one is silent.
     pub(super) async fn find_load(
         &self,
         first: Option<NodeId>,
         to: AccountId,
     ) -> Result<Option<Referred>, CommandFailure> {
-        let reference = &load_reference(to);
-        let _permit = self.searches.acquire().await;
-        let load_in = |payments: Vec<Referred>| payments.into_iter().find(|paid| paid.to == to);
-        // Every node knows all settled payments, so most searches ask a single node.
-        if let Some(paid) = load_in(self.client.referred_at(first, reference, self.within).await?.told) {
+        if let Some(paid) = self.find_known_load(first, to).await? {
             return Ok(Some(paid));
         }
+
+        let _permit = self.searches.acquire().await;
         if self.silent_homes.borrow().is_empty() {
-            let findings = self.client.find_referred(reference, self.within).await?;
+            let findings = self.client.find_referred(&load_reference(to), self.within).await?;
             self.silent_homes.borrow_mut().extend(findings.not_heard.keys());
-            if let Some(paid) = load_in(findings.found) {
+            if let Some(paid) = findings.found.into_iter().find(|paid| paid.to == to) {
                 return Ok(Some(paid));
             }
         }

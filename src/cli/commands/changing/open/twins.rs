@@ -83,7 +83,7 @@ impl TableOpener {
             new_rows: amounts.iter().filter(is_new).count(),
             is_case_sensitive: search.index.is_case_sensitive(),
         };
-        let finding = judge(&twins, traits);
+        let finding = judge(&twins, traits, |account| !found.contains_key(&account));
         match &finding {
             Some(finding) if finding.verdict == Verdict::Repeat => return Err(search.rejection(finding)),
             Some(finding) => search.doubt(search.twin_doubt(finding)),
@@ -284,6 +284,7 @@ impl TwinSearch<'_> {
         let unit = Unit::of(*account);
         let state = match load {
             Some(load) => format!("was loaded with {}", unit.show(*load)),
+            None if *money == Amount::ZERO => return self.blank_card_doubt(*card, *account, finding.rows),
             None => format!("has {}", unit.show(*money)),
         };
         self.same_card_doubt(*card, *account, &state, finding.rows)
@@ -293,6 +294,15 @@ impl TwinSearch<'_> {
         format!(
             "{}: {card} may be the same card as {account}, which {state}{}. They are treated as different cards. If \
              they are the same, this import pays their balances a second time.",
+            self.place_of(card),
+            further_rows(rows),
+        )
+    }
+
+    fn blank_card_doubt(&self, card: AccountId, account: AccountId, rows: usize) -> String {
+        format!(
+            "{}: {card} may be the same card as {account}, which exists and is empty{}. They are treated as different \
+             cards. If they are the same, the money goes to new accounts that the tills do not read.",
             self.place_of(card),
             further_rows(rows),
         )

@@ -53,7 +53,26 @@ async fn undecodable_bytes_are_harmless_where_nothing_is_read() {
     assert!(answer.json["genesis"].as_str().is_some_and(|text| text.contains("\"gift-1@A\" = 25")), "{answer:?}");
 
     let answer = desk.read("genesis file --nodes A", b"card,balance,statut\ngift-1,25,bloqu\xe9e").await;
-    assert!(answer.status == 2 && answer.said.contains("would get money"), "{answer:?}");
+    assert!(answer.status == 0 && answer.json["total"] == 0, "{answer:?}");
+
+    let dated = b"card,balance,Ablauf\ngift-1,25,31 M\xe4rz 2020\ngift-2,5,1 Mai 2099";
+    let answer = desk.read("genesis file --nodes A", dated).await;
+    assert!(answer.status == 2 && answer.said.contains("cannot be decoded"), "{answer:?}");
+    assert_eq!(desk.read("genesis file --nodes A --ignore-column Ablauf", dated).await.status, 0);
+}
+
+#[tokio::test]
+async fn a_byte_that_a_code_page_lacks_shows_that_it_is_the_wrong_one() {
+    let desk = Desk::without_bank();
+    // DOS has the ü of Müller at a place that Windows-1252 leaves empty.
+    for (file, status) in [
+        (&b"customer,balance,city\nM\x81ller,25,Bonn"[..], 2),
+        (&b"customer,balance,city\nB\x84r,25,M\x81nster"[..], 2),
+        (&b"customer,balance,city\nBach,25,M\x81nster"[..], 0),
+    ] {
+        let answer = desk.read("genesis file --nodes A --encoding windows-1252", file).await;
+        assert_eq!((answer.status, answer.said.contains("cannot be decoded")), (status, status == 2), "{answer:?}");
+    }
 }
 
 #[tokio::test]

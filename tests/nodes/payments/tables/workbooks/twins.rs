@@ -273,3 +273,18 @@ async fn a_dry_run_warns_if_the_payer_lacks_what_remains_to_be_loaded() {
     let answer = desk.read("open file --home A --from ofice@A --dry-run", file("1002", &[20])).await;
     assert!(answer.said.contains("the payer ofice@A does not exist"), "{answer:?}");
 }
+
+#[tokio::test]
+async fn a_file_asks_before_it_opens_new_accounts_beside_blank_cards_that_look_alike() {
+    let (_bank, desk) = bank().await;
+    let open = "open file --home A --from A";
+    for (blank, written) in [("band-04A23B1C5D8090", "band-04a23b1c5d8090"), ("gift-000101", "gift-101")] {
+        desk.assert_accepts_text(open, &format!("card\n{blank}")).await;
+        let cause = format!("{written}@A may be the same card as {blank}@A, which exists and is empty");
+        desk.assert_refuses_text(open, &format!("card,balance\n{written},7.00"), &cause).await;
+
+        // Once both accounts exist, the file names one of them.
+        desk.assert_accepts_text(open, &format!("card\n{written}")).await;
+        desk.assert_accepts_text(open, &format!("card,balance\n{written},7.00")).await;
+    }
+}

@@ -22,10 +22,11 @@ pub(super) struct LookalikeIndex {
     rows: usize,
 }
 
-/// A row whose amount a lookalike has got.
+/// A row whose amount a lookalike has got, or a new row whose lookalike is blank.
 struct RepeatedRow {
     card: AccountId,
     lookalike: AccountId,
+    /// The amount that the lookalike has got, which is 0 for a blank one.
     amount: Amount,
     /// True if the row's own account has got the amount too, so that this import would not pay it.
     is_loaded: bool,
@@ -59,7 +60,8 @@ impl LookalikeIndex {
 }
 
 impl TwinSearch<'_> {
-    /// Adds a doubt if lookalikes have got the amounts of most rows, unless all these amounts are equal.
+    /// Adds a doubt if lookalikes have got the amounts of most rows, unless all these amounts are equal, or if most
+    /// rows would open a new account beside a blank lookalike.
     ///
     /// `rows_reported` is the number of rows in an earlier doubt about twins, which is not repeated.
     pub(super) async fn check_lookalikes(
@@ -80,8 +82,13 @@ impl TwinSearch<'_> {
         let rows = cards(self.table).filter_map(|card| by_card.remove(&card.account).map(|accounts| (card, accounts)));
         let searches = iter(rows).map(|(card, accounts)| self.find_repeat(card, accounts, found));
         let repeated: Vec<_> = searches.buffered(SEARCHES_IN_FLIGHT).try_collect().await?;
-        let repeated: Vec<_> = repeated.into_iter().flatten().collect();
+        let (blank, repeated): (Vec<_>, Vec<_>) =
+            repeated.into_iter().flatten().partition(|row| row.amount == Amount::ZERO);
         self.doubt_unreachable_site();
+
+        if self.lookalikes.is_majority(blank.len()) {
+            self.doubt(self.blank_card_doubt(blank[0].card, blank[0].lookalike, blank.len()));
+        }
 
         let amounts: BTreeSet<_> = repeated.iter().map(|row| row.amount).collect();
         let mut unloaded = repeated.iter().filter(|row| !row.is_loaded);
@@ -95,7 +102,7 @@ impl TwinSearch<'_> {
         Ok(())
     }
 
-    /// Searches the lookalikes of a row for one that has got the row's amount.
+    /// Searches the lookalikes of a row for one that has got the row's amount, or else for a blank one.
     async fn find_repeat(
         &self,
         card: Card<'_>,
@@ -103,6 +110,7 @@ impl TwinSearch<'_> {
         found: &BTreeMap<AccountId, Amount>,
     ) -> Result<Option<RepeatedRow>, CommandFailure> {
         let amount = self.opener.amount_to_compare(&card);
+        let mut blank = None;
         for lookalike in lookalikes {
             let money = found[&lookalike];
             let received = match card.balance {
@@ -110,6 +118,9 @@ impl TwinSearch<'_> {
                 // An account without a load may have got its money from the genesis, or from `paxbank run`.
                 _ => self.load_of(lookalike, money, false).await?.or(Some(money)),
             };
+            if received.unwrap_or(money) == Amount::ZERO && !found.contains_key(&card.account) {
+                blank = Some(RepeatedRow { card: card.account, lookalike, amount: Amount::ZERO, is_loaded: false });
+            }
             if received != Some(amount) {
                 continue;
             }
@@ -120,7 +131,7 @@ impl TwinSearch<'_> {
             };
             return Ok(Some(RepeatedRow { card: card.account, lookalike, amount, is_loaded }));
         }
-        Ok(None)
+        Ok(blank)
     }
 }
 

@@ -37,8 +37,8 @@ pub(super) struct TableTraits {
     pub(super) is_case_sensitive: bool,
 }
 
-/// Returns `None` if the twins are unrelated to their rows.
-pub(super) fn judge(twins: &[Twin], table: TableTraits) -> Option<Finding<'_>> {
+/// Returns `None` if the twins are unrelated to their rows. `is_new` returns true if a row's account does not exist.
+pub(super) fn judge(twins: &[Twin], table: TableTraits, is_new: impl Fn(AccountId) -> bool) -> Option<Finding<'_>> {
     let mut groups: BTreeMap<_, Vec<_>> = BTreeMap::new();
     for twin in twins.iter().filter(|twin| twin.load.is_some()) {
         let home = (!twin.has_same_home()).then(|| twin.account.home());
@@ -47,7 +47,7 @@ pub(super) fn judge(twins: &[Twin], table: TableTraits) -> Option<Finding<'_>> {
         groups.entry((home, twin.prefixes, series, twin.kind)).or_default().push(twin);
     }
 
-    let mut judged: Vec<_> = twins.iter().map(|twin| (judge_alone(twin), twin)).collect();
+    let mut judged: Vec<_> = twins.iter().map(|twin| (judge_alone(twin, table, is_new(twin.card)), twin)).collect();
     let are_numbers_shared = are_numbers_shared(twins);
     for group in groups.values() {
         let verdict = judge_group(group, table, are_numbers_shared);
@@ -75,11 +75,16 @@ pub(super) fn judge_column(twins: &[Twin]) -> Option<Finding<'_>> {
 }
 
 /// Returns what a twin shows without the other rows.
-fn judge_alone(twin: &Twin) -> Verdict {
+fn judge_alone(twin: &Twin, table: TableTraits, is_row_new: bool) -> Verdict {
+    // A new account would take the money that is meant for a blank card. Short names meet by chance if they are
+    // ids such as `aB3`, or the numbers of two series.
+    let is_chance = twin.kind == NameKind::Short && (table.is_case_sensitive || twin.has_other_prefix);
+    let may_be_blank_card = twin.load.is_none() && is_row_new && !is_chance;
+
     // Two prefixes may belong to two series with the same numbers, so only their whole group can show a repeat.
     if is_same_card(twin) && !twin.has_other_prefix {
         Verdict::Repeat
-    } else if has_other_money(twin) && twin.is_close() {
+    } else if (has_other_money(twin) || may_be_blank_card) && twin.is_close() {
         Verdict::Doubtful
     } else {
         Verdict::Unrelated

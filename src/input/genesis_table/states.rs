@@ -1,0 +1,346 @@
+//! Judges the columns that say whether a card is alive.
+//!
+//! The title decides whether a column is judged. In a *state column*, only the values that are known to be good get
+//! money, so a word that these lists lack never costs any. A *marker column*, such as `Disabled at`, marks single rows.
+//!
+//! The words are in English, German, French, Spanish, Italian and Dutch.
+
+use std::collections::BTreeMap;
+
+use jiff::civil::Date;
+
+use super::words::{WordList, words_of};
+use crate::input::table::is_between_1970_and;
+
+/// Words for a card, which may stand beside a title or begin a compound.
+const CARDS: WordList = WordList(
+    "card giftcard gift voucher coupon certificate account karte karten geschenkkarte geschenkkarten gutschein \
+     gutscheins konto kontos carte cadeau bon compte tarjeta regalo vale cupon cuenta carta buono conto kaart \
+     cadeaukaart cadeaubon rekening",
+);
+
+/// Words in a title that do not change its meaning, as in `is_active` and `Estado de la tarjeta`.
+const FILLERS: WordList = WordList("is has current flag of the ist der des est de du la del della di van");
+
+const STATUS_TITLES: WordList = WordList("status statut estatus zustand toestand");
+
+/// Titles of states that may also be a part of an address.
+const REGION_TITLES: WordList = WordList("state staat etat estado stato");
+
+/// Words that turn a state into the title of its date.
+const TIMES: WordList = WordList("at on date time since last utc am datum seit le el fecha en il data op");
+
+/// Events that end a card. They are titles only together with one of [`TIMES`], or as a compound.
+const ENDINGS: WordList = WordList("cancellation deactivation sperrdatum stornodatum");
+const REDEMPTIONS: WordList = WordList("redemption einlosedatum");
+
+/// Good values that are also the titles of flags.
+const ACTIVE: WordList = WordList(
+    "active enabled valid aktiv aktiviert gultig gueltig actif activee valide valable activo activa habilitado \
+     habilitada valido valida attivo attiva abilitato abilitata actief ingeschakeld geldig",
+);
+
+const OTHER_GOOD: WordList = WordList(
+    "open opened unused unredeemed unspent issued publish published activated live ok inuse redeemable usable \
+     offen geoffnet unbenutzt ungenutzt uneingelost ausgestellt ausgegeben veroffentlicht freigeschaltet \
+     ouvert ouverte inutilise inutilisee emis emise publie publiee \
+     abierto abierta emitido emitida publicado publicada activado activada vigente \
+     aperto aperta inutilizzato inutilizzata emesso emessa pubblicato pubblicata attivato attivata \
+     geopend ongebruikt uitgegeven gepubliceerd geactiveerd",
+);
+
+const DEAD: WordList = WordList(
+    "disabled blocked frozen closed inactive deactivated suspended locked cancelled canceled void voided revoked \
+     terminated deleted expired invalid lost stolen trash \
+     gesperrt blockiert deaktiviert inaktiv storniert abgelaufen verfallen geschlossen ungultig ungueltig geloscht \
+     verloren gestohlen \
+     bloque bloquee desactive desactivee inactif annule annulee expire expiree perime perimee ferme fermee suspendu \
+     suspendue invalide supprime supprimee perdu perdue volee \
+     bloqueado bloqueada desactivado desactivada inactivo inactiva cancelado cancelada anulado anulada caducado \
+     caducada vencido vencida expirado expirada cerrado cerrada suspendido suspendida invalido invalida robada \
+     bloccato bloccata disattivato disattivata disabilitato disabilitata inattivo inattiva annullato annullata \
+     scaduto scaduta chiuso chiusa sospeso sospesa rubata \
+     geblokkeerd gedeactiveerd uitgeschakeld inactief geannuleerd verlopen vervallen gesloten ongeldig gestolen",
+);
+
+/// Dead states that, as titles, are more often those of a column of expiry dates.
+const EXPIRY_TITLES: WordList = WordList("expire");
+
+/// States of a card that has paid, whose meaning depends on the column of the amounts.
+const SPENT: WordList = WordList(
+    "redeemed used usedup spent depleted exhausted eingelost eingeloest teileingelost benutzt genutzt verwendet \
+     verbraucht utilise utilisee consomme consommee canjeado canjeada usado usada usar utilizado utilizada riscattato \
+     riscattata usato usata utilizzato utilizzata ingewisseld verzilverd gebruikt",
+);
+
+const DEGREES: WordList = WordList(
+    "partially partly partial part fully teilweise vollstandig partiellement entierement parcialmente totalmente \
+     parzialmente completamente gedeeltelijk deels volledig",
+);
+
+const NEGATIONS: WordList = WordList("not nicht non no sin niet");
+
+const YES: WordList = WordList("yes y true ja wahr oui vrai si verdadero vero waar");
+const NO: WordList = WordList("no false nein falsch non faux falso nee onwaar");
+
+/// Letters that are a yes or a no only in a flag. As a status, `S` may mean suspended, and `N` new.
+const YES_LETTERS: WordList = WordList("t x j o s");
+const NO_LETTERS: WordList = WordList("f n");
+
+/// Parts of the titles of amounts, in the order in which they decide: `Initial balance` is a face value, and
+/// `Remaining amount` is none.
+const ORIGINAL: WordList = WordList("opening initial original issued face nominal start anfang begin inicial inizial");
+const REMAINING: WordList = WordList(
+    "balance remain current available left outstanding unused unspent unredeemed saldo guthaben rest solde disponib \
+     residu tegoed",
+);
+const FACE_VALUE: WordList = WordList("amount value sum betrag wert montant valeur import valor bedrag waarde");
+
+/// The meaning of a cell for the card in its row.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Verdict {
+    Good,
+    Unknown,
+    Dead,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum TitleKind {
+    /// A title such as `Status`.
+    Status,
+    /// A title such as `State`, whose values show whether it is a status.
+    StatusOrRegion,
+    /// A title such as `Active`.
+    Flag,
+    /// A title such as `Blocked`, with the verdict on the rows that it marks.
+    Marker(Verdict),
+}
+
+/// A state column or a marker column, with its values.
+#[derive(Debug)]
+pub(super) struct StateColumn {
+    kind: TitleKind,
+    /// The verdict on a card that has paid.
+    spent: Verdict,
+    lines_by_value: BTreeMap<String, Vec<u64>>,
+}
+
+impl StateColumn {
+    /// Returns `None` if a column with this title is not judged. `balance_title` is that of the amounts beside it.
+    pub(super) fn new(title: &str, balance_title: &str) -> Option<Self> {
+        let spent = verdict_on_spent(balance_title);
+        Some(Self { kind: kind_of(title, spent)?, spent, lines_by_value: BTreeMap::new() })
+    }
+
+    pub(super) fn add(&mut self, line: u64, value: &str) {
+        match self.lines_by_value.get_mut(value) {
+            Some(lines) => lines.push(line),
+            None => drop(self.lines_by_value.insert(value.to_owned(), vec![line])),
+        }
+    }
+
+    /// Returns true if the rule for states explains the dates in this column.
+    pub(super) fn is_marker(&self) -> bool {
+        matches!(self.kind, TitleKind::Marker(_))
+    }
+
+    /// Returns the values that are not good, each with its verdict and its lines.
+    pub(super) fn findings(&self, today: Date) -> Vec<(&str, Verdict, &[u64])> {
+        let is_known_word = |value: &String| value.chars().count() > 2 && state_in(value, Verdict::Good).is_some();
+        if self.kind == TitleKind::StatusOrRegion && !self.lines_by_value.keys().any(is_known_word) {
+            return Vec::new();
+        }
+
+        let values = self.lines_by_value.iter();
+        let judged = values.map(|(value, lines)| (value.as_str(), self.judge(value, today), lines.as_slice()));
+        judged.filter(|(_, verdict, _)| *verdict != Verdict::Good).collect()
+    }
+
+    fn judge(&self, value: &str, today: Date) -> Verdict {
+        match self.kind {
+            TitleKind::Marker(verdict) if flag_in(value) == Some(true) || is_between_1970_and(today, value) => verdict,
+            TitleKind::Marker(_) => Verdict::Good,
+            TitleKind::Flag if let Some(is_set) = flag_in(value) => {
+                if is_set {
+                    Verdict::Good
+                } else {
+                    Verdict::Dead
+                }
+            }
+            _ => state_in(value, self.spent).unwrap_or(Verdict::Unknown),
+        }
+    }
+}
+
+/// Returns the verdict on a card that has paid. A balance is what the card has left, but a face value is not.
+fn verdict_on_spent(balance_title: &str) -> Verdict {
+    let title = words_of(balance_title).join(" ");
+    let by_words = [(ORIGINAL, Verdict::Dead), (REMAINING, Verdict::Good), (FACE_VALUE, Verdict::Dead)];
+    by_words.into_iter().find(|(words, _)| words.occurs_in(&title)).map_or(Verdict::Unknown, |(_, verdict)| verdict)
+}
+
+fn kind_of(title: &str, spent: Verdict) -> Option<TitleKind> {
+    let mut words = words_of(title);
+    FILLERS.remove_from(&mut words);
+    let names_card = CARDS.remove_from(&mut words);
+    DEGREES.remove_from(&mut words);
+    let names_time = TIMES.remove_from(&mut words);
+
+    // Some titles have no break between their words: `Kartenstatus`, `ISACTIVE`.
+    let name = words.concat();
+    let rests: Vec<_> = CARDS.iter().chain(["is"]).filter_map(|first| name.strip_prefix(first)).collect();
+    let is_in = |list: WordList| list.has(&name) || rests.iter().any(|rest| list.has(rest));
+    let is_event = |list: WordList| is_in(list) && (names_time || name.ends_with("datum"));
+
+    if (is_in(DEAD) && !is_in(EXPIRY_TITLES)) || is_event(ENDINGS) {
+        Some(TitleKind::Marker(Verdict::Dead))
+    } else if is_in(SPENT) || is_event(REDEMPTIONS) {
+        Some(TitleKind::Marker(spent))
+    } else if names_time {
+        None
+    } else if REGION_TITLES.has(&name) && !names_card {
+        Some(TitleKind::StatusOrRegion)
+    } else if is_in(STATUS_TITLES) || is_in(REGION_TITLES) {
+        Some(TitleKind::Status)
+    } else {
+        is_in(ACTIVE).then_some(TitleKind::Flag)
+    }
+}
+
+/// Returns the verdict on a value in a state column, if the value is known.
+fn state_in(value: &str, spent: Verdict) -> Option<Verdict> {
+    if let Some(is_yes) = answer_in(value) {
+        return Some(if is_yes { Verdict::Good } else { Verdict::Dead });
+    }
+
+    let mut words = words_of(value);
+    let is_negated = NEGATIONS.remove_from(&mut words);
+    let has_degree = DEGREES.remove_from(&mut words);
+    let name = words.concat();
+    let is_good = !has_degree && (ACTIVE.has(&name) || OTHER_GOOD.has(&name));
+
+    match is_negated {
+        true if ACTIVE.has(&name) => Some(Verdict::Dead),
+        true => (SPENT.has(&name) && !has_degree).then_some(Verdict::Good),
+        false if is_good => Some(Verdict::Good),
+        false if SPENT.has(&name) => Some(spent),
+        false => DEAD.has(&words_of(without_reason(value)).concat()).then_some(Verdict::Dead),
+    }
+}
+
+/// Returns the state in a value such as `Blocked (fraud)`. A good state has no reason: `Active (on hold)` is unknown.
+fn without_reason(value: &str) -> &str {
+    let state = value.split(['(', ':', ',', ';']).next().unwrap_or_default();
+    state.split(" - ").next().unwrap_or_default()
+}
+
+/// Reads a yes or a no.
+fn answer_in(value: &str) -> Option<bool> {
+    match (value, words_of(value).concat()) {
+        ("1" | "1.0", _) => Some(true),
+        ("0" | "0.0", _) => Some(false),
+        (_, word) if YES.has(&word) => Some(true),
+        (_, word) => NO.has(&word).then_some(false),
+    }
+}
+
+/// Like [`answer_in`], for a column that can only have a yes or a no.
+fn flag_in(value: &str) -> Option<bool> {
+    match words_of(value).concat() {
+        // Microsoft Access writes -1 for true. `sí` has too few letters for a list if its accent is undecodable.
+        word if YES_LETTERS.has(&word) || value == "-1" || word == "s?" => Some(true),
+        word if NO_LETTERS.has(&word) => Some(false),
+        _ => answer_in(value),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::Verdict::{Dead, Good, Unknown};
+    use super::*;
+
+    /// Returns the verdict on each of the cells of a column, which are separated by `|`.
+    fn verdicts(balance_title: &str, title: &str, cells: &str) -> Vec<Verdict> {
+        let mut verdicts = vec![Good; cells.split('|').count()];
+        let Some(mut column) = StateColumn::new(title, balance_title) else { return verdicts };
+        for (line, cell) in (0..).zip(cells.split('|')) {
+            column.add(line, cell);
+        }
+
+        for (_, verdict, lines) in column.findings(jiff::civil::date(2027, 1, 8)) {
+            for line in lines {
+                verdicts[usize::try_from(*line).unwrap()] = verdict;
+            }
+        }
+        verdicts
+    }
+
+    #[track_caller]
+    fn assert_all(balance_title: &str, title: &str, cells: &str, expected: Verdict) {
+        for (cell, verdict) in cells.split('|').zip(verdicts(balance_title, title, cells)) {
+            assert_eq!(verdict, expected, "{cell:?} under {title:?} beside {balance_title:?}");
+        }
+    }
+
+    #[test]
+    fn only_the_title_of_a_state_makes_a_column_count() {
+        let titles = "Status|STATE|Card status|gift_card_state|accountStatus|Kartenstatus|Gutschein-Status|Zustand|\
+                      État de la carte|\u{fffd}tat|Estado de la tarjeta|Stato del buono|Kaartstatus|Active|is_active|\
+                      ISACTIVE|Enabled?|Valid|Gültig|G\u{fffd}ltig|Actif|Activa|Attivo|Geldig";
+        for title in titles.split('|') {
+            assert_eq!(verdicts("Balance", title, "Active|Blocked|Review"), [Good, Dead, Unknown], "{title}");
+        }
+        for title in ["Email status", "Valid from", "Valid on", "Status date", "Design", "Reason", "Estate", "Used by"]
+        {
+            assert_all("Amount", title, "Frozen|cancelled|no|yes|2020-01-31", Good);
+        }
+    }
+
+    #[test]
+    fn a_state_without_a_known_word_is_a_part_of_an_address() {
+        assert_all("Balance", "State", "CA|OK|NO|Maine|", Good);
+        assert_all("Balance", "State code", "CA|NY", Good);
+        assert_all("Balance", "Estado", "Jalisco|Sonora", Good);
+        assert_all("Balance", "Card state", "CA|Maine", Unknown);
+        assert_eq!(verdicts("Balance", "State", "CA|FROZEN"), [Unknown, Dead]);
+    }
+
+    #[test]
+    fn only_known_good_values_get_money() {
+        let good = "active|ENABLED|Valid|open|unused|issued|publish|yes|TRUE|1|gültig|g\u{fffd}ltig|Ja|émise|Sí|activa|\
+                    attivo|actief|Not redeemed|nicht eingelöst|sin usar|non utilisé";
+        let dead = "Blocked (fraud)|lost - replaced|inactive|Not active|no|0|gesperrt|Bloqu\u{fffd}e|caducada|scaduto";
+        let unknown =
+            "|pending|Active (on hold)|partially active|not blocked|not issued|2|-1|X|S|✗|\u{fffd}\u{fffd}\u{fffd}";
+        for (cells, expected) in [(good, Good), (dead, Dead), (unknown, Unknown)] {
+            assert_all("Amount", "Status", cells, expected);
+        }
+        assert_eq!(verdicts("Amount", "Active", "x|t|-1|f|N|"), [Good, Good, Good, Dead, Dead, Unknown]);
+    }
+
+    #[test]
+    fn a_yes_or_a_past_date_marks_its_row() {
+        for title in ["Disabled at", "blocked", "is_redeemed", "lastUsedAt", "Gesperrt am", "Cancellation date"] {
+            let marks =
+                "true|Y|1|x|oui|2025-11-02 10:15:00|2027-01-08|31.01.2020 10:00 Uhr|15-03-24|1700000000|31/03/2564";
+            assert_all("Amount", title, marks, Dead);
+            assert_all("Amount", title, "|false|0|NULL|\\N|1970-01-01|0000-00-00|0001-01-01|2099-01-31|12.50", Good);
+        }
+    }
+
+    #[test]
+    fn a_card_that_has_paid_keeps_its_balance_but_not_its_face_value() {
+        for (titles, expected) in [
+            ("Balance|Remaining amount|Current value (EUR)|Restguthaben|Solde", Good),
+            ("Amount|value|Initial balance|Betrag|Startguthaben|Importe", Dead),
+            ("Money", Unknown),
+        ] {
+            for balance_title in titles.split('|') {
+                let cells = "Redeemed|USED|Partially redeemed|partly_used|teilweise eingelöst|utilisé partiellement";
+                assert_all(balance_title, "Status", cells, expected);
+                assert_all(balance_title, "redeemed_at", "2025-11-02", expected);
+                assert_all(balance_title, "Partially used", "yes", expected);
+            }
+        }
+    }
+}
