@@ -130,7 +130,7 @@ fn needs_proof(unit: Unit, text: &str, written: DecimalMark) -> bool {
     let is_valid = |mark| unit.read_counting(text, mark, true).is_ok();
     // One yen is never written as 1,000, but a database pads every number with a point and zeros, whatever it counts.
     let may_be_decimal = unit.decimals() > 0 || written == DecimalMark::Point;
-    !is_valid(None) || may_be_decimal && is_valid(Some(written))
+    !is_valid(None) || may_be_decimal && is_valid(Some(written)) && !unit.names_usual_thousands(text, written)
 }
 
 impl TableOptions {

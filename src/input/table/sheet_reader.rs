@@ -139,7 +139,8 @@ impl SheetReader {
                     self.check_computed(&sheet, source)?;
                 }
                 seen = self.read_cell(cell, source, role).map_err(|fault| format!("the cell {source} {fault}"))?;
-                if sheet.hidden_columns.contains(at.column) {
+                // People hide accounts and references to save room, and no payment works without them.
+                if role != CellRole::Identifier && sheet.hidden_columns.contains(at.column) {
                     self.hidden_columns.insert(at.column..at.column + 1);
                 }
             }

@@ -200,6 +200,13 @@ impl Unit {
         }
     }
 
+    /// Returns true if a doubtful amount names its currency, whose writers use this mark only for thousands: `$1,250`.
+    #[cfg(feature = "cli")]
+    pub(crate) fn names_usual_thousands(self, text: &str, written: DecimalMark) -> bool {
+        let is_named = self.without_name(normalize(text).trim()).is_some_and(|(_, is_named)| is_named);
+        is_named && usual_mark(self.name()) == Some(written.other())
+    }
+
     fn is_dollar_with_point(self) -> bool {
         has_sign(self.name(), "$") && usual_mark(self.name()) == Some(DecimalMark::Point)
     }
