@@ -149,7 +149,7 @@ def writing_commands(bank: Bank) -> None:
     for line in [
         f"open {card}", f"open {successor}", f"open {plan}", f"transfer {CASH} {card} 5000 --reference {new_uuid()}",
         f"transfer {card} {SALES} 10 --reference {reference} --wait settled", f"refund {reference} 1 --reference {new_uuid()}",
-        f"transfer {card} breakage@hq 10 --at hq --reference {new_uuid()}", "run sales.csv --history calls.jsonl",
+        f"transfer {card} breakage@hq 10 --at hq --reference {new_uuid()}", "run sales.csv --no-reference --history calls.jsonl",
         f"expire {card} --on {tomorrow}", f"refill {plan} --to 100 --from hq --every month",
     ]:
         bank.command(line)

@@ -68,7 +68,7 @@ pub(crate) use row_reader::{RowReader, RowText};
 pub(crate) use sheet_reader::SheetReader;
 use shown_numbers::ShownNumber;
 pub(crate) use skipped::SkippedRows;
-pub(crate) use spellings::{number_spelled_by, repaired_spellings, usual_spellings};
+pub(crate) use spellings::{garbled_spelling, number_spelled_by, repaired_spellings, usual_spellings};
 pub(crate) use sum_labels::SumLabel;
 pub(crate) use totals::{TotalSource, Totals, TotalsCandidate};
 pub(crate) use workbook::as_text;

@@ -123,6 +123,8 @@ pub struct TripletLine {
     pub(crate) lists: Option<Box<[crate::types::AccountList; 2]>>,
     /// The transfer and its details as releases 0.8.0 and 0.9.0 read them, if the formats of a workbook change them.
     pub(crate) former: Vec<(Triplet, Details)>,
+    /// True if the line has the form `(A, B, 4)`, and no header above it.
+    pub(crate) is_in_parentheses: bool,
 }
 
 /// Reads the transfers of a file one after the other, with bounded memory for files of any length.
@@ -165,7 +167,14 @@ impl Triplet {
 impl TripletLine {
     /// Returns a line without details.
     fn new(number: u64, triplet: Triplet) -> Self {
-        Self { number, triplet, details: Ok(Details::default()), lists: None, former: Vec::new() }
+        Self {
+            number,
+            triplet,
+            details: Ok(Details::default()),
+            lists: None,
+            former: Vec::new(),
+            is_in_parentheses: false,
+        }
     }
 
     /// Returns the transfer if both of its accounts exist. `known` describes the existing accounts, for people.

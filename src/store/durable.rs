@@ -19,32 +19,25 @@ pub(crate) fn sync_name(path: &Path) -> io::Result<()> {
     sync_directory(directory_of(path))
 }
 
-/// Creates a file with this text, durably. A file that cannot be written completely is removed.
+/// Creates a file with this text, durably, which only this user may read. A file that cannot be written completely is
+/// removed.
 ///
 /// # Errors
 /// Among others, the file exists.
-pub(crate) fn create_new(path: &Path, text: &str) -> io::Result<()> {
-    write_new(File::create_new(path)?, path, text)
-}
-
-/// Like [`create_new`], for a text with card numbers, which only this user may read.
 #[cfg(feature = "cli")]
 pub(crate) fn create_new_private(path: &Path, text: &str) -> io::Result<()> {
-    write_new(create_private_file(path)?, path, text)
+    let mut file = create_private_file(path)?;
+    if let Err(error) = file.write_all(text.as_bytes()).and_then(|()| sync_all(&file)) {
+        drop(fs::remove_file(path));
+        return Err(error);
+    }
+    sync_name(path)
 }
 
 /// Like [`File::create_new`], for a file that only this user may read.
 #[cfg(feature = "cli")]
 pub(crate) fn create_private_file(path: &Path) -> io::Result<File> {
     private_file_options().read(true).write(true).create_new(true).open(path)
-}
-
-fn write_new(mut file: File, path: &Path, text: &str) -> io::Result<()> {
-    if let Err(error) = file.write_all(text.as_bytes()).and_then(|()| sync_all(&file)) {
-        drop(fs::remove_file(path));
-        return Err(error);
-    }
-    sync_name(path)
 }
 
 /// Writes a file atomically and durably. An existing file keeps its permissions, and a new one gets `mode`.

@@ -55,7 +55,7 @@ async fn wrong_use_is_status_2_and_json_where_json_was_asked_for() {
         (&["follow", "--from", "0"], "a whole number of at least 1"),
         (&["follow", "--every", "0s"], "at least 10ms"),
         (&["run", "x", "--window", "0"], "a whole number of at least 1"),
-        (&["run", "x", "--run-id", "abc"], "expected the id of a run"),
+        (&["run", "x", "--reference", "may", "--no-reference"], "cannot be used with"),
         (&["statement", "A", "--from", "2026-02-30"], "such as 2026-11-30"),
         (&["statement", "A", "--from", "2026-12-01", "--to", "2026-11-30"], "Give the earlier date first"),
         (&["balance", "A", "--at", "30.11.2026"], "such as 2026-11-30"),
@@ -409,23 +409,22 @@ async fn a_signal_ends_a_transfer_at_once_and_its_id_is_told() {
 
 #[cfg(unix)]
 #[tokio::test]
-async fn a_signal_stops_a_run_which_prints_its_outcomes_and_how_to_resume() {
+async fn a_signal_stops_a_run_which_prints_its_outcomes() {
     let mut bank = Bank::new().await;
     let home = bank.start("B", |call| each(call, |_| None));
     let first = bank.start("A", |call| each(call, |_| Some(approved("A", 1, None))));
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("transfers.txt");
     std::fs::write(&file, "(A, B, 1)\n(B, C, 3)\n(A, B, 4)\n").unwrap();
-    let run = ["run", file.to_str().unwrap(), "--nodes", &first.address, "--deadline", "60s", "--run-id", ID];
+    let run = ["run", file.to_str().unwrap(), "--nodes", &first.address, "--deadline", "60s"];
     let (status, text, _) = interrupted(&[&run[..], &["--output", "json"]].concat(), "TERM", &home).await;
     let value: Value = serde_json::from_str(&text).unwrap();
     let outcomes: Vec<_> = value["transfers"].as_array().unwrap().iter().map(|t| t["outcome"].clone()).collect();
     assert_eq!((status, outcomes), (4, ["approved", "unknown", "not_sent"].map(Value::from).to_vec()));
     assert_eq!(value["transfers"][1]["reason"]["code"], "interrupted");
-    assert_eq!((&value["unknown"], &value["not_sent"], &value["run_id"]), (&json!(1), &json!(1), &json!(ID)));
+    assert_eq!((&value["unknown"], &value["not_sent"]), (&json!(1), &json!(1)));
     let (status, text, _) = interrupted(&run, "INT", &home).await;
     assert!(status == 4 && text.contains("1 approved, 0 refused, 1 unknown, 1 not sent in "), "{text}");
-    assert!(text.contains(&format!("To resume, run the same file with --run-id {ID}")), "{text}");
 }
 
 #[tokio::test]
@@ -577,22 +576,19 @@ async fn chains_and_logs_of_many_pages_are_one_json_value_also_where_a_page_is_m
 }
 
 #[tokio::test]
-async fn a_file_runs_in_order_stops_at_an_unknown_outcome_and_resumes_with_its_run_id() {
+async fn a_file_runs_in_order_and_stops_at_an_unknown_outcome() {
     let mut bank = Bank::new().await;
-    let (silent, run_id) =
-        (std::sync::Arc::new(std::sync::atomic::AtomicBool::new(true)), "01ARZ3NDEKTSV4RRFFQ69G5FAV");
-    let quiet = silent.clone();
     let home = bank.start("A", move |call| {
         each(call, |transfer| match transfer.3.units() {
             99 => Some(Answer::Refused(Grounds::new(Refusal::AmountZero, Height(0)))),
-            3 if quiet.load(std::sync::atomic::Ordering::Relaxed) => None,
+            3 => None,
             units => Some(approved("A", units, None)),
         })
     });
     let other = bank.start("B", |call| each(call, |_| Some(approved("B", 1, None))));
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("transfers.txt");
-    let nodes = ["--nodes", home.address.as_str(), "--deadline", "2s", "--run-id", run_id];
+    let nodes = ["--nodes", home.address.as_str(), "--deadline", "2s"];
     let run = [&["run", file.to_str().unwrap()][..], &nodes].concat();
     std::fs::write(&file, "(A, B, 1)\n(A, B, -1)\n").unwrap();
     assert_eq!(json_of(&run).await.0, 2);
@@ -617,15 +613,6 @@ async fn a_file_runs_in_order_stops_at_an_unknown_outcome_and_resumes_with_its_r
     );
     assert_eq!(value["transfers"][3]["reason"]["code"], "not_sent");
     assert!(other.transfers().is_empty(), "the last line waits for the money of the undecided one");
-
-    silent.store(false, std::sync::atomic::Ordering::Relaxed);
-    let (status, again) = json_of(&[&run[..], &["--window", "4"]].concat()).await;
-    assert_eq!((status, &again["approved"], &again["unknown"]), (1, &json!(3), &json!(0)));
-    for index in 0..4 {
-        assert_eq!(again["transfers"][index]["id"], value["transfers"][index]["id"], "nothing is paid twice");
-    }
-    let (status, text) = text_of(&run).await;
-    assert!(status == 1 && text.contains("3 approved, 1 refused, 0 unknown in "), "{text}");
 }
 
 #[tokio::test]

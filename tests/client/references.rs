@@ -98,7 +98,7 @@ async fn a_corrected_line_names_the_amount_to_take_back_and_all_others_are_paid(
         let (status, output) = corrected(line, refunded).await;
         let outcomes: Vec<_> =
             output["transfers"].as_array().unwrap().iter().map(|line| line["outcome"].as_str().unwrap()).collect();
-        assert_eq!((status, outcomes), (3, vec!["not_sent", "approved", "approved"]), "{output}");
+        assert_eq!((status, outcomes), (1, vec!["not_sent", "approved", "approved"]), "{output}");
         let reason = &output["transfers"][0]["reason"];
         assert_eq!((&reason["code"], &reason["message"]), (&json!("conflict"), &json!(expected)), "{line}");
     }

@@ -1,255 +1,67 @@
 //! Tests of `paxbank run` with scripted homes. Tests with real ones are in `tests/sockets/runs.rs`.
-//!
-//! A home's horizon is the id up to which it has forgotten its decisions. It answers `Expired` for such ids.
 
 use std::process::Stdio;
 
-use paxos_banking::client::Refusal;
-use paxos_banking::ledger::{AccountState, Action, Answer, Grounds, Operation, PaymentPart, Split};
-use paxos_banking::types::{Amount, Height, Seq, TransferId};
-use paxos_banking::wire::client::{
-    Balance, Call, CallBody, FailureCode, LogEntry, ReplyBody, Transfer, TransferOutcome,
-};
+use paxos_banking::ledger::{AccountState, Answer, Approval, Found, Verdict};
+use paxos_banking::types::{Amount, Height, Seq};
+use paxos_banking::wire::client::{Balance, Call, CallBody, FailureCode, ReplyBody, Transfer, TransferOutcome};
 use serde_json::json;
 use tokio::io::AsyncWriteExt as _;
 
-use crate::commands::{json_of, text_of};
-use crate::node::{Act, Bank, all, approved, each, failed, transfers_in};
-
-const ID: &str = "01ARZ3NDEKTSV4RRFFQ69G5FAV";
+use crate::commands::json_of;
+use crate::node::{Act, Bank, all, approved, failed, node, transfers_in};
 
 /// Answers like a home without unsettled entries and without blocks.
 fn nothing_paid(call: &Call) -> Act {
     Act::Send(match call.ask {
         CallBody::Settle { .. } => ReplyBody::Settled { height: Height(0), not_heard: [].into() },
-        CallBody::Log { .. } => ReplyBody::Log(Vec::new()),
-        CallBody::Chain { .. } => ReplyBody::Chain { height: Height(0), blocks: Vec::new() },
         // Without balances, `run` sends each line alone.
         CallBody::Balance { .. } => return failed(FailureCode::BadCall),
-        // A resumed run looks for rows that it has paid.
-        CallBody::Payments(_) => return failed(FailureCode::BadCall),
         _ => panic!("{call:?}"),
     })
 }
 
-#[tokio::test]
-async fn r10_a_line_whose_id_has_expired_is_sent_under_its_next_one_once_nothing_of_it_is_found() {
+/// Runs a line whose first call gets no answer, and whose id has expired at the next call. The history has the id if
+/// `is_in_history`. Returns the exit status, and the number of ids that were sent.
+async fn run_until_expired(flags: &[&str], is_in_history: bool) -> (i32, usize) {
     let mut bank = Bank::new().await;
-    let home = bank.start("A", move |call| {
-        let Some(transfers) = transfers_in(&call.ask) else { return vec![nothing_paid(call)] };
-        let expired = transfers[0].3.units() == 1 && transfers[0].0.to_string().starts_with(&ID[..10]);
-        vec![all(call, &if expired { Answer::Expired } else { approved("A", 1, None) })]
-    });
-    let directory = tempfile::tempdir().unwrap();
-    let file = directory.path().join("transfers.txt");
-    std::fs::write(&file, "(A, B, 1)\n(A, B, 2)\n").unwrap();
-    let (status, text) = text_of(&["run", file.to_str().unwrap(), "--nodes", &home.address, "--run-id", ID]).await;
-    assert!(status == 0 && text.contains("2 approved, 0 refused, 0 unknown in "), "{text}");
-    let calls = home.calls.lock().unwrap();
-    let position = |wanted: fn(&CallBody) -> bool| calls.iter().position(wanted).unwrap();
-    let settled = position(|ask| matches!(ask, CallBody::Settle { .. }));
-    let read =
-        [position(|ask| matches!(ask, CallBody::Log { .. })), position(|ask| matches!(ask, CallBody::Chain { .. }))];
-    let transfers = |ask: &CallBody| transfers_in(ask).is_some();
-    let next = calls[settled..].iter().position(transfers).unwrap() + settled;
-    assert!(position(|ask| transfers_in(ask).is_some()) < settled && settled < read[0]);
-    assert!(read[0] < read[1] && read[1] < next, "first the log, then the chain, then the next id");
-}
-
-/// Homes repeatedly forget ids of lines in progress if a file has more than a million lines.
-#[tokio::test]
-async fn homes_are_searched_once_for_all_lines_that_are_under_way() {
-    let run_ms = ID.parse::<TransferId>().unwrap().unix_ms();
-    let horizon = TransferId::from_parts(run_ms, 1 << 79);
-    let mut bank = Bank::new().await;
-    let home = bank.start("A", move |call| {
-        let Some(transfers) = transfers_in(&call.ask) else { return vec![nothing_paid(call)] };
-        let answer = |id| if id <= horizon { Answer::Expired } else { approved("A", 1, None) };
-        let outcomes = (0..).zip(&transfers).map(|(index, transfer)| TransferOutcome::new(index, answer(transfer.0)));
-        vec![Act::Send(ReplyBody::Outcomes(outcomes.collect()))]
-    });
-    let directory = tempfile::tempdir().unwrap();
-    let file = directory.path().join("transfers.txt");
-    std::fs::write(&file, (1..=50_000).map(|n| format!("(A, B, {n})\n")).collect::<String>()).unwrap();
-    let run = ["run", file.to_str().unwrap(), "--nodes", &home.address, "--run-id", ID, "--window", "50000"];
-    let (status, text) = text_of(&run).await;
-    assert!(status == 0 && text.contains("50000 approved, "), "{}", &text[text.len().saturating_sub(200)..]);
-    let calls = home.calls.lock().unwrap();
-    let read = calls.iter().filter(|ask| matches!(ask, CallBody::Log { .. })).count();
-    assert!((1..=4).contains(&read), "the log of the home was read {read} times");
-}
-
-#[tokio::test]
-async fn an_unfinished_run_must_be_resumed_and_cannot_be_started_again() {
-    let mut bank = Bank::new().await;
-    let silent = std::sync::Arc::new(std::sync::atomic::AtomicBool::new(true));
-    let is_silent = silent.clone();
-    let home = bank.start("A", move |call| {
-        let Some(transfers) = transfers_in(&call.ask) else { return vec![nothing_paid(call)] };
-        let is_lost = transfers[0].3.units() == 2 && is_silent.load(std::sync::atomic::Ordering::Relaxed);
-        if is_lost { vec![] } else { vec![all(call, &approved("A", 1, None))] }
-    });
-    let directory = tempfile::tempdir().unwrap();
-    let (file, kept) = (directory.path().join("pay.txt"), directory.path().join("pay.txt.run-id"));
-    std::fs::write(&file, "(A, B, 1)\n(A, B, 2)\n").unwrap();
-    let run = ["run", file.to_str().unwrap(), "--nodes", &home.address, "--deadline", "1s"];
-    let (status, output) = json_of(&run).await;
-    let id = output["run_id"].as_str().unwrap();
-    assert_eq!((status, std::fs::read_to_string(&kept).unwrap().trim()), (4, id));
-    silent.store(false, std::sync::atomic::Ordering::Relaxed);
-    let sent = home.transfers().len();
-    for other in [&[][..], &["--run-id", ID]] {
-        let (status, output) = json_of(&[&run, other].concat()).await;
-        let message = output["error"]["message"].as_str().unwrap();
-        assert!(status == 2 && message.contains(&format!("To resume it, pass --run-id {id}")), "{message}");
-    }
-    assert_eq!(home.transfers().len(), sent, "nothing is sent");
-    let (status, output) = json_of(&[&run[..], &["--run-id", id]].concat()).await;
-    assert_eq!((status, &output["approved"], kept.exists()), (0, &json!(2), false));
-    assert_eq!(json_of(&run).await.0, 0, "once it has ended, the file may be begun again");
-}
-
-/// A home with a new store has forgotten all earlier ids.
-#[tokio::test]
-async fn r10_lines_that_are_paid_together_go_on_after_their_ids_have_expired() {
-    for was_paid in [true, false] {
-        let (mut bank, mut first) = (Bank::new().await, Vec::new());
-        let home = bank.start("A", move |call| {
-            let CallBody::Pay { transfers, .. } = &call.ask else {
-                let paid = if was_paid { first.as_slice() } else { &[] };
-                let logged = paid.iter().zip(1..).map(|(Transfer(id, from, to, amount), seq)| {
-                    let action = Action::Transfer { from: *from, to: *to, amount: *amount };
-                    LogEntry(Seq(seq), Operation { id: *id, action })
-                });
-                return match call.ask {
-                    CallBody::Log { from } => {
-                        vec![Act::Send(ReplyBody::Log(logged.filter(|entry| entry.0 >= from).collect()))]
-                    }
-                    // The probes that use up the first ids.
-                    CallBody::Transfers { .. } => vec![all(call, &Answer::Expired)],
-                    _ => vec![nothing_paid(call)],
-                };
-            };
-            if first.is_empty() {
-                first.clone_from(transfers);
-            }
-            // The home still knows the id of one line, but the group is forgotten.
-            let has_expired = transfers[0].0 <= first[0].0;
-            vec![all(call, &if has_expired { Answer::Expired } else { approved("A", 1, None) })]
-        });
-        let directory = tempfile::tempdir().unwrap();
-        let file = directory.path().join("order.csv");
-        std::fs::write(&file, "from,to,amount\nA,B,1\nx@A,B,2\n").unwrap();
-        let run = ["run", file.to_str().unwrap(), "--nodes", &home.address, "--run-id", ID, "--together"];
-        let (status, reply) = json_of(&run).await;
-        assert_eq!((status, &reply["approved"]), (0, &json!(2)), "{reply}");
-        let calls = home.calls.lock().unwrap();
-        let sent = calls.iter().filter_map(|ask| match ask {
-            CallBody::Pay { transfers, .. } => {
-                Some(transfers.iter().map(|transfer| transfer.0.unix_ms()).collect::<Vec<_>>())
-            }
-            _ => None,
-        });
-        let first_ms = ID.parse::<TransferId>().unwrap().unix_ms();
-        let expected = [vec![first_ms; 2], vec![first_ms + 1_000; 2]];
-        assert_eq!(
-            sent.collect::<Vec<_>>(),
-            expected[..if was_paid { 1 } else { 2 }],
-            "all lines get the next id, or none"
-        );
-    }
-}
-
-#[tokio::test]
-async fn r10_a_group_skips_the_ids_that_have_expired_for_a_later_payer_of_a_line() {
-    let horizon = TransferId::from_parts(ID.parse::<TransferId>().unwrap().unix_ms() + 100_000, 0);
-    let has_expired = move |Transfer(id, from, ..): &Transfer| *id <= horizon && from.to_string() == "second@A";
-    let mut bank = Bank::new().await;
-    let home = bank.start("A", move |call| match &call.ask {
-        CallBody::Order { legs, .. } if legs[0].transfers.iter().any(has_expired) => vec![all(call, &Answer::Expired)],
-        CallBody::Order { legs, .. } => {
-            let Transfer(_, from, to, amount) = legs[0].transfers[0];
-            let mut of_list = TransferOutcome::new(0, approved("A", 1, None));
-            of_list.set_split(Split { parts: vec![PaymentPart::new(from, to, amount)], ..Split::default() });
-            vec![Act::Send(ReplyBody::Outcomes(vec![of_list, TransferOutcome::new(1, approved("A", 2, None))]))]
+    let mut first = None;
+    let home = bank.start("A", move |call| match (transfers_in(&call.ask), first) {
+        (Some(transfers), None) => {
+            first = Some(transfers[0]);
+            vec![all(call, &Answer::Pending)]
         }
-        // Probes for expired ids.
-        CallBody::Transfers { transfers, .. } | CallBody::Pay { transfers, .. } => {
-            let unknown = |account| Answer::Refused(Grounds::new(Refusal::UnknownAccount { account }, Height(0)));
-            let answer = |probe: &Transfer| if has_expired(probe) { Answer::Expired } else { unknown(probe.2) };
-            let outcomes = (0..).zip(transfers).map(|(index, probe)| TransferOutcome::new(index, answer(probe)));
-            vec![Act::Send(ReplyBody::Outcomes(outcomes.collect()))]
+        (Some(transfers), Some(Transfer(id, ..))) => {
+            vec![all(call, &if transfers[0].0 == id { Answer::Expired } else { approved("A", 1, None) })]
         }
-        CallBody::Trace { .. } => vec![Act::Send(ReplyBody::Traces { height: Height(0), traces: Vec::new() })],
-        _ => vec![nothing_paid(call)],
-    });
-    let directory = tempfile::tempdir().unwrap();
-    let file = directory.path().join("order.csv");
-    std::fs::write(&file, "from,to,amount\n\"first@A,second@A\",B,1\nx@A,B,2\n").unwrap();
-    let run = ["run", file.to_str().unwrap(), "--nodes", &home.address, "--run-id", ID, "--together"];
-    let (status, reply) = json_of(&run).await;
-    assert_eq!((status, &reply["approved"]), (0, &json!(2)), "{reply}");
-    let attempts = home.calls.lock().unwrap().iter().filter(|ask| matches!(ask, CallBody::Order { .. })).count();
-    assert_eq!(attempts, 3, "two steps are tried, and the first valid one is searched for");
-}
-
-/// Only the probes keep a later process from paying a line of the group again, under its first id.
-#[tokio::test]
-async fn r10_a_group_takes_no_later_ids_while_its_probes_fail() {
-    let run_ms = ID.parse::<TransferId>().unwrap().unix_ms();
-    let mut bank = Bank::new().await;
-    let home = bank.start("A", move |call| match &call.ask {
-        CallBody::Pay { transfers, .. } if transfers[0].0.unix_ms() == run_ms => vec![all(call, &Answer::Expired)],
-        CallBody::Pay { .. } => vec![all(call, &approved("A", 1, None))],
-        CallBody::Transfers { .. } => vec![failed(FailureCode::BadCall)],
-        _ => vec![nothing_paid(call)],
-    });
-    let directory = tempfile::tempdir().unwrap();
-    let file = directory.path().join("order.csv");
-    std::fs::write(&file, "from,to,amount\nquiet@A,B,1\nbusy@A,B,2\n").unwrap();
-
-    let run = ["run", file.to_str().unwrap(), "--nodes", &home.address, "--run-id", ID, "--together"];
-    let (status, reply) = json_of(&run).await;
-
-    assert_eq!((status, &reply["unknown"]), (4, &json!(2)), "{reply}");
-    assert_eq!(home.calls.lock().unwrap().iter().filter(|ask| matches!(ask, CallBody::Pay { .. })).count(), 1);
-}
-
-/// A home of a bank with three nodes may ask for the money of a line seven times, after it has opened a part (S7).
-#[tokio::test]
-async fn r10_a_line_that_waits_through_many_settlements_gets_no_further_id() {
-    let run_ms = ID.parse::<TransferId>().unwrap().unix_ms();
-    let mut bank = Bank::new().await;
-    let mut waiting = None;
-    let mut settlements = 0;
-    let home = bank.start("A", move |call| {
-        settlements += usize::from(matches!(call.ask, CallBody::Settle { .. }));
-        vec![match &call.ask {
-            CallBody::Transfers { transfers, .. } | CallBody::Pay { transfers, .. } => {
-                // An earlier process has left the line waiting under its third id.
-                let Transfer(id, from, to, amount) = transfers[0];
-                let third = TransferId::from_parts(run_ms + 2_000, id.into());
-                waiting.get_or_insert(Operation { id: third, action: Action::Transfer { from, to, amount } });
-                all(call, &if id.unix_ms() == run_ms { Answer::Expired } else { approved("A", 2, None) })
-            }
-            CallBody::Log { from: Seq(1) } if settlements >= 9 => {
-                Act::Send(ReplyBody::Log(vec![LogEntry(Seq(1), waiting.unwrap())]))
-            }
-            _ => nothing_paid(call),
-        }]
+        (None, Some(Transfer(id, from, to, amount))) if is_in_history && matches!(call.ask, CallBody::Trace { .. }) => {
+            let approval = Approval { origin: node("A"), seq: Seq(1), height: Some(Height(1)) };
+            let traces = vec![Found::of_parts(id, from, to, amount, Verdict::Approved(approval))];
+            vec![Act::Send(ReplyBody::Traces { height: Height(1), traces })]
+        }
+        _ => vec![failed(FailureCode::BadCall)],
     });
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("transfers.txt");
-    std::fs::write(&file, "(A, B, 1)\n").unwrap();
+    std::fs::write(&file, "(A, x@A, 1)\n").unwrap();
 
-    let (status, reply) = json_of(&["run", file.to_str().unwrap(), "--nodes", &home.address, "--run-id", ID]).await;
+    let (status, _) = json_of(&[&["run", file.to_str().unwrap(), "--nodes", &home.address], flags].concat()).await;
+    let ids: std::collections::BTreeSet<_> = home.transfers().concat().iter().map(|transfer| transfer.0).collect();
+    (status, ids.len())
+}
 
-    assert_eq!((status, &reply["transfers"][0]["seq"], home.transfers().len()), (0, &json!(1), 1), "{reply}");
+#[tokio::test]
+async fn r10_after_expired_only_a_line_with_a_reference_gets_a_new_id() {
+    for way in ["--window=1", "--together"] {
+        assert_eq!(run_until_expired(&[way, "--reference=march"], false).await, (0, 2), "{way}");
+        assert_eq!(run_until_expired(&[way], true).await, (0, 1), "{way}");
+        assert_eq!(run_until_expired(&[way], false).await, (4, 1), "{way}");
+    }
 }
 
 #[cfg(unix)]
 #[tokio::test]
-async fn a_signal_ends_the_wait_for_a_group_and_the_run_keeps_its_id() {
+async fn a_signal_ends_the_wait_for_a_group() {
     let mut bank = Bank::new().await;
     let (arrived, mut arrivals) = tokio::sync::mpsc::unbounded_channel();
     let home = bank.start("A", move |call| {
@@ -259,7 +71,7 @@ async fn a_signal_ends_the_wait_for_a_group_and_the_run_keeps_its_id() {
     });
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("order.csv");
-    std::fs::write(&file, "from,to,amount\nA,B,1\nx@A,B,2\n").unwrap();
+    std::fs::write(&file, "(A, B, 1)\n(x@A, B, 2)\n").unwrap();
     let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_paxbank"));
     command.arg("run").arg(&file).args(["--nodes", &home.address, "--together", "--deadline=60s", "--output=json"]);
     let child = command.stdout(Stdio::piped()).stderr(Stdio::null()).kill_on_drop(true).spawn().unwrap();
@@ -269,41 +81,6 @@ async fn a_signal_ends_the_wait_for_a_group_and_the_run_keeps_its_id() {
     let reply: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
     assert_eq!((output.status.code(), &reply["unknown"]), (Some(4), &json!(2)), "{reply}");
     assert_eq!(reply["transfers"][0]["reason"]["code"], "interrupted");
-    assert!(directory.path().join("order.csv.run-id").exists());
-}
-
-/// So two consecutive runs use the same id for a line, unless the id of the first run has expired.
-#[tokio::test]
-async fn r10_each_line_is_sent_under_the_smallest_of_its_ids_that_has_not_expired() {
-    /// The bits of an id after its time.
-    const REST: u128 = (1 << 80) - 1;
-    // The horizon is in the middle of the ids that the lines get five days after their first ones.
-    let run_ms = (u128::from(ID.parse::<TransferId>().unwrap()) >> 80) as u64;
-    let horizon = TransferId::from_parts(run_ms + 5 * 86_400_000, REST / 2);
-    let mut bank = Bank::new().await;
-    let home = bank.start("A", move |call| {
-        if transfers_in(&call.ask).is_none() {
-            return vec![nothing_paid(call)];
-        }
-        each(call, |&Transfer(id, _, to, _)| {
-            Some(match (id <= horizon, to.home().as_str()) {
-                (true, _) => Answer::Expired,
-                (false, "B") => approved("A", 1, None),
-                (false, _) => Answer::Refused(Grounds::new(Refusal::UnknownAccount { account: to }, Height(0))),
-            })
-        })
-    });
-    let directory = tempfile::tempdir().unwrap();
-    let file = directory.path().join("transfers.txt");
-    std::fs::write(&file, (1..=40).map(|n| format!("(A, B, {n})\n")).collect::<String>()).unwrap();
-    let (status, output) = json_of(&["run", file.to_str().unwrap(), "--nodes", &home.address, "--run-id", ID]).await;
-    assert_eq!((status, &output["approved"]), (0, &json!(40)));
-    for line in output["transfers"].as_array().unwrap() {
-        let id: TransferId = line["id"].as_str().unwrap().parse().unwrap();
-        let rest = u128::from(id) & REST;
-        let days_ms = 5 * 86_400_000 + if rest > REST / 2 { 0 } else { 1_000 };
-        assert_eq!(id, TransferId::from_parts(run_ms + days_ms, rest), "{line}");
-    }
 }
 
 #[tokio::test]

@@ -53,7 +53,7 @@ async fn seconds_to_run(bench: &RunBench, window: usize) -> Result<f64, CommandF
     let file = bank.path().join("payments.csv");
     write_payments(&file, &bank, bench.transfers.get()).map_err(failed)?;
     let mut run = Command::new(std::env::current_exe().map_err(failed)?);
-    run.arg("run").arg(&file).args(["--window", &window.to_string(), "--nodes", bank.address(0)]);
+    run.arg("run").arg(&file).args(["--no-reference", "--window", &window.to_string(), "--nodes", bank.address(0)]);
     // The environment may name another bank, an identity or a till.
     run.env_clear().envs(std::env::vars_os().filter(|(name, _)| !name.as_encoded_bytes().starts_with(b"PAXBANK_")));
     let began = Instant::now();

@@ -141,7 +141,7 @@ impl CheckedLeg {
     }
 
     /// Returns true if these entries have the accounts of this leg, and a sum for which it is approved.
-    pub(super) fn is_paid_by(&self, entries: &[PaymentPart]) -> bool {
+    pub(crate) fn is_paid_by(&self, entries: &[PaymentPart]) -> bool {
         let named: Vec<_> = self.transfers().map(|Transfer(_, from, to, _)| (from, to)).collect();
         pays(entries, named, self.amount, LeastPaid::of(self.price, self.manner, &self.details))
     }
@@ -166,11 +166,6 @@ impl CheckedLeg {
     /// Returns true if the leg has a reference and names a site, which need not be the one that makes it (S10).
     pub(crate) fn is_order_at_site(&self) -> bool {
         self.details.is_invoice() && !self.manner.is_alone && self.payers().any(|payer| payer.is_remote_part())
-    }
-
-    /// Returns true if [`CheckedLeg::action`] has all by which a retry is compared (R15).
-    pub(crate) fn is_told_by_action(&self) -> bool {
-        self.is_simple() && !self.may_pay_less() && !self.is_refund() && !self.details.ends_hold()
     }
 
     /// Returns the request of the first payer. It names no site if any site may decide it.

@@ -18,8 +18,6 @@ pub(crate) struct Delivery {
     pub(crate) together: bool,
     /// True if the legs must not be paid, because the caller only wants to end their earlier attempts.
     pub(in crate::client) gives_up: bool,
-    /// True if no site has seen the ids, although this client has not generated them.
-    pub(crate) has_new_ids: bool,
     /// True if receipts have the balance of the payers.
     pub(in crate::client) tells_balance: bool,
     /// True if receipts have the payers and the payees (Q6).
@@ -35,7 +33,6 @@ impl Delivery {
             gives_up: false,
             is_enforced: true,
             together: false,
-            has_new_ids: false,
             tells_balance: false,
             tells_accounts: false,
         }

@@ -39,7 +39,7 @@ const SEARCH_MIN: Duration = Duration::from_secs(60);
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(in crate::client) enum IdResolver {
     Client,
-    /// The caller gets `expired`, as `paxbank run` does, which searches for all its ids at once.
+    /// The caller gets `expired`, as `paxbank run` does, which needs no search for a row with a reference.
     /// This is the default, because a search may outlast any deadline, so only an order asks for one.
     #[default]
     Caller,

@@ -1,19 +1,19 @@
 //! Sends the rows of a file for `paxbank run`.
 //!
-//! `run` checks a whole file before it sends anything, and derives the ids from its run id. Its rows therefore arrive
-//! as checked legs, and it looks up forgotten ids itself.
+//! `run` checks a whole file before it sends anything, so its rows arrive as checked legs. It also decides what becomes
+//! of a row whose id has expired.
 
 use std::time::Duration;
 
 use super::checked_leg::CheckedLeg;
 use super::delivery::Delivery;
-use super::forgotten::{Fate, IdResolver};
+use super::forgotten::IdResolver;
 use super::sending::LegResult;
 use super::transfers::AccountRequest;
-use crate::client::{Client, ClientError, OrderError, ReadLevel, millis};
-use crate::ledger::{Found, Verdict, Wait, WholeBalance};
+use crate::client::{Client, OrderError, ReadLevel, millis};
+use crate::ledger::{Approval, Verdict, Wait, WholeBalance};
 use crate::types::{AccountId, NodeId, TransferId};
-use crate::wire::client::{CallBody, Known, ReplyBody};
+use crate::wire::client::{CallBody, ReplyBody};
 
 /// Rows that are sent as one batch or group.
 pub(crate) struct PreparedRows<'a> {
@@ -27,13 +27,6 @@ impl Client {
         PreparedRows { legs, delivery, client: self.for_order(delivery.until, IdResolver::Caller) }
     }
 
-    /// Returns the answer to a row whose id has these entries, which include their refunds. Asks no node.
-    pub(crate) fn answer_to_row(&self, leg: &CheckedLeg, entries: Vec<Found>, has_heard_payee: bool) -> LegResult {
-        let mut receipt = self.answer_to_leg(leg, leg.id, Fate::Made { entries, has_heard_payee })?;
-        receipt.add_amounts(leg);
-        Ok(receipt)
-    }
-
     /// Returns the answer to a row whose id has expired, after a search for that id alone.
     pub(crate) async fn look_up_row(&self, leg: &CheckedLeg, within: Duration) -> LegResult {
         let client = self.for_order(Delivery::new(Wait::Local, within).until, IdResolver::Client);
@@ -42,40 +35,26 @@ impl Client {
         Ok(receipt)
     }
 
-    /// Returns a balance as a site knows it after a settlement, or `None` if the site cannot tell.
-    pub(crate) async fn fresh_balance_at(
+    /// Returns a balance as a site knows it, or `None` if the site cannot tell.
+    pub(crate) async fn balance_at_site(
         &self,
         site: NodeId,
         account: AccountId,
+        read: ReadLevel,
         within: Duration,
     ) -> Option<WholeBalance> {
-        let ask = |left| CallBody::WholeBalance {
-            account,
-            read: ReadLevel::Fresh,
-            seen: self.seen(),
-            within_ms: millis(left),
-        };
+        let ask = |left| CallBody::WholeBalance { account, read, seen: self.seen(), within_ms: millis(left) };
         let (_, reply) = self.ask_with_attempt_limit(Some(site), false, within, within, ask).await.ok()?;
         if let ReplyBody::WholeBalance { balance, .. } = reply { Some(balance) } else { None }
     }
 
-    /// Returns true if a site reports that its chain or its log has an entry with this id.
-    pub(crate) async fn has_entry_at(&self, site: NodeId, id: TransferId, within: Duration) -> bool {
+    /// Returns the approval of an id, if a site reports that its chain or its log has one.
+    pub(crate) async fn approval_at(&self, site: NodeId, id: TransferId, within: Duration) -> Option<Approval> {
         let reply = self.ask(Some(site), false, within, |_| CallBody::Trace { id }).await;
-        let Ok((_, ReplyBody::Traces { traces, .. })) = reply else { return false };
-        traces.iter().any(|found| matches!(found.verdict, Verdict::Approved(_)))
-    }
-
-    /// Returns a site's memory of some ids, each for one of its accounts. Empty if the site is not ready.
-    pub(crate) async fn recall_at(
-        &self,
-        site: NodeId,
-        ids: &[(TransferId, AccountId)],
-        within: Duration,
-    ) -> Result<Vec<Known>, ClientError> {
-        let node = self.directory.serving_node(site);
-        let (_, reply) = self.ask(Some(node), false, within, |_| CallBody::Recall { ids: ids.to_vec() }).await?;
-        Ok(if let ReplyBody::Recalled { known, .. } = reply { known } else { Vec::new() })
+        let Ok((_, ReplyBody::Traces { traces, .. })) = reply else { return None };
+        traces
+            .iter()
+            .find_map(|found| if let Verdict::Approved(approval) = found.verdict { Some(approval) } else { None })
     }
 
     /// Repeats a change of an account at the site that approved it before its store was lost (R19).

@@ -64,7 +64,7 @@ impl Client {
             let patience = self.patience(delivery.left());
 
             // 1. Ask the sites what they know of the legs that have a choice of site.
-            let requests_of = |leg: &CheckedLeg| self.site_requests(leg, leg.site_request_kind(), delivery);
+            let requests_of = |leg: &CheckedLeg| self.site_requests(leg, leg.site_request_kind());
             let by_payer: Vec<_> = legs.iter().map(requests_of).collect();
             if by_payer.iter().all(Vec::is_empty) {
                 return (legs.into(), self.decide_legs(legs, delivery).await);
@@ -171,8 +171,7 @@ impl Client {
         Box::pin(async move {
             let first_home = |position: &usize| legs[*position].payers().map(|payer| payer.whole().home()).min();
             let lead = (0..legs.len()).min_by_key(first_home).unwrap_or_default();
-            let requests =
-                self.site_requests(&legs[lead], is_group_at_site(legs).then_some(SiteRequestKind::Order), delivery);
+            let requests = self.site_requests(&legs[lead], is_group_at_site(legs).then_some(SiteRequestKind::Order));
             if requests.is_empty() {
                 return (legs.into(), self.decide_legs(legs, delivery).await);
             }
@@ -246,9 +245,9 @@ impl Client {
 
     /// Returns a request for each payer of a leg, because a site may have the id under any of them. Returns none if the
     /// leg goes to the site that it names.
-    fn site_requests(&self, leg: &CheckedLeg, kind: Option<SiteRequestKind>, delivery: Delivery) -> Vec<SiteRequest> {
+    fn site_requests(&self, leg: &CheckedLeg, kind: Option<SiteRequestKind>) -> Vec<SiteRequest> {
         let Some(kind) = kind else { return Vec::new() };
-        let sent_id = if delivery.has_new_ids { None } else { self.sent_id(leg.id) };
+        let sent_id = self.sent_id(leg.id);
         if kind == SiteRequestKind::Hold && sent_id.is_none() {
             return Vec::new();
         }

@@ -1,7 +1,13 @@
 //! The spellings of a number that identifies a card or an invoice: `100123`, `100,123`, `100.123,00` or `00100123`.
 //! A text has another spelling too, if a spreadsheet has garbled its accents.
 
-use encoding_rs::WINDOWS_1252;
+use encoding_rs::{Encoding, GBK, MACINTOSH, SHIFT_JIS, WINDOWS_1250, WINDOWS_1251, WINDOWS_1252};
+
+/// The code pages in which a spreadsheet may have read a UTF-8 file.
+static CODE_PAGES: [&Encoding; 6] = [WINDOWS_1252, WINDOWS_1250, WINDOWS_1251, MACINTOSH, SHIFT_JIS, GBK];
+
+/// Maximum number of times that a text may have been garbled. Each time at least doubles the length of its accents.
+const GARBLINGS_MAX: usize = 6;
 
 /// Maximum length of a text that is searched for a number, in bytes. No name or reference is that long.
 const LENGTH_MAX: usize = 255;
@@ -88,23 +94,38 @@ pub(crate) fn usual_spellings(number: u64) -> Vec<String> {
     spellings
 }
 
-/// Returns the texts of which a spreadsheet would have made this one by reading UTF-8 as Windows-1252, once or more
+/// Returns the texts of which a spreadsheet would have made this one by reading UTF-8 in a code page, once or more
 /// often: `März` for `MÃ¤rz`. That is no proof, because real words such as `KRÍŽ` have the same form.
 pub(crate) fn repaired_spellings(text: &str) -> Vec<String> {
-    let repair = |text: &str| {
-        if text.is_ascii() {
-            return None;
+    let mut spellings = Vec::new();
+    for code_page in CODE_PAGES {
+        let repairs = std::iter::successors(repair(text, code_page), |text| repair(text, code_page));
+        for repaired in repairs.take(GARBLINGS_MAX) {
+            if !spellings.contains(&repaired) {
+                spellings.push(repaired);
+            }
         }
-        let (bytes, _, has_other_characters) = WINDOWS_1252.encode(text);
-        if has_other_characters {
-            return None;
-        }
+    }
+    spellings
+}
 
-        // A garbled `à` is `Ã` and a no-break space, which is trimmed at the end of a cell.
-        let trimmed = text.ends_with('Ã').then_some(0xa0);
-        String::from_utf8(bytes.iter().copied().chain(trimmed).collect()).ok()
-    };
-    std::iter::successors(repair(text), |text| repair(text)).collect()
+fn repair(text: &str, code_page: &'static Encoding) -> Option<String> {
+    if text.is_ascii() {
+        return None;
+    }
+    let (bytes, _, has_other_characters) = code_page.encode(text);
+    if has_other_characters {
+        return None;
+    }
+
+    // A garbled `à` is `Ã` or `Ă` and a no-break space, which is trimmed at the end of a cell.
+    let trimmed = (text.ends_with(['Ã', 'Ă']) && bytes.ends_with(&[0xc3])).then_some(0xa0);
+    String::from_utf8(bytes.iter().copied().chain(trimmed).collect()).ok()
+}
+
+/// Returns the text that a spreadsheet makes of this one by reading UTF-8 as Windows-1252: `MÃ¤rz` for `März`.
+pub(crate) fn garbled_spelling(text: &str) -> String {
+    WINDOWS_1252.decode_without_bom_handling(text.as_bytes()).0.into_owned()
 }
 
 /// Returns true for a single group of digits, and for groups of thousands. India groups by hundreds above the first.
@@ -154,7 +175,12 @@ mod tests {
 
     #[test]
     fn only_garbled_accents_are_repaired() {
-        assert_eq!(repaired_spellings("MÃ¤rz-17"), ["März-17"]);
+        assert_eq!(repaired_spellings(&garbled_spelling("März-17")), ["März-17"]);
+        for (code_page, clean) in CODE_PAGES.into_iter().zip(["März", "Září", "Март", "März", "März", "三月"])
+        {
+            let garbled = code_page.decode_without_bom_handling(clean.as_bytes()).0;
+            assert!(repaired_spellings(&garbled).contains(&clean.to_owned()), "{garbled}");
+        }
         assert_eq!(repaired_spellings("MÃƒÂ¤rz"), ["MÃ¤rz", "März"]);
         assert_eq!(repaired_spellings("CittÃ"), ["Città"]);
         assert!(["R-17", "März", "Café", "Příspěvek"].iter().all(|text| repaired_spellings(text).is_empty()));

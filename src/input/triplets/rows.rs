@@ -95,7 +95,10 @@ impl EarlierRows {
             Some(_) => self.read_below_header(line, row)?,
             None => self.read_positional(line, row)?,
         };
-        if let Some(TripletLine { triplet, former, .. }) = &mut transfer {
+        if let Some(TripletLine { triplet, former, is_in_parentheses, .. }) = &mut transfer {
+            let content = row.trim_start_matches(|c| is_margin(c) || c == '"');
+            *is_in_parentheses = self.header.is_none() && content.starts_with('(');
+
             // Earlier releases had no `--home`, so they cannot have paid an account that was written without its site.
             if self.options.payments_home.is_some() {
                 let has_site = |account: AccountId| self.options.nodes.contains(&account.home());

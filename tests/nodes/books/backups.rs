@@ -182,7 +182,7 @@ async fn a_signal_ends_a_command_whose_reader_has_stalled() {
     let bank = Bank::start(Stores::Redb, 10_000).await;
     let directory = tempfile::tempdir().unwrap();
     let file = path(&directory, "many.csv");
-    std::fs::write(&file, "A,B,1\n".repeat(2_000)).unwrap();
+    std::fs::write(&file, "(A,B,1)\n".repeat(2_000)).unwrap();
     succeeds(&bank, &format!("run {file}")).await;
     bank.settled().await;
     let run = format!("run {file} --output json");

@@ -43,7 +43,7 @@ async fn the_feed_has_each_payment_once_and_continues_from_any_position() {
     succeeds(&bank, "transfer ann@A B 5 --at B --wait settled").await;
     // These two share a block.
     std::fs::write(&file, "from,to,amount\nA,C,1\nA,C,2\n").unwrap();
-    succeeds(&bank, &format!("run {file} --together")).await;
+    succeeds(&bank, &format!("run {file} --together --no-reference")).await;
     bank.settled().await;
 
     let all = follow(&bank, &["--from", "1", "--after", "", "--count", "4"]).await;
@@ -207,7 +207,7 @@ async fn pay(bank: &Bank, amounts: std::ops::RangeInclusive<u64>) {
     let file = directory.path().join("payments.csv");
     let rows: Vec<_> = amounts.map(|amount| format!("A,B,{amount}")).collect();
     std::fs::write(&file, format!("from,to,amount\n{}\n", rows.join("\n"))).unwrap();
-    succeeds(bank, &format!("run {} --window 1000", file.display())).await;
+    succeeds(bank, &format!("run {} --window 1000 --no-reference", file.display())).await;
     bank.settled().await;
 }
 

@@ -13,7 +13,7 @@ use tokio::time::timeout;
 
 use super::backups::Running;
 use crate::common::bank::Bank;
-use crate::common::commands::succeeds;
+use crate::common::commands::{ends, succeeds};
 use crate::common::process::PATIENCE;
 use crate::common::proxy::Way;
 use crate::http::requests::{self as http, Http};
@@ -180,14 +180,16 @@ async fn settled_balances_and_a_continued_pay_out_report_what_an_offline_site_ha
     let file = bank.store_directory("out.csv");
     std::fs::write(&file, "from,to\nband@A,A\n").unwrap();
     let run = format!("run {} --all --reference end", file.display());
-    let first = succeeds(&bank, &run).await;
-    assert_eq!(first["not_emptied"], 1, "{first}");
+    let held_back = ends(&bank, 3, &run).await;
+    assert!(held_back.to_string().contains("has funds at C, which is unreachable"), "{held_back}");
+
+    // Only --alone pays out a part, and no repetition calls that a success.
+    let first = ends(&bank, 1, &format!("{run} --alone")).await;
+    assert_eq!((&first["not_emptied"], &first["paid_before"]), (&json!(1), &json!(0)), "{first}");
     bank.run("C").await;
     bank.all_ready().await;
-    for again in [format!("{run} --run-id {}", first["run_id"].as_str().unwrap()), run.clone()] {
-        let answer = succeeds(&bank, &again).await;
-        assert_eq!(answer["not_emptied"], 1, "{answer}");
-        assert_eq!(answer["transfers"][0]["balance"], first["transfers"][0]["out_of_reach"]);
-    }
+    let again = ends(&bank, 1, &run).await;
+    assert_eq!(again["not_emptied"], 1, "{again}");
+    assert_eq!(again["transfers"][0]["balance"], first["transfers"][0]["out_of_reach"]);
     assert!(succeeds(&bank, &format!("{run}-2")).await["not_emptied"].is_null());
 }

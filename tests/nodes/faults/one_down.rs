@@ -53,7 +53,7 @@ fn trial(command: &str) -> Option<Trial> {
         "unit" => Lines(&["unit EUR:2 --yes"]),
         "supply" => Lines(&["supply 1000000 --at A"]),
         "members" => Lines(&["members remove LAST --heir A --yes"]),
-        "run" => Lines(&["run payments.csv", "run order.csv --together"]),
+        "run" => Lines(&["run payments.csv", "run order.csv --together --no-reference"]),
         "shell" => Lines(&["shell -c A\u{a0}B\u{a0}5"]),
         "outcome" | "balance" | "statement" | "report" | "find" | "holds" | "log" | "chain" | "follow" | "status"
         | "verify" | "export" | "import" | "check-history" | "doctor" | "accounts" | "payments" | "debts"

@@ -167,7 +167,6 @@ async fn files_that_the_program_relies_on_later_keep_their_names_after_a_power_f
     let root = directory.path().canonicalize().unwrap();
     fs::write(root.join("pay.txt"), "(A, B, 1)\n").unwrap();
     for (name, command, folder) in [
-        ("run", "run pay.txt", ""),
         ("history", "run ../pay.txt --history run.jsonl", ""),
         ("certs", "certs new made/keys A=127.0.0.1 --client shop", ""),
         ("keys", "certs new made/keys A=127.0.0.1 --client shop", "made/keys"),
@@ -176,7 +175,6 @@ async fn files_that_the_program_relies_on_later_keep_their_names_after_a_power_f
     ] {
         let here = root.join(name);
         fs::create_dir(&here).unwrap();
-        fs::copy(root.join("pay.txt"), here.join("pay.txt")).unwrap();
         let mut paxbank = tokio::process::Command::new(env!("CARGO_BIN_EXE_paxbank"));
         paxbank.args(command.split(' ')).current_dir(&here).env("PAXBANK_NODES", bank.addresses());
         let output = paxbank.envs(disk.environment()).kill_on_drop(true).output();

@@ -407,39 +407,16 @@ async fn a_result_that_nobody_can_read_changes_neither_what_is_done_nor_the_exit
 }
 
 #[tokio::test]
-async fn the_id_of_a_run_is_printed_before_sending_in_every_output_format() {
-    let bank = Bank::start(Stores::Redb, 100).await;
-    let file = bank.store_directory("A").join("transfers");
-    std::fs::write(&file, "(A, B, 1)").unwrap();
-    for form in ["human", "json"] {
-        let output = bank.paxbank(&["run", file.to_str().unwrap(), "--output", form]).await;
-        let stderr = String::from_utf8(output.stderr).unwrap();
-        assert!(stderr.contains("--run-id"), "{form}: {stderr:?}");
-    }
-}
-
-#[tokio::test]
-async fn a_run_writes_a_valid_history_also_when_repeated_with_its_id() {
+async fn a_run_writes_a_valid_history() {
     let bank = Bank::start(Stores::Redb, 100).await;
     let directory = tempfile::tempdir().unwrap();
     let path = |name: &str| directory.path().join(name).to_str().unwrap().to_owned();
-    let (file, first, again) = (path("transfers.txt"), path("first.jsonl"), path("again.jsonl"));
+    let (file, first) = (path("transfers.txt"), path("first.jsonl"));
     std::fs::write(&file, "(A, B, 20)\n(B, A, 110)\n(A, C, 500)\n(C, C, 1)\n(C, A, 30)\n").unwrap();
-    let (code, output) =
-        bank.json(&["run", &file, "--history", &first, "--run-id", "01ARZ3NDEKTSV4RRFFQ69G5FAV"]).await;
+    let (code, output) = bank.json(&["run", &file, "--history", &first]).await;
     assert_eq!((code, &output["approved"], &output["refused"]), (1, &json!(3), &json!(2)), "{output}");
-    // This run sends the lines in another order, and its history begins after the entries were made.
-    let (code, output) = bank
-        .json(&["run", &file, "--history", &again, "--run-id", "01ARZ3NDEKTSV4RRFFQ69G5FAV", "--window", "100"])
-        .await;
-    assert_eq!((code, &output["approved"]), (1, &json!(3)), "{output}");
-    for history in [&first, &again] {
-        let (code, output) = bank.json(&["check-history", history, "--complete"]).await;
-        assert_eq!(
-            (code, &output["approved"], &output["refused"], &output["calls"]),
-            (0, &json!(3), &json!(1), &json!(5))
-        );
-    }
+    let (code, output) = bank.json(&["check-history", &first, "--complete"]).await;
+    assert_eq!((code, &output["approved"], &output["refused"], &output["calls"]), (0, &json!(3), &json!(1), &json!(5)));
     let (code, output) = bank.json(&["run", &file, "--history", &first, "--yes"]).await;
     assert!(code == 2 && output["error"]["message"].as_str().unwrap().contains("must be a new file"), "{output}");
 }

@@ -103,7 +103,8 @@ async fn accounts_of_a_node_that_has_left_and_of_its_heir_pay_together() {
     let file = directory.path().join("order.csv");
     for (lines, expected) in [("B,A,1\nC,A,2\n", 0), ("C,A,3\nB,A,1000\n", 1), ("C,B,1\nA,B,1\n", 2)] {
         std::fs::write(&file, format!("from,to,amount\n{lines}")).unwrap();
-        let (status, output) = bank.json(&["run", file.to_str().unwrap(), "--together", "--deadline", "50s"]).await;
+        let (status, output) =
+            bank.json(&["run", file.to_str().unwrap(), "--together", "--no-reference", "--deadline", "50s"]).await;
         assert_eq!(status, expected, "{lines}: {output}");
     }
     assert_eq!(outcomes(["C", "B"]).await, ["approved"; 2]);

@@ -145,10 +145,10 @@ async fn l17_an_account_is_filled_once_even_if_nothing_was_lacking() {
     };
     let plans = "from,to,amount\\nA,ann@B,100\\nA,bob@B,90\\n";
     assert_eq!(run(plans, "--fill-to --reference plan-1").await, [0, 20]);
-    assert_eq!(run("eve@B,bob@B C 15\\nann@B,eve@B C 500", "--up-to").await, [15, 110]);
+    assert_eq!(run("eve@B,bob@B C 15\\nann@B,eve@B C 500", "--up-to --no-reference").await, [15, 110]);
     assert_eq!(run(plans, "--fill-to --reference plan-1").await, [0, 20], "the month is not refilled twice");
-    assert_eq!(run("A ann@B\\n(A, eve@B)", "--fill-to 7 --window 8").await, [7, 7]);
-    assert_eq!(run("from,to\\n\"ann@B,eve@B\",C\\nbob@B,C\\n", "--all").await, [14, 75]);
+    assert_eq!(run("A ann@B\\n(A, eve@B)", "--fill-to 7 --window 8 --no-reference").await, [7, 7]);
+    assert_eq!(run("from,to\\n\"ann@B,eve@B\",C\\nbob@B,C\\n", "--all --no-reference").await, [14, 75]);
     assert_eq!(
         bank.shell("echo A B 5 | paxbank run - --all").await.status.code(),
         Some(2),
@@ -292,13 +292,13 @@ async fn a_line_that_was_changed_after_its_payment_names_its_reference() {
     for (payee, total) in [("ann@A", 50), ("ann@A", 150), ("bob@B", 50), ("eve@B", 150)] {
         let (status, printed) = run(&format!("A {payee} {total}"), "--fill-to").await;
         let expected = format!("not sent: A has used the reference may {payee} to fill {payee} to 100, with the id");
-        assert!(status == 3 && printed.contains(&expected), "{printed}");
+        assert!(status == 1 && printed.contains(&expected), "{printed}");
     }
     let (status, printed) = run("ann@A,A C 20", "--up-to").await;
-    assert!(status == 3 && printed.contains("ann@A has used the reference may C to pay 30 to C"), "{printed}");
+    assert!(status == 1 && printed.contains("the reference may C was paid as 30,"), "{printed}");
     // The totals stay the same when the bank gets a unit.
     ends(&bank, 0, "unit EUR --yes").await;
     let (status, printed) = run("A ann@A 1.00\\nA bob@B 1.00", "--fill-to").await;
-    assert_eq!((status, printed.matches("paid before").count()), (0, 2), "{printed}");
+    assert_eq!((status, printed.matches("paid before").count()), (0, 3), "{printed}");
     assert_eq!([total(&bank, "ann@A").await, total(&bank, "bob@B").await], [70, 100]);
 }

@@ -34,7 +34,7 @@ async fn u8_a_call_costs_a_fraction_of_a_cent_and_doubtful_amounts_are_rejected(
     assert_prints(&bank, "balance kw-a@A", &["can spend 1.125 KWD"]).await;
     // The proof stands below the amount that it settles.
     std::fs::write(&file, "from;to;amount\nC;A;1,000\nC;A;1.000\nC;A;0.5\n").unwrap();
-    let (_, ran) = run_json(&bank, &format!("run {file}")).await;
+    let (_, ran) = run_json(&bank, &format!("run {file} --no-reference")).await;
     let amounts = [0, 1].map(|line| ran["transfers"][line]["amount"].as_u64());
     assert_eq!(amounts, [Some(1_000_000_000), Some(1_000_000)], "{ran}");
     assert_eq!(run_json(&bank, "verify").await.0, 0);

@@ -71,7 +71,8 @@ async fn a_file_gets_the_results_of_sending_its_rows_one_by_one() {
         let [file, history] = ["csv", "jsonl"].map(|ending| bank.store_directory(&format!("{filed}.{ending}")));
         let line = |Row { from, to, amount }| format!("{from},{to},{amount}\n");
         std::fs::write(&file, rows(seed, &filed).into_iter().map(line).collect::<String>()).unwrap();
-        let run = ends(&bank, 1, &format!("run {} --history {}", file.display(), history.display())).await;
+        let run =
+            ends(&bank, 1, &format!("run {} --no-reference --history {}", file.display(), history.display())).await;
         assert_eq!(outcomes(&run), expected, "seed {seed}");
 
         let called = |line| serde_json::from_str::<Value>(line).unwrap()["call"].as_u64().unwrap();
@@ -101,7 +102,7 @@ async fn a_small_debit_does_not_overtake_one_that_waits_for_another_sites_credit
     succeeds(&bank, &format!("open {} --from A", write_file(&bank, "accounts.csv", ["ann@A,10".to_owned()]))).await;
 
     let rows = ["B,ann@A,40", "ann@A,C,50", "ann@A,C,5"].map(str::to_owned);
-    let run = ends(&bank, 1, &format!("run {}", write_file(&bank, "day.csv", rows))).await;
+    let run = ends(&bank, 1, &format!("run {} --no-reference", write_file(&bank, "day.csv", rows))).await;
     assert_eq!(outcomes(&run), ["approved", "approved", "refused"]);
 }
 
@@ -112,7 +113,8 @@ async fn a_later_payer_does_not_pay_in_place_of_one_that_another_site_has_just_c
     succeeds(&bank, &format!("open {accounts} --from A")).await;
 
     let rows = ["from,to,amount"].into_iter().chain(["B,ann@A,40", r#""ann@A,card@A",C,40"#].repeat(5));
-    let run = succeeds(&bank, &format!("run {}", write_file(&bank, "day.csv", rows.map(String::from)))).await;
+    let run =
+        succeeds(&bank, &format!("run {} --no-reference", write_file(&bank, "day.csv", rows.map(String::from)))).await;
     assert_eq!(outcomes(&run), ["approved"; 10]);
     assert_eq!(succeeds(&bank, "balance card@A").await["total"], 500);
 }
@@ -124,7 +126,7 @@ async fn purchases_during_a_run_get_no_row_refused_that_the_row_before_it_has_fu
     let accounts = write_file(&bank, "accounts.csv", customers().map(|customer| format!("{customer},100")));
     succeeds(&bank, &format!("open {accounts} --from A")).await;
     let rows = customers().flat_map(|customer| [format!("B,{customer},100"), format!("{customer},A,100")]);
-    let command = format!("run {}", write_file(&bank, "month.csv", rows));
+    let command = format!("run {} --no-reference", write_file(&bank, "month.csv", rows));
 
     let client = bank.client();
     let purchases = async {
@@ -137,20 +139,20 @@ async fn purchases_during_a_run_get_no_row_refused_that_the_row_before_it_has_fu
 }
 
 #[tokio::test]
-async fn a_credit_does_not_overtake_a_debit_that_is_left_to_the_resumed_run() {
+async fn a_credit_does_not_overtake_a_debit_that_is_left_to_the_next_run() {
     let mut bank = Bank::start(Stores::Redb, 100).await;
     succeeds(&bank, "open ann@A --wait settled").await;
     bank.settled().await;
     let file = write_file(&bank, "day.csv", ["ann@A,C,50", "B,ann@A,60", "ann@A,C,40"].map(String::from));
 
     bank.kill("A").await;
-    let (_, first) = bank.json(&["run", &file, "--deadline", "3s"]).await;
+    let (_, first) = bank.json(&["run", &file, "--no-reference", "--deadline", "3s"]).await;
     assert_eq!(outcomes(&first), ["not_sent"; 3]);
 
     bank.run("A").await;
     bank.all_ready().await;
-    let resumed = ends(&bank, 1, &format!("run {file} --run-id {}", first["run_id"].as_str().unwrap())).await;
-    assert_eq!(outcomes(&resumed), ["refused", "approved", "approved"]);
+    let next = ends(&bank, 1, &format!("run {file} --no-reference")).await;
+    assert_eq!(outcomes(&next), ["refused", "approved", "approved"]);
 }
 
 #[tokio::test]
@@ -170,7 +172,7 @@ async fn rows_that_name_a_site_share_their_writes_and_keep_their_order() {
         let file = write_file(&bank, card, sales);
 
         let before = writes();
-        let run = ends(&bank, 1, &format!("run {file} {flags}")).await;
+        let run = ends(&bank, 1, &format!("run {file} --no-reference {flags}")).await;
         assert_eq!(outcomes(&run)[199..], ["approved", "refused", "approved", "refused"], "{flags}");
         assert!((1..60).contains(&(writes() - before)), "{flags}: {} writes", writes() - before);
     }

@@ -141,20 +141,20 @@ async fn an_order_is_charged_to_two_cards_or_to_none() {
     let file = directory.path().join("order.csv");
     let run = async |bank: &Bank, lines: &str| {
         std::fs::write(&file, format!("from,to,amount,reference\n{lines}")).unwrap();
-        bank.json(&["run", "--together", file.to_str().unwrap()]).await.1
+        bank.json(&["run", "--together", "--no-reference", file.to_str().unwrap()]).await.1
     };
     for command in ["open x@A", "open y@A"] {
         succeeds(&bank, command).await;
     }
     let none = run(&bank, "A,B,60,\nx@A,B,1,\n").await;
     assert_eq!((&none["approved"], &none["refused"]), (&json!(0), &json!(2)), "{none}");
-    assert_eq!(bank.json(&["run", "--together", file.to_str().unwrap()]).await.0, 1);
+    assert_eq!(bank.json(&["run", "--together", "--no-reference", file.to_str().unwrap()]).await.0, 1);
     assert_eq!(none["transfers"][0]["reason"]["code"], "together", "{none}");
     assert_eq!(spendable(&bank, "A").await, 100);
     // The second payer spends money that it gets from the first.
     succeeds(&bank, "transfer A B 1 --reference R-0").await;
     let mixed = run(&bank, "A,B,1,R-0\nA,x@A,1,R-0b\n").await;
-    assert!(mixed["error"]["message"].as_str().unwrap().contains("the reference R-0"), "{mixed}");
+    assert!(mixed["approved"] == 0 && mixed["transfers"][1]["reason"]["code"] == "conflict", "{mixed}");
     for paid_before in [0, 2] {
         let both = run(&bank, "A,x@A,59,R-1\nx@A,B,54,R-1\n").await;
         assert_eq!((&both["approved"], &both["paid_before"]), (&json!(2), &json!(paid_before)), "{both}");
@@ -165,7 +165,6 @@ async fn an_order_is_charged_to_two_cards_or_to_none() {
     assert_eq!(there["approved"], json!(2), "{there}");
     let mixed = run(&bank, "A,B,1,\nB,C,1,\n").await;
     assert!(mixed["error"]["message"].as_str().unwrap().contains("Nothing was sent"), "{mixed}");
-    assert!(!directory.path().join("order.csv.run-id").exists());
     // A site with enough money needs no other one, even if a payer gets its money from the line above.
     for name in ["B", "C"] {
         bank.kill(name).await;

@@ -158,7 +158,7 @@ async fn r21_a_request_that_cannot_keep_its_metadata_pays_nothing() {
     assert_rejected(&bank, &format!("adjust {hold} 6 --metadata a=1"), "with a charge").await;
 
     let too_long = "x".repeat(256);
-    for (last_row, reason) in [("A,B,2,,x", "needs a reference"), (&format!("A,B,2,R-2,{too_long}"), "257 bytes")] {
+    for (last_row, reason) in [("A,B,2,,x", "has no reference"), (&format!("A,B,2,R-2,{too_long}"), "257 bytes")] {
         let file = write_file(&bank, &format!("from,to,amount,reference,metadata.a\nA,B,1,R-1,x\n{last_row}\n"));
         assert_rejected(&bank, &format!("run {file}"), reason).await;
     }

@@ -136,7 +136,7 @@ async fn a_file_that_is_run_again_does_not_pay_its_references_again() {
     std::fs::write(&file, "Reference;From;To;Amount;Note\nR-1;A;B;5;\"rent; May\"\nR-2;A;C;6;\n;B;C;7;\n").unwrap();
     let file = file.to_str().unwrap();
     for (paid_before, of_c) in [(0, 1_013), (2, 1_020)] {
-        let (status, output) = bank.json(&["run", file]).await;
+        let (status, output) = bank.json(&["run", file, "--no-reference"]).await;
         assert_eq!(
             (status, &output["approved"], &output["paid_before"]),
             (0, &json!(3), &json!(paid_before)),
@@ -154,7 +154,7 @@ async fn a_file_that_is_run_again_does_not_pay_its_references_again() {
     std::fs::write(file, "from,to,amount,reference\nA,B,2,R-1\nA,B,6,R-3\n").unwrap();
     let (status, output) = bank.json(&["run", file]).await;
     let message = output["transfers"][0]["reason"]["message"].as_str().unwrap();
-    assert!(status == 3 && message.starts_with("paid as 5; take 3 back with --for "), "{output}");
+    assert!(status == 1 && message.starts_with("paid as 5; take 3 back with --for "), "{output}");
     assert_eq!(output["transfers"][1]["outcome"], json!("approved"), "{output}");
     let command: Vec<&str> = message.split("paxbank ").nth(1).unwrap().split(' ').collect();
     assert_eq!(bank.json(&command).await.0, 0, "{message}");
@@ -250,6 +250,6 @@ async fn an_invisible_reference_is_rejected_by_every_interface() {
     }
 
     // An empty cell is no reference, and its row is the only one that is paid.
-    succeeds(&bank, &run).await;
+    succeeds(&bank, &format!("{run} --no-reference")).await;
     assert_eq!(succeeds(&bank, "balance A").await["can_spend"], 99);
 }

@@ -211,7 +211,8 @@ async fn r10_a_retry_by_id_has_the_refunds_alone_in_a_batch_and_in_a_run() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("lines.txt");
     std::fs::write(&file, "(ann@A, shop@B, 7)\n").unwrap();
-    let run = ends(&bank, 0, &format!("run {}", file.display())).await;
+    let command = format!("run {} --reference may", file.display());
+    let run = ends(&bank, 0, &command).await;
     let refunds = [("line@A", 4, plain), ("line@A", 10, referred), ("ann@A", 7, id(&run["transfers"][0]))];
     for (payer, amount, id) in refunds {
         ends(&bank, 0, &format!("transfer shop@B {payer} {amount} --for {id}")).await;
@@ -229,7 +230,7 @@ async fn r10_a_retry_by_id_has_the_refunds_alone_in_a_batch_and_in_a_run() {
     let order = Order::pay(account("line@A"), account("shop@B"), Amount::new(10)).id(plain);
     let receipt = bank.client().send(&order).await.unwrap();
     assert!(matches!(receipt.outcome, Outcome::Approved(_)) && receipt.refunded == Some(Amount::new(4)), "{receipt:?}");
-    let rerun = ends(&bank, 0, &format!("run {} --run-id {}", file.display(), run["run_id"].as_str().unwrap())).await;
+    let rerun = ends(&bank, 0, &command).await;
     assert_eq!(rerun["transfers"][0]["refunded"], 7, "{rerun}");
 }
 

@@ -28,19 +28,19 @@ async fn commands_take_amounts_in_the_unit_and_json_keeps_whole_numbers() {
     assert!(shown.contains("113.00 EUR"), "{shown}");
     let file = bank.store_directory("A").join("wages.csv");
     std::fs::write(&file, "from;to;amount\nA;B;1,25\nA;C;2,00 EUR\n").unwrap();
-    let (status, ran) = bank.json(&["run", file.to_str().unwrap()]).await;
+    let (status, ran) = bank.json(&["run", file.to_str().unwrap(), "--no-reference"]).await;
     assert_eq!((status, &ran["approved"], &ran["transfers"][0]["amount"]), (0, &json!(2), &json!(125)), "{ran}");
     assert_eq!(ran["transfers"][0]["amount_in_unit"], "1.25");
 
     // A spreadsheet saves 50.00 and 12.50 without their zeros.
     std::fs::write(&file, "from,to,amount\nB,C,50\nB,A,12.5\n").unwrap();
-    let (status, ran) = bank.json(&["run", file.to_str().unwrap()]).await;
+    let (status, ran) = bank.json(&["run", file.to_str().unwrap(), "--no-reference"]).await;
     assert_eq!(
         (status, &ran["transfers"][0]["amount"], &ran["transfers"][1]["amount"]),
         (0, &json!(5_000), &json!(1_250))
     );
     std::fs::write(&file, "from,to,amount\nB,C,5\nB,A,12\n").unwrap();
-    let (status, unclear) = bank.json(&["run", file.to_str().unwrap()]).await;
+    let (status, unclear) = bank.json(&["run", file.to_str().unwrap(), "--no-reference"]).await;
     assert!(status == 2 && unclear.to_string().contains("line 2: \\\"5\\\" could mean 5.00 or 0.05"), "{unclear}");
     std::fs::write(&file, "alice@A,50\nbob@A,12.5\n").unwrap();
     let (_, genesis) = bank.json(&["genesis", file.to_str().unwrap(), "--nodes", "A", "--unit", "EUR"]).await;
@@ -218,7 +218,8 @@ async fn u3_points_stay_points_in_commands_files_http_and_a_restored_bank() {
     assert_prints(&bank, "supply 1000 --at pts-shop@A", &["There are 1000 PTS in all"]).await;
     let file = bank.store_directory("A").join("mixed.csv");
     std::fs::write(&file, "from,to,amount\nA,B,12.50\npts-shop@A,pts-bob@B,20\n").unwrap();
-    assert_prints(&bank, &format!("run {}", file.display()), &["A→B 12.50 EUR", "pts-bob@B 20 PTS"]).await;
+    assert_prints(&bank, &format!("run {} --no-reference", file.display()), &["A→B 12.50 EUR", "pts-bob@B 20 PTS"])
+        .await;
     assert_http_names_the_unit(&bank).await;
 
     bank.kill("B").await;

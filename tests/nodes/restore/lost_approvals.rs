@@ -159,7 +159,7 @@ async fn r19_a_lost_id_is_unknown_until_its_row_is_repeated_with_its_time() {
 }
 
 #[tokio::test]
-async fn lines_that_a_resumed_run_has_paid_again_are_not_replayed() {
+async fn lines_that_a_continued_run_has_paid_again_are_not_replayed() {
     let mut bank = Bank::start(Stores::Redb, 1_000).await;
     let [wages, order] = ["wages.txt", "order.txt"].map(|name| path(&bank, name));
     std::fs::write(&wages, "(C, A, 1)\n(C, A, 1)\n").unwrap();
@@ -167,19 +167,25 @@ async fn lines_that_a_resumed_run_has_paid_again_are_not_replayed() {
     succeeds(&bank, "upgrade").await;
     cut_off(&bank).await;
 
-    let mut resumed = Vec::new();
-    for command in [format!("run {wages}"), format!("run {order} --together")] {
-        let ran = succeeds(&bank, &command).await;
-        resumed.push(format!("{command} --run-id {}", ran["run_id"].as_str().unwrap()));
+    let commands = [format!("run {wages} --reference wages"), format!("run {order} --together --reference order")];
+    for command in &commands {
+        succeeds(&bank, command).await;
     }
-    succeeds(&bank, "transfer C A 1").await;
+    let lost = succeeds(&bank, "transfer C A 1").await;
     replace_store(&mut bank).await;
-    for command in &resumed {
+    for command in &commands {
         succeeds(&bank, command).await;
     }
 
+    // Release 0.17.0 paid a line again under an id that differs only in its time, by whole seconds.
+    let id_of = |answer: &Value| answer["id"].as_str().unwrap().parse::<TransferId>().unwrap();
+    let lost = id_of(&lost);
+    let accepted = id_of(&succeeds(&bank, "transfer C B 5").await);
+    let later_ms = lost.unix_ms() + (accepted.unix_ms() - lost.unix_ms() + 1).next_multiple_of(1_000);
+    succeeds(&bank, &format!("transfer C A 1 --id {}", TransferId::from_parts(later_ms, lost.into()))).await;
+
     run_list_twice(&bank, &list(&bank).await).await;
-    assert_eq!(balances(&bank, "total", NAMES).await, [1_013, 1_020, 967]);
+    assert_eq!(balances(&bank, "total", NAMES).await, [1_013, 1_025, 962]);
 }
 
 #[tokio::test]
@@ -189,13 +195,11 @@ async fn a_run_at_another_site_skips_the_ids_that_a_new_store_of_the_home_reject
     bank.settled().await;
     replace_store(&mut bank).await;
 
-    // A line has an id for each second since its run began, which was in 2016.
     for (name, flags) in [("lines", ""), ("group", " --together")] {
         let file = path(&bank, &format!("{name}.csv"));
         std::fs::write(&file, format!("from,to,amount,reference\nann@C,A,3,{name}-1\nann@C,A,4,{name}-2\n")).unwrap();
-        let run_id = TransferId::from_parts(1_470_000_000_000, flags.len() as u128);
         for _ in 0..2 {
-            succeeds(&bank, &format!("run {file} --at B --run-id {run_id}{flags}")).await;
+            succeeds(&bank, &format!("run {file} --at B{flags}")).await;
         }
     }
     assert_eq!(balances(&bank, "total", ["ann@C"]).await, [50 - 1 - 2 * 7]);

@@ -103,7 +103,7 @@ async fn many_pay_together_at_a_site_where_they_never_were() {
             |payer: &String| if at.is_empty() { format!("A,{payer},10,\n") } else { format!("{payer},B,6,{at}\n") };
         let lines: String = payers.iter().map(line).collect();
         std::fs::write(&file, format!("from,to,amount,at\n{lines}")).unwrap();
-        let (status, paid) = run_json(&bank, &format!("run {file} --together")).await;
+        let (status, paid) = run_json(&bank, &format!("run {file} --together --no-reference")).await;
         assert_eq!((status, &paid["approved"]), (0, &json!(12)), "at {at:?}: {paid}");
         assert_eq!(run_json(&bank, "settle").await.0, 0);
     }
@@ -122,7 +122,7 @@ async fn of_two_orders_at_two_sites_that_need_the_same_money_one_is_paid() {
         file
     };
     for round in 0..3 {
-        let runs = [order("B"), order("C")].map(|file| format!("run {file} --together"));
+        let runs = [order("B"), order("C")].map(|file| format!("run {file} --together --no-reference"));
         let (one, other) = join(run_json(&bank, &runs[0]), run_json(&bank, &runs[1])).await;
         assert_eq!(one.0 + other.0, 1, "{round}: one is paid, and the other refused: {one:?} {other:?}");
         assert_eq!(run_json(&bank, "transfer A alice@A 36 --wait settled").await.0, 0);

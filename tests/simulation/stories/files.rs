@@ -1,11 +1,11 @@
 //! `paxbank run` pays each line of a file at most once, and reports it as the chain has it.
 //!
-//! The command's own sender runs random files. Under all faults, an operator interrupts, edits and resumes them, while
+//! The command's own sender runs random files. Under all faults, an operator interrupts, edits and repeats them, while
 //! tills use the same accounts and make the sites forget the ids of the run.
 
-mod forgotten;
+mod clerk;
 mod offline;
-mod resuming_clerk;
+mod repeats;
 mod scene;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,12 +43,12 @@ const COUNTED: [&str; 10] = [
     "refused",
     "unknown",
     "not_sent",
-    "lines paid under a later id",
+    "lines paid without a reference",
     "lines paid by a process that did not hear it",
     "lines paid together",
     "lost stores",
     "edited files",
-    "conflicts",
+    "lines held back",
 ];
 
 #[derive(Clone, Debug)]
@@ -59,14 +59,7 @@ struct Line {
     has_reference: bool,
 }
 
-impl Line {
-    /// Returns true if only their order in a file decides which of two lines gets which ids.
-    fn shares_ids_with(&self, other: &Self) -> bool {
-        (self.from[0], self.to, self.amount) == (other.from[0], other.to, other.amount)
-    }
-}
-
-/// A file, with the output of each process that has run it.
+/// A file, with the output of each process that has run it. Its name is that of its run.
 #[derive(Debug, Default)]
 struct File {
     name: String,
@@ -75,8 +68,6 @@ struct File {
     /// The positions in `lines` of the present rows, if the file was edited.
     edited_rows: Option<Vec<usize>>,
     flags: Vec<String>,
-    /// The id that the operator has chosen for the first process.
-    chosen_id: Option<TransferId>,
     outputs: Vec<RunOutput>,
     /// The rows that the file had for each output.
     versions: Vec<Vec<usize>>,
@@ -95,16 +86,19 @@ impl Dice {
     fn file(&mut self, name: String, length: u64, homes: &[NodeId]) -> File {
         let most = self.pick(&[30, OPENING, OPENING, OPENING]);
         let with_references = self.pick(&[0, 0, 1, 3]);
+        let is_up_to = self.one_in(5);
         let line = |_| {
             let payer = self.customer(homes);
             let from =
                 if self.one_in(6) { ["x", "y"].map(|name| account(name, payer.home())).into() } else { vec![payer] };
             let payee = self.customer(&sites());
             let to = if from.contains(&payee) { account("shop", payee.home()) } else { payee };
-            Line { from, to, amount: 1 + self.below(most), has_reference: self.below(3) < with_references }
+            // The name of a run cannot number these lines.
+            let has_reference = is_up_to || from.len() > 1 || self.below(3) < with_references;
+            Line { from, to, amount: 1 + self.below(most), has_reference }
         };
         let lines = (0..length).map(line).collect();
-        File { name, lines, flags: Vec::from_iter(self.one_in(5).then(|| "--up-to".to_owned())), ..File::default() }
+        File { name, lines, flags: Vec::from_iter(is_up_to.then(|| "--up-to".to_owned())), ..File::default() }
     }
 
     /// Returns a file with any of the flags that change how it is sent.
@@ -119,6 +113,7 @@ impl Dice {
         };
         let mut file = if flags == "--together" { self.file(name, 3, &[site]) } else { self.file(name, 20, &sites()) };
         file.flags.extend(flags.split_whitespace().map(str::to_owned));
+        file.flags.extend(self.one_in(4).then(|| "--no-reference".to_owned()));
         file
     }
 
@@ -130,8 +125,8 @@ impl Dice {
         let edit = self.pick(&["delete", "move", "copy", "copy", "insert"]);
         line.amount += u64::from(edit == "insert");
 
-        // Only its number among equal rows identifies a row without a reference, so that number must not change.
-        if !line.has_reference || file.lines.iter().any(|other| !other.has_reference && other.shares_ids_with(&line)) {
+        // The clerk edits the other rows.
+        if !line.has_reference {
             return;
         }
         match edit {
@@ -160,10 +155,9 @@ impl File {
         processes.filter_map(|(output, rows)| output.lines.get(rows.iter().position(|row| *row == position)?)).collect()
     }
 
-    /// Returns true if an edit may have given a line the ids of another one.
-    fn may_have_moved_ids(&self, line: &Line) -> bool {
-        let equal_lines = self.lines.iter().filter(|other| other.shares_ids_with(line)).count();
-        self.edited_rows.is_some() && line.has_reference && equal_lines > 1
+    /// Returns true if another process would pay the lines again.
+    fn is_spent(&self) -> bool {
+        self.has_flag("--no-reference") && !self.outputs.is_empty()
     }
 
     fn has_flag(&self, flag: &str) -> bool {
@@ -187,12 +181,11 @@ impl File {
         text
     }
 
-    /// Runs a new process, which resumes the run if an earlier one has begun it.
+    /// Runs a new process, which continues the run if an earlier one has begun it.
     async fn run(&mut self, dice: &mut Dice, deadline: &str, interruption: impl Future) {
         let mut flags = self.flags.clone();
         flags.push(format!("--deadline={deadline}"));
-        let run_id = self.outputs.first().map(|first| first.run_id).or(self.chosen_id);
-        flags.extend(run_id.map(|run_id| format!("--run-id={run_id}")));
+        flags.extend((!self.has_flag("--no-reference")).then(|| format!("--reference={}", self.name)));
         let connect = |options| Client::new(addresses(), options).unwrap().with_entropy(dice.0.split());
 
         match Box::pin(run_file(&self.text(), &flags, connect, interruption)).await {
@@ -206,13 +199,18 @@ impl File {
 
     fn is_decided(&self) -> bool {
         let is_decided =
-            |line: &Value| line["outcome"] == "approved" || line["outcome"] == "refused" || is_conflict(line);
+            |line: &Value| line["outcome"] == "approved" || line["outcome"] == "refused" || follows_failure(line);
         self.outputs.last().is_some_and(|output| output.lines.iter().all(is_decided))
     }
 }
 
 fn is_conflict(result: &Value) -> bool {
     result["reason"]["code"] == "conflict"
+}
+
+/// Returns true if a row was held back, because an earlier row of its series was refused or is a conflict.
+fn follows_failure(result: &Value) -> bool {
+    result["reason"]["message"].as_str().is_some_and(|message| message.ends_with("payee has failed."))
 }
 
 /// The amount that each id has paid, by the note of its line.
@@ -234,7 +232,7 @@ fn read_payments(chain: &Chain) -> Payments {
     payments
 }
 
-/// Compares all results of a file with the chain. Its last process has run without faults.
+/// Compares all results of a file with the chain. The last process of a named run has run without faults.
 fn check(file: &File, payments: &Payments, lost_stores: &BTreeSet<NodeId>, counts: &mut Counts) {
     let mut paid_lines = 0;
     for (position, line) in file.lines.iter().enumerate() {
@@ -251,28 +249,29 @@ fn check(file: &File, payments: &Payments, lost_stores: &BTreeSet<NodeId>, count
         for (process, result) in results.iter().enumerate() {
             let id: TransferId = result["paid_before"].as_str().or(result["id"].as_str()).unwrap().parse().unwrap();
             let outcome = COUNTED.into_iter().find(|outcome| result["outcome"] == *outcome).unwrap();
-            let is_last = process + 1 == results.len() && file.rows().contains(&position);
+            let is_last = process + 1 == results.len() && file.rows().contains(&position) && !file.is_spent();
             let is_at_lost_store = lost_stores.iter().any(|site| result["origin"] == site.as_str());
             let is_true = match outcome {
                 // A lost store takes its unsettled approvals with it (R16).
                 "approved" if is_at_lost_store && result["height"].is_null() && !is_last => true,
                 "approved" => paid == [(id, result["amount"].as_u64().unwrap())],
-                // A line that has taken the id of another one conflicts with its approval, or gets its refusal (R15).
-                _ if file.may_have_moved_ids(line) && (is_conflict(result) || outcome == "refused") => true,
-                // A later process decides a forgotten refusal again, under another id.
-                "refused" => paid.iter().all(|(paid_id, _)| *paid_id > id && !is_last),
+                // A later process sends a refused line again, under another id.
+                "refused" => paid.iter().all(|(paid_id, _)| *paid_id != id && !is_last && !file.is_spent()),
+                "not_sent" if file.is_spent() => paid.is_empty(),
+                // Only a lost store can leave a gap in a series.
+                "not_sent" if is_last => follows_failure(result) && (paid.is_empty() || !lost_stores.is_empty()),
                 _ => !is_last,
             };
             assert!(is_true, "result {process} is not true or not final: {}", story());
             counts.add(outcome);
-            counts.add_many("conflicts", is_conflict(result).into());
+            counts.add_many("lines held back", follows_failure(result).into());
         }
 
         if let [(id, _)] = paid[..] {
             let is_told = |result: &&&Value| result["id"] == id.to_string() && result["outcome"] != "not_sent";
             let is_unheard = results.iter().find(is_told).is_some_and(|first| first["outcome"] == "unknown");
             counts.add_many("lines paid by a process that did not hear it", is_unheard.into());
-            counts.add_many("lines paid under a later id", (id.unix_ms() > file.outputs[0].run_id.unix_ms()).into());
+            counts.add_many("lines paid without a reference", (file.is_spent() && !line.has_reference).into());
             paid_lines += 1;
         }
     }
@@ -297,7 +296,7 @@ fn edit_sometimes(file: &mut File, dice: &mut Dice) {
 async fn operate(mut dice: Dice, context: Rc<ClientContext>, name: &str) -> Vec<File> {
     let mut files: Vec<File> = Vec::new();
     while !context.is_stopped.get() {
-        if files.last().is_none_or(|file| file.is_decided() && !dice.one_in(3)) {
+        if files.last().is_none_or(|file| file.is_spent() || file.is_decided() && !dice.one_in(3)) {
             files.push(dice.file_with_flags(format!("{name} {}", files.len())));
         }
 
@@ -335,7 +334,7 @@ async fn start_bank(plan: &Plan, seed: u64) -> (World, Rc<ClientContext>) {
 }
 
 /// Returns the statistics of a run, and the hash of its events.
-async fn resume_under_faults(seed: u64) -> (Counts, u64) {
+async fn repeat_under_faults(seed: u64) -> (Counts, u64) {
     let mut plan = plan_with_losses(seed);
     plan.limits.ids_remembered_max = [20, 40, 80][usize::try_from(seed % 3).unwrap()];
     let (mut world, context) = start_bank(&plan, seed).await;
@@ -343,7 +342,7 @@ async fn resume_under_faults(seed: u64) -> (Counts, u64) {
 
     let checked = async {
         let mut dice = Dice(world.entropy.split());
-        let mut files = vec![resume_while_lines_wait(&mut world, &mut dice).await];
+        let mut files = vec![repeat_while_lines_wait(&mut world, &mut dice).await];
 
         let operators =
             ["wages", "invoices"].map(|name| spawn_local(operate(Dice(dice.0.split()), context.clone(), name)));
@@ -356,7 +355,7 @@ async fn resume_under_faults(seed: u64) -> (Counts, u64) {
         for operator in operators {
             files.extend(operator.await.unwrap());
         }
-        for file in &mut files {
+        for file in files.iter_mut().filter(|file| !file.is_spent()) {
             edit_sometimes(file, &mut dice);
             file.run(&mut dice, "30s", pending::<()>()).await;
         }
@@ -375,12 +374,12 @@ async fn resume_under_faults(seed: u64) -> (Counts, u64) {
     (counts, world.record.borrow().trace())
 }
 
-/// Resumes a file whose lines still wait for money at an offline home, which has meanwhile forgotten a greater id.
+/// Repeats a file whose lines still wait for money at an offline home, which has meanwhile forgotten a greater id.
 /// Random faults rarely last long enough for that.
-async fn resume_while_lines_wait(world: &mut World, dice: &mut Dice) -> File {
+async fn repeat_while_lines_wait(world: &mut World, dice: &mut Dice) -> File {
     let home = dice.pick(&sites());
     let [payer, shop] = ["x", "shop"].map(|name| account(name, home));
-    let line = |amount| Line { from: vec![payer], to: shop, amount, has_reference: false };
+    let line = |amount| Line { from: vec![payer], to: shop, amount, has_reference: true };
     let lines = vec![line(OPENING)];
     let mut file = File { name: "waiting".into(), lines, flags: vec!["--window=16".into()], ..File::default() };
     file.run(dice, "1s", pending::<()>()).await;
@@ -392,12 +391,10 @@ async fn resume_while_lines_wait(world: &mut World, dice: &mut Dice) -> File {
     world.set(Set::Cut(others.flat_map(|site| [(home, site), (site, home)]).collect())).await;
     file.run(dice, "1s", pending::<()>()).await;
 
-    // A home forgets cancelled ids like any others, also while it is offline. These lie between the first and the second
-    // ids of the lines.
+    // A home forgets cancelled ids like any others, also while it is offline.
     let bank = client(world);
     for _ in 0..100 {
-        let id = TransferId::from_parts(file.outputs[0].run_id.unix_ms() + 1, dice.0.wide());
-        bank.cancel(id, payer, Duration::from_millis(500)).await.unwrap();
+        bank.cancel(bank.new_id(), payer, Duration::from_millis(500)).await.unwrap();
     }
     file.run(dice, "1s", pending::<()>()).await;
 
@@ -425,6 +422,7 @@ async fn run_undisturbed(seed: u64) -> Counts {
     let machine = machine(context, world.entropy.split());
     let mut dice = Dice(world.entropy.split());
     let mut file = dice.file("sales".into(), 80, &sites());
+    file.flags.push("--no-reference".into());
     // A list that has enough does not wait for a credit from another site, so no single database predicts its split.
     for line in &mut file.lines {
         line.from.truncate(1);
@@ -445,10 +443,10 @@ async fn run_undisturbed(seed: u64) -> Counts {
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "slow; tests/all.sh runs all tests")]
-fn a_resumed_file_pays_no_line_twice_and_reports_each_as_the_chain_has_it() {
+fn a_repeated_file_pays_no_line_twice_and_reports_each_as_the_chain_has_it() {
     let seeds = Seeds::choose(100).divided_by(5);
     let mut counts = Counts::default();
-    crate::campaign("a_resumed_file", seeds, |seed| simulate(resume_under_faults(seed)).0, |run| counts.merge(&run));
+    crate::campaign("a_repeated_file", seeds, |seed| simulate(repeat_under_faults(seed)).0, |run| counts.merge(&run));
 
     println!("{} runs: {counts:#?}", seeds.count());
     for what in COUNTED {
@@ -471,5 +469,5 @@ fn an_undisturbed_file_has_the_results_of_sending_its_lines_one_at_a_time() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "slow; tests/all.sh runs all tests")]
 fn a_seed_gives_the_same_trace_with_files() {
-    assert_eq!(simulate(resume_under_faults(1)).1, simulate(resume_under_faults(1)).1);
+    assert_eq!(simulate(repeat_under_faults(1)).1, simulate(repeat_under_faults(1)).1);
 }

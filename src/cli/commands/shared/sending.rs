@@ -102,10 +102,6 @@ pub(in crate::cli::commands) fn parse_amount(text: &str) -> Result<TypedAmount, 
 }
 
 impl TypedAmount {
-    pub(in crate::cli::commands) fn text(&self) -> &str {
-        &self.0
-    }
-
     /// Converts the text to an amount in the unit of an account, or in the bank's own. Nothing is sent before the unit
     /// is known.
     pub(in crate::cli::commands) async fn read<T>(

@@ -18,6 +18,9 @@ async fn the_mark_of_a_column_or_of_the_flag_holds_for_every_row() {
         ("7.125 25.0", "--unit JPY", Err("line 2")),
         ("12.500 7.250", "--unit EUR", Err("--decimal-mark")),
         ("25 12,500", "--unit USD", Err("line 3: \"12,500\" could mean 12500.00 or 12.50")),
+        ("$950 $1,250", "--unit USD", Ok("950.00 1250.00")),
+        ("$9,50 $1,250", "--unit USD", Ok("9.50 1.25")),
+        ("€950 €1,250", "--unit EUR", Err("--decimal-mark")),
         ("500.000", "--unit JPY", Err("--decimal-mark")),
         ("1,000 2,500", "--unit JPY", Ok("1000 2500")),
         ("12.500 7.250", "--unit EUR --decimal-mark comma", Ok("12500.00 7250.00")),
@@ -54,7 +57,6 @@ async fn assert_a_dry_run_shows_the_file(bank: &Bank) {
         assert!(String::from_utf8_lossy(&output.stdout).contains(expected), "{output:?}");
     }
     assert_eq!(with_file(bank, "run --dry-run", "A,x@Z,1.00").await.0, 2, "it checks what a run checks");
-    assert!(!bank.store_directory("A").join("table.csv.run-id").exists());
 }
 
 #[tokio::test]
@@ -76,7 +78,8 @@ async fn three_decimals_are_not_paid_and_thousands_are_reported() {
     for command in [
         "paxbank transfer A B '$1,250'",
         "echo 'A B $1,250' | paxbank shell",
-        "printf 'A B\\nA C' | paxbank run - --fill-to '$1,250'",
+        "printf 'A B\\nA C' | paxbank run - --fill-to '$1,250' --no-reference",
+        r#"printf 'from,to,amount\nA,B,"$1,250"\nA,C,$950' | paxbank run - --reference may"#,
         "echo 'x@A;$1,250' | paxbank open - --from A --decimal-mark point",
     ] {
         let output = bank.shell(command).await;

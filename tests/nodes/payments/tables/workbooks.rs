@@ -11,14 +11,12 @@
 //! paxbank open plans.xlsx --from A         # the account 7 has only a refill, and is shown as plan-7
 //! ```
 
-mod advice;
 mod homes;
 mod metadata;
+mod named_runs;
 mod prefixes;
 mod questions;
 mod random;
-mod repeating;
-mod resuming;
 mod separators;
 mod spellings;
 mod text_encodings;

@@ -158,7 +158,7 @@ impl<'a> Customers<'a> {
                     format!("from,to,amount,at\n{site},{new},{amount},{site}\n{new},{card},{},{site}\n", amount - 1);
                 std::fs::write(&file, rows).unwrap();
                 self.ask(format!("open {new} --wait local")).await?;
-                self.ask(format!("run {file} --together")).await
+                self.ask(format!("run {file} --together --no-reference")).await
             }
             // The site lacks this money, so another one moves it there.
             Kind::Move => {

@@ -20,7 +20,8 @@ async fn run_while_offline(scene: &mut Scene) -> Vec<Value> {
 fn pay_wages_after_an_outage() {
     let [x, y, _] = accounts();
     for flags in ["", "--up-to", "--alone"] {
-        play(vec![funding(x), sale(&[x], 1), sale(&[x], OPENING + 50), sale(&[y], 1)], flags, async |scene| {
+        let large = Line { has_reference: true, ..sale(&[x], OPENING + 50) };
+        play(vec![funding(x), sale(&[x], 1), large, sale(&[y], 1)], flags, async |scene| {
             assert_eq!(run_while_offline(scene).await, ["approved", "approved", "not_sent", "approved"], "{flags}");
             assert_eq!(scene.run().await, ["approved"; 4], "{flags}");
             scene.check();
@@ -29,7 +30,7 @@ fn pay_wages_after_an_outage() {
 }
 
 #[test]
-fn a_line_that_needs_the_credit_of_an_offline_site_is_paid_by_the_resumed_run() {
+fn a_line_that_needs_the_credit_of_an_offline_site_is_paid_by_the_next_run() {
     scripted("a_line_that_needs_the_credit", pay_wages_after_an_outage);
 }
 
@@ -47,13 +48,9 @@ fn a_line_is_sent_if_its_site_has_made_the_credit_or_can_fetch_other_money() {
 }
 
 #[test]
-fn a_stored_refusal_stays_and_a_payer_without_a_credit_is_refused_while_a_site_is_offline() {
+fn a_payer_without_a_credit_is_refused_while_a_site_is_offline() {
     let [x, y, _] = accounts();
-    play(vec![sale(&[x], OPENING + 50)], "", async |scene| {
-        assert_eq!(scene.run().await, ["refused"]);
-
-        scene.file.lines.extend([funding(x), sale(&[y], OPENING + 50)]);
-        scene.file.edited_rows = Some(vec![1, 0, 2]);
-        assert_eq!(run_while_offline(scene).await, ["approved", "refused", "refused"]);
+    play(vec![funding(x), sale(&[y], OPENING + 50)], "", async |scene| {
+        assert_eq!(run_while_offline(scene).await, ["approved", "refused"]);
     });
 }

@@ -6,14 +6,12 @@
 
 use clap::Args;
 
-use super::corrected::total_note;
-use super::kept_flags::RepeatFlags;
-use crate::cli::commands::shared::long_reference::fit_reference;
+use super::conflicts::total_note;
+use super::series::named_reference;
 use crate::cli::commands::shared::sending::{TypedAmount, parse_amount};
 use crate::client::{CheckedLeg, OneLeg, Transfer};
 use crate::input::table::TableOptions;
 use crate::input::triplets::{Triplet, TripletLine};
-use crate::ledger::details::check_visible;
 use crate::ledger::{Details, Manner, Price};
 use crate::types::{AccountId, Amount, NodeId, Unit};
 
@@ -36,10 +34,16 @@ pub(super) struct LineFlags {
     /// Approve each line locally at that site, even with a reference, and do not wait for unreachable sites.
     #[arg(long, conflicts_with = "history")]
     alone: bool,
-    /// Give each line that has no reference this text, a space and the payee as its reference, so that running the file
-    /// again with this text pays nothing twice. A reference of more than 64 bytes is shortened with a hash.
-    #[arg(long, value_name = "TEXT", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    /// Name the run. Each row without a reference gets "NAME PAYEE", so a retry with the same name pays nothing twice.
+    /// Each new set of payments needs a new name.
+    #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     reference: Option<String>,
+    /// Send the rows that have no reference as they are, so that each run pays them again.
+    #[arg(long, conflicts_with = "reference")]
+    no_reference: bool,
+    /// True if the client is a till.
+    #[arg(skip)]
+    is_till: bool,
 }
 
 impl LineFlags {
@@ -52,6 +56,7 @@ impl LineFlags {
     pub(super) fn decide_at(&mut self, site: NodeId) {
         self.at.get_or_insert(site);
         self.alone |= self.fill_to.is_none();
+        self.is_till = true;
     }
 
     /// Returns true if no flag is given.
@@ -59,31 +64,19 @@ impl LineFlags {
         self.are_ordinary() && self.at.is_none() && self.reference.is_none()
     }
 
-    /// Returns the flags in the form that a run id remembers, which must therefore never change.
-    pub(super) fn texts(&self) -> Vec<String> {
-        let Self { up_to, fill_to, all, at, alone, reference } = self;
-        // `100` and `100.00` are the same total.
-        let total_text = |total: &TypedAmount| match total.in_unit_quietly(Unit::current()) {
-            Ok(amount) => amount.units().to_string(),
-            Err(_) => total.text().to_owned(),
-        };
-        let texts = [
-            up_to.then(|| "up-to".to_owned()),
-            fill_to.as_ref().map(|total| format!("fill-to {}", total.as_ref().map(total_text).unwrap_or_default())),
-            all.then(|| "all".to_owned()),
-            at.map(|site| format!("at {site}")),
-            alone.then(|| "alone".to_owned()),
-            reference.as_ref().map(|text| format!("reference {text}")),
-        ];
-        texts.into_iter().flatten().collect()
+    /// Returns the name of the run.
+    pub(super) fn name(&self) -> Option<&str> {
+        self.reference.as_deref()
     }
 
-    pub(super) fn for_repeats(&self) -> RepeatFlags {
-        RepeatFlags { reference: self.reference.clone(), at: self.at, alone: self.alone }
+    /// Returns true if the user has decided what becomes of rows without references.
+    pub(super) fn covers_unreferenced(&self) -> bool {
+        self.reference.is_some() || self.no_reference
     }
 
-    pub(super) fn is_alone(&self) -> bool {
-        self.alone
+    /// Returns true with `--alone`, and at a till.
+    pub(super) fn is_local(&self) -> bool {
+        self.alone || self.is_till
     }
 
     pub(super) fn price(&self) -> Price {
@@ -116,11 +109,9 @@ impl LineFlags {
             _ => {}
         }
 
-        // A line without a reference gets that of `--reference`.
-        if let (Some(text), Ok(details @ Details { reference: None, .. })) = (&self.reference, &mut line.details) {
-            let reference =
-                check_visible(text).and_then(|()| Details::new(&fit_reference(&format!("{text} {to}")), "", None));
-            details.reference = reference.map_err(|error| format!("--reference: {error}"))?.reference;
+        // A line without a reference gets that of the first row of its series. `TransferLines` adds the numbers.
+        if let (Some(name), Ok(details @ Details { reference: None, .. })) = (&self.reference, &mut line.details) {
+            details.reference = named_reference(name, *to, 1).map_err(|error| format!("--reference: {error}"))?;
         }
 
         // A refill with a reference records its total, unless the line has a note of its own.

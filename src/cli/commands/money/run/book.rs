@@ -17,18 +17,17 @@ pub(super) struct CallTimes {
     pub(super) called_ns: u64,
     pub(super) returned_ns: u64,
 }
+
 /// A history file that is being written.
 pub(super) struct HistoryWriter {
     path: PathBuf,
     file: File,
-    /// True if an earlier run may have sent the same transfers. Its calls are not in this file.
-    again: bool,
     /// False after a write has failed.
     is_intact: bool,
 }
 
 impl HistoryWriter {
-    pub(super) fn new(file: &Path, again: bool) -> Result<Self, CommandFailure> {
+    pub(super) fn new(file: &Path) -> Result<Self, CommandFailure> {
         let path = file.to_owned();
         let created = create_private_file(file).map_err(|error| {
             CommandFailure::usage(format!(
@@ -36,15 +35,14 @@ impl HistoryWriter {
                 path.display()
             ))
         })?;
-        Ok(Self { path, file: created, again, is_intact: true })
+        Ok(Self { path, file: created, is_intact: true })
     }
 
     /// Writes a line at once, so that the call is recorded even if this process ends.
     pub(super) fn write(&mut self, transfer: Transfer, end: &End, times: CallTimes) {
         let Transfer(id, from, to, amount) = transfer;
         let CallTimes { called_ns, returned_ns } = times;
-        let asked =
-            HistoryLine { again: self.again, ..HistoryLine::transfer("run", called_ns, id, from, (to, amount)) };
+        let asked = HistoryLine::transfer("run", called_ns, id, from, (to, amount));
         let line = match end {
             End::HeldBack(_) => return,
             End::Approved(approval) => asked.approved(returned_ns, (approval.origin, approval.seq), approval.height),

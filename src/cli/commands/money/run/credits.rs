@@ -1,14 +1,14 @@
 //! Finds the lines that need money which an offline site has approved for an earlier line, but cannot settle.
 //!
-//! Another site would refuse such a line for good, so the line is left to the resumed run.
+//! Another site would refuse such a line for good, so the line is left to the next run.
 
 use std::collections::BTreeMap;
 
 use super::end::End;
 use super::lines::TransferLine;
 use super::slice::Homes;
-use super::stretches::deciding_site;
-use crate::client::Outcome;
+use super::stretches::site_of;
+use crate::client::{Outcome, ReadLevel};
 use crate::ledger::{Approval, PartBalance, Price};
 use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
 
@@ -70,7 +70,7 @@ impl UnsettledCredits {
         let lists = lines.filter(|line| line.triplets().nth(1).is_some() && self.may_fund(line));
         let payer_by_site: BTreeMap<_, _> = lists.map(|line| (site_of(line), line.triplet.from.whole())).collect();
         for (site, payer) in payer_by_site {
-            homes.client.fresh_balance_at(site, payer, homes.within).await;
+            homes.client.balance_at_site(site, payer, ReadLevel::Fresh, homes.within).await;
         }
     }
 
@@ -87,7 +87,9 @@ impl UnsettledCredits {
             if credits.is_empty() {
                 return None;
             }
-            let Some(balance) = client.fresh_balance_at(site, account.whole(), *within).await else { break };
+            let Some(balance) = client.balance_at_site(site, account.whole(), ReadLevel::Fresh, *within).await else {
+                break;
+            };
             credits.retain(|(origin, _)| balance.not_heard.contains(origin));
 
             let reachable = balance.parts.iter().filter(|part| !balance.not_heard.contains(&part.site));
@@ -99,14 +101,10 @@ impl UnsettledCredits {
 
         // A site may have settled its credit before it went offline.
         for (origin, id) in credits {
-            if !client.has_entry_at(site, id, *within).await {
+            if client.approval_at(site, id, *within).await.is_none() {
                 return Some(origin);
             }
         }
         None
     }
-}
-
-fn site_of(line: &TransferLine) -> NodeId {
-    deciding_site(line).unwrap_or(line.triplet.from.home())
 }

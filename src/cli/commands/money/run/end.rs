@@ -1,5 +1,7 @@
 //! The result of a line of `paxbank run`: how it has ended, and how that is printed.
 
+use std::fmt::Display;
+
 use serde_json::Value;
 
 use super::lines::TransferLine;
@@ -10,7 +12,7 @@ use crate::ledger::{Approval, Grounds};
 use crate::output::json::{self, Code, OutcomeCode, ReasonJson};
 use crate::output::render::{request_text_of, transfer_text};
 use crate::types::text::followed_by;
-use crate::types::{AccountId, Amount, NodeId, Unit};
+use crate::types::{AccountId, Amount, NodeId, TransferId, Unit};
 use crate::wire::client::FailureCode;
 
 /// The answer of the client library about a line.
@@ -58,6 +60,12 @@ pub(super) enum HeldBackReason {
     Account(AccountId),
     /// The line needs the money of an earlier one, which this site has approved but not settled.
     Unsettled(NodeId),
+    /// The line would empty its payers, but one of them has funds at this site, which is unreachable.
+    OutOfReach(NodeId),
+    /// An earlier row of its series was refused, or is a conflict.
+    FailedSeries,
+    /// An earlier row of its series may still be paid.
+    UndecidedSeries,
     /// The run ended before the turn of the line.
     Interrupt,
 }
@@ -87,25 +95,19 @@ impl HeldBackReason {
             Self::Unsettled(site) => {
                 format!("it needs the money of an earlier line, which has not arrived from {site}")
             }
+            Self::OutOfReach(site) => format!("its payer has funds at {site}, which is unreachable"),
+            Self::FailedSeries => "an earlier row with the same payer and payee has failed".to_owned(),
+            Self::UndecidedSeries => "an earlier row with the same payer and payee is not decided".to_owned(),
             Self::Interrupt => "the run was interrupted".to_owned(),
         }
     }
 }
 
 impl End {
-    /// Returns the result of a line whose home has forgotten whether it was paid, if that cannot be looked up.
-    pub(super) fn forgotten(why: &str) -> Self {
-        let why = format!("Its site has forgotten whether it was paid, and that cannot be looked up now: {why}");
-        Self::Unknown(UndecidedReason { code: Why::Expired.code(), why, is_home_down: true })
-    }
-
-    /// Returns the result of a line that has no id left that its home would accept.
-    pub(super) fn without_id(home: NodeId) -> Self {
-        let why = format!(
-            "node {home} accepts no new ids yet: it got a new store a few minutes ago, or a clock was wrong; run the file \
-             again later, and correct that node's clock if it is behind"
-        );
-        Self::NotSent(UndecidedReason { code: "clock", why, is_home_down: false })
+    /// Returns the result of a line whose reference was used before, if that payment cannot be compared with the line.
+    pub(super) fn uncompared(why: impl Display) -> Self {
+        let why = format!("its reference was used before, but that payment cannot be compared with it now: {why}");
+        Self::NotSent(UndecidedReason { code: "not_sent", why, is_home_down: false })
     }
 
     /// Converts the answer of the client library about a line.
@@ -173,16 +175,26 @@ impl End {
         matches!(self, Self::Refused(_)) || matches!(self, Self::Decided(receipt) if !receipt.is_approved())
     }
 
-    /// Returns true if this process has not delivered the line to its site.
-    pub(super) fn is_unsent(&self) -> bool {
-        matches!(self, Self::NotSent(_) | Self::HeldBack(_)) && !self.is_conflict()
+    pub(super) fn is_paid(&self) -> bool {
+        matches!(self, Self::Approved(_) | Self::PaidBefore(_) | Self::Decided(_)) && !self.is_refused()
+    }
+
+    /// Returns the id of the earlier payment, if the line was paid before.
+    pub(super) fn earlier_id(&self) -> Option<TransferId> {
+        if let Self::PaidBefore(receipt) | Self::Decided(receipt) = self { receipt.paid_before } else { None }
+    }
+
+    /// Returns true for a refusal, a conflict, and a row that one of those holds back.
+    pub(super) fn has_failed(&self) -> bool {
+        self.is_refused() || self.is_conflict() || matches!(self, Self::HeldBack(HeldBackReason::FailedSeries))
     }
 
     pub(super) fn is_decided(&self) -> bool {
         match self {
             Self::Approved(_) | Self::PaidBefore(..) | Self::Refused(_) | Self::Decided(_) => true,
             Self::NotSent(undecided) => undecided.is_final(),
-            Self::UnderWay | Self::Unknown(_) | Self::HeldBack(_) => false,
+            Self::HeldBack(reason) => *reason == HeldBackReason::FailedSeries,
+            Self::UnderWay | Self::Unknown(_) => false,
         }
     }
 
@@ -253,6 +265,11 @@ pub(super) fn request_text(Triplet { from, to, amount }: Triplet, order: Option<
 
 pub(super) fn has_expired(reply: &Reply) -> bool {
     matches!(reply, Ok(Receipt { outcome: Outcome::Unknown(Unknown { why: Why::Expired, .. }), .. }))
+}
+
+/// Returns true if a site has turned a line away, which it does at once only for the time in its id.
+pub(super) fn is_turned_away(reply: &Reply) -> bool {
+    matches!(reply, Err(ClientError::NotReady(error)) if error.has_code(FailureCode::NotReady))
 }
 
 /// Returns true if a site has not accepted a line that it was to decide at once.

@@ -4,27 +4,24 @@
 //! between the check and the payment.
 
 use std::collections::BTreeMap;
-use std::io::{self, BufReader, BufWriter, Read, Seek as _, Write as _};
+use std::io::{self, BufReader, BufWriter, Read, Seek as _};
 use std::time::Duration;
 
 use tempfile::SpooledTempFile;
 
 use super::balancing::LineFlags;
-use super::equal_rows::{AmbiguousLines, LineLabel, Place};
-use super::ids::{Ids, LineKey, content};
-use super::kept_flags::Referenced;
 use super::metadata::LinesWithMetadata;
-use super::references::{LineReferences, use_of};
+use super::references::check_unique;
 use super::repeats::{LineNumbers, Repeats};
 use super::respelled::RespelledLines;
 use super::rounded::DoubtfulPayment;
+use super::series::{SeriesPlace, named_reference, series_key};
 use crate::cli::{CommandFailure, remark};
 use crate::client::{CheckedLeg, Client, Transfer};
 use crate::input::table::{ColumnUses, RoundNumber, SkippedRows, TableOptions};
 use crate::input::triplets::{Reader, Triplet, TripletError, TripletFault};
 use crate::ledger::voters::NODES_EVER_MAX;
 use crate::ledger::{Details, DetailsError};
-use crate::types::text::printable;
 use crate::types::{AccountId, NodeId, TransferId, nodes_text};
 use crate::wire::client::Referred;
 
@@ -35,15 +32,18 @@ const IN_MEMORY_MAX: usize = 1 << 20;
 pub(super) struct Checked {
     spool: BufWriter<SpooledTempFile>,
     count: u64,
-    /// Counts lines with the same payer, payee and amount. They are numbered, so that each gets ids of its own.
-    repeats: Repeats,
+    /// Counts the rows of each series.
+    series: Repeats,
     /// First line that names each home, and its account. One home more than a bank can have is enough to find an
     /// unknown one.
     homes: BTreeMap<NodeId, (u64, AccountId)>,
     /// First line with details that cannot be recorded, and the reason.
     invalid_details: Option<(u64, DetailsError)>,
-    references: LineReferences,
-    has_order_at_site: bool,
+    has_references: bool,
+    /// The first line that has no reference of its own.
+    first_unreferenced: Option<u64>,
+    /// True if all lines are triplets in parentheses, which no program exports.
+    is_script: bool,
     pub(super) with_metadata: LinesWithMetadata,
     /// The first payments whose references a spreadsheet may have rounded.
     doubtful: Vec<(RoundNumber, Triplet)>,
@@ -61,21 +61,18 @@ pub(super) struct TransferLines {
     count: u64,
     left: u64,
     numbers: LineNumbers,
-    pub(super) ids: Ids,
-    /// True if a line with a reference names a site.
-    pub(super) has_order_at_site: bool,
     flags: LineFlags,
 }
 
-/// A checked line with the key of its ids.
+/// A checked line.
 #[derive(Clone, Debug)]
 pub(super) struct TransferLine {
     /// The position of the line in the input.
     pub(super) number: u64,
-    pub(super) place: Place,
     pub(super) triplet: Triplet,
     pub(super) details: Details,
-    pub(super) key: LineKey,
+    /// `None` unless the line has its reference from the name of the run.
+    pub(super) series: Option<SeriesPlace>,
     /// The payment without its id, if the home chooses the amounts. `triplet` has its first accounts.
     pub(super) balancing: Option<Box<CheckedLeg>>,
 }
@@ -83,6 +80,17 @@ pub(super) struct TransferLine {
 impl TransferLine {
     pub(super) fn has_reference(&self) -> bool {
         self.details.reference.is_some()
+    }
+
+    /// Returns the key of the line's series, if other rows may have to wait for the line.
+    pub(super) fn ordered_series(&self) -> Option<u128> {
+        self.series.filter(|place| place.may_have_siblings).map(|place| place.key)
+    }
+
+    /// Returns the accounts that pay, without their sites.
+    pub(super) fn payers(&self) -> impl Iterator<Item = AccountId> {
+        let others = self.balancing.iter().flat_map(|leg| leg.payers().skip(1));
+        std::iter::once(self.triplet.from).chain(others).map(|payer| payer.whole())
     }
 
     /// Returns the leg of the line under this id.
@@ -111,11 +119,12 @@ impl Checked {
         let mut checked = Self {
             spool,
             count: 0,
-            repeats: Repeats::new(),
+            series: Repeats::new(),
             homes: BTreeMap::new(),
             invalid_details: None,
-            references: LineReferences::default(),
-            has_order_at_site: false,
+            has_references: false,
+            first_unreferenced: None,
+            is_script: true,
             with_metadata: LinesWithMetadata::default(),
             doubtful: Vec::new(),
             respelled: RespelledLines::default(),
@@ -132,16 +141,24 @@ impl Checked {
         let mut reader = Reader::with_options(input, options);
         while let Some(line) = reader.next() {
             let mut line = line.map_err(|error| invalid_line(&error, shown))?;
+            let lacks_reference = matches!(line.details, Ok(Details { reference: None, .. }));
+            if lacks_reference {
+                checked.first_unreferenced.get_or_insert(line.number);
+            }
+            checked.is_script &= line.is_in_parentheses;
+
+            let is_named = lacks_reference && checked.flags.name().is_some();
             let others = checked.flags.complete(&mut line, checked.count == 0);
             let others =
                 others.map_err(|why| CommandFailure::usage(format!("{shown}, line {}: {why}", line.number)))?;
-            checked.respelled.add(&mut line, &others, &checked.flags);
+            checked.respelled.add(&mut line, &others, &checked.flags, is_named);
 
             let details = line.details.unwrap_or_else(|error| {
                 checked.invalid_details.get_or_insert((line.number, error));
                 Details::default()
             });
-            checked.add_line(line.number, &line.triplet, &details, &others).map_err(|error| temp_file_error(&error))?;
+            let spooled = SpooledLine::new(line.number, line.triplet, details, others, is_named);
+            checked.add_line(&spooled).map_err(|error| temp_file_error(&error))?;
             if let Some(number) = reader.doubtful().last().filter(|number| number.line == line.number) {
                 checked.doubtful.push((number.clone(), line.triplet));
             }
@@ -173,91 +190,34 @@ impl Checked {
         Ok(())
     }
 
-    /// Counts a line, and appends it to the temporary file. `number` is its position in the input.
-    fn add_line(&mut self, number: u64, triplet: &Triplet, details: &Details, others: &[AccountId]) -> io::Result<()> {
-        let Triplet { from, to, amount } = triplet;
+    /// Counts a line, and appends it to the temporary file.
+    fn add_line(&mut self, line: &SpooledLine) -> io::Result<()> {
+        let SpooledLine { number, triplet: Triplet { from, to, .. }, details, others, series_key } = line;
         for account in [from, to].into_iter().chain(others) {
             if self.homes.len() <= NODES_EVER_MAX {
-                self.homes.entry(account.home()).or_insert((number, *account));
+                self.homes.entry(account.home()).or_insert((*number, *account));
             }
         }
         self.count += 1;
-        self.has_order_at_site |= details.reference.is_some() && from.is_remote_part();
+        self.has_references |= details.reference.is_some();
+        self.with_metadata.add(*number, *from, details);
 
-        let content = content(triplet);
-        self.repeats.add(content, LineLabel::new(details, others))?;
-        self.references.add(*from, details)?;
-        self.with_metadata.add(number, *from, details);
-
-        // The lines are read up to four times, so their hashes are kept too.
-        self.spool.write_all(&content.to_le_bytes())?;
-        rmp_serde::encode::write(&mut self.spool, &(number, from, to, amount, details, others))
-            .map_err(io::Error::other)
+        if let Some(key) = series_key {
+            self.series.add(*key)?;
+        }
+        line.write(&mut self.spool)
     }
 
-    /// Fails if the chain cannot record the details of all lines. Error messages call the file `shown`.
-    pub(super) fn check_recordable(&mut self, shown: &str) -> Result<(), CommandFailure> {
-        let fault = self.first_invalid_details().map_err(|error| temp_file_error(&error))?;
-        let Some((number, why)) = fault else { return Ok(()) };
-        let line = usize::try_from(number).unwrap_or(usize::MAX);
-        let error = TripletError { line, fault: TripletFault::Form(why) };
-        Err(CommandFailure::usage(format!("{shown}, {error}")))
-    }
+    /// Fails if the chain cannot record the details of a line. Error messages call the file `shown`.
+    fn check_recordable(&self, shown: &str) -> Result<(), CommandFailure> {
+        let Some((number, why)) = &self.invalid_details else { return Ok(()) };
 
-    /// Returns the first line whose details cannot be recorded, or whose reference its payer uses a second time, with
-    /// advice.
-    fn first_invalid_details(&mut self) -> io::Result<Option<(u64, String)>> {
-        if let Some((number, why)) = &self.invalid_details {
-            // Without its references, a file is paid again at each run.
-            let advice = match why {
-                DetailsError::Control("reference") | DetailsError::TooLong { name: "reference", .. } => "",
-                _ => "; to leave it out of the chain, give its column another name, such as comment",
-            };
-            return Ok(Some((*number, format!("{why}{advice}"))));
-        }
-
-        let Some(uses) = self.references.uses.take() else { return Ok(None) };
-        let mut numbers = uses.count()?;
-        if numbers.summary.greatest < 2 {
-            return Ok(None);
-        }
-
-        // A payer uses a reference twice. Read the lines again for the second use, then for the first, to name both.
-        let mut used = None;
-        let second = self.find(|from, details| {
-            let hash = use_of(from, details);
-            let is_second = hash.map(|hash| numbers.next(hash)).transpose()?.is_some_and(|place| place.number == 2);
-            if is_second {
-                used = hash;
-            }
-            Ok(is_second)
-        })?;
-        let first = self.find(|from, details| Ok(use_of(from, details) == used))?;
-        let (Some((second, from, details)), Some((first, ..))) = (second, first) else { return Ok(None) };
-
-        let reference = details.reference.as_deref().map(printable).unwrap_or_default();
-        let why = format!(
-            "{from} already pays the reference {reference} in line {first}, and an account can use a reference only \
-             once. Delete one of the two lines, or give each its own reference."
-        );
-        Ok(Some((second, why)))
-    }
-
-    /// Returns the first line for which `predicate` returns true, with its payer and details.
-    fn find(
-        &mut self,
-        mut predicate: impl FnMut(AccountId, &Details) -> io::Result<bool>,
-    ) -> io::Result<Option<(u64, AccountId, Details)>> {
-        self.spool.flush()?;
-        let mut spool = BufReader::new(self.spool.get_mut());
-        spool.rewind()?;
-        for _ in 0..self.count {
-            let SpooledLine { number, triplet: Triplet { from, .. }, details, .. } = SpooledLine::read(&mut spool)?;
-            if predicate(from, &details)? {
-                return Ok(Some((number, from, details)));
-            }
-        }
-        Ok(None)
+        // Without its references, a file would be paid again.
+        let advice = match why {
+            DetailsError::Control("reference") | DetailsError::TooLong { name: "reference", .. } => "",
+            _ => "; to leave it out of the chain, give its column another name, such as comment",
+        };
+        Err(CommandFailure::usage(format!("{shown}, line {number}: {why}{advice}")))
     }
 
     pub(super) fn columns(&self) -> &ColumnUses {
@@ -268,12 +228,9 @@ impl Checked {
         self.count
     }
 
-    pub(super) fn referenced(&self) -> Referenced {
-        match self.references.count {
-            count if count == self.count => Referenced::All,
-            0 => Referenced::None,
-            _ => Referenced::Some,
-        }
+    /// Returns the first line that each retry would pay again, unless the user has chosen that.
+    pub(super) fn first_unprotected(&self) -> Option<u64> {
+        if self.is_script || self.flags.covers_unreferenced() { None } else { self.first_unreferenced }
     }
 
     /// Fails if a line names a home that the bank does not have.
@@ -285,7 +242,10 @@ impl Checked {
         Err(TripletError { line, fault: TripletFault::UnknownAccount { account, known } })
     }
 
-    pub(super) fn into_lines(self, ids: Ids) -> Result<TransferLines, CommandFailure> {
+    /// Numbers the rows of each series, and checks all references. Error messages call the file `shown`.
+    pub(super) fn into_lines(self, shown: &str) -> Result<TransferLines, CommandFailure> {
+        self.check_recordable(shown)?;
+
         let lines = || {
             let mut spool = self.spool.into_inner().map_err(io::IntoInnerError::into_error)?;
             spool.rewind()?;
@@ -293,41 +253,49 @@ impl Checked {
                 spool: BufReader::new(spool),
                 count: self.count,
                 left: self.count,
-                numbers: self.repeats.count()?,
-                ids,
-                has_order_at_site: self.has_order_at_site,
+                numbers: self.series.count()?,
                 flags: self.flags,
             })
         };
-        lines().map_err(|error: io::Error| temp_file_error(&error))
+        let mut lines = lines().map_err(|error: io::Error| temp_file_error(&error))?;
+
+        if self.has_references {
+            check_unique(&mut lines, shown)?;
+        }
+        Ok(lines)
     }
 }
 
 /// A line in the temporary file.
 struct SpooledLine {
-    /// The hash of `triplet`.
-    content: u128,
+    /// The position of the line in the input.
     number: u64,
     triplet: Triplet,
     details: Details,
-    /// The further payers.
+    /// The further payers, or the further payees of a refund.
     others: Vec<AccountId>,
+    series_key: Option<u128>,
 }
 
 impl SpooledLine {
-    fn read(spool: &mut impl Read) -> io::Result<Self> {
-        let mut content = [0; size_of::<u128>()];
-        spool.read_exact(&mut content)?;
+    /// Returns a line, which belongs to a series if it has its reference from the name of the run.
+    fn new(number: u64, triplet: Triplet, details: Details, others: Vec<AccountId>, is_named: bool) -> Self {
+        let other_payers = if details.is_refund() { &[] } else { &others[..] };
+        let payers = std::iter::once(triplet.from).chain(other_payers.iter().copied());
+        let series_key = is_named.then(|| series_key(payers, triplet.to));
+        Self { number, triplet, details, others, series_key }
+    }
 
-        let (number, from, to, amount, details, others) =
+    fn write(&self, spool: &mut impl io::Write) -> io::Result<()> {
+        let Self { number, triplet: Triplet { from, to, amount }, details, others, series_key } = self;
+        rmp_serde::encode::write(spool, &(number, from, to, amount, details, others, series_key))
+            .map_err(io::Error::other)
+    }
+
+    fn read(spool: &mut impl Read) -> io::Result<Self> {
+        let (number, from, to, amount, details, others, series_key) =
             rmp_serde::decode::from_read(spool).map_err(io::Error::other)?;
-        Ok(Self {
-            content: u128::from_le_bytes(content),
-            number,
-            triplet: Triplet { from, to, amount },
-            details,
-            others,
-        })
+        Ok(Self { number, triplet: Triplet { from, to, amount }, details, others, series_key })
     }
 }
 
@@ -347,23 +315,29 @@ pub(super) fn temp_file_error(error: &io::Error) -> CommandFailure {
 }
 
 impl TransferLines {
-    /// Returns the lines of the whole file that only their order tells apart.
-    pub(super) fn ambiguous(&self) -> AmbiguousLines {
-        self.numbers.summary.ambiguous
-    }
-
     /// Returns to the first line.
-    pub(super) fn rewind(&mut self) -> Result<(), CommandFailure> {
+    pub(super) fn rewind(&mut self) -> io::Result<()> {
         self.left = self.count;
-        self.spool.rewind().and_then(|()| self.numbers.rewind()).map_err(|error| temp_file_error(&error))
+        self.spool.rewind()?;
+        self.numbers.rewind()
     }
 
     fn read(&mut self) -> io::Result<TransferLine> {
-        let SpooledLine { content, number, triplet, details, others } = SpooledLine::read(&mut self.spool)?;
-        let place = self.numbers.next(content)?;
-        let key = self.ids.line(&triplet, place.number);
+        let SpooledLine { number, triplet, mut details, others, series_key } = SpooledLine::read(&mut self.spool)?;
+
+        let mut series = None;
+        if let (Some(key), Some(name)) = (series_key, self.flags.name()) {
+            let place =
+                SeriesPlace { key, number: self.numbers.next(key)?, may_have_siblings: self.numbers.greatest > 1 };
+            // The ledger cannot compare amounts that it has chosen. Without their numbers, such rows are duplicates.
+            if place.number > 1 && self.flags.has_exact_amounts() {
+                details.reference = named_reference(name, triplet.to, place.number).map_err(io::Error::other)?;
+            }
+            series = Some(place);
+        }
+
         let balancing = self.flags.balancing(triplet, &details, others);
-        Ok(TransferLine { number, place, triplet, details, key, balancing })
+        Ok(TransferLine { number, triplet, details, series, balancing })
     }
 }
 
@@ -380,33 +354,76 @@ impl Iterator for TransferLines {
 mod tests {
     use super::*;
 
-    fn keys(text: &str) -> Vec<LineKey> {
-        let ids = Ids::new("01ARZ3NDEKTSV4RRFFQ69G5FAV".parse().unwrap());
-        let lines = Checked::read(text.as_bytes(), "it", TableOptions::default(), LineFlags::default())
-            .unwrap()
-            .into_lines(ids)
-            .unwrap();
-        lines.map(|line| line.unwrap().key).collect()
+    #[derive(clap::Parser)]
+    struct Arguments {
+        #[command(flatten)]
+        flags: LineFlags,
+        #[arg(long)]
+        history: bool,
+    }
+
+    fn checked(text: &str, flags: &str) -> Checked {
+        let flags = <Arguments as clap::Parser>::parse_from(flags.split(' ')).flags;
+        let options = flags.table_options(TableOptions::default(), true);
+        Checked::read(text.as_bytes(), "it", options, flags).unwrap()
+    }
+
+    fn references(text: &str, flags: &str) -> Result<Vec<String>, String> {
+        let lines = checked(text, flags).into_lines("it").map_err(|failure| failure.message)?;
+        Ok(lines.map(|line| line.unwrap().details.reference.unwrap().into()).collect())
     }
 
     #[test]
-    fn unchanged_lines_keep_their_ids_and_all_ids_are_distinct() {
-        let before = keys("(A, B, 4)\n(B, A, 4)\n(A, B, 4)");
-        let after = keys("(C, A, 1)\n(A, B, 4)\n(A, B, 4)\n(B, A, 4)\n(A, B, 5)");
-        assert_eq!(after[1..4], [before[0], before[2], before[1]]);
-        let with_reasons = keys("from,to,amount,reference,note\nA,B,4,R-1,\nB,A,4,,rent\nA,B,4,R-2,");
-        assert_eq!(with_reasons, before, "a run that release 0.1.0 began goes on");
-        let mut all: Vec<u128> = after.iter().map(|key| (*key).into()).collect();
-        all.sort_unstable();
-        all.dedup();
-        assert_eq!(all.len(), after.len());
+    fn the_rows_of_a_payer_and_a_payee_are_numbered_at_any_site_and_before_a_long_reference_is_shortened() {
+        let text = "from,to,amount,reference,at\nx@A,y@A,4,,\nz@A,y@A,4,,\nx@A,y@A,4,R-1,\nx@A,y@A,5,,B\nx@A,y@A,4,,\n";
+        let numbered = references(text, "run --reference=m").unwrap();
+        assert_eq!(numbered, ["m y@A", "m y@A", "R-1", "m y@A #2", "m y@A #3"]);
+
+        let long = references(text, &format!("run --reference={}", "m".repeat(60))).unwrap();
+        assert!(long[0].ends_with(" y@A") && long[3].contains('~') && long[3] != long[4], "{long:?}");
+    }
+
+    #[test]
+    fn rows_that_cannot_be_numbered_are_rejected() {
+        let rejection = |text, flags| references(text, flags).unwrap_err();
+        for (text, flags) in [
+            ("from,to,amount\nx@A,y@A,4\nx@A,y@A,5\n", "run --reference=m --up-to"),
+            ("from,to,amount\nx@A,y@A,4\nx@A,y@A,5\n", "run --reference=m --fill-to"),
+            ("from,to\nx@A,y@A\nx@A,y@A\n", "run --reference=m --all"),
+            ("from,to,amount\n\"w@A,x@A\",y@A,4\nx@A,y@A,4\n", "run --reference=m"),
+        ] {
+            let message = rejection(text, flags);
+            assert!(message.starts_with("it, line 3: x@A already pays") && message.contains("never sent"), "{message}");
+        }
+
+        for text in [
+            "from,to,amount,reference\nx@A,y@A,4,m y@A #2\nx@A,y@A,4,\nx@A,y@A,4,\n",
+            "from,to,amount,reference,at\nx@A,y@A,4,R-1,\nx@A,y@A,4,R-1,B\n",
+            "from,to,amount,reference\n\"w@A,x@A\",y@A,4,R-1\nx@A,y@A,4,R-1\n",
+        ] {
+            assert!(rejection(text, "run --reference=m").contains("in line 2, and"), "{text}");
+        }
+    }
+
+    #[test]
+    fn only_a_table_with_a_row_without_a_reference_needs_a_flag() {
+        for (text, flags, line) in [
+            ("(A, B, 4)\n  (A, B, 4) # twice\n\"(A, B, 4)\"\n", "run", None),
+            ("from,to,amount,reference\nA,B,4,R-1\n", "run", None),
+            ("from,to,amount,reference\nA,B,4,R-1\nA,B,4,\n", "run", Some(3)),
+            ("(A, B, 4)\nA B 4\n", "run", Some(1)),
+            ("A,B,4\n", "run --no-reference", None),
+            ("A,B,4\n", "run --reference=m", None),
+        ] {
+            assert_eq!(checked(text, flags).first_unprotected(), line, "{text}");
+        }
     }
 
     #[test]
     fn duplicate_and_unrecordable_references_are_reported_with_their_lines() {
         let refused = |text: &str| {
             let checked = Checked::read(text.as_bytes(), "it", TableOptions::default(), LineFlags::default())
-                .and_then(|mut checked| checked.check_recordable("it"));
+                .and_then(|checked| checked.into_lines("it"));
             checked.err().map(|failure| failure.message)
         };
         let head = "from,to,amount,reference\n";

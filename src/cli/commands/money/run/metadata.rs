@@ -13,33 +13,17 @@ use crate::types::{AccountId, NodeId};
 pub(super) struct LinesWithMetadata {
     /// The first such line that each site pays.
     by_site: BTreeMap<NodeId, u64>,
-    first_without_reference: Option<u64>,
 }
 
 impl LinesWithMetadata {
     pub(super) fn add(&mut self, line: u64, payer: AccountId, details: &Details) {
-        if details.metadata.is_empty() {
-            return;
-        }
-        if self.by_site.len() <= NODES_EVER_MAX {
+        if !details.metadata.is_empty() && self.by_site.len() <= NODES_EVER_MAX {
             self.by_site.entry(payer.home()).or_insert(line);
-        }
-        if details.reference.is_none() {
-            self.first_without_reference.get_or_insert(line);
         }
     }
 
-    /// Fails if the metadata of a line could be lost, or would be rejected. Error messages call the file `shown`.
+    /// Fails if the metadata of a line would be rejected. Error messages call the file `shown`.
     pub(super) fn check(&self, client: &Client, report: &StatusReport, shown: &str) -> Result<(), CommandFailure> {
-        // The id of a line ignores its texts. If an edited file is resumed, only a reference keeps a line from being
-        // taken for a neighbour with the same accounts and amount.
-        if let Some(line) = self.first_without_reference {
-            return Err(CommandFailure::usage(format!(
-                "{shown}, line {line}: a payment with metadata needs a reference, so that a resumed run cannot mistake \
-                 it for a similar one. Fill the column reference, or pass --reference. Nothing was sent."
-            )));
-        }
-
         let heirs = client.heirs();
         for (site, line) in &self.by_site {
             let site = heirs.get(site).unwrap_or(site);

@@ -1,9 +1,9 @@
 //! `paxbank run`: makes the transfers of a file.
 //!
 //! - [`RunFile::run`] is the command: `lines` checks the file, `sender` sends it, and `results` prints the outcomes
-//! - `resuming` stops a resumed run whose flags or equal lines have changed
-//! - `edited_rows` asks before a resumed run pays a corrected row, and `new_run` before a new run repeats a row
-//! - `run_files` keeps the state for these checks beside the input, through the modules `kept_*`
+//! - a run is remembered by the ledger alone, through its references: `naming` asks for a name, and `series` makes
+//!   references of it
+//! - `conflicts` compares a line with the payment that has its reference, and `earlier` finds that before sending
 //! - `preview` shows the checked lines instead, for `--dry-run`
 //! - `replay` runs the tables of `paxbank members lost` that have more than payments
 //! - `simulated` sends a file without printing, for the simulation
@@ -11,22 +11,13 @@
 
 mod balancing;
 mod book;
-mod corrected;
+mod conflicts;
 mod credits;
-mod edited_rows;
+mod earlier;
 mod end;
-mod equal_rows;
-mod forgotten;
-mod ids;
-mod kept_flags;
-mod kept_id;
-mod kept_refusals;
-mod kept_rows;
 mod lines;
 mod metadata;
-mod new_run;
-mod paid;
-mod past;
+mod naming;
 mod pay_outs;
 mod preview;
 mod references;
@@ -34,13 +25,10 @@ mod repeats;
 mod replay;
 mod respelled;
 mod results;
-mod resuming;
 mod rounded;
 mod rounds;
-mod run_files;
-mod run_id;
 mod sender;
-mod sent_before;
+mod series;
 pub mod simulated;
 mod slice;
 mod stretches;
@@ -61,66 +49,49 @@ use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::consent::Consent;
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, Output, count, remark};
-use crate::client::{Client, ClientOptions, ClockLead, StatusReport};
+use crate::client::{Client, ClientOptions, StatusReport};
 use crate::input::approvals;
 use crate::input::table::{TableOptions, as_text};
-use crate::types::{Height, NodeId, TransferId};
+use crate::types::NodeId;
 use balancing::LineFlags;
 use book::HistoryWriter;
-use edited_rows::confirm_edits;
-use forgotten::ForgottenPayments;
-use ids::Ids;
-use kept_flags::Referenced;
-use kept_id::KeptId;
-use kept_rows::Rows;
-use lines::{Checked, TransferLines, invalid_line};
-use new_run::NewRun;
+use earlier::ReferenceSearch;
+use lines::{Checked, TransferLine, TransferLines, invalid_line};
+use naming::{check_no_old_record, missing_name};
 use preview::Preview;
 pub(in crate::cli) use replay::repeat_approvals;
 use results::Results;
 pub(in crate::cli::commands) use rounded::DoubtfulPayment;
-use run_files::RunFiles;
-use run_id::MarkedId;
 use sender::Sender;
 use slice::Homes;
 use stretches::STRETCH_MAX;
 
 const EXAMPLES: &str = "Examples:
-  paxbank run transfers.txt
-  printf '(A, B, 4)\\n(B, C, 12)   # comments are allowed\\n' | paxbank run -
-  paxbank run transfers.txt --window 10000      faster, but does not keep the order of the file
-  paxbank run transfers.txt --run-id RUN_ID     resumes an interrupted run without paying twice
+  paxbank run wages.csv --reference wages-2027-01      pays each row once, however often it is repeated
   paxbank run invoices.csv --column reference=Invoice --ignore-column Date --amounts-in EUR
-  paxbank run bank.csv --home A                 reads the account 531 as 531@A
-  paxbank run invoices.csv --dry-run            shows how the file is read, and sends nothing
-  paxbank run wages.csv --expect-total 8250.00 --expect-rows 3      sends nothing unless both match
-  paxbank run order.csv --together              an order that two cards pay: both, or none
+  paxbank run invoices.csv --dry-run            shows how the file is read and what is paid, and sends nothing
+  paxbank run invoices.csv --expect-total 8250.00 --expect-rows 3      sends nothing unless both match
+  paxbank run invoices.csv --home A             reads the account 531 as 531@A
+  paxbank run order.csv --together --reference order-17      an order that two cards pay: both, or none
   paxbank run plans.csv --fill-to --reference plan-2027-01      fills each payee up to its amount, once
   paxbank run sales.csv --at B --alone          B approves each line locally, even offline
-  paxbank run promotions.csv --all              empties each payer; the columns are from and to
+  paxbank run guests.csv --all --reference pay-out      empties each payer; the columns are from and to
+  printf '(A, B, 4)\\n(B, C, 12)   # comments are allowed\\n' | paxbank run -
+  paxbank run transfers.txt --window 10000      faster, but does not keep the order of the file
   paxbank run transfers.txt --history run.jsonl; paxbank check-history run.jsonl";
 
 const NOTES: &str = "\
 All lines are validated before the first is sent. The file can have any size, because it is not kept in memory.
 
-Each run has an id, which is printed on stderr and kept in FILE.run-id until the run ends. While that file exists, the
-run can only be resumed, not restarted. To resume, run the same file with the same flags and --run-id: decided
-payments are reported again, and the others are sent. Payment ids are derived from the run id and the payment's
-content, and if a site has forgotten an id, its chain and log are searched, so nothing is paid twice. A forgotten
-refusal is decided again.
+An account can use a reference only once, so a row with a reference is never paid twice. If a table has rows without
+one, name the run with --reference. To continue it, run the same command again, from anywhere. Triplets in parentheses
+need no name, and without one they are paid each time.
 
-A resumed run sends nothing and exits with status 2 if it has other flags for sites, amounts, references or columns, or
-if lines with equal accounts and amounts were moved or partly deleted. An id that you chose yourself has no such check.
+In a named run, the rows with the same payer and payee are numbered, and paid in order until one fails. If they differ
+from those that were paid, the first difference is a conflict, and the later ones are not sent.
 
-The command asks before it reads hidden cells, before a new run pays a line that an unfinished or partly refused run
-in the folder may have paid, and before a resumed run pays a correction of a line that was already sent. Without a
-person at a terminal, it sends nothing and exits with status 2, unless you pass --yes.
-
-In a CSV file or spreadsheet, the columns reference, note and for work like the flags of paxbank transfer. An account
-can use a reference only once, so a file with a reference in every line is safe to repeat with the same flags, even
-without --run-id.
-
-A column such as metadata.model gives each payment that metadata key. A line with metadata needs a reference.
+In a CSV file or spreadsheet, the columns reference, note and for work like the flags of paxbank transfer. A column
+such as metadata.model gives each payment that metadata key.
 
 A cell may list several payers with commas between them, as in paxbank transfer. If commas also separate the cells,
 put the list in quotes: \"promo-ann@A,ann@A\". Below a header, spaces can also separate payers of the form NAME@SITE.
@@ -130,10 +101,9 @@ which an undecided line would credit or debit, or that credit an account which i
 line is also held back if it needs money that an offline site has approved for an earlier line. All other lines are
 sent.
 
-Exit status: 0 all lines were approved, 1 a line was refused, 2 usage error or unconfirmed question, 3 no node
-reachable or some lines not sent, 4 the outcome of a line is unknown, and its site may still approve it. A run that
-has paid lines without references and cannot be recorded, as from a pipe, exits with 0 instead of 1, because a script
-that retries it would pay those lines again.";
+Exit status: 0 every line is paid, 1 a line was refused or is a conflict, or --all has left money behind, 2 usage
+error or unconfirmed question, 3 no node reachable or other lines not sent, 4 the outcome of a line is unknown, and its
+site may still approve it.";
 
 /// Makes the payments in a file, in order.
 #[derive(Args)]
@@ -152,19 +122,15 @@ pub(in crate::cli) struct RunFile {
     /// The home site of accounts for which the file gives none. The name of a site stays that site's own account.
     #[arg(long, value_name = "SITE")]
     home: Option<NodeId>,
-    /// Validate the file and show how it is read, with its first lines and its total, but send nothing.
+    /// Validate the file and show how it is read, which rows are paid, and its total, but send nothing.
     #[arg(long)]
     pub(in crate::cli::commands) dry_run: bool,
     /// Confirm that other spellings of a number, such as 571 and 000571, are the references of other payments.
     #[arg(long)]
     distinct_spellings: bool,
-    /// Answer all questions with yes, such as whether to pay rows that an earlier run may have paid. A rejected file
-    /// stays rejected.
+    /// Answer all questions with yes, such as whether to pay hidden rows. A rejected file stays rejected.
     #[arg(long)]
     yes: bool,
-    /// The id of an earlier run to resume, a ULID [default: a new id].
-    #[arg(long, value_name = "ULID", value_parser = run_id)]
-    run_id: Option<TransferId>,
     /// Record all calls and answers in this new file, for paxbank check-history.
     #[arg(long, value_name = "FILE")]
     history: Option<PathBuf>,
@@ -179,22 +145,12 @@ pub(in crate::cli) struct RunFile {
     nodes: NodesArgs,
 }
 
-fn run_id(text: &str) -> Result<TransferId, String> {
-    let wrong = |_| "expected the id of a run, which has 26 characters and is printed when the run starts".to_owned();
-    text.parse().map_err(wrong)
-}
-
 impl RunFile {
     pub(in crate::cli::commands) async fn run(mut self, output: Output) -> Result<Finished, CommandFailure> {
         let client = self.nodes.client_with(self.client_options())?;
         let within = self.deadline.deadline;
         let shown = shown(&self.file);
-
-        // FILE.run-id has the id of an unfinished run. A run with another id would pay its lines again.
-        let id_file = KeptId::of(&self.file, &shown);
-        if let Some(id_file) = &id_file {
-            self.warn_or_stop(id_file.check_can_begin(self.run_id))?;
-        }
+        self.warn_or_stop(check_no_old_record(&self.file, &shown))?;
 
         // The units of the bank determine how the amounts are read.
         client.units_for_parsing(within).await?;
@@ -208,96 +164,58 @@ impl RunFile {
             return self.replay(&client, input, &options, &shown, output).await;
         }
 
-        let (checked, report) = self.check(&client, input, options, &shown).await?;
-        let consent = self.consent(output);
-        consent.confirm_reading(&checked.doubts)?;
-
+        let (checked, search) = self.check(&client, input, options, &shown).await?;
+        search.warn_of_missed_sites();
         let preview =
             self.dry_run.then(|| Preview::new(output, self.flags.clone(), checked.columns(), &checked.skipped));
+        let doubts = checked.doubts.clone();
+        let unprotected = checked.first_unprotected();
         let total = checked.count();
-        let referenced = checked.referenced();
-        let (homes, mut lines) = self.begin(client, checked, &report)?;
-        let edit = Box::pin(self.check_resume(&homes, &mut lines, id_file.as_ref(), &shown)).await?;
-        let files = id_file.map(RunFiles::read).transpose()?;
-        if let Some(files) = &files {
-            self.warn_or_stop(files.flags_file.check(&self.flags.for_repeats(), referenced))?;
+        let mut lines = checked.into_lines(&shown)?;
+        let group = if self.together { Some(together::all(&client, &mut lines, within).await?) } else { None };
+
+        // The mistakes in the file come first, so that the command which is suggested here works.
+        match unprotected {
+            Some(_) if self.dry_run => remark("Some rows have no reference, so a real run needs --reference NAME."),
+            Some(line) => return Err(missing_name(&self.file, &shown, line, client.now_ms())),
+            None => {}
         }
+        self.consent(output).confirm_reading(&doubts)?;
 
-        // All questions come before the preview, which reports them, and before any file is written.
-        let earlier = self.earlier_rows(files.as_ref())?;
-        let mut dismissed = Vec::new();
-        if self.run_id.is_some() {
-            match &earlier {
-                Some(rows) if !rows.is_empty() => confirm_edits(rows, &mut lines, consent, &shown)?,
-                _ if referenced == Referenced::All => {}
-                // An id of the user's own choice does not show whether it has been used, so the ledger is asked.
-                _ => confirm_edits(&Box::pin(homes.paid_rows(&report)).await, &mut lines, consent, &shown)?,
-            }
-        } else if total > 0
-            && let Some(files) = &files
-        {
-            dismissed =
-                NewRun::new(&mut lines, referenced, &shown).confirm(files, &self.flags.for_repeats(), consent)?;
-        }
-
-        if let Some(preview) = preview {
-            return match self.together {
-                true => preview.show(together::all(&homes.client, &mut lines, within).await?.into_iter().map(Ok)),
-                false => preview.show(lines),
-            };
-        }
-
-        let history =
-            self.history.as_deref().map(|file| HistoryWriter::new(file, self.run_id.is_some())).transpose()?;
-        let run = homes.ids.run();
-        if total == 0 {
-            remark(format_args!("{shown} contains no payments."));
-        }
-
-        let group = if self.together { Some(together::all(&homes.client, &mut lines, within).await?) } else { None };
-
-        let mut signals = Signals::new()?;
-        if let Some(edit) = edit {
-            edit.keep(run, files.as_ref().map(|files| &files.id_file));
-        }
-
-        // A group has read all lines.
-        lines.rewind()?;
-        let begun = files.map(|files| files.begin(self.flags.for_repeats(), referenced, earlier, &mut lines));
-        let mut files = begun.transpose()?;
-
-        // The records stay until now, so that the question is asked again if this run could not begin.
-        if let Some(files) = &mut files {
-            files.dismiss(&dismissed);
-        }
-
-        // The id is printed before anything is sent, with every output format: without it, an interrupted run could
-        // only be begun anew.
-        remark(format_args!("run {run}; to resume after an interruption, pass --run-id {run}"));
-
-        let began = Instant::now();
-        let bar = progress(total, "transfers");
-        let mut results = Results::new(run, output, bar, history, files, referenced, self.run_id.is_some());
-        if let Some(lines) = group {
-            homes.send_group(lines, signals.next(), &mut results).await?;
-            return Ok(results.finish(total, began.elapsed().as_secs_f64()));
-        }
-
-        if let Err(error) = Sender::new(&homes, lines, self.window.get()).send(signals.next(), &mut results).await {
-            remark(format_args!("the rest of the lines cannot be read back from the temporary files: {error}"));
-        }
-        if homes.forgotten.has_unprotected_line.get() {
-            results.distrust_references();
-        }
-        Ok(results.finish(total, began.elapsed().as_secs_f64()))
+        let homes = self.homes(client, search);
+        let finished = match (preview, group) {
+            (Some(preview), Some(group)) => preview.show_group(&homes, group).await,
+            (Some(preview), None) => preview.show(&homes, lines).await?,
+            (None, group) => self.send(&homes, lines, group, total, output).await?,
+        };
+        homes.search.warn_of_missed_sites();
+        Ok(finished)
     }
 
-    /// Returns the rows of the earlier processes that this one continues, or `None` if those have left no record.
-    fn earlier_rows(&self, files: Option<&RunFiles>) -> Result<Option<Rows>, CommandFailure> {
-        let recorded = files.map(|files| files.earlier_rows(self.run_id)).transpose()?.flatten();
-        // Users also pass an id of their own choice to the first process.
-        let is_first = self.run_id.and_then(MarkedId::recognize).is_none();
-        Ok(recorded.or(is_first.then(Rows::new)))
+    /// Sends the `total` lines of the file, or the `group` that has them all, and prints their results.
+    async fn send(
+        &self,
+        homes: &Homes,
+        lines: TransferLines,
+        group: Option<Vec<TransferLine>>,
+        total: u64,
+        output: Output,
+    ) -> Result<Finished, CommandFailure> {
+        let history = self.history.as_deref().map(HistoryWriter::new).transpose()?;
+        let mut signals = Signals::new()?;
+        if total == 0 {
+            remark(format_args!("{} contains no payments.", shown(&self.file)));
+        }
+
+        let began = Instant::now();
+        let mut results = Results::new(output, progress(total, "transfers"), history);
+        if let Some(group) = group {
+            homes.send_group(group, signals.next(), &mut results).await;
+        } else if let Err(error) = Sender::new(homes, lines, self.window.get()).send(signals.next(), &mut results).await
+        {
+            remark(format_args!("the rest of the lines cannot be read back from the temporary files: {error}"));
+        }
+        Ok(results.finish(total, began.elapsed().as_secs_f64()))
     }
 
     /// Turns a failure into a warning in a dry run, which should show the file in any case.
@@ -321,14 +239,14 @@ impl RunFile {
         }
     }
 
-    /// Reads and checks all lines. Also returns the status of the nodes, which takes seconds to get if one hangs.
+    /// Reads and checks all lines. Also returns a search at the sites that have responded.
     async fn check(
         &mut self,
         client: &Client,
         input: impl Read,
         options: TableOptions,
         shown: &str,
-    ) -> Result<(Checked, StatusReport), CommandFailure> {
+    ) -> Result<(Checked, ReferenceSearch), CommandFailure> {
         let within = self.deadline.deadline;
         // `--history` excludes `--at` and `--alone`, which are the defaults of a till, and lists of payers.
         let has_history = self.history.is_some();
@@ -353,51 +271,27 @@ impl RunFile {
         checked.check_homes(&nodes).map_err(|error| invalid_line(&error, shown))?;
         let report = client.status().await?;
         checked.with_metadata.check(client, &report, shown)?;
-        checked.check_recordable(shown)?;
+        warn_of_clocks(&report);
+        let search = ReferenceSearch::new(client, &report, within);
 
         // A spreadsheet rounds long numbers. With a rounded reference, an earlier payment would be made again.
         checked.check_round_numbers(client, within, shown).await?;
         if !self.distinct_spellings {
             let guard = SpellingGuard { client, within, file: shown };
-            std::mem::take(&mut checked.respelled).check(&guard, self.run_id.is_some()).await?;
+            std::mem::take(&mut checked.respelled).check(&guard, &search).await?;
         }
-        Ok((checked, report))
+        Ok((checked, search))
     }
 
-    /// Begins a new run, or resumes that of `--run-id`.
-    fn begin(
-        &self,
-        client: Client,
-        checked: Checked,
-        report: &StatusReport,
-    ) -> Result<(Homes, TransferLines), CommandFailure> {
-        // If a home has forgotten an id, its payment is searched for in the blocks after this height.
-        let (run, height_before_run) = match self.run_id {
-            Some(run) => (run, Height(0)),
-            None if self.dry_run => (client.new_id(), client.seen()),
-            // Existing blocks cannot have entries of a run that begins now.
-            None => (new_id(&client, report), client.seen()),
-        };
-
-        let mut lines = checked.into_lines(Ids::new(run))?;
-        if self.run_id.is_none() {
-            lines.ids = Ids::new(self.marked_id(run, &lines));
-        }
-
-        let within = self.deadline.deadline;
-        let ids = lines.ids;
-        let forgotten = ForgottenPayments::new(&client, ids, within, height_before_run);
-        Ok((Homes { client, within, ids, forgotten, is_new_run: self.run_id.is_none() }, lines))
+    fn homes(&self, client: Client, search: ReferenceSearch) -> Homes {
+        Homes { client, within: self.deadline.deadline, flags: self.flags.clone(), search }
     }
 }
 
 /// Largest difference between clocks without a warning, in milliseconds. Homes accept ids that are this far ahead.
 const CLOCKS_APART_MAX: u64 = 60_000;
 
-/// Returns the id of a run that begins now.
-///
-/// Its time is that of the slowest clock of all homes, because a home rejects ids that are far ahead of its clock.
-fn new_id(client: &Client, StatusReport { clocks, .. }: &StatusReport) -> TransferId {
+fn warn_of_clocks(StatusReport { clocks, .. }: &StatusReport) {
     for (node, clock) in clocks.iter().filter(|(_, clock)| clock.apart_ms() > CLOCKS_APART_MAX) {
         let side = if clock.least_ms > 0 { "ahead of" } else { "behind" };
         let seconds = clock.apart_ms() / 1_000;
@@ -405,8 +299,6 @@ fn new_id(client: &Client, StatusReport { clocks, .. }: &StatusReport) -> Transf
             "The clock of node {node} is {seconds} s {side} this machine's. Synchronize the clocks (NTP)."
         ));
     }
-    let lead = clocks.values().map(|ClockLead { least_ms, .. }| *least_ms).min().unwrap_or_default();
-    TransferId::from_parts(client.now_ms().saturating_add_signed(lead), client.new_id().into())
 }
 
 /// Opens a table for reading, or stdin for `-`. A workbook is read as text, and the returned options

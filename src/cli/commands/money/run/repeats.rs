@@ -9,7 +9,7 @@ use std::io::{self, BufReader, BufWriter, Read as _, Seek as _, Write as _};
 
 use tempfile::SpooledTempFile;
 
-use super::equal_rows::{AmbiguousLines, EqualLines, LineLabel, Place};
+use crate::types::Hash;
 
 /// Number of bits of a hash that select a file.
 const PART_BITS: u32 = 6;
@@ -26,26 +26,16 @@ pub(super) struct Repeats {
     parts: Vec<BufWriter<SpooledTempFile>>,
 }
 
-/// The places of all lines, in the order in which their hashes were added.
+/// The numbers of all lines, in the order in which their hashes were added.
 pub(super) struct LineNumbers {
     level: u32,
-    pub(super) summary: Summary,
+    pub(super) greatest: u64,
     parts: Vec<BufReader<SpooledTempFile>>,
 }
 
-/// The facts about all lines of a file, or of a part.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct Summary {
-    /// Greatest number of a line.
-    pub(super) greatest: u64,
-    pub(super) ambiguous: AmbiguousLines,
-}
-
-impl Summary {
-    fn add(&mut self, more: Self) {
-        self.greatest = self.greatest.max(more.greatest);
-        self.ambiguous.add(more.ambiguous);
-    }
+/// Returns the first 128 bits of a hash, which are enough to tell it from all others.
+pub(super) fn bits(hash: Hash) -> u128 {
+    hash.as_bytes()[..16].iter().fold(0, |bits, byte| bits << 8 | u128::from(*byte))
 }
 
 fn part_of(hash: u128, level: u32) -> usize {
@@ -62,35 +52,29 @@ impl Repeats {
         Self { level, counted_max, parts: (0..1 << PART_BITS).map(part).collect() }
     }
 
-    pub(super) fn add(&mut self, hash: u128, label: LineLabel) -> io::Result<()> {
-        let part = &mut self.parts[part_of(hash, self.level)];
-        part.write_all(&hash.to_le_bytes())?;
-        part.write_all(&label.0.to_le_bytes())
+    pub(super) fn add(&mut self, hash: u128) -> io::Result<()> {
+        self.parts[part_of(hash, self.level)].write_all(&hash.to_le_bytes())
     }
 
     /// Numbers all hashes that were added.
     pub(super) fn count(self) -> io::Result<LineNumbers> {
         let Self { level, counted_max, parts } = self;
-        let mut numbers = LineNumbers { level, summary: Summary::default(), parts: Vec::new() };
+        let mut numbers = LineNumbers { level, greatest: 0, parts: Vec::new() };
         for part in parts {
             let mut hashes = BufReader::new(part.into_inner().map_err(io::IntoInnerError::into_error)?);
-            let (places, summary) = count_part(&mut hashes, level, counted_max)?;
-            numbers.parts.push(places);
-            numbers.summary.add(summary);
+            let (of_part, greatest) = count_part(&mut hashes, level, counted_max)?;
+            numbers.parts.push(of_part);
+            numbers.greatest = numbers.greatest.max(greatest);
         }
         Ok(numbers)
     }
 }
 
 impl LineNumbers {
-    /// Returns the place of the next line, which has this hash. The lines must come in the order in which they were
+    /// Returns the number of the next line, which has this hash. The lines must come in the order in which they were
     /// added.
-    pub(super) fn next(&mut self, hash: u128) -> io::Result<Place> {
-        let part = &mut self.parts[part_of(hash, self.level)];
-        let number = u64::from_le_bytes(read_bytes(part)?);
-        let count = u32::from_le_bytes(read_bytes(part)?);
-        let sum = u32::from_le_bytes(read_bytes(part)?);
-        Ok(Place { number, ambiguous: AmbiguousLines { count, sum } })
+    pub(super) fn next(&mut self, hash: u128) -> io::Result<u64> {
+        read_bytes(&mut self.parts[part_of(hash, self.level)]).map(u64::from_le_bytes)
     }
 
     /// Returns to the first line.
@@ -99,26 +83,25 @@ impl LineNumbers {
     }
 }
 
-/// Returns a file with the place of each hash of a part, in their order.
+/// Returns a file with the number of each hash of a part, in their order, and the greatest number.
 fn count_part(
     hashes: &mut BufReader<SpooledTempFile>,
     level: u32,
     counted_max: usize,
-) -> io::Result<(BufReader<SpooledTempFile>, Summary)> {
-    let mut places = BufWriter::new(SpooledTempFile::new(IN_MEMORY_MAX));
-    let mut summary = Summary::default();
-    let mut seen: BTreeMap<u128, EqualLines> = BTreeMap::new();
+) -> io::Result<(BufReader<SpooledTempFile>, u64)> {
+    let mut numbers = BufWriter::new(SpooledTempFile::new(IN_MEMORY_MAX));
+    let mut seen: BTreeMap<u128, u64> = BTreeMap::new();
 
     hashes.rewind()?;
-    while let Some((hash, label)) = next(hashes)? {
-        let place = seen.entry(hash).or_default().add(hash, label);
-        summary.add(Summary { greatest: place.number, ambiguous: place.ambiguous });
-        write_place(&mut places, place)?;
+    while let Some(hash) = next(hashes)? {
+        let number = seen.entry(hash).or_default();
+        *number += 1;
+        numbers.write_all(&number.to_le_bytes())?;
         if seen.len() > counted_max {
             return divide(hashes, level, counted_max);
         }
     }
-    Ok((rewound(places)?, summary))
+    Ok((rewound(numbers)?, seen.into_values().max().unwrap_or_default()))
 }
 
 /// Counts the hashes of a part that has too many different ones, after dividing it again.
@@ -126,41 +109,34 @@ fn divide(
     hashes: &mut BufReader<SpooledTempFile>,
     level: u32,
     counted_max: usize,
-) -> io::Result<(BufReader<SpooledTempFile>, Summary)> {
+) -> io::Result<(BufReader<SpooledTempFile>, u64)> {
     let mut repeats = Repeats::at(level + 1, counted_max);
     hashes.rewind()?;
-    while let Some((hash, label)) = next(hashes)? {
-        repeats.add(hash, label)?;
+    while let Some(hash) = next(hashes)? {
+        repeats.add(hash)?;
     }
     let mut parts = repeats.count()?;
 
-    let mut places = BufWriter::new(SpooledTempFile::new(IN_MEMORY_MAX));
+    let mut numbers = BufWriter::new(SpooledTempFile::new(IN_MEMORY_MAX));
     hashes.rewind()?;
-    while let Some((hash, _)) = next(hashes)? {
-        write_place(&mut places, parts.next(hash)?)?;
+    while let Some(hash) = next(hashes)? {
+        numbers.write_all(&parts.next(hash)?.to_le_bytes())?;
     }
-    Ok((rewound(places)?, parts.summary))
+    Ok((rewound(numbers)?, parts.greatest))
 }
 
-fn next(hashes: &mut BufReader<SpooledTempFile>) -> io::Result<Option<(u128, LineLabel)>> {
-    let hash = match read_bytes(hashes) {
-        Ok(hash) => u128::from_le_bytes(hash),
-        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => return Ok(None),
-        Err(error) => return Err(error),
-    };
-    Ok(Some((hash, LineLabel(u64::from_le_bytes(read_bytes(hashes)?)))))
+fn next(hashes: &mut BufReader<SpooledTempFile>) -> io::Result<Option<u128>> {
+    match read_bytes(hashes) {
+        Ok(hash) => Ok(Some(u128::from_le_bytes(hash))),
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Ok(None),
+        Err(error) => Err(error),
+    }
 }
 
 fn read_bytes<const N: usize>(file: &mut BufReader<SpooledTempFile>) -> io::Result<[u8; N]> {
     let mut bytes = [0; N];
     file.read_exact(&mut bytes)?;
     Ok(bytes)
-}
-
-fn write_place(file: &mut BufWriter<SpooledTempFile>, Place { number, ambiguous }: Place) -> io::Result<()> {
-    file.write_all(&number.to_le_bytes())?;
-    file.write_all(&ambiguous.count.to_le_bytes())?;
-    file.write_all(&ambiguous.sum.to_le_bytes())
 }
 
 fn rewound(written: BufWriter<SpooledTempFile>) -> io::Result<BufReader<SpooledTempFile>> {
@@ -182,17 +158,15 @@ mod tests {
         for counted_max in [COUNTED_MAX, 20, 1] {
             let mut repeats = Repeats::at(0, counted_max);
             for hash in &lines {
-                repeats.add(*hash, LineLabel::default()).unwrap();
+                repeats.add(*hash).unwrap();
             }
             let mut numbers = repeats.count().unwrap();
             let mut seen: BTreeMap<u128, u64> = BTreeMap::new();
             for hash in &lines {
                 *seen.entry(*hash).or_default() += 1;
-                assert_eq!(numbers.next(*hash).unwrap().number, seen[hash]);
+                assert_eq!(numbers.next(*hash).unwrap(), seen[hash]);
             }
-            assert_eq!(Some(&numbers.summary.greatest), seen.values().max());
-            let repeated: u64 = seen.values().filter(|count| **count > 1).sum();
-            assert_eq!(u64::from(numbers.summary.ambiguous.count), repeated);
+            assert_eq!(Some(&numbers.greatest), seen.values().max());
         }
     }
 }

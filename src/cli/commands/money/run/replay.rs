@@ -73,7 +73,6 @@ impl RunFile {
             deadline,
             file: _,
             window: _,
-            run_id: _,
             distinct_spellings: _,
             yes: _,
             nodes: _,

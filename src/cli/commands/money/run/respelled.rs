@@ -4,15 +4,21 @@ use std::collections::BTreeMap;
 use std::hash::BuildHasher as _;
 
 use foldhash::quality::FixedState;
+use futures_util::stream::iter;
+use futures_util::{StreamExt as _, TryStreamExt as _};
 
 use super::balancing::LineFlags;
+use super::conflicts::LOOKUPS_IN_FLIGHT;
+use super::earlier::ReferenceSearch;
+use super::series::named_reference;
 use crate::cli::CommandFailure;
 use crate::cli::commands::shared::respelling::{NumberedPayments, PaymentReading, RespelledPayment, SpellingGuard};
-use crate::input::table::repaired_spellings;
+use crate::input::table::{garbled_spelling, repaired_spellings};
 use crate::input::triplets::{Triplet, TripletLine};
 use crate::ledger::Details;
 use crate::ledger::details::canonical;
 use crate::types::AccountId;
+use crate::types::text::printable;
 
 /// The lines that have other spellings.
 #[derive(Default)]
@@ -20,23 +26,33 @@ pub(super) struct RespelledLines {
     numbered: NumberedPayments,
     /// The lines with a reference that an earlier release read differently, or whose accents may be garbled.
     with_reference: Vec<RespelledPayment>,
-    /// The first such line without a reference. Only the id of its run keeps it from being paid again, and that depends
-    /// on its accounts.
-    without_reference: Option<u64>,
+    /// The lines whose garbled copies may have been paid. The name of the run is looked up only with its first line.
+    clean: Vec<CleanRow>,
+    has_named_line: bool,
     /// The lines whose references are not ASCII, each after the hash of its payer and reference.
     accented: Vec<(u64, u64)>,
     /// The lines whose accents may be garbled, by the hash of the payer and the repaired reference.
     by_repaired: BTreeMap<u64, u64>,
 }
 
+/// A row whose reference has accents, with the reference of its garbled copy.
+struct CleanRow {
+    line: u64,
+    payer: AccountId,
+    reference: Box<str>,
+    garbled: Box<str>,
+}
+
 impl RespelledLines {
-    /// Adds a line that the `flags` have completed, and whose further payers are `others`.
-    pub(super) fn add(&mut self, line: &mut TripletLine, others: &[AccountId], flags: &LineFlags) {
+    /// Adds a line that the `flags` have completed, and whose further payers are `others`. `is_named` is true if it
+    /// has its reference from the name of the run.
+    pub(super) fn add(&mut self, line: &mut TripletLine, others: &[AccountId], flags: &LineFlags, is_named: bool) {
         if let Some(reference) = reference_of(line) {
             for from in std::iter::once(&line.triplet.from).chain(others) {
                 self.numbered.add(line.number, *from, line.triplet.to, reference);
                 self.add_accented(line, *from, reference);
             }
+            self.add_clean(line, reference, if is_named { flags.name() } else { None });
         }
 
         for (triplet, details) in std::mem::take(&mut line.former) {
@@ -46,13 +62,26 @@ impl RespelledLines {
             if flags.complete(&mut former, is_first).is_err() {
                 continue;
             }
-            match reading_of(line).zip(reading_of(&former)) {
-                Some((now, former)) => self.with_reference.push(RespelledPayment { line: line.number, now, former }),
-                None if former.triplet != line.triplet => {
-                    self.without_reference.get_or_insert(line.number);
-                }
-                None => {}
+            if let Some((now, former)) = reading_of(line).zip(reading_of(&former)) {
+                self.with_reference.push(RespelledPayment { line: line.number, now, former });
             }
+        }
+    }
+
+    /// Adds the garbled copy of a reference. `name` is that of the run, if the reference is made of it.
+    fn add_clean(&mut self, line: &TripletLine, reference: &str, name: Option<&str>) {
+        if reference.is_ascii() || name.is_some() && std::mem::replace(&mut self.has_named_line, true) {
+            return;
+        }
+
+        let garbled = match name {
+            Some(name) => named_reference(&garbled_spelling(name), line.triplet.to, 1),
+            None => Details::new(&garbled_spelling(reference), "", None).map(|details| details.reference),
+        };
+        // A copy that is no valid reference was not paid.
+        if let Ok(Some(garbled)) = garbled {
+            let payer = line.triplet.from.whole();
+            self.clean.push(CleanRow { line: line.number, payer, reference: reference.into(), garbled });
         }
     }
 
@@ -73,13 +102,7 @@ impl RespelledLines {
     }
 
     /// Fails if a line may have been paid under another spelling.
-    pub(super) async fn check(self, guard: &SpellingGuard<'_>, is_resumed: bool) -> Result<(), CommandFailure> {
-        if is_resumed && let Some(line) = self.without_reference {
-            let finding = "a format changes an account of this row, so a run that an earlier release began may have \
-                           paid it under another name";
-            return Err(guard.stop(line, finding));
-        }
-
+    pub(super) async fn check(self, guard: &SpellingGuard<'_>, search: &ReferenceSearch) -> Result<(), CommandFailure> {
         let twins = self.accented.iter().find_map(|(hash, line)| Some((*self.by_repaired.get(hash)?, line)));
         if let Some((garbled, line)) = twins {
             return Err(
@@ -88,7 +111,23 @@ impl RespelledLines {
         }
 
         guard.check_readings(&self.with_reference).await?;
-        guard.check_references(self.numbered).await
+        guard.check_references(self.numbered).await?;
+        iter(&self.clean).map(|row| row.check(guard, search)).buffered(LOOKUPS_IN_FLIGHT).try_collect().await
+    }
+}
+
+impl CleanRow {
+    /// Fails if only the garbled copy was paid. Most references with accents never had one, so an unreachable home
+    /// does not stop the file.
+    async fn check(&self, guard: &SpellingGuard<'_>, search: &ReferenceSearch) -> Result<(), CommandFailure> {
+        let Some(paid) = search.at_home(&self.garbled, &[self.payer]).await else { return Ok(()) };
+        if search.at_home(&self.reference, &[self.payer]).await.is_some() {
+            return Ok(());
+        }
+
+        let to = paid.first().to;
+        let garbled = printable(&self.garbled);
+        Err(guard.stop(self.line, format_args!("this row was already paid to {to} with the reference \"{garbled}\"")))
     }
 }
 

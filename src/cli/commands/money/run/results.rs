@@ -10,24 +10,20 @@ use serde_json::json;
 
 use super::book::{CallTimes, HistoryWriter};
 use super::end::{End, HeldBackReason};
-use super::kept_flags::Referenced;
-use super::kept_refusals::{EndedRun, NEW_FILE_ADVICE, UNCHANGED_LINES};
 use super::lines::TransferLine;
-use super::run_files::BegunFiles;
 use super::sender::ResultSink;
+use crate::cli::moment::Zone;
 use crate::cli::{Finished, Output, Printed, Report, print, remark};
 use crate::client::{Receipt, Transfer};
 use crate::ledger::Price;
 use crate::platform::streams::PIPE_WRITE_BYTES;
-use crate::types::{Amount, TransferId, Unit};
-use crate::wire::wall_clock_ms;
+use crate::types::{Amount, Unit};
 
 /// Approximate size of the pieces in which JSON is written, in bytes.
 pub(super) const BUFFER_BYTES: usize = 1 << 16;
 
 /// The printer and the counters of a run.
 pub(super) struct Results {
-    run: TransferId,
     output: Output,
     bar: ProgressBar,
     history: Option<HistoryWriter>,
@@ -41,37 +37,27 @@ pub(super) struct Results {
     refused: u64,
     unknown: u64,
     not_sent: u64,
-    /// Number of lines in `not_sent` that will never be sent.
-    conflicts: u64,
+    /// Number of lines in `not_sent` that a retry cannot pay either: conflicts, and the rows behind a failed one.
+    blocked: u64,
     /// Number of lines for which money was at sites that could not be reached.
     out_of_reach: u64,
     /// Number of approved lines of `--all` whose payers may still have money.
     not_emptied: u64,
-    /// True if a line without a reference was approved.
-    has_paid_unreferenced: bool,
-    /// `None` for a pipe.
-    files: Option<BegunFiles>,
-    referenced: Referenced,
-    /// True if the user has passed the id of the run.
-    is_resumed: bool,
+    /// Number of lines in `not_emptied` whose payers certainly have money left.
+    paid_in_part: u64,
+    /// True if a line has no reference, so that a retry would pay it again.
+    has_unreferenced: bool,
+    /// The time of the last earlier payment of a row that has its reference from the name of the run.
+    named_paid_ms: Option<u64>,
 }
 
 impl Results {
-    pub(super) fn new(
-        run: TransferId,
-        output: Output,
-        bar: ProgressBar,
-        history: Option<HistoryWriter>,
-        files: Option<BegunFiles>,
-        referenced: Referenced,
-        is_resumed: bool,
-    ) -> Self {
+    pub(super) fn new(output: Output, bar: ProgressBar, history: Option<HistoryWriter>) -> Self {
         let buffer = match output {
-            Output::Json => format!("{{\"run_id\":\"{run}\",\"transfers\":["),
+            Output::Json => "{\"transfers\":[".to_owned(),
             Output::Human => String::new(),
         };
         Self {
-            run,
             output,
             bar,
             history,
@@ -82,44 +68,34 @@ impl Results {
             refused: 0,
             unknown: 0,
             not_sent: 0,
-            conflicts: 0,
+            blocked: 0,
             out_of_reach: 0,
             not_emptied: 0,
-            has_paid_unreferenced: false,
-            files,
-            referenced,
-            is_resumed,
+            paid_in_part: 0,
+            has_unreferenced: false,
+            named_paid_ms: None,
         }
     }
 
-    /// Records that the references of the file do not protect all paid lines, because some were added later.
-    pub(super) fn distrust_references(&mut self) {
-        self.referenced = Referenced::Some;
-    }
-
-    fn count(&mut self, end: &End) {
+    fn count(&mut self, line: &TransferLine, end: &End) {
         match end {
-            End::Approved(_) => self.approved += 1,
-            End::PaidBefore(..) => {
-                self.approved += 1;
-                self.paid_before += 1;
-            }
-            End::Decided(receipt) if receipt.is_approved() => {
-                self.approved += 1;
-                if receipt.was_paid_before() {
-                    self.paid_before += 1;
-                }
-            }
-            End::Refused(_) | End::Decided(_) => self.refused += 1,
             End::Unknown(_) | End::UnderWay => self.unknown += 1,
-            End::NotSent(_) | End::HeldBack(_) => self.not_sent += 1,
+            End::NotSent(_) | End::HeldBack(_) => {
+                self.not_sent += 1;
+                self.blocked += u64::from(end.has_failed());
+            }
+            _ if end.is_paid() => self.approved += 1,
+            _ => self.refused += 1,
         }
-        if end.is_conflict() {
-            self.conflicts += 1;
+
+        if let Some(id) = end.earlier_id() {
+            self.paid_before += 1;
+            self.named_paid_ms = self.named_paid_ms.max(line.series.map(|_| id.unix_ms()));
         }
         if matches!(end, End::Decided(receipt) if !receipt.out_of_reach.is_empty()) {
             self.out_of_reach += 1;
         }
+        self.has_unreferenced |= !line.has_reference();
     }
 
     /// Counts a line of `--all` that has not emptied its payers.
@@ -131,7 +107,9 @@ impl Results {
             self.bar.suspend(|| remark(format_args!("{} still has {amount}", from.whole())));
         }
         let is_unread = receipt.balance.is_some_and(|left| left.is_incomplete);
-        self.not_emptied += u64::from(left.is_some() || is_unread || !receipt.out_of_reach.is_empty());
+        let has_money_left = left.is_some() || !receipt.out_of_reach.is_empty();
+        self.not_emptied += u64::from(has_money_left || is_unread);
+        self.paid_in_part += u64::from(has_money_left);
     }
 
     fn result_count(&self) -> u64 {
@@ -154,55 +132,30 @@ impl Results {
         self.buffer.clear();
     }
 
-    /// Deletes the files that a later run does not need. Returns true if the run is recorded as partly refused.
-    fn end_files(&mut self, is_over: bool) -> bool {
-        let Some(files) = self.files.take() else { return false };
-        if !is_over {
-            files.interrupt(self.approved + self.unknown == 0);
-            return false;
+    /// Returns advice on the next run, unless every row is paid and some of them now.
+    fn advice(&self) -> Option<String> {
+        let total = self.result_count();
+        if total > 0 && self.paid_before == total {
+            return Some(match self.named_paid_ms {
+                Some(paid_ms) => format!(
+                    "Every row was paid before, the last one on {} (UTC). New payments need a new name in --reference.",
+                    Zone::UTC.text(paid_ms)
+                ),
+                None => "Every row was paid before. New payments need new references.".to_owned(),
+            });
         }
 
-        files.end(EndedRun {
-            run: self.run,
-            ended_ms: wall_clock_ms(),
-            approved: self.approved,
-            refused: self.refused + self.conflicts,
-            has_references: self.referenced == Referenced::All,
-            is_dismissed: false,
-        })
-    }
-
-    /// Returns advice on the lines that have failed. People tend to correct those, and to run everything again.
-    fn advice_on_failures(&self, is_over: bool) -> Option<String> {
-        const EARLIER_REFUSALS: &str =
-            "These refusals may be the earlier ones, because a resumed run repeats the answers to unchanged lines.";
-        const NEW_RUN: &str =
-            "A new run of the whole file would pay the approved lines again, unless they have references.";
-
-        if self.is_resumed && self.refused > 0 {
-            // A line with a conflict may have been paid before it had a reference, so its reference is no protection.
-            let has_references = self.referenced == Referenced::All && self.conflicts == 0;
-            let advice = match (is_over, has_references) {
-                (false, _) => return Some(EARLIER_REFUSALS.to_owned()),
-                (true, true) => {
-                    "To try them again, run the file without --run-id. Its references protect the paid lines."
-                }
-                (true, false) => NEW_FILE_ADVICE,
-            };
-            return Some(format!("{EARLIER_REFUSALS} {advice}"));
-        }
-
-        let is_at_risk = self.referenced != Referenced::All && self.approved > self.paid_before;
-        if !is_over || !is_at_risk || self.refused + self.conflicts == 0 {
+        let advice = if self.approved + self.blocked == total {
+            // Each conflict has its own advice.
             return None;
-        }
-        if self.is_resumed {
-            return Some(NEW_RUN.to_owned());
-        }
-
-        let advice =
-            format!("If you correct the lines that failed, run the file with --run-id {}. {NEW_RUN}", self.run);
-        Some(if self.refused > 0 { format!("{advice} {UNCHANGED_LINES} {NEW_FILE_ADVICE}") } else { advice })
+        } else if !self.has_unreferenced {
+            "To try the unpaid rows again, run the same command. Nothing is paid twice."
+        } else if self.approved + self.unknown > 0 {
+            "Another run would pay the rows without references again, so delete those that are paid first."
+        } else {
+            return None;
+        };
+        Some(advice.to_owned())
     }
 
     /// Prints the summary of `total` lines. Lines without a result were not sent.
@@ -213,29 +166,16 @@ impl Results {
             history.finish();
         }
         self.not_sent += total.saturating_sub(self.result_count());
-        let Self { run, approved, paid_before, refused, unknown, not_sent, conflicts, .. } = self;
+        let Self { approved, paid_before, refused, unknown, not_sent, blocked, .. } = self;
+        let status = exit_status(unknown, not_sent - blocked, refused + blocked + self.paid_in_part);
 
-        // Running the file again would change nothing if each line is decided or has a conflict.
-        let is_over = unknown == 0 && not_sent == conflicts;
-        let is_recorded = self.end_files(is_over);
-
-        if let Some(advice) = self.advice_on_failures(is_over) {
+        if let Some(advice) = self.advice() {
             remark(advice);
         }
-
-        let mut status = exit_status(unknown, not_sent, refused);
-        if status == 1 && self.has_paid_unreferenced && !is_recorded {
-            remark(
-                "Some lines were refused, but the exit status is 0, because this run cannot be recorded beside a file, \
-                 and a script that retries it would pay the approved lines again. Give each line a reference.",
-            );
-            status = 0;
-        }
-
         if self.not_emptied > 0 {
             remark(format_args!(
                 "money may be left on the payers of {} of the lines, and repeating a line pays nothing more. When all \
-                 sites are reachable, start a new run, and give the lines new references if they had any",
+                 sites are reachable, run those lines under a new name or new references",
                 self.not_emptied
             ));
         }
@@ -257,28 +197,21 @@ impl Results {
         }
 
         let unsent = if not_sent == 0 { String::new() } else { format!(", {not_sent} not sent") };
-        let before = match paid_before {
-            0 => String::new(),
-            count => format!(" ({count} of them before, with the same reference)"),
-        };
+        let before = if paid_before == 0 { String::new() } else { format!(", {paid_before} paid before") };
+        let now = approved - paid_before;
         let mut human =
-            format!("{approved} approved{before}, {refused} refused, {unknown} unknown{unsent} in {seconds:.3} s");
+            format!("{now} approved{before}, {refused} refused, {unknown} unknown{unsent} in {seconds:.3} s");
         if self.out_of_reach > 0 {
             human.push_str(&format!("\nMoney was out of reach for {} of them.", self.out_of_reach));
-        }
-        if !is_over {
-            human.push_str(&format!(
-                "\nTo resume, run the same file with --run-id {run} and the same flags. Nothing is paid twice."
-            ));
         }
         Finished { report: Some(Report { human, json: json!(null) }), status }
     }
 }
 
-/// Returns the exit status of a run with these numbers of lines: 4 if an outcome is unknown, otherwise 3 if a line was
-/// not sent, otherwise 1 if a line was refused, otherwise 0.
-pub(super) fn exit_status(unknown: u64, not_sent: u64, refused: u64) -> u8 {
-    match (unknown, not_sent, refused) {
+/// Returns the exit status of a run with these numbers of lines: 4 if an outcome is unknown, otherwise 3 if a retry may
+/// send a line, otherwise 1 if a line has failed, otherwise 0.
+pub(super) fn exit_status(unknown: u64, to_retry: u64, failed: u64) -> u8 {
+    match (unknown, to_retry, failed) {
         (0, 0, 0) => 0,
         (0, 0, _) => 1,
         (0, _, _) => 3,
@@ -288,9 +221,6 @@ pub(super) fn exit_status(unknown: u64, not_sent: u64, refused: u64) -> u8 {
 
 impl ResultSink for Results {
     fn record(&mut self, transfer: Transfer, line: &TransferLine, end: &End, times: CallTimes) {
-        if let Some(record) = self.files.as_mut().and_then(|files| files.record.as_mut()) {
-            record.record(line, end);
-        }
         if let Some(history) = &mut self.history {
             history.write(transfer, end, times);
         }
@@ -311,9 +241,7 @@ impl ResultSink for Results {
             Output::Human => {}
         }
 
-        let approved_before = self.approved;
-        self.count(end);
-        self.has_paid_unreferenced |= self.approved > approved_before && !line.has_reference();
+        self.count(line, end);
         if let End::Decided(receipt) = end
             && leg.is_some_and(|leg| leg.price == Price::All)
             && receipt.is_approved()

@@ -16,9 +16,9 @@ use tokio::time::Instant;
 use super::book::CallTimes;
 use super::credits::UnsettledCredits;
 use super::end::{End, HeldBackReason};
-use super::ids::Ids;
 use super::lines::{TransferLine, TransferLines};
 use super::rounds::Rounds;
+use super::series::{SeriesGate, SeriesStop};
 use super::slice::{Homes, Slice};
 use super::stretches::{STRETCH_MAX, Stretches};
 use super::unsent::Unsent;
@@ -51,6 +51,7 @@ pub(super) struct Sender<'a> {
     /// The homes that are down and the accounts of undecided lines. Later lines that depend on them are held back.
     unsent: Unsent,
     credits: UnsettledCredits,
+    series: SeriesGate,
     began: Instant,
 }
 
@@ -65,6 +66,7 @@ impl<'a> Sender<'a> {
             responsive_homes: BTreeSet::new(),
             unsent: if window == 1 { Unsent::in_order() } else { Unsent::default() },
             credits: UnsettledCredits::default(),
+            series: SeriesGate::default(),
             began: Instant::now(),
         }
     }
@@ -84,7 +86,8 @@ impl<'a> Sender<'a> {
         for line in rest {
             let line = line?;
             let end = End::HeldBack(HeldBackReason::Interrupt);
-            sink.record(transfer(self.homes.ids, &line), &line, &end, CallTimes::default());
+            let Triplet { from, to, amount } = line.triplet;
+            sink.record(Transfer(self.homes.new_id(&line), from, to, amount), &line, &end, CallTimes::default());
         }
         Ok(())
     }
@@ -181,9 +184,21 @@ impl<'a> Sender<'a> {
             self.ahead.push_back(line?);
         }
 
-        let lines = self.ahead.iter().map(|line| self.unsent.reason_to_wait(line).is_none().then_some(line));
-        let lines = lines.take_while(|line| line.is_none_or(|line| !self.is_first_for_home(line)));
+        // A stretch has only one row of each series, because the next row depends on its result.
+        let mut series = BTreeSet::new();
+        let mut can_join = |line: &TransferLine| {
+            !self.is_first_for_home(line) && line.ordered_series().is_none_or(|key| series.insert(key))
+        };
+        let lines = self.ahead.iter().map(|line| self.reason_to_hold_back(line).is_none().then_some(line));
+        let lines = lines.take_while(|line| line.is_none_or(&mut can_join));
         Ok(stretches.plan(&self.homes.client, lines).await)
+    }
+
+    fn reason_to_hold_back(&self, line: &TransferLine) -> Option<HeldBackReason> {
+        match self.series.stop_of(line) {
+            Some(SeriesStop::Ended(reason)) => Some(reason),
+            _ => self.unsent.reason_to_wait(line),
+        }
     }
 
     fn is_first_for_home(&self, line: &TransferLine) -> bool {
@@ -198,21 +213,24 @@ impl<'a> Sender<'a> {
         let mut lines = Vec::new();
         while lines.len() < slice_max {
             let Some(line) = self.ahead.pop_front().map(Ok).or_else(|| self.lines.next()).transpose()? else { break };
-            let held_back = self.unsent.reason_to_wait(&line);
+            let held_back = self.reason_to_hold_back(&line);
             let is_first = held_back.is_none() && self.is_first_for_home(&line);
-            if is_first && !(nothing_is_under_way && lines.is_empty()) {
+            let follows_open_row = self.series.stop_of(&line) == Some(SeriesStop::InProgress);
+            if follows_open_row || is_first && !(nothing_is_under_way && lines.is_empty()) {
                 self.ahead.push_front(line);
                 break;
             }
-            if held_back.is_some() {
-                self.unsent.add(&line);
+
+            self.series.begin(&line);
+            if let Some(reason) = held_back {
+                self.unsent.record(&line, &End::HeldBack(reason));
             }
             lines.push((line, held_back));
             if is_first {
                 break;
             }
         }
-        Ok((!lines.is_empty()).then(|| Slice::new(lines, self.homes.ids, self.now())))
+        Ok((!lines.is_empty()).then(|| Slice::new(lines, self.homes, self.now())))
     }
 
     /// Passes the results of some lines to `sink`, and records which homes respond and which lines stay undecided.
@@ -222,6 +240,7 @@ impl<'a> Sender<'a> {
             let line = &slice.lines[index];
             let end = slice.result(index);
             self.unsent.record(line, &end);
+            self.series.record(line, &end);
             if self.window == 1 {
                 self.credits.record(line, slice.transfer(index).0, &end);
             }
@@ -236,9 +255,4 @@ impl<'a> Sender<'a> {
     fn now(&self) -> u64 {
         u64::try_from(self.began.elapsed().as_nanos()).unwrap_or(u64::MAX)
     }
-}
-
-fn transfer(ids: Ids, line: &TransferLine) -> Transfer {
-    let Triplet { from, to, amount } = line.triplet;
-    Transfer(ids.id(line.key, 0), from, to, amount)
 }

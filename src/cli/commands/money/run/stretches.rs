@@ -159,7 +159,7 @@ impl DraftStretch {
 
 /// Returns the site that decides a line, or `None` if the line is always sent alone, because it depends on more than its
 /// payers' balances.
-pub(super) fn deciding_site(TransferLine { triplet, details, balancing, .. }: &TransferLine) -> Option<NodeId> {
+fn deciding_site(TransferLine { triplet, details, balancing, .. }: &TransferLine) -> Option<NodeId> {
     if details.is_refund() || details.ends_hold() {
         return None;
     }
@@ -174,10 +174,16 @@ pub(super) fn deciding_site(TransferLine { triplet, details, balancing, .. }: &T
     }
 }
 
+/// Returns the site that decides a line while all sites are reachable.
+pub(super) fn site_of(line: &TransferLine) -> NodeId {
+    let is_alone = line.balancing.as_ref().is_some_and(|leg| leg.manner.is_alone);
+    let payer = line.triplet.from;
+    if line.details.is_invoice() && !is_alone { payer.whole().home() } else { payer.home() }
+}
+
 #[cfg(test)]
 mod tests {
     use super::super::balancing::LineFlags;
-    use super::super::ids::Ids;
     use super::super::lines::Checked;
     use super::*;
     use crate::input::table::TableOptions;
@@ -187,7 +193,7 @@ mod tests {
     fn lengths(file: &str) -> Vec<usize> {
         let options = TableOptions { allows_lists: true, ..TableOptions::default() };
         let checked = Checked::read(file.replace(' ', "\n").as_bytes(), "it", options, LineFlags::default());
-        let lines = checked.unwrap().into_lines(Ids::new(1.into())).unwrap();
+        let lines = checked.unwrap().into_lines("it").unwrap();
         let mut lines: Vec<_> = lines.map(Result::unwrap).collect();
 
         let mut lengths = Vec::new();

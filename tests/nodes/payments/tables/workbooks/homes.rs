@@ -31,7 +31,7 @@ async fn each_form_of_a_file_gets_the_home_except_for_sites_and_accounts_that_ha
 }
 
 #[tokio::test]
-async fn the_error_about_a_bare_account_suggests_the_flag_which_the_run_id_then_remembers() {
+async fn the_error_about_a_bare_account_suggests_the_flag() {
     let (_bank, desk) = bank().await;
     desk.assert_accepts_text("open file --from A --home B", "card,balance\n531,1.00\n9532,9.00\n").await;
 
@@ -41,21 +41,20 @@ async fn the_error_about_a_bare_account_suggests_the_flag_which_the_run_id_then_
     desk.assert_refuses_text("run file", "A 60064912345678901234 1.00", ADVICE).await;
     assert!(!desk.read("run file", "A ann@Z 1.00").await.said.contains(ADVICE));
 
-    let resume = desk.begin_run("--home B", file, 0).await;
-    desk.assert_refuses_text(&format!("{resume} --home A"), file, "The flags differ").await;
-    assert_eq!(desk.read(&format!("{resume} --home B"), file).await.json["approved"], 2);
+    desk.assert_accepts_text("run file --home B --reference may", file).await;
     assert_eq!([desk.balance("531@B").await, desk.balance("9532@B").await], [200, 500]);
 }
 
 #[tokio::test]
-async fn a_workbook_with_padded_account_numbers_can_be_resumed() {
+async fn a_workbook_with_padded_account_numbers_can_be_repeated() {
     let (_bank, desk) = bank().await;
     desk.assert_accepts_text("open 000571@B", "").await;
     let row = vec![text("A"), formatted(571.0, "000000", "000571"), number(12.5)];
     let workbook = Sheet::new([texts(&["From", "To", "Amount"]), row]).write(Format::Xlsx);
 
-    let resume = desk.begin_run("--home B", &workbook, 0).await;
-    let resumed = desk.run(&format!("{resume} --home B")).await;
-    assert_eq!(resumed.json["approved"], 1, "{resumed:?}");
+    for _ in 0..2 {
+        let answer = desk.read("run file --home B --reference may", &workbook).await;
+        assert_eq!(answer.json["approved"], 1, "{answer:?}");
+    }
     assert_eq!(desk.balance("000571@B").await, 1_250);
 }

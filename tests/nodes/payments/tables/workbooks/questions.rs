@@ -19,9 +19,6 @@ const QUESTION: &str = "Type yes:";
 /// Ends the output of a command. The terminal itself may stay open, because processes of other tests can inherit it.
 const END: u8 = 0;
 
-const TYPO: &str = "A B 10.00\nA nobody@A 20.00\n";
-const CORRECTED: &str = "A B 10.00\nA C 20.00\n";
-
 /// The result of a command at a terminal.
 #[derive(Debug)]
 struct Dialogue {
@@ -80,104 +77,30 @@ impl Desk {
     }
 }
 
-#[tokio::test]
-async fn a_partly_refused_file_is_paid_anew_only_after_a_yes() {
-    let (_bank, desk) = bank().await;
-    desk.type_command("run file", TYPO, "\n").await.assert_ends(1, 0);
-    assert_eq!(desk.files(), ["file", "file.run-refused"]);
+/// A row whose quoted note may have swallowed another row.
+const DOUBTFUL: &str = "from,to,amount,reference,note\nA,B,10.00,R-9,\"To\nFlat B, Harbour Road, 18\nSeaton\"\n";
 
-    // Another word, Ctrl-D and Enter all mean no. References that are added now would not protect the paid line.
-    for (command, keys) in [("run file", "no\n"), ("run file", "\u{4}"), ("run file --reference march", "\n")] {
-        desk.type_command(command, CORRECTED, keys).await.assert_ends(2, 1);
+#[tokio::test]
+async fn only_a_yes_at_a_terminal_pays_a_doubtful_file() {
+    let (_bank, desk) = bank().await;
+    for keys in ["no\n", "\u{4}", "\n"] {
+        desk.type_command("run file", DOUBTFUL, keys).await.assert_ends(2, 1);
     }
-    let declined = desk.type_command("run file", CORRECTED, "\n").await;
-    declined.assert_ends(2, 1);
-    declined.assert_shows("file was already run on 20");
-    declined.assert_shows("(UTC), with 1 approved and 1 refused");
-    assert_eq!(desk.paid_to_b().await, 1_000);
-
-    // The advice pays only the corrected line, and nothing remains to be asked about.
-    let run = declined.screen.split_once("pass --run-id ").unwrap().1.split(' ').next().unwrap();
-    let resumed = desk.type_command(&format!("run file --run-id {run}"), CORRECTED, "\n").await;
-    resumed.assert_ends(0, 0);
-    resumed.assert_shows("2 approved, 0 refused");
-    assert_eq!((desk.paid_to_b().await, desk.files()), (1_000, vec!["file".to_owned()]));
-
-    // The next month's file has the same name.
-    desk.type_command("run file", TYPO, "\n").await.assert_ends(1, 0);
-    desk.type_command("run file", CORRECTED, "yes\n").await.assert_ends(0, 1);
-    assert_eq!((desk.paid_to_b().await, desk.files()), (3_000, vec!["file".to_owned()]));
-}
-
-#[tokio::test]
-async fn a_script_is_stopped_instead_of_asked_and_a_dry_run_reports_that() {
-    let (_bank, desk) = bank().await;
-    desk.type_command("run file </dev/null", TYPO, "\n").await.assert_ends(1, 0);
 
     for script in ["</dev/null", ">/dev/null", "--output json"] {
-        let stopped = desk.type_command(&format!("run file {script}"), CORRECTED, "yes\n").await;
+        let stopped = desk.type_command(&format!("run file {script}"), DOUBTFUL, "yes\n").await;
         stopped.assert_ends(2, 0);
-        stopped.assert_shows("That run may have paid line 1 of file.");
         stopped.assert_shows("add --yes");
     }
-    desk.type_command("run file 2>/dev/null", CORRECTED, "yes\n").await.assert_ends(2, 0);
+    desk.type_command("run file 2>/dev/null", DOUBTFUL, "yes\n").await.assert_ends(2, 0);
 
-    let preview = desk.type_command("run file --dry-run", CORRECTED, "yes\n").await;
+    let preview = desk.type_command("run file --dry-run", DOUBTFUL, "yes\n").await;
     preview.assert_ends(0, 0);
     preview.assert_shows("A real run stops here");
+    assert_eq!(desk.paid_to_b().await, 0);
+
+    desk.type_command("run file", DOUBTFUL, "yes\n").await.assert_ends(0, 1);
     assert_eq!(desk.paid_to_b().await, 1_000);
-
-    desk.type_command("run file --yes", CORRECTED, "\n").await.assert_ends(0, 0);
-    assert_eq!((desk.paid_to_b().await, desk.files()), (2_000, vec!["file".to_owned()]));
-}
-
-#[tokio::test]
-async fn a_file_is_asked_about_only_if_a_line_could_be_paid_again() {
-    let (_bank, desk) = bank().await;
-    for _ in 0..2 {
-        desk.type_command("run file", "A nobody@A 20.00\n", "\n").await.assert_ends(1, 0);
-        desk.type_command("run file --together", TYPO, "\n").await.assert_ends(1, 0);
-    }
-    for _ in 0..2 {
-        desk.type_command("run file --reference march", TYPO, "\n").await.assert_ends(1, 0);
-    }
-
-    let forgotten = desk.type_command("run file", CORRECTED, "\n").await;
-    forgotten.assert_ends(2, 1);
-    forgotten.assert_shows("run the file with the same references as before");
-    desk.type_command("run file --reference march", CORRECTED, "\n").await.assert_ends(0, 0);
-    assert_eq!((desk.paid_to_b().await, desk.files()), (1_000, vec!["file".to_owned()]));
-}
-
-#[tokio::test]
-async fn a_copy_of_an_unfinished_file_is_paid_anew_only_after_a_yes() {
-    let (mut bank, desk) = bank().await;
-    let fees = "A B 10.00\nC B 2.00\n";
-    let id_file = desk.folder.path().join("fees.run-id");
-    std::fs::write(desk.folder.path().join("fees"), fees).unwrap();
-    bank.kill("C").await;
-    assert_eq!(desk.run("run fees --deadline 3s").await.status, 3);
-    bank.run("C").await;
-    bank.all_ready().await;
-
-    let declined = desk.type_command("run file", fees, "\n").await;
-    declined.assert_ends(2, 1);
-    declined.assert_shows("pass the id in fees.run-id to --run-id, and delete fees.run-id once that run has ended");
-
-    // Two reasons make one question.
-    desk.type_command("run file", TYPO, "yes\n").await.assert_ends(1, 1);
-    let declined = desk.type_command("run file", fees, "\n").await;
-    declined.assert_ends(2, 1);
-    declined.assert_shows("The run of fees has not ended");
-    declined.assert_shows("file was already run");
-
-    let resume = format!("run file --run-id {}", std::fs::read_to_string(&id_file).unwrap().trim());
-    desk.type_command(&resume, fees, "\n").await.assert_ends(0, 0);
-    std::fs::remove_file(id_file).unwrap();
-    assert_eq!(desk.paid_to_b().await, 1_200 + 1_000);
-
-    std::fs::write(desk.folder.path().join("other"), fees.replace("10.00", "11.00")).unwrap();
-    desk.type_command("run other", "", "\n").await.assert_ends(0, 0);
 }
 
 #[tokio::test]

@@ -29,7 +29,7 @@ async fn a_row_that_no_total_covers_is_paid_only_after_confirmation() {
     for rest in ["Subtotal,37.50\ngift-3,1.00\nTotal,38.50", "Total,37.50\n'Anna,1.00", "Soma,37.50\nTotal,75.00"] {
         desk.assert_accepts_text(&format!("{OPEN} --expect-rows 3"), &format!("{CARDS}{rest}")).await;
     }
-    desk.assert_accepts_text("run file --expect-total 38.50", &appended).await;
+    desk.assert_accepts_text("run file --reference may --expect-total 38.50", &appended).await;
     assert_eq!(desk.balance("A").await, 10_000_000 - 3_850);
 }
 
@@ -111,7 +111,7 @@ async fn a_file_that_misses_its_control_totals_sends_nothing() {
     desk.assert_refuses_text("open file --expect-rows 2", "card,expires\ngift-1@A,never", "1 row of data").await;
     assert_eq!(desk.balance("A").await, 10_000_000);
 
-    for (command, file) in [("run file", PAYMENTS), (LOAD, CARDS), (GENESIS, CARDS)] {
+    for (command, file) in [("run file --reference may", PAYMENTS), (LOAD, CARDS), (GENESIS, CARDS)] {
         desk.assert_accepts_text(&format!("{command} --expect-total 37,50 --expect-rows 2"), file).await;
     }
     assert_eq!(desk.balance("A").await, 10_000_000 - 7_500);

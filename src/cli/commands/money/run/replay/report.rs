@@ -124,6 +124,8 @@ struct ReplayCounts {
     refused: u64,
     unknown: u64,
     not_sent: u64,
+    /// Number of rows in `not_sent` that a retry cannot make either.
+    conflicts: u64,
 }
 
 pub(super) struct ReplayReport {
@@ -143,6 +145,7 @@ impl ReplayReport {
         if outcome.paid_before.is_some() || matches!(end, RowEnd::Needless(_)) {
             self.counts.paid_before += 1;
         }
+        self.counts.conflicts += u64::from(end.is_conflict());
         match outcome.outcome {
             OutcomeCode::Approved => self.counts.approved += 1,
             OutcomeCode::Refused => self.counts.refused += 1,
@@ -175,7 +178,7 @@ impl ReplayReport {
     }
 
     pub(super) fn finish(self) -> Finished {
-        let ReplayCounts { approved, paid_before, refused, unknown, not_sent } = self.counts;
+        let ReplayCounts { approved, paid_before, refused, unknown, not_sent, conflicts } = self.counts;
         let seconds = self.began.elapsed().as_secs_f64();
         let before = if paid_before == 0 { String::new() } else { format!(" ({paid_before} of them before)") };
         let unsent = if not_sent == 0 { String::new() } else { format!(", {not_sent} not sent") };
@@ -188,7 +191,7 @@ impl ReplayReport {
             "transfers": self.rows, "approved": approved, "paid_before": paid_before, "refused": refused,
             "unknown": unknown, "not_sent": not_sent, "seconds": seconds,
         });
-        let status = exit_status(unknown, not_sent, refused);
+        let status = exit_status(unknown, not_sent - conflicts, refused + conflicts);
         Finished { report: Some(Report { human, json }), status }
     }
 }

@@ -1,11 +1,10 @@
-//! Finds the rows of a table of lost approvals that a resumed `paxbank run` has paid again.
+//! Finds the rows of a table of lost approvals that a resumed `paxbank run` of release 0.17.0 has paid again.
 //!
-//! A new store answers `expired` to the ids of the lost one, so a resumed run pays its lines under their next ids. Those
-//! have the same key as the lost id, and are a whole number of seconds later (`ids.rs`).
+//! A new store answers `expired` to the ids of the lost one, so such a run has paid its lines under their next ids.
+//! Those have the same *key*, which is all but the time, and are a whole number of seconds later.
 
 use std::collections::BTreeMap;
 
-use crate::cli::commands::money::run::ids::{Ids, key_in};
 use crate::client::{Outcome, Receipt};
 use crate::input::approvals::{ApprovalKind, LostApproval};
 use crate::ledger::{Approval, Details, Operation};
@@ -26,7 +25,7 @@ impl<'a> ResumedLines<'a> {
         let mut rows: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for row in table.iter().filter(|row| row.kind == ApprovalKind::Pay) {
             for part in &row.parts {
-                rows.entry((key_in(row.id).into(), part.from, part.to)).or_default().push(row);
+                rows.entry((key_in(row.id), part.from, part.to)).or_default().push(row);
             }
         }
         Self { rows, found: BTreeMap::new() }
@@ -39,10 +38,10 @@ impl<'a> ResumedLines<'a> {
         let reference = details.and_then(|details| details.reference.as_deref());
         // `members lost` gives a reference to each row without one, so only the payment's own reference can differ.
         let is_same_line = |row: &LostApproval| {
-            Ids::new(row.id).may_be_of_run(id) && (reference.is_none() || reference == row.details.reference.as_deref())
+            is_seconds_after(id, row.id) && (reference.is_none() || reference == row.details.reference.as_deref())
         };
 
-        let rows = self.rows.get(&(key_in(id).into(), from, to)).into_iter().flatten();
+        let rows = self.rows.get(&(key_in(id), from, to)).into_iter().flatten();
         for row in rows.filter(|row| is_same_line(row)) {
             let first = || Receipt::new(Outcome::Approved(approval), Some(id));
             let receipt = self.found.entry(row.id).or_insert_with(first);
@@ -54,4 +53,12 @@ impl<'a> ResumedLines<'a> {
     pub(super) fn into_receipts(self) -> BTreeMap<TransferId, Receipt> {
         self.found
     }
+}
+
+fn key_in(id: TransferId) -> u128 {
+    TransferId::from_parts(0, id.into()).into()
+}
+
+fn is_seconds_after(id: TransferId, first: TransferId) -> bool {
+    id.unix_ms().checked_sub(first.unix_ms()).is_some_and(|since_ms| since_ms.is_multiple_of(1_000))
 }

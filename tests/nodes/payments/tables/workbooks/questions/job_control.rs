@@ -79,7 +79,7 @@ async fn prepare_questions() -> (Bank, Desk) {
 
     let hidden = |sheet| Sheet { hidden_rows: vec![1], ..sheet }.write(Format::Xlsx);
     for (name, content) in [
-        ("wages", TYPO.into()),
+        ("wages", DOUBTFUL.into()),
         ("padded", "card,balance\nc-01,1.00\nc-02,2.00\n".into()),
         ("dated", "card,balance,expires\npacks-1,1.00,2099-03-31\n".into()),
         ("hidden-cards", hidden(cards(["Balance"], &[[number(1.5)]]))),
@@ -87,7 +87,6 @@ async fn prepare_questions() -> (Bank, Desk) {
     ] {
         std::fs::write(desk.folder.path().join(name), content).unwrap();
     }
-    desk.type_command("run wages", "", "\n").await.assert_ends(1, 0);
     (bank, desk)
 }
 
@@ -99,13 +98,13 @@ async fn a_file_in_the_background_needs_its_flag() {
         stopped.assert_ends(2, 0);
         stopped.assert_shows("add --yes");
     }
-    assert_eq!(desk.balance("A").await, 10_000_000 - 1_300);
+    assert_eq!(desk.balance("A").await, 10_000_000 - 300);
 
     for command in FILE_COMMANDS {
         let confirmed = Terminal::in_background(&desk, &format!("{command} --yes")).end().await;
-        confirmed.assert_ends(i32::from(command == "run wages"), 0);
+        confirmed.assert_ends(0, 0);
     }
-    assert_eq!(desk.paid_to_b().await, 2 * 1_000 + 1_250);
+    assert_eq!(desk.paid_to_b().await, 1_000 + 1_250);
     assert_eq!(desk.balance("c-02@A").await, 200);
 }
 
@@ -150,7 +149,7 @@ async fn ctrl_c_at_the_prompt_answers_no_and_the_next_line_is_a_command() {
         shell.answer(QUESTION, CTRL_C).await;
         shell.shows("Cancelled.").await;
     }
-    assert_eq!(desk.balance("A").await, 10_000_000 - 1_300);
+    assert_eq!(desk.balance("A").await, 10_000_000 - 300);
 
     // Ctrl-C answers only one question, even if the line has another.
     shell.answer(PROMPT, "run wages; unit PTS:0 --for 'pts-*'\r").await;
@@ -160,7 +159,7 @@ async fn ctrl_c_at_the_prompt_answers_no_and_the_next_line_is_a_command() {
 
     shell.answer(PROMPT, "quit\r").await;
     shell.end().await.assert_ends(0, 0);
-    assert_eq!(desk.paid_to_b().await, 1_000);
+    assert_eq!(desk.paid_to_b().await, 0);
 }
 
 #[tokio::test]
@@ -178,5 +177,5 @@ async fn ctrl_c_at_a_question_ends_a_session_without_a_prompt() {
     let ended = logged.end().await;
     ended.assert_ends(2, 0);
     ended.assert_shows("add --yes");
-    assert_eq!(desk.paid_to_b().await, 1_000);
+    assert_eq!(desk.paid_to_b().await, 0);
 }

@@ -1,0 +1,144 @@
+//! Looks up the references of rows before they are sent, without waiting for unreachable sites.
+//!
+//! An ordinary run needs no lookup, because the payer's home recognizes each reference. A dry run sends nothing, and a
+//! site that approves locally does not know the unsettled payments of the others.
+
+use std::cell::RefCell;
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use futures_util::StreamExt as _;
+use futures_util::future::join_all;
+use futures_util::stream::iter;
+
+use super::conflicts::{EarlierPayment, GROWN_GROUP, LOOKUPS_IN_FLIGHT};
+use super::end::End;
+use super::lines::TransferLine;
+use super::slice::{Homes, Slice};
+use crate::cli::remark;
+use crate::client::{Client, StatusReport};
+use crate::types::{AccountId, NodeId, nodes_text};
+use crate::wire::client::ReferOptions;
+
+/// Time after which a site that stops responding during the run counts as unreachable.
+const LOOKUP_WITHIN: Duration = Duration::from_secs(5);
+
+/// A search for references at the sites that respond.
+pub(super) struct ReferenceSearch {
+    client: Client,
+    within: Duration,
+    sites: Vec<NodeId>,
+    /// The sites that are not asked, because they have failed to answer.
+    unreachable: RefCell<BTreeSet<NodeId>>,
+    /// The unreachable sites that a search would have asked.
+    missed: RefCell<BTreeSet<NodeId>>,
+}
+
+impl ReferenceSearch {
+    pub(super) fn new(client: &Client, report: &StatusReport, within: Duration) -> Self {
+        let silent = report.nodes.iter().filter(|(_, status)| status.is_none()).map(|(site, _)| *site);
+        Self {
+            client: client.clone(),
+            within: within.min(LOOKUP_WITHIN),
+            sites: report.nodes.keys().copied().collect(),
+            unreachable: RefCell::new(silent.collect()),
+            missed: RefCell::default(),
+        }
+    }
+
+    pub(super) fn sites(&self) -> impl Iterator<Item = NodeId> {
+        self.sites.iter().copied()
+    }
+
+    /// Asks the home of the first payer. If that is unreachable, the other sites still know its settled payments.
+    pub(super) async fn at_home(&self, reference: &str, payers: &[AccountId]) -> Option<EarlierPayment> {
+        let home = serving_site(&self.client, payers.first()?.home());
+        match self.at_site(home, reference, payers).await {
+            None if self.unreachable.borrow().contains(&home) => self.at_all_but(Some(home), reference, payers).await,
+            found => found,
+        }
+    }
+
+    pub(super) async fn at_all_but(
+        &self,
+        skipped: Option<NodeId>,
+        reference: &str,
+        payers: &[AccountId],
+    ) -> Option<EarlierPayment> {
+        let sites = self.sites.iter().filter(|site| Some(**site) != skipped);
+        let found = join_all(sites.map(|site| self.at_site(*site, reference, payers))).await;
+        found.into_iter().flatten().max_by_key(EarlierPayment::refunded)
+    }
+
+    async fn at_site(&self, site: NodeId, reference: &str, payers: &[AccountId]) -> Option<EarlierPayment> {
+        if !self.unreachable.borrow().contains(&site) {
+            let options = ReferOptions::of_payers(payers.iter().copied());
+            if let Ok(findings) = self.client.search_reference(Some(site), reference, &options, self.within).await {
+                return EarlierPayment::among(findings.found, site, reference, payers);
+            }
+        }
+
+        self.unreachable.borrow_mut().insert(site);
+        self.missed.borrow_mut().insert(site);
+        None
+    }
+
+    /// Prints a warning if a search has missed a site since the last warning.
+    pub(super) fn warn_of_missed_sites(&self) {
+        let missed = self.missed.take();
+        if !missed.is_empty() {
+            let sites = nodes_text(missed.iter());
+            remark(format_args!(
+                "The references could not be looked up at {sites}, so payments made there may be missed."
+            ));
+        }
+    }
+}
+
+/// Returns the node that decides for a site, which is its successor if the site has left the cluster.
+pub(super) fn serving_site(client: &Client, site: NodeId) -> NodeId {
+    client.heirs().get(&site).copied().unwrap_or(site)
+}
+
+impl Homes {
+    /// Returns the payment that has used the reference of a line, as far as the reachable sites know.
+    pub(super) async fn look_up(&self, line: &TransferLine) -> Option<EarlierPayment> {
+        let reference = line.details.reference.as_deref()?;
+        let payers: Vec<_> = line.payers().collect();
+        match self.flags.is_local() {
+            true => self.search.at_all_but(None, reference, &payers).await,
+            false => self.search.at_home(reference, &payers).await,
+        }
+    }
+
+    /// Ends the lines whose references another site has used, and returns the others.
+    pub(super) async fn skip_paid_elsewhere(&self, slice: &Slice, lines: Vec<usize>) -> Vec<usize> {
+        if !self.flags.is_local() {
+            return lines;
+        }
+
+        let find = async |index: usize| (index, self.paid_elsewhere(&slice.lines[index]).await);
+        let found: Vec<_> = iter(lines).map(find).buffered(LOOKUPS_IN_FLIGHT).collect().await;
+        let is_group_paid = slice.is_group && found.iter().any(|(_, paid)| paid.is_some());
+
+        let mut unpaid = Vec::new();
+        for (index, paid) in found {
+            match paid {
+                Some(paid) => slice.end(index, self.result_of(&slice.lines[index], &paid).await),
+                None if is_group_paid => slice.end(index, End::conflict(GROWN_GROUP.to_owned())),
+                None => unpaid.push(index),
+            }
+        }
+        unpaid
+    }
+
+    async fn paid_elsewhere(&self, line: &TransferLine) -> Option<EarlierPayment> {
+        let reference = line.details.reference.as_deref()?;
+        let payers: Vec<_> = line.payers().collect();
+        let site = serving_site(&self.client, line.triplet.from.home());
+
+        // The line's own site recognizes its own payments, and describes them in full.
+        let paid = self.search.at_all_but(Some(site), reference, &payers).await?;
+        (serving_site(&self.client, paid.first().from.home()) != site).then_some(paid)
+    }
+}
