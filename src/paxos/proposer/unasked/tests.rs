@@ -291,3 +291,16 @@ fn a_proposer_that_leaves_the_ballot_or_disconnects_is_not_waited_for() {
     assert_eq!(in_its_round.on_link(node("B"), false, false), [done(4)]);
     assert_eq!(sent(&in_its_round.on_settle(Some(4))).len(), 2);
 }
+
+#[test]
+fn r6_a_node_goes_on_offering_its_log_after_a_collection_that_found_nothing() {
+    let offers_after_idle_of = |round| {
+        let mut proposer = proposer();
+        proposer.on_overtaken(ballot(3, "B"), Some(Height(1)));
+        assert_eq!(proposer.on_idle(Idle { ballot: ballot(round, "B"), height: Height(1) }), []);
+        matches!(proposer.on_settle(None)[0], ProposerAction::Offer(_))
+    };
+
+    assert!(offers_after_idle_of(3));
+    assert!(!offers_after_idle_of(4), "its acceptor has not promised that ballot");
+}
