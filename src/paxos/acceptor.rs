@@ -80,6 +80,8 @@ pub struct Acceptor {
     /// True at a shop. It promises and accepts like any node, so that its proposer never reuses a ballot, but no
     /// majority counts it (V3).
     is_shop: bool,
+    /// The voters of the bank, once they are set.
+    voters: Option<Voters>,
     /// True at a limited site. No proposer hears its NACK, so it sends its log whatever it has promised (T2).
     is_limited: bool,
     /// The greatest height that the ledger has reported. Its block may not be durable yet. A vote above it is written
@@ -109,6 +111,7 @@ impl Acceptor {
             me,
             is_admitted,
             is_shop: false,
+            voters: None,
             is_limited: false,
             height,
             promise,
@@ -121,7 +124,7 @@ impl Acceptor {
     /// Sets the voters of the bank.
     #[must_use]
     pub fn among(self, voters: Voters) -> Self {
-        Self { is_shop: voters.is_shop(self.me), ..self }
+        Self { is_shop: voters.is_shop(self.me), voters: Some(voters), ..self }
     }
 
     #[must_use]
@@ -203,7 +206,7 @@ impl Acceptor {
         }
 
         let hash = accept.block.hash();
-        let voted = announce_vote(ballot, &accept.block, self.is_shop);
+        let voted = self.announce_vote(ballot, &accept.block);
         if let Some(slot) = self.slot.as_ref().filter(|slot| slot.ballot == ballot && slot.block.height() == height) {
             // R6: a proposer sends only one block for a ballot and height. A second one is a bug of the proposer, and
             // gets no vote.
@@ -307,6 +310,23 @@ impl Acceptor {
         None
     }
 
+    /// Sends ACCEPTED to the proposer, and to the homes whose entries are in the block. These can count a majority
+    /// themselves, a round trip before COMMIT arrives. A site without a vote only tells the proposer that it has the
+    /// block.
+    fn announce_vote(&self, ballot: Ballot, block: &Block) -> Effects {
+        let homes = block.runs().iter().map(|run| run.origin).filter(|home| *home != ballot.node && !self.is_shop);
+        let mut receivers: Vec<_> = std::iter::once(ballot.node).chain(homes).collect();
+
+        // Among three voters, this node's own learner needs only the proposer's vote besides this one (R3).
+        let is_deciding_pair = self.voters.is_some_and(|voters| voters.are_deciding_pair(self.me, ballot.node));
+        if is_deciding_pair && block.change().is_none() && !receivers.contains(&self.me) {
+            receivers.push(self.me);
+        }
+
+        let vote = Accepted { ballot, height: block.height(), hash: block.hash() };
+        receivers.into_iter().map(|node| act(AcceptorAction::Send(node, Message::Accepted(vote)))).collect()
+    }
+
     fn raise_promise(&mut self, from: NodeId, ballot: Ballot, height: Height) -> Effects {
         self.open_round_at = Some(height);
         if self.promise >= Some(ballot) {
@@ -336,15 +356,6 @@ impl Acceptor {
         let nack = Nack { ballot, asked, kind, promised: self.promise, height, state };
         act(AcceptorAction::Send(to, Message::Nack(nack)))
     }
-}
-
-/// Sends ACCEPTED to the proposer, and to the homes whose entries are in the block. These can count a majority
-/// themselves, a round trip before COMMIT arrives. A site without a vote only tells the proposer that it has the block.
-fn announce_vote(ballot: Ballot, block: &Block, is_shop: bool) -> Effects {
-    let vote = Accepted { ballot, height: block.height(), hash: block.hash() };
-    let homes = block.runs().iter().map(|run| run.origin).filter(|home| *home != ballot.node && !is_shop);
-    let receivers = std::iter::once(ballot.node).chain(homes);
-    receivers.map(|node| act(AcceptorAction::Send(node, Message::Accepted(vote)))).collect()
 }
 
 /// The common parts of PREPARE and ACCEPT.

@@ -73,6 +73,11 @@ impl Voters {
         self.enough
     }
 
+    /// Returns true if the votes of these two nodes decide a height, which takes a cluster of at most three voters.
+    pub(crate) fn are_deciding_pair(self, one: NodeId, other: NodeId) -> bool {
+        self.enough == 2 && one != other && self.include(one) && self.include(other)
+    }
+
     /// Returns true if a node of the bank has a vote.
     pub fn include(self, node: NodeId) -> bool {
         self.voteless != Some(node) && !self.is_shop(node)

@@ -276,3 +276,18 @@ fn v3_a_shop_answers_only_the_proposer_and_does_not_watch_its_vote() {
         assert_eq!(acceptor.start().contains(&watch), is_voter);
     }
 }
+
+#[test]
+fn r3_one_of_three_voters_counts_its_own_vote_after_it_is_written() {
+    let vote_among = |nodes| {
+        let mut acceptor = acceptor().among(Voters::among(nodes, None));
+        accept(&mut acceptor, ballot(1, "B"), &block(1, 1), 0)
+    };
+    let vote = Accepted { ballot: ballot(1, "B"), height: Height(1), hash: block(1, 1).hash() };
+    let to_own_learner = act(AcceptorAction::Send(node("A"), vote.into()));
+
+    let effects = vote_among(3);
+    assert_eq!(effects.first(), Some(&Effect::Persist(Record::Accepted(slot(vote.ballot, block(1, 1))))));
+    assert_eq!(effects.last(), Some(&to_own_learner));
+    assert!(!vote_among(5).contains(&to_own_learner));
+}
