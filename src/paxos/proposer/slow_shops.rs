@@ -125,6 +125,12 @@ impl Proposer {
         }
     }
 
+    /// Returns true if the SETTLE of another shop waits for the log of this slow one.
+    pub(super) fn is_awaited_giver(&self, shop: NodeId) -> bool {
+        let mut waiting = self.shops.slow.postponed.iter().filter(|request| request.missing.contains(&shop));
+        waiting.any(|request| request.requester != shop && request.requester != self.me)
+    }
+
     /// Returns true if [`Self::on_slow_shops_tick`] must be called after [`SLOW_SHOPS_TICK`].
     pub(crate) fn has_postponed_requests(&self) -> bool {
         !self.shops.slow.postponed.is_empty() || !self.shops.polls.is_empty()

@@ -61,6 +61,20 @@ fn d10_a_gathering_waits_for_a_slow_shop_whose_log_has_not_come_between_rounds()
 }
 
 #[test]
+fn d10_the_offer_of_a_slow_shop_waits_for_its_promise_unless_another_shop_needs_its_money() {
+    let settles_offer = |requester| {
+        let mut voter = voter();
+        let _ = voter.on_gather(TICKET, node(requester), [node("slow")].into());
+        finish_without_block(&mut voter);
+
+        let actions = voter.on_promise(node("slow"), promise_with_sale(CollectionNumber::UNASKED.0));
+        matches!(actions[..], [ProposerAction::Compose(_, Logs::Offered(_))])
+    };
+
+    assert_eq!(["near", "slow", "A"].map(settles_offer), [true, false, false]);
+}
+
+#[test]
 fn d10_a_postponed_request_does_not_take_the_ballot_back_from_another_proposer() {
     let mut voter = voter();
     let _ = voter.on_gather(TICKET, node("slow"), BTreeSet::new());
