@@ -38,6 +38,8 @@ pub enum ToShopNetwork {
         to: NodeId,
         message: ShopMessage,
     },
+    /// Reports that this shop waits for a block with the move of another site, so the block must not be held back (V9).
+    AwaitsBlock(NodeId),
     LinkAdded(Box<AddedLink>),
     /// News of the voters about other sites.
     Relayed(Vec<RelayedSite>),

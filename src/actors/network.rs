@@ -361,6 +361,11 @@ impl Handler<ToShopNetwork> for TcpNetwork {
                     connection.queue.push(Frame::Shop(message));
                 }
             }
+            ToShopNetwork::AwaitsBlock(shop) => {
+                if let Some(connection) = self.connections.get_mut(&shop) {
+                    connection.queue.involve();
+                }
+            }
             ToShopNetwork::LinkAdded(link) => self.add_link(*link, ctx),
             ToShopNetwork::Relayed(sites) => {
                 if let Some(bank) = &self.bank {

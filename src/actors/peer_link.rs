@@ -413,6 +413,13 @@ impl PeerLinkActor {
     }
 
     fn deliver_shop_message(&self, message: ShopMessage) {
+        if let (ShopMessage::Pull(pull), Some(network)) = (&message, &self.shop_network)
+            && pull.by == self.peer
+            && pull.lacks.iter().any(|lack| lack.awaits_move)
+        {
+            drop(network.try_send(ToShopNetwork::AwaitsBlock(self.peer)));
+        }
+
         self.neighbours.send(match message {
             // The Ledger must first check this request for funds against the shop's spending limits (T3).
             ShopMessage::Pull(pull) if self.core.is_limited() => RoleMessage::LimitedPull(pull),

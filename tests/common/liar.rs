@@ -102,7 +102,8 @@ impl Liar {
         self.settles += 1;
         let (number, from) = (Serial { epoch: EPOCH, count: self.settles }, self.any_account(bank));
         let to = from.whole().at(self.site).unwrap();
-        let lack = Lack { to, from, has: Amount::ZERO, lacks: Amount::new(u64::MAX), id: 1.into() };
+        let awaits_move = self.entropy.below(2) == 0;
+        let lack = Lack { to, from, has: Amount::ZERO, lacks: Amount::new(u64::MAX), id: 1.into(), awaits_move };
         let backlogs = bank
             .nodes()
             .map(|node| (node, Backlog { store_since: Height(u64::MAX), last_seq: Seq(u64::MAX) }))

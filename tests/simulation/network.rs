@@ -520,7 +520,7 @@ impl Handler<ToShopNetwork> for SimNetwork {
                 }
             }
             ToShopNetwork::LinkAdded(link) => self.add_link(*link),
-            ToShopNetwork::Relayed(_) => {}
+            ToShopNetwork::AwaitsBlock(_) | ToShopNetwork::Relayed(_) => {}
         }
     }
 }

@@ -9,7 +9,7 @@ use super::{LedgerActor, VIEWS_MAX};
 use crate::actors::message::{Examine, Examined};
 use crate::ledger::{Home, LogOffer};
 use crate::paxos::{BlockVerdict, Prepare, PrepareView};
-use crate::types::{Height, NodeId};
+use crate::types::{CollectionNumber, Height, NodeId};
 
 /// The Ledger's side of the acceptor's questions.
 pub(super) struct Examiner {
@@ -66,9 +66,10 @@ impl Examiner {
 impl LedgerActor {
     /// Answers the acceptor when the state that the answer reveals is durable.
     pub(super) fn examine(&mut self, examine: Examine) {
-        // A shop gets no PROMISEs. A PREPARE is its voter's response to SETTLE (A2).
+        // A shop gets no PROMISEs. A PREPARE is its voter's response to SETTLE (A2), unless an offer only implies it.
         if self.settlements.is_shop
-            && let Examine::Prepare(voter, _) = examine
+            && let Examine::Prepare(voter, prepare) = examine
+            && prepare.collection != CollectionNumber::UNASKED
         {
             self.core.note_response(voter);
         }

@@ -129,7 +129,7 @@ impl LedgerActor {
     /// Decides or passes on the requests for money that the limits of their site allow.
     pub(super) fn on_limited_pull(&mut self, Pull { by, giver, lacks }: Pull, ctx: &mut Context<Self>) {
         let lacks = self.core.allowed_lacks(by, lacks);
-        let is_urgent = lacks.iter().any(Lack::is_urgent);
+        let needs_gathering = lacks.iter().any(Lack::precedes_collection);
         if giver == self.me {
             self.update_time();
             self.give_funds(by, &lacks, Vec::new(), ctx);
@@ -137,7 +137,7 @@ impl LedgerActor {
             self.neighbours.send(RoleMessage::TransmitShop(giver, ShopMessage::Pull(Pull { by, giver, lacks })));
         }
 
-        if is_urgent {
+        if needs_gathering {
             self.neighbours.send(gather_meanwhile(by, Some(giver)));
         }
     }

@@ -62,6 +62,7 @@ impl LedgerActor {
         distances.learn(distance);
 
         self.reach.round_trip = distances.all_answer_within();
+        self.core.set_peer_timeout(self.reach.round_trip.as_millis().try_into().unwrap_or(u64::MAX));
         self.update_reach(ctx);
     }
 

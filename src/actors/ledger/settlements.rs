@@ -25,8 +25,8 @@ use crate::actors::shared::neighbours::Neighbours;
 use crate::actors::shared::round_cause::{ReportSettling, RoundCause, Settling};
 use crate::ledger::home::Demand;
 use crate::ledger::{ArrivalNumber, BLOCKS_AHEAD_MAX, Home};
-use crate::paxos::liaison::BEAT;
-use crate::types::Seq;
+use crate::paxos::liaison::{BEAT, gather_meanwhile};
+use crate::types::{NodeId, Seq};
 
 /// Time for the request of a shop, and for the round that follows the beat.
 const BEAT_MARGIN: Duration = Duration::from_millis(200);
@@ -98,6 +98,16 @@ impl Settlements {
         }
 
         self.neighbours.send(demand.map_or(RoleMessage::Settle(all_logs_for), RoleMessage::Delegate));
+    }
+
+    /// Gets the newest entries of the node `me` on their way, although its settlement has not ended (S13). At a voter,
+    /// that settlement may be waiting for slow shops (D11).
+    pub(super) fn offer_again(&self, me: NodeId, home: &Home) {
+        if !self.is_shop {
+            self.neighbours.send(gather_meanwhile(me, None));
+        } else if home.demand(None).is_some() {
+            self.neighbours.send(RoleMessage::Delegate(Demand::OfferAgain));
+        }
     }
 
     /// Reports the cause of a settlement that begins, or with `None` the end of a settlement.

@@ -17,7 +17,7 @@ use crate::paxos::liaison::ShopMessage;
 use crate::paxos::{Accept, Commit, Message};
 use crate::types::{Hash, NodeId};
 
-/// Time for which a shop counts as involved after it was asked for its log or its money, or has had entries in a block.
+/// Time for which a shop counts as involved after a PREPARE, a PULL in either direction, or a block with its entries.
 const INVOLVED_FOR: Duration = Duration::from_millis(500);
 
 /// The time for which frames may be held, and the number of their bytes.
@@ -88,6 +88,12 @@ impl SendQueue {
             self.involved_until = Instant::now() + INVOLVED_FOR;
         }
         self.send(frame, None)
+    }
+
+    /// Sends the held frames, and holds no further ones for a while, because the peer waits for a block.
+    pub(super) fn involve(&mut self) {
+        self.involved_until = Instant::now() + INVOLVED_FOR;
+        self.flush();
     }
 
     pub(super) fn has_held_frames(&self) -> bool {
@@ -233,6 +239,22 @@ mod tests {
         push_blocks(&mut queue);
         queue.push_message(ReconcileRequest {}.into(), true, |_| {});
         assert_eq!((receiver.try_recv().unwrap().earlier.len(), queue.has_held_frames()), (3, false));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn v9_a_shop_that_awaits_a_move_gets_its_blocks_at_once() {
+        let (sender, mut receiver) = mpsc::channel(8);
+        let mut queue = SendQueue::new("north".parse().unwrap(), sender);
+        let block = crate::node::testing::chain(1).remove(0);
+        let commit = Commit { height: block.height(), hash: block.hash(), block: None };
+        tokio::time::advance(HELD_FOR).await;
+        queue.push_message(commit.clone().into(), true, |_| {});
+        assert!(queue.has_held_frames());
+
+        queue.involve();
+        assert!(receiver.try_recv().is_ok());
+        queue.push_message(commit.into(), true, |_| {});
+        assert!(receiver.try_recv().is_ok());
     }
 
     #[test]

@@ -20,7 +20,7 @@
 //! | `successors` | replaced accounts, whose money and debts follow | `ForwardQueue`, `Succession` |
 //! | `schedules` | ends and refills of accounts | `Agenda`, `ChoreJudge` |
 //! | `limited` | the limits of shops whose keys may be stolen | `LimitedSites` |
-//! | `parts` | money that moves between the sites of an account | `FundsSearch`, `EarlyLacks`, `Drain` |
+//! | `parts` | money that moves between the sites of an account | `FundsSearch`, `AwaitedMove`, `EarlyLacks`, `Drain` |
 //! | `references` | references and refunds | `References`, `Refunds`, `Claims` |
 //! | `repeating` | approvals of a lost store that are made again | `Repetitions` |
 //! | `links`, `clock` | the sites that can be heard, and the time | `Links`, `Clock` |

@@ -3,8 +3,8 @@
 //!
 //! - If nobody waits, it sends ROUTINE. The voter collects the logs of all such shops on one *beat* (D9).
 //! - If a client waits only for the shop's own entries, it *offers* its log to the voter that has the ballot.
-//! - If an order lacks money, the shop asks other sites for it (PULL). Its SETTLE then names these *givers*, and the
-//!   voter collects only their logs.
+//! - If an order lacks money, the shop asks other sites for it (PULL). A single such *giver* offers its move (S13).
+//!   Otherwise SETTLE names the givers, and the voter collects only their logs.
 //! - Before an order is refused, SETTLE asks for the logs of all nodes.
 //!
 //! The voter answers SETTLE with SETTLED, which has a height. The shop's ledger gets the outcome once it has the blocks
@@ -146,11 +146,13 @@ impl ShopSide {
 
     /// Starts a settlement, unless one is in progress. At its end the ledger can ask again.
     fn on_demand(&mut self, demand: Demand) -> Steps {
-        if self.phase != ShopPhase::Quiet {
-            return Vec::new();
-        }
-
+        let is_settling = self.phase != ShopPhase::Quiet;
         match demand {
+            // A quiet shop is about to get a demand that offers the same entries.
+            Demand::OfferAgain if is_settling => self.offer_step().into_iter().collect(),
+            Demand::OfferAgain => Vec::new(),
+            _ if is_settling => Vec::new(),
+
             // The shop does not wait for the beat. If that fails, the age of the log leads to another demand.
             Demand::Routine => self.contact().map(|voter| send(voter, ShopMessage::Routine {})).into_iter().collect(),
             Demand::OwnLog => self.offer().unwrap_or_else(|| self.ask(None)),
@@ -166,16 +168,18 @@ impl ShopSide {
         }
     }
 
-    /// Has the acceptor offer the log, as if the proposer had asked for it (R6). Returns `None` if no proposer is known
-    /// to take offers.
+    /// Offers the log, and waits for the next block. Returns `None` if no proposer is known to take offers.
     fn offer(&mut self) -> Option<Steps> {
+        let step = self.offer_step()?;
+        self.phase = ShopPhase::Offered;
+        Some(vec![step, RoleStep::Own(LiaisonTimer::Repeat)])
+    }
+
+    /// Has the acceptor send the log, as if the proposer had asked for it (R6).
+    fn offer_step(&self) -> Option<RoleStep<LiaisonTimer>> {
         let ballot = self.ballot_for_offers()?;
         let prepare = Prepare { ballot, height: self.height.next(), collection: CollectionNumber::UNASKED };
-        self.phase = ShopPhase::Offered;
-        Some(vec![
-            RoleStep::Send(RoleMessage::Delivered(ballot.node, prepare.into())),
-            RoleStep::Own(LiaisonTimer::Repeat),
-        ])
+        Some(RoleStep::Send(RoleMessage::Delivered(ballot.node, prepare.into())))
     }
 
     /// Sends SETTLE in place of an offer that the proposer may have dropped.
@@ -203,7 +207,7 @@ impl ShopSide {
 
     /// Sends PULL through the voter that gets the SETTLE, so that it reaches the giver before the PREPARE.
     fn pull(&mut self, giver: NodeId, lacks: Vec<Lack>) -> RoleStep<LiaisonTimer> {
-        if lacks.iter().any(Lack::is_urgent) {
+        if lacks.iter().any(Lack::precedes_collection) {
             self.givers.insert(giver);
         }
         match self.contact().and_then(|contact| self.view.way_to(giver, contact)) {

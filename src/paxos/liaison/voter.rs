@@ -133,7 +133,8 @@ impl VoterSide {
         let home_of = |named_home: NodeId| *self.heirs.get(&named_home).unwrap_or(&named_home);
         lacks.retain(|lack| home_of(lack.to.home()) == shop);
 
-        let gather = lacks.iter().any(Lack::is_urgent).then(|| RoleStep::Send(gather_meanwhile(shop, Some(giver))));
+        let gather =
+            lacks.iter().any(Lack::precedes_collection).then(|| RoleStep::Send(gather_meanwhile(shop, Some(giver))));
         std::iter::once(send(giver, ShopMessage::Pull(Pull { by: shop, giver, lacks }))).chain(gather).collect()
     }
 }

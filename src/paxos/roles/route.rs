@@ -11,7 +11,7 @@ use super::{
 use crate::ledger::effect::Urgency;
 use crate::paxos::Message;
 use crate::paxos::liaison::{Pull, ShopMessage};
-use crate::types::{Ballot, Height, NodeId};
+use crate::types::{Ballot, CollectionNumber, Height, NodeId};
 
 /// Calls `post` for each role of node `me` that receives the message, in the order in which they must get it.
 pub fn route(me: NodeId, message: RoleMessage, mut post: impl FnMut(Mail)) {
@@ -163,7 +163,11 @@ fn route_delivered(from: NodeId, message: Message, mut post: impl FnMut(Mail)) {
     match message {
         Message::Prepare(prepare) => {
             post(Acceptor(ToAcceptor::Request(Examine::Prepare(from, prepare))));
-            post(Liaison(ToLiaison::Prepare(from)));
+
+            // The PREPARE that a shop's own offer implies is no sign that the voter is at work.
+            if prepare.collection != CollectionNumber::UNASKED {
+                post(Liaison(ToLiaison::Prepare(from)));
+            }
         }
         Message::Promise(promise) => {
             post(Proposer(ToProposer::Promise(from, promise)));

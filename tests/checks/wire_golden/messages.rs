@@ -76,7 +76,7 @@ fn nack() -> Nack {
 fn funds_request() -> Lack {
     let account = |text: &str| text.parse().unwrap();
     let (has, lacks) = (Amount::new(3), Amount::new(17));
-    Lack { to: account("alice..A@C"), from: account("alice@A"), has, lacks, id: id('Z') }
+    Lack { to: account("alice..A@C"), from: account("alice@A"), has, lacks, id: id('Z'), awaits_move: true }
 }
 
 fn messages() -> Vec<Example> {

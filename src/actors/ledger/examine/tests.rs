@@ -168,7 +168,8 @@ async fn s6_a_move_joins_the_own_collection_once_it_is_durable() {
     ledger.tell(Examine::Prepare(node("A"), own));
     recorder.take().await;
     let pull = |lacks| {
-        let lacks = vec![Lack { to, from, has: Amount::ZERO, lacks: Amount::new(lacks), id: 1.into() }];
+        let lacks =
+            vec![Lack { to, from, has: Amount::ZERO, lacks: Amount::new(lacks), id: 1.into(), awaits_move: false }];
         Witness(node("B"), KnownOfYou { lacks, ..KnownOfYou::default() })
     };
     ledger.tell(pull(25));

@@ -24,6 +24,9 @@ pub enum HomeAction {
     /// `Some` asks for the logs of all nodes, and has the number of the last request that has arrived. With `None`, no
     /// request waits for logs of other nodes, and settling the entries of this node is enough.
     Settle(Option<ArrivalNumber>),
+    /// Asks to get this node's newest entries into a block without waiting for the end of the settlement in progress,
+    /// because a customer waits for them (S13). This action has no answer.
+    OfferAgain,
     /// Asks a node for funds of accounts that have too little here and a balance there.
     Pull(NodeId, Vec<Lack>),
     /// Reports the end of a collection that began after [`Home::collect`](super::Home::collect) was called. Its blocks
@@ -63,6 +66,8 @@ impl HomeAction {
             Self::Chosen { .. } => WaitsFor::Nothing,
             // The message reports nothing from this node's disk, and must arrive before the request for logs (S5).
             Self::Pull(..) => WaitsFor::Nothing,
+            // The log leaves in a PROMISE, which waits until it is durable (R7).
+            Self::OfferAgain => WaitsFor::Nothing,
             // The collection cannot end without a PROMISE from this node's acceptor. That PROMISE contains the log, and
             // waits until the log is durable (R7, R9).
             Self::Settle(_) if blocks_unwritten <= BLOCKS_AHEAD_MAX => WaitsFor::Nothing,

@@ -25,7 +25,7 @@ impl Home {
             return;
         }
 
-        let short: Vec<_> = self.pending.accounts_in_need().filter(|account| self.local.is_shared(*account)).collect();
+        let short: Vec<_> = self.pending.accounts_in_need().filter(|account| self.must_ask_for(*account)).collect();
         let mut has_received = false;
         for account in short {
             has_received |= self.request_funds_for(step, account);
@@ -36,14 +36,21 @@ impl Home {
         }
     }
 
-    fn may_request_funds(&self) -> bool {
+    pub(super) fn may_request_funds(&self) -> bool {
         self.is_deciding() && !self.is_draining()
+    }
+
+    /// Returns false if an account has no other parts, or if its order awaits a move. A giver that has settled that
+    /// move would answer a second request with half of what it has left (S13).
+    fn must_ask_for(&self, account: AccountId) -> bool {
+        self.local.is_shared(account) && !self.pending.awaits_move_to(account)
     }
 
     /// Asks for the money of a new pending payment while a settlement is in progress (S5). The move is then in the next
     /// block, whichever node proposes it. Further payments of the account are asked for with the next settlement.
     pub(super) fn request_funds_at_once(&mut self, step: &mut Step, to: AccountId) {
-        if self.pending.is_settling() && self.local.is_shared(to) && self.pending.needs_of(to).nth(1).is_none() {
+        let is_only_order = self.pending.needs_of(to).nth(1).is_none();
+        if self.pending.is_settling() && self.may_request_funds() && self.local.is_shared(to) && is_only_order {
             // The result is not needed: if a part at this home sends the money, the running settlement approves the
             // payment when it ends.
             self.request_funds_for(step, to);
@@ -63,7 +70,7 @@ impl Home {
         }
 
         for account in short {
-            if self.local.is_shared(account) {
+            if self.must_ask_for(account) {
                 self.request_funds_for(step, account);
             }
         }
@@ -231,7 +238,7 @@ impl Home {
             match self.local.bank.balance(lack.to) {
                 Some(_) => self.decide_lack(&mut step, by, *lack),
                 // The asking part may be in a block that this home has not applied yet.
-                None => self.early_lacks.keep(by, *lack),
+                None => self.early_lacks.keep(by, *lack, self.clock.now()),
             }
         }
 
@@ -247,7 +254,7 @@ impl Home {
 
     /// Decides the requests for money that arrived before the block that was just applied.
     pub(super) fn decide_early_lacks(&mut self, step: &mut Step) {
-        for (by, lack) in self.early_lacks.take_all() {
+        for (by, lack) in self.early_lacks.take_due(&self.local, self.clock.now()) {
             if self.is_deciding() {
                 self.decide_lack(step, by, lack);
             }
@@ -256,7 +263,14 @@ impl Home {
 
     /// Answers one request of the site `by` with money, or by opening the part that a draining site asks for.
     fn decide_lack(&mut self, step: &mut Step, by: NodeId, lack: Lack) {
-        if self.send_requested_funds(step, by, lack) || self.is_draining() {
+        let has_given = self.send_requested_funds(step, by, lack);
+
+        // `by` collects no logs. Without a move, it needs to see the sale or the freeze that has prevented one (S14).
+        if lack.awaits_move && self.local.book.len() > 0 {
+            self.settle_for_awaited_move(step);
+        }
+
+        if has_given || self.is_draining() {
             return;
         }
         if let Some(part) = parts::part_to_open_for_drain(&self.local, by, lack) {
@@ -266,8 +280,8 @@ impl Home {
 
     /// Sends money to the site `by`. Returns false if there is nothing to give.
     ///
-    /// The giver does not hurry to settle the move, because `by` collects the logs itself. A block that the giver
-    /// proposed without PREPARE would cross that collection, and delay the refusals of all sites.
+    /// This starts no settlement, because `by` usually collects the logs itself. A block that the giver proposed
+    /// without PREPARE would cross that collection, and delay the refusals of all sites.
     fn send_requested_funds(&mut self, step: &mut Step, by: NodeId, lack: Lack) -> bool {
         let Some(entry) = parts::move_for(&self.local, &self.pending, by, lack) else { return false };
         if !self.limited.has_entries_to_spare(&self.local) {

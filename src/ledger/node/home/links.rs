@@ -21,6 +21,8 @@ pub(super) struct Links {
     responses: BTreeMap<NodeId, ArrivalNumber>,
     /// True while the node lacks more blocks than it can fetch within a till's budget.
     pub(super) is_far_behind: bool,
+    /// The time in milliseconds within which all peers answer, or 0 if none is far.
+    pub(super) peer_timeout_ms: u64,
 }
 
 impl Links {

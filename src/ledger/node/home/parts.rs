@@ -6,9 +6,10 @@
 //! A *part* is the money of an account at one site. A *collection* gets the unsettled logs of all nodes for the next
 //! block. A [`Lack`] is a request for money, and a *move* is the transfer that answers it.
 //!
-//! This file decides whom to ask and how much to give. `lack.rs` has the requests, `surplus.rs` fetches top-ups, and
-//! `drain.rs` empties a site.
+//! This file decides whom to ask and how much to give. `lack.rs` has the requests, `awaited.rs` gets a move without a
+//! collection, `surplus.rs` fetches top-ups, and `drain.rs` empties a site.
 
+mod awaited;
 mod drain;
 mod lack;
 mod surplus;
@@ -22,6 +23,7 @@ use super::paying::pending::PendingOrders;
 use crate::ledger::Request;
 use crate::ledger::chain::accounts::Place;
 use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
+pub(super) use awaited::{AwaitedMove, EarlyLacks};
 pub(super) use drain::{Drain, give_to_a_voter, part_to_open_for_drain, request_funds_back};
 pub(super) use lack::FundsRequests;
 pub use lack::{LACKS_MAX, Lack};
@@ -123,7 +125,7 @@ impl FundsSearch {
             let has = if is_fallback { lack::NEEDS_NO_RESERVE } else { self.has };
             self.uncovered = self.uncovered.saturating_sub(lacks);
 
-            let lack = Lack { to: self.to, from, has, lacks, id: self.id };
+            let lack = Lack { to: self.to, from, has, lacks, id: self.id, awaits_move: false };
             let is_emptying = !local.state_of(self.to).is_open();
             return Some(if is_emptying { lack.for_whole_part() } else { lack });
         }
@@ -216,27 +218,6 @@ pub(super) fn move_for(local: &LocalBank, pending: &PendingOrders, by: NodeId, l
     let adds_reserve = waiting.is_empty() && !is_own && lack.has != lack::NEEDS_NO_RESERVE;
     let amount = free.min(if adds_reserve { lacks.max(half) } else { lacks });
     (amount > Amount::ZERO).then(|| OwnEntry::transfer(from, to, amount).for_payment(id))
-}
-
-/// Requests of other homes for remote parts that do not exist here.
-///
-/// A site asks as soon as it knows that its remote part is opened, and other nodes may learn that a moment later (S6).
-/// So these requests wait for the next block.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
-pub(super) struct EarlyLacks(Vec<(NodeId, Lack)>);
-
-impl EarlyLacks {
-    /// Keeps a request of the site `by`, unless too many wait.
-    pub(super) fn keep(&mut self, by: NodeId, lack: Lack) {
-        if self.0.len() < LACKS_MAX {
-            self.0.push((by, lack));
-        }
-    }
-
-    /// Removes all requests, and returns each with its sender.
-    pub(super) fn take_all(&mut self) -> Vec<(NodeId, Lack)> {
-        std::mem::take(&mut self.0)
-    }
 }
 
 #[cfg(test)]

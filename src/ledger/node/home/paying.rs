@@ -12,6 +12,7 @@
 //! gets the unsettled logs of all nodes for the next block.
 
 pub(super) mod attempt;
+mod awaiting;
 pub(super) mod bill;
 mod cancel;
 mod card_sales;

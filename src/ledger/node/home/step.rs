@@ -30,6 +30,8 @@ pub(super) struct Step {
     pub(super) settle: bool,
     /// True if the settlement must include the logs of other nodes, even if no request here waits for them.
     pub(super) settle_all: bool,
+    /// True if a customer waits for entries that a settlement in progress may have missed (S13).
+    pub(super) offers_again: bool,
 }
 
 /// Actions to perform after the records are durable, in order.
@@ -116,7 +118,7 @@ impl Home {
             self.request_funds(&mut step);
         }
 
-        let Step { appended, extras, refused, actions, funds_requests, settle_all, .. } = step;
+        let Step { appended, extras, refused, actions, funds_requests, settle_all, offers_again, .. } = step;
         if cfg!(debug_assertions) {
             self.local.assert_invariants(&appended, &self.holds.lists);
             self.pending.assert_invariants();
@@ -142,7 +144,8 @@ impl Home {
         if should_settle {
             // Only a collection can propose the block that raises the chain's format level.
             let settle_all = settle_all || self.local.missing_level().is_some();
-            effects.extend(self.pending.start_settlement(settle_all).map(Effect::Act));
+            let action = self.pending.start_settlement(settle_all).or(offers_again.then_some(HomeAction::OfferAgain));
+            effects.extend(action.map(Effect::Act));
         }
         effects
     }

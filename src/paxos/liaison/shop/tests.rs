@@ -88,3 +88,19 @@ fn d9_routine_goes_to_the_voter_and_delays_no_urgent_demand() {
     assert_eq!(sent(shop.handle(ToLiaison::Delegate(Demand::Routine))), [routine]);
     assert_eq!(sent(shop.handle(ToLiaison::Delegate(Demand::OwnLog))), [settle("A", 1, Some(BTreeSet::new()))]);
 }
+
+#[test]
+fn s13_a_shop_offers_its_log_again_while_its_settlement_goes_on() {
+    let mut shop = shop();
+    let ballot = Ballot { round: 1, node: node("A") };
+    shop.handle(ToLiaison::Promised(ballot));
+    assert_eq!(sent(shop.handle(ToLiaison::Delegate(Demand::OfferAgain))), [], "no settlement has begun");
+
+    shop.handle(ToLiaison::Delegate(Demand::AllLogs(3)));
+    let implied = Prepare { ballot, height: Height(5), collection: CollectionNumber::UNASKED };
+    let offer = RoleMessage::Delivered(node("A"), implied.into());
+    assert_eq!(sent(shop.handle(ToLiaison::Delegate(Demand::OfferAgain))), [offer]);
+
+    let outcome = CollectionOutcome { began: 3, not_heard: Some([node("T")].into()) };
+    assert_eq!(sent(shop.handle(settled(1, "T"))), [RoleMessage::DelegationDone(outcome)]);
+}

@@ -73,13 +73,8 @@ fn nack() -> impl Strategy<Value = Nack> {
 }
 
 fn funds_request() -> impl Strategy<Value = Lack> {
-    (account(), account(), amount(), amount(), id()).prop_map(|(to, from, has, lacks, id)| Lack {
-        to,
-        from,
-        has,
-        lacks,
-        id,
-    })
+    (account(), account(), amount(), amount(), id(), any::<bool>())
+        .prop_map(|(to, from, has, lacks, id, awaits_move)| Lack { to, from, has, lacks, id, awaits_move })
 }
 
 fn hello() -> impl Strategy<Value = Hello> {

@@ -343,7 +343,8 @@ fn a6_a_site_gives_nothing_away_that_is_owed() {
     site.settle(&[12]);
     site.home.resume();
     let (has, lacks) = (Amount::ZERO, Amount::new(12));
-    site.home.pulled(node("B"), &[Lack { to: account("ann@B"), from: account(ANN), has, lacks, id: 1.into() }]);
+    let lack = Lack { to: account("ann@B"), from: account(ANN), has, lacks, id: 1.into(), awaits_move: false };
+    site.home.pulled(node("B"), &[lack]);
     assert_eq!(site.state(), [0, 0, 30]);
 }
 

@@ -19,6 +19,8 @@ pub enum Demand {
     Routine,
     /// No request waits for another node.
     OwnLog,
+    /// The settlement in progress may lack entries for which a customer waits (S13). This demand gets no answer.
+    OfferAgain,
     /// The orders from `oldest` to `last` wait for money that the chain shows at reachable sites.
     Money { oldest: ArrivalNumber, last: ArrivalNumber },
     /// Requests up to this one wait for the logs of all nodes.
@@ -29,7 +31,7 @@ impl Demand {
     /// Returns the argument of the [`HomeAction::Settle`] that this demand replaces.
     pub fn last(self) -> Option<ArrivalNumber> {
         match self {
-            Self::Routine | Self::OwnLog => None,
+            Self::Routine | Self::OwnLog | Self::OfferAgain => None,
             Self::Money { last, .. } | Self::AllLogs(last) => Some(last),
         }
     }

@@ -225,7 +225,14 @@ pub(in crate::ledger::node::home) fn request_funds_back(
         let at_voters = local.bank.parts_of(to).filter(|(part, _)| is_at_voter(local, *part));
         let in_reach = at_voters.filter(|(part, _)| !links.is_out_of_reach(local, local.bank.home_of(*part)));
         let (lacks, from) = in_reach.map(|(part, at)| (local.part_spendable(part, at), part)).max()?;
-        (lacks > Amount::ZERO).then(|| Lack { to, from, has: Amount::ZERO, lacks, id: clock.id_of_now() })
+        (lacks > Amount::ZERO).then(|| Lack {
+            to,
+            from,
+            has: Amount::ZERO,
+            lacks,
+            id: clock.id_of_now(),
+            awaits_move: false,
+        })
     };
 
     let own = local.bank.balances().names().filter(|account| !account.is_remote_part() && local.is_shared(*account));

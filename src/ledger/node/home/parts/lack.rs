@@ -8,6 +8,7 @@
 //! |---|---|
 //! | Money for a waiting payment | `lacks` is the missing amount. |
 //! | The same, without a reserve (S5, C6, P6) | `has` is also `NEEDS_NO_RESERVE`. |
+//! | Money for a payment that starts no collection (S13) | `awaits_move` is also set. |
 //! | A reserve ahead of need (S8) | `lacks` is `NOTHING_MISSING`. |
 //! | All money, even if it is frozen (L18) | `lacks` is `WHOLE_PART`. |
 //! | The opening of a payee's part (A4) | `to` and `from` belong to different accounts. |
@@ -46,18 +47,21 @@ pub struct Lack {
     pub lacks: Amount,
     /// The smallest id of the waiting payments.
     pub id: TransferId,
+    /// True if the sender starts no collection, so that the receiver has to settle its move (S13).
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_move: bool,
 }
 
 /// The kinds of requests are encoded in the values of the same fields.
 impl Lack {
     /// Returns a request of `to`, which has little left, for money that no payment needs yet (S8).
     pub(super) fn reserve_request(to: AccountId, from: AccountId, has: Amount, id: TransferId) -> Self {
-        Self { to, from, has, lacks: NOTHING_MISSING, id }
+        Self { to, from, has, lacks: NOTHING_MISSING, id, awaits_move: false }
     }
 
     /// Returns a request to open the `part` of a payee, for the payment `id` (A4).
     pub(in crate::ledger::node::home) fn open_request(payer: AccountId, part: AccountId, id: TransferId) -> Self {
-        Self { to: payer, from: part, has: Amount::ZERO, lacks: NOTHING_MISSING, id }
+        Self { to: payer, from: part, has: Amount::ZERO, lacks: NOTHING_MISSING, id, awaits_move: false }
     }
 
     /// Returns the part of a payee, if this is an [`open_request`](Self::open_request).
@@ -67,7 +71,7 @@ impl Lack {
 
     /// Returns a request to a voter to open its `part` of an account, which is to get the money of `own` (V8).
     pub(super) fn drain_request(own: AccountId, part: AccountId, has: Amount, id: TransferId) -> Self {
-        Self { to: own, from: part, has, lacks: NOTHING_MISSING, id }
+        Self { to: own, from: part, has, lacks: NOTHING_MISSING, id, awaits_move: false }
     }
 
     /// Returns the same request for all money of the part, even if that is frozen (L18).
@@ -75,9 +79,9 @@ impl Lack {
         Self { lacks: WHOLE_PART, ..self }
     }
 
-    /// Returns true if money is missing now. False for a reserve, and for requests to open a part.
-    pub(crate) fn is_urgent(&self) -> bool {
-        self.lacks != NOTHING_MISSING
+    /// Returns true if the sender is about to ask for the receiver's log, because money is missing now (S5).
+    pub(crate) fn precedes_collection(&self) -> bool {
+        self.lacks != NOTHING_MISSING && !self.awaits_move
     }
 
     pub(super) fn is_for_whole_part(&self) -> bool {

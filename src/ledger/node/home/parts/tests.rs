@@ -36,7 +36,7 @@ fn pay(home: &mut Home, id: u128, from: &str, amount: u64) -> Vec<Effect<HomeAct
 
 fn lack(has: u64, lacks: u64, id: u128) -> Lack {
     let (to, from) = (account("alice..A@B"), account("alice@A"));
-    Lack { to, from, has: Amount::new(has), lacks: Amount::new(lacks), id: id.into() }
+    Lack { to, from, has: Amount::new(has), lacks: Amount::new(lacks), id: id.into(), awaits_move: false }
 }
 
 fn asks_for_funds(effects: &[Effect<HomeAction>]) -> bool {
@@ -430,6 +430,6 @@ fn c6_a_refund_of_another_shops_sale_asks_that_shop_for_only_the_missing_amount(
     };
     let effects = home.submit_described([(ticket(0), &refund)]);
 
-    let asked = Lack { to: shop, from: seller, has: lack::NEEDS_NO_RESERVE, lacks: Amount::new(6), id: 2.into() };
+    let asked = Lack { to: shop, from: seller, has: lack::NEEDS_NO_RESERVE, ..lack(0, 6, 2) };
     assert!(effects.contains(&Effect::Act(HomeAction::Pull(node("B"), vec![asked]))), "{effects:?}");
 }

@@ -13,6 +13,7 @@
 //! states of accounts can still refuse them. A *leg* is one payment, hold, charge, release or refund, and the *bill* of
 //! a leg lists the accounts that may pay it.
 
+pub(super) mod coverage;
 mod failover;
 mod payable;
 

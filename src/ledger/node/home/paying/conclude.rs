@@ -55,10 +55,9 @@ impl Home {
                 }
 
                 self.wait_for(step, number, &needs);
-                for need in &needs {
-                    self.request_funds_at_once(step, need.account);
+                if !self.await_move(step, number, &needs) {
+                    self.collect_for(step, number);
                 }
-                step.settle = true;
             }
             attempt => self.conclude(step, &order, waiters, attempt),
         }
@@ -163,7 +162,8 @@ impl Home {
             number: Some(number),
             not_heard,
             last_not_heard: not_heard.or(pending.last_not_heard.as_ref()),
-            is_hedging: pending.is_hedging,
+            // An order that still awaits its move has no other site to ask (S13).
+            is_hedging: pending.is_hedging && pending.awaited_move().is_none(),
             stage: if self.waits_in_vain(&pending.order) { Stage::Over } else { stage },
             has_asked_enough: not_heard.is_some()
                 && pending.failed_rebalances >= funds_requests_max(self.local.bank.nodes().count()),
@@ -171,11 +171,17 @@ impl Home {
 
         match self.judge().attempt(&pending.order, waited) {
             Attempt::Waits(needs) => {
-                self.wait_for(step, number, &needs);
                 if let Some(not_heard) = not_heard {
-                    // Other sites give nothing to a remote part that no block has.
-                    let has_asked = !needs.iter().any(|need| self.local.is_unopened_part(need.account));
+                    // Other sites give nothing to a remote part that no block has, and a giver settles an awaited move
+                    // by itself.
+                    let has_asked = pending.awaited_move().is_none()
+                        && !needs.iter().any(|need| self.local.is_unopened_part(need.account));
                     self.pending.note_collection(number, not_heard, has_asked);
+                }
+
+                self.wait_for(step, number, &needs);
+                if self.awaits_move_in_vain(number, &needs) {
+                    self.collect_for(step, number);
                 }
             }
             // The order stays pending, for example until the next block makes room in the log.

@@ -31,6 +31,12 @@ pub(crate) const WAIT_MS_MAX: u64 = BUDGET_MS + LONG_PATIENCE_MS;
 /// The time before its deadline that an order keeps for its decision and its answer.
 const ANSWER_MS: u64 = 1_000;
 
+/// The shortest time for which an order awaits a move. Near peers have no measured timeout.
+const MOVE_WAIT_MS_MIN: u64 = 250;
+
+/// The time for the writes of two blocks, which a peer timeout may not cover.
+const WRITES_MS: u64 = 100;
+
 /// A stage in the table above.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(in crate::ledger::node::home) enum Stage {
@@ -93,6 +99,21 @@ pub(super) fn hedge_time(order: &AdmittedOrder<'_>, now: Deadline, deadline: Dea
     after(now, patience_ms(order).min(deadline.0.saturating_sub(now.0) / 2) / 3)
 }
 
+/// Returns the time at which an order stops awaiting a move, and starts a collection (S13).
+///
+/// The opening and the move take two round trips, and a third one behind another block. The order waits for that third
+/// one only as far as its patience then still has room for a collection, so that a lost request causes no advance.
+pub(super) fn move_wait_end(now: Deadline, peer_timeout_ms: u64, stages: &Stages, deadline: Deadline) -> Deadline {
+    let left_ms = |end: Deadline| end.0.saturating_sub(now.0);
+    let patience_ms = PATIENCE_MS.min(left_ms(stages.patience_ends)).min(left_ms(deadline) / 2);
+    let round_trips = |count: u64| peer_timeout_ms.saturating_mul(count);
+
+    let shortest_ms = round_trips(2).saturating_add(WRITES_MS).min(patience_ms);
+    let with_room_ms = round_trips(3).min(patience_ms.saturating_sub(round_trips(2)));
+    let near_ms = MOVE_WAIT_MS_MIN.min(patience_ms / 3);
+    after(now, shortest_ms.max(with_room_ms).max(near_ms))
+}
+
 /// Returns how much of the time until its deadline a till's order may wait, so that it is not refused as too late.
 pub(crate) fn waiting_ms_max(left_ms: u64) -> u64 {
     left_ms.saturating_sub(ANSWER_MS).max(left_ms / 2)
@@ -133,6 +154,16 @@ mod tests {
     fn earlier_waits_use_up_the_budget_but_not_the_patience() {
         assert_eq!(ends(500, 10_000), [2_000, 2_600, 7_600]);
         assert_eq!(ends(2_600, 10_000), [4_100, 7_600]);
+    }
+
+    #[test]
+    fn s13_the_wait_for_a_move_leaves_room_for_a_collection_where_the_patience_allows_it() {
+        let stages = Stages::ending_at(Deadline::NEVER);
+        let wait_ms = |timeout_ms, deadline| move_wait_end(Deadline(0), timeout_ms, &stages, Deadline(deadline)).0;
+
+        let waits = [0, 50, 200, 330, 500, 4_000].map(|timeout_ms| wait_ms(timeout_ms, 10_000));
+        assert_eq!(waits, [250, 250, 600, 840, 1_100, 1_500]);
+        assert_eq!([0, 200].map(|timeout_ms| wait_ms(timeout_ms, 900)), [150, 450], "a short deadline");
     }
 
     #[test]

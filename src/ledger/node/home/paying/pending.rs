@@ -19,6 +19,7 @@ use super::bill::Need;
 use super::patience::Stages;
 use super::unanswered::Unanswered;
 use super::{AdmittedOrder, Waiter};
+use crate::ledger::node::home::parts::AwaitedMove;
 use crate::ledger::node::home::references::Reserved;
 use crate::ledger::node::home::{ArrivalNumber, HomeAction};
 use crate::ledger::requests::answers::{Answers, Facts};
@@ -50,7 +51,7 @@ pub(in crate::ledger::node::home) struct PendingOrder {
     /// The end of the first stage on whose end the home has not acted yet.
     stage_ends: Deadline,
     /// The time from which the order asks all sites for its money, and no longer only the richest ones (S5).
-    hedge_at: Deadline,
+    pub(super) hedge_at: Deadline,
     pub(super) is_hedging: bool,
     /// The money that the order must have at this site before it can be approved.
     needs: Vec<Need>,
@@ -60,6 +61,14 @@ pub(in crate::ledger::node::home) struct PendingOrder {
     pub(super) failed_rebalances: usize,
     /// True if the order waited for a payer's balance at this site to be opened. It then requests no reserve (S8).
     pub(super) has_new_part: bool,
+    /// The move that the order awaits, and the end of that wait. Meanwhile the order starts no collection (S13).
+    awaited: Option<(AwaitedMove, Deadline)>,
+}
+
+impl PendingOrder {
+    pub(super) fn awaited_move(&self) -> Option<&AwaitedMove> {
+        self.awaited.as_ref().map(|(awaited, _)| awaited)
+    }
 }
 
 /// All pending orders of a node, and all clients that wait for an answer.
@@ -77,6 +86,8 @@ pub(in crate::ledger::node::home) struct PendingOrders {
     by_stage_end: BTreeSet<(Deadline, ArrivalNumber)>,
     /// Orders that will start to hedge.
     by_hedge: BTreeSet<(Deadline, ArrivalNumber)>,
+    /// Orders that await a move.
+    by_move_end: BTreeSet<(Deadline, ArrivalNumber)>,
     /// References and refunds of pending orders, so that no other order uses them.
     reserved: Reserved,
     last_number: ArrivalNumber,
@@ -123,6 +134,7 @@ impl PendingOrders {
             last_not_heard: None,
             failed_rebalances: 0,
             has_new_part: false,
+            awaited: None,
         };
         self.orders.insert(number, pending);
         self.tighten_deadline(number, deadline);
@@ -178,6 +190,27 @@ impl PendingOrders {
         self.orders.entry(number).and_modify(|pending| pending.has_new_part = true);
     }
 
+    /// Lets an order await a move until a time.
+    pub(super) fn await_move(&mut self, number: ArrivalNumber, awaited: AwaitedMove, until: Deadline) {
+        self.stop_awaiting_move(number);
+        if let Some(pending) = self.orders.get_mut(&number) {
+            pending.awaited = Some((awaited, until));
+            self.by_move_end.insert((until, number));
+        }
+    }
+
+    pub(super) fn stop_awaiting_move(&mut self, number: ArrivalNumber) {
+        self.debug_assert_pending(number);
+        if let Some((_, until)) = self.orders.get_mut(&number).and_then(|pending| pending.awaited.take()) {
+            self.by_move_end.remove(&(until, number));
+        }
+    }
+
+    /// Returns an order whose move should have arrived by now.
+    pub(super) fn first_overdue_move(&self, now: Deadline) -> Option<ArrivalNumber> {
+        self.by_move_end.first().filter(|(until, _)| *until <= now).map(|(_, number)| *number)
+    }
+
     /// Records a collection after which an order still waits. `has_asked` is true if the other sites could have sent
     /// its money.
     pub(super) fn note_collection(&mut self, number: ArrivalNumber, not_heard: &BTreeSet<NodeId>, has_asked: bool) {
@@ -192,6 +225,7 @@ impl PendingOrders {
     pub(in crate::ledger::node::home) fn remove(&mut self, number: ArrivalNumber) -> Option<PendingOrder> {
         self.debug_assert_pending(number);
         self.set_needs(number, &[]);
+        self.stop_awaiting_move(number);
         let pending = self.orders.remove(&number)?;
 
         for (_, part) in pending.order.parts() {
@@ -313,6 +347,16 @@ impl PendingOrders {
         self.orders_that_need(account).any(|pending| pending.is_hedging)
     }
 
+    /// Returns true if all orders that need money of this account await a move (S13).
+    pub(in crate::ledger::node::home) fn awaits_move_to(&self, account: AccountId) -> bool {
+        self.orders_that_need(account).all(|pending| pending.awaited.is_some())
+    }
+
+    /// Returns true if an order or a client waits for the logs of other nodes.
+    fn needs_collection(&self) -> bool {
+        self.orders.len() > self.by_move_end.len() || !self.collection_waiters.is_empty()
+    }
+
     /// Returns true if only refunds of another shop's sales need money of this account (C6).
     pub(in crate::ledger::node::home) fn needs_only_for_other_shop(&self, account: AccountId) -> bool {
         self.orders_that_need(account).all(|pending| pending.order.refunds_for_other_shop())
@@ -322,9 +366,9 @@ impl PendingOrders {
         self.by_need.range(all_needs_of(account)).filter_map(|((.., number), _)| self.orders.get(number))
     }
 
-    /// Returns the next of all [`TimeLimits`].
+    /// Returns the next of all [`TimeLimits`], or the end of a wait for a move.
     pub(in crate::ledger::node::home) fn next_deadline(&self) -> Option<Deadline> {
-        let firsts = [self.by_deadline.first(), self.by_stage_end.first(), self.by_hedge.first()];
+        let firsts = [&self.by_deadline, &self.by_stage_end, &self.by_hedge, &self.by_move_end].map(BTreeSet::first);
         firsts.into_iter().flatten().map(|(time, _)| *time).min()
     }
 
@@ -442,7 +486,7 @@ impl PendingOrders {
         }
         self.has_overflow = false;
         self.urgent_tries = self.urgent_tries.saturating_sub(1);
-        let all_nodes = all_nodes || !self.orders.is_empty() || !self.collection_waiters.is_empty();
+        let all_nodes = all_nodes || self.needs_collection();
         Some(HomeAction::Settle(all_nodes.then_some(self.last_number)))
     }
 
@@ -469,9 +513,8 @@ impl PendingOrders {
     pub(super) fn needs_settlement(&self, watermark: Seq) -> bool {
         self.has_overflow
             || self.urgent_tries > 0 && self.urgent_seq > watermark
-            || !self.orders.is_empty()
+            || self.needs_collection()
             || self.settlement_waiters_len() > 0
-            || !self.collection_waiters.is_empty()
     }
 }
 

@@ -153,6 +153,7 @@ impl Home {
                 }
             }
 
+            self.end_overdue_move_waits(&mut step);
             self.hedge_funds_requests(&mut step);
             self.request_owed_funds(&mut step);
             self.take_due_turn(&mut step);

@@ -132,7 +132,7 @@ fn l9_a_site_that_has_missed_a_freeze_gets_no_money() {
         sites.at("B");
         sites.settle_offers("B", [(node("C"), LogOffer { first: Seq(1), operations, ..LogOffer::default() })]);
         sites.catch_up("A");
-        let lack = Lack { to, from, has: Amount::ZERO, lacks: Amount::new(30), id: 5.into() };
+        let lack = Lack { to, from, has: Amount::ZERO, lacks: Amount::new(30), id: 5.into(), awaits_move: false };
         assert_eq!(sites.at("A").pulled(node("C"), &[lack]), []);
     });
 }

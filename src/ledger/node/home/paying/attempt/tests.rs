@@ -148,7 +148,7 @@ impl Till {
     /// Returns the amount that A gives to B for a later payment there, which needs all that alice has at A.
     fn gives(&mut self) -> u64 {
         let (to, from, before) = (account("alice..A@B"), account("alice@A"), self.has("alice@A"));
-        let lack = Lack { to, from, has: Amount::ZERO, lacks: Amount::new(before), id: 9.into() };
+        let lack = Lack { to, from, has: Amount::ZERO, lacks: Amount::new(before), id: 9.into(), awaits_move: false };
         drop(self.home.pulled(node("B"), &[lack]));
         before - self.has("alice@A")
     }

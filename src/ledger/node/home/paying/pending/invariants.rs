@@ -1,4 +1,4 @@
-//! The invariants of the pending orders. Debug builds compare the five indexes with the orders after each step.
+//! The invariants of the pending orders. Debug builds compare the six indexes with the orders after each step.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -46,11 +46,12 @@ impl PendingOrders {
         assert_eq!(self.by_need, by_need, "invariant S5: by_need differs from the pending orders");
     }
 
-    /// R10, A2, S5: each time limit has a timer, until the home has acted on it.
+    /// R10, A2, S5, S13: each time limit has a timer, until the home has acted on it.
     fn assert_time_limits(&self) {
         let mut by_deadline = BTreeSet::new();
         let mut by_stage_end = BTreeSet::new();
         let mut by_hedge = BTreeSet::new();
+        let mut by_move_end = BTreeSet::new();
 
         for (&number, pending) in &self.orders {
             if pending.deadline < Deadline::NEVER {
@@ -62,11 +63,15 @@ impl PendingOrders {
             if pending.stage_ends < Deadline::NEVER {
                 by_stage_end.insert((pending.stage_ends, number));
             }
+            if let Some((_, until)) = pending.awaited {
+                by_move_end.insert((until, number));
+            }
         }
 
         assert_eq!(self.by_deadline, by_deadline, "invariant R10: by_deadline differs from the pending orders");
         assert_eq!(self.by_stage_end, by_stage_end, "invariant A2: by_stage_end differs from the pending orders");
         assert_eq!(self.by_hedge, by_hedge, "invariant S5: by_hedge differs from the pending orders");
+        assert_eq!(self.by_move_end, by_move_end, "invariant S13: by_move_end differs from the pending orders");
     }
 }
 
@@ -74,7 +79,7 @@ impl PendingOrders {
 mod tests {
     use std::panic::{AssertUnwindSafe, catch_unwind};
 
-    use super::super::{AdmittedOrder, Need, Stages, TimeLimits};
+    use super::super::{AdmittedOrder, AwaitedMove, Need, Stages, TimeLimits};
     use super::*;
     use crate::ledger::Leg;
     use crate::ledger::node::home::tests::request;
@@ -89,18 +94,20 @@ mod tests {
         let mut pending = PendingOrders::default();
         let number = pending.insert(order, limits);
         pending.set_needs(number, &[Need { account: request.from, id: request.id, amount: request.amount }]);
+        pending.await_move(number, AwaitedMove { giver: request.to.home(), lacks: Vec::new() }, Deadline(5));
         pending
     }
 
     #[test]
     fn a_missing_or_left_over_row_is_noticed_in_each_index() {
         type Swap = fn(&mut PendingOrders, &mut PendingOrders);
-        let swaps: [(&str, Swap); 5] = [
+        let swaps: [(&str, Swap); 6] = [
             ("by_id", |one, other| std::mem::swap(&mut one.by_id, &mut other.by_id)),
             ("by_need", |one, other| std::mem::swap(&mut one.by_need, &mut other.by_need)),
             ("by_deadline", |one, other| std::mem::swap(&mut one.by_deadline, &mut other.by_deadline)),
             ("by_stage_end", |one, other| std::mem::swap(&mut one.by_stage_end, &mut other.by_stage_end)),
             ("by_hedge", |one, other| std::mem::swap(&mut one.by_hedge, &mut other.by_hedge)),
+            ("by_move_end", |one, other| std::mem::swap(&mut one.by_move_end, &mut other.by_move_end)),
         ];
 
         for (index, swap) in swaps {
