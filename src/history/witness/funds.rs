@@ -109,10 +109,10 @@ impl Witness<'_> {
         }
     }
 
-    /// Returns true if other nodes can spend money of the same account.
+    /// Returns true if other nodes can spend money of the same account. A refused first visit opens no part (S4).
     fn is_shared(&self, account: AccountId) -> bool {
         let bank = self.evidence.chain.tip();
-        bank.parts_of(account).nth(1).is_some()
+        bank.parts_of(account).any(|(part, _)| part != account)
     }
 
     /// Returns whether `account` could spend exactly `amount` at `height`, at any moment between call and return.

@@ -5,6 +5,7 @@
 
 use std::collections::BTreeSet;
 
+use super::attempt::coverage::Coverage;
 use super::attempt::{Attempt, Plan, PlannedEntry, PlannedLeg, Waited};
 use super::bill::Need;
 use super::patience::{Stage, Stages, hedge_time};
@@ -94,6 +95,25 @@ impl Home {
             self.request_payee(step, &part.request);
         }
 
+        if !self.delays_opening(&pending.order) {
+            self.open_payers(step, number, needs);
+        }
+        self.pending.set_needs(number, needs);
+        self.update_claim(step, number);
+    }
+
+    /// Returns true if an order opens no part unless a collection finds money for it. Among far voters, the block with
+    /// the opening would delay its refusal by a round trip (S4).
+    fn delays_opening(&self, order: &AdmittedOrder<'_>) -> bool {
+        let is_far_voter = self.links.peer_timeout_ms > 0 && !self.local.is_shop();
+        let is_first_visit = || order.parts().any(|(_, part)| self.local.is_unopened_part(part.request.from));
+        is_far_voter && is_first_visit() && self.judge().coverage(order) == Coverage::Short
+    }
+
+    /// Opens the missing parts of the payers of a pending order.
+    fn open_payers(&mut self, step: &mut Step, number: ArrivalNumber, needs: &[Need]) {
+        let Some(pending) = self.pending.get(number) else { return };
+
         // If the needs are not known yet, open the first payer's part, because the collection may reveal money for it.
         let Request { id, from, .. } = pending.order.legs[0].payment.request;
         let first = needs.is_empty().then_some((id, from));
@@ -111,9 +131,6 @@ impl Home {
                 self.pending.note_new_part(number);
             }
         }
-
-        self.pending.set_needs(number, needs);
-        self.update_claim(step, number);
     }
 
     /// Attempts the pending orders again, in the order of their arrival.
@@ -171,6 +188,7 @@ impl Home {
 
         match self.judge().attempt(&pending.order, waited) {
             Attempt::Waits(needs) => {
+                let had_new_part = pending.has_new_part;
                 if let Some(not_heard) = not_heard {
                     // Other sites give nothing to a remote part that no block has, and a giver settles an awaited move
                     // by itself.
@@ -182,6 +200,9 @@ impl Home {
                 self.wait_for(step, number, &needs);
                 if self.awaits_move_in_vain(number, &needs) {
                     self.collect_for(step, number);
+                } else if !had_new_part && self.pending.get(number).is_some_and(|pending| pending.has_new_part) {
+                    // A block has brought the money for which the opening was delayed.
+                    self.await_move(step, number, &needs);
                 }
             }
             // The order stays pending, for example until the next block makes room in the log.

@@ -173,6 +173,35 @@ fn s13_both_sites_offer_their_logs_again_during_a_settlement() {
     });
 }
 
+#[test]
+fn s4_a_far_voter_refuses_a_first_visit_without_opening_its_part() {
+    with_far_peers(&[("alice@A", 100)], |sites| {
+        assert_eq!(requests(&pay_at_b(sites, 1, 101)), ["collect"]);
+        assert_eq!(outcomes(&sites.running("B").collection_done(1, Some(&BTreeSet::new()))), ["insufficient_funds"]);
+        assert_eq!(sites.running("B").log().len(), 0);
+
+        // The refusal is final, also after the part has been opened.
+        drop(pay_at_b(sites, 2, 10));
+        sites.settle(&["B"]);
+        assert_eq!(outcomes(&pay_at_b(sites, 1, 101)), ["insufficient_funds"]);
+    });
+}
+
+#[test]
+fn s4_a_delayed_opening_follows_the_block_that_brings_the_money() {
+    with_far_peers(&[("alice@A", 100), ("bob@C", 1)], |sites| {
+        drop(pay_at_b(sites, 1, 101));
+        let mut top_up = payment(2, "bob@C", 1, Details::default());
+        top_up.request.to = account("alice@A");
+        drop(sites.running("C").submit_described([(ticket(0), &top_up)]));
+
+        sites.settle(&["C"]);
+        assert_eq!(requests(&sites.catch_up("B")), ["await A", "offer again"]);
+        assert_eq!(requests(&sites.running("B").collection_done(1, Some(&BTreeSet::new()))), ["settle"]);
+        assert_eq!(sites.running("B").log().len(), 1);
+    });
+}
+
 /// Makes a block with a sale of Bob at C, and lets A apply it.
 fn pass_another_block(sites: &mut Sites) {
     drop(sites.running("C").submit_described([(ticket(0), &payment(9, "bob@C", 1, Details::default()))]));
