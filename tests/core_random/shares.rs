@@ -43,6 +43,13 @@ impl Calm {
         number
     }
 
+    /// Lets the orders of all sites await their moves (S13).
+    fn move_apart(&mut self) {
+        for node in self.nodes.values_mut() {
+            node.move_apart();
+        }
+    }
+
     /// Makes a payment of the customer at a site.
     fn pay_at_site(&mut self, site: &str, id: u128, amount: u64) -> u128 {
         self.ask(site, id, alice(site), shop(site), amount)
@@ -85,6 +92,9 @@ fn sequential_payments_get_the_same_answers_as_from_a_single_account() {
         let mut money: Vec<_> = (0..sites).map(|_| (below(4) > 0).then(|| below(50))).collect();
         money[0] = Some(1 + below(50));
         let (mut calm, mut total) = (purse(&money), money.iter().flatten().sum::<u64>());
+        if seed % 2 == 0 {
+            calm.move_apart();
+        }
         for id in 1..=12 {
             let site = NAMES[below(sites as u64) as usize];
             if below(4) == 0 {
@@ -115,14 +125,23 @@ fn sequential_payments_get_the_same_answers_as_from_a_single_account() {
     }
 }
 
-/// Makes payments at the same moment, each given as site, id and amount. Returns the number of approved ones.
+/// Makes payments at the same moment, each given as site, id and amount. Returns the number of approved ones, which
+/// must not depend on the distance between the sites.
 fn at_once(money: &[u64], payments: &[(&str, u128, u64)]) -> usize {
-    let mut calm = purse(&money.iter().copied().map(Some).collect::<Vec<_>>());
-    let asked: Vec<_> = payments.iter().map(|(site, id, amount)| calm.pay_at_site(site, *id, *amount)).collect();
-    calm.run_until_idle();
-    let approved = asked.into_iter().filter(|number| calm.was_approved(*number)).count();
-    calm.settle_all();
-    approved
+    let [near, far] = [false, true].map(|is_far| {
+        let mut calm = purse(&money.iter().copied().map(Some).collect::<Vec<_>>());
+        if is_far {
+            calm.move_apart();
+        }
+
+        let asked: Vec<_> = payments.iter().map(|(site, id, amount)| calm.pay_at_site(site, *id, *amount)).collect();
+        calm.run_until_idle();
+        let approved = asked.into_iter().filter(|number| calm.was_approved(*number)).count();
+        calm.settle_all();
+        approved
+    });
+    assert_eq!(near, far);
+    near
 }
 
 #[test]

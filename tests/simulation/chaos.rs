@@ -13,7 +13,7 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::clients::{Client, ClientContext};
 use crate::faults::Nemesis;
-use crate::network::NetworkQuality;
+use crate::network::{NetworkQuality, Set};
 use crate::plan::Plan;
 use crate::properties;
 use crate::record::Process;
@@ -44,6 +44,9 @@ async fn run_plan(plan: Plan, seed: u64) -> RunStats {
     let calm = NetworkQuality { lost_percent: 0, doubled_percent: 2, delay_max: Duration::from_millis(10) };
     let mut world =
         World::start(Setup { seed, size, opening, more_accounts, network_quality: calm, timing, limits }).await;
+    if plan.delay_ms_min > 0 {
+        world.set(Set::DelayMin(Duration::from_millis(plan.delay_ms_min))).await;
+    }
     world.dialling_out = plan.dialling_out.iter().map(|name| name.parse().unwrap()).collect();
     world.add_note(format!("{plan:?}"));
     if !plan.has_early_faults {
@@ -427,6 +430,18 @@ fn the_voters_change_and_sites_join_at_any_moment() {
     let (named, added) = (counts.get("blocks that name voters"), counts.get("nodes added"));
     println!("{} runs, voters named {named} times, {added} nodes added", seeds.count());
     assert!(!seeds.is_default() || 2 * named.min(added) >= seeds.count(), "too little happened");
+}
+
+#[test]
+fn distant_sites_fund_visitors_while_nodes_fail_and_change() {
+    let seeds = Seeds::choose(120).divided_by(2);
+    let mut counts = Counts::default();
+    let run = |seed| simulate(run_plan(Plan::of_distant_sites(seed), seed));
+    crate::campaign("distant_sites_fund", seeds, run, |stats| counts.merge(&stats.counts));
+
+    let [pulls, replaced, left] = ["marked PULLs", "stores replaced", "nodes that left"].map(|what| counts.get(what));
+    println!("{} runs, {pulls} marked PULLs, {replaced} stores replaced, {left} nodes left", seeds.count());
+    assert!(!seeds.is_default() || pulls >= seeds.count() && replaced > 0, "too little happened");
 }
 
 /// Environment variable that makes the test below print one trace, in a process of its own.

@@ -10,10 +10,11 @@ use paxos_banking::actors::distance::Arriving;
 use paxos_banking::actors::liaison::{AddedLink, IncomingShop, ToShopNetwork};
 use paxos_banking::actors::message::{Connected, Incoming, Outgoing};
 use paxos_banking::entropy::Entropy;
+use paxos_banking::ledger::Lack;
 use paxos_banking::node::{LinkPort, Node};
 use paxos_banking::paxos::Message;
 use paxos_banking::paxos::liaison::ShopMessage;
-use paxos_banking::types::{Epoch, Height, NodeId};
+use paxos_banking::types::{CollectionNumber, Epoch, Height, NodeId};
 use tokio::time::Instant;
 
 use crate::common::liar::{self, Liar};
@@ -61,6 +62,48 @@ impl Packet {
             Self::Shop(way, _) => *way,
         }
     }
+
+    /// Returns the requests for money in this message.
+    fn lacks(&mut self) -> &mut [Lack] {
+        match self {
+            Self::Paxos(Outgoing { message: Message::Hello(hello), .. }) => &mut hello.known.lacks,
+            Self::Shop(_, ShopMessage::Pull(pull)) => &mut pull.lacks,
+            _ => &mut [],
+        }
+    }
+
+    fn visit_message(&mut self) -> Option<VisitMessage> {
+        if let Self::Paxos(Outgoing { message: Message::Promise(promise), .. }) = self {
+            return (promise.collection == CollectionNumber::UNASKED).then_some(VisitMessage::Offer);
+        }
+        self.lacks().iter().any(|lack| lack.awaits_move).then_some(VisitMessage::MarkedPull)
+    }
+}
+
+/// The messages that replace the collections of a visit (S13).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum VisitMessage {
+    MarkedPull,
+    Offer,
+}
+
+/// A fault that hits one such message, after `skipped` others of its kind have passed.
+#[derive(Clone, Copy, Debug)]
+pub struct Mishap {
+    pub message: VisitMessage,
+    pub skipped: u64,
+    pub fate: Fate,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub enum Fate {
+    Lost,
+    /// Later messages overtake it for this time.
+    Late(Duration),
+    /// A copy follows after this time.
+    Doubled(Duration),
+    /// A PULL loses its mark, as at a node that does not know the field.
+    Unmarked,
 }
 
 pub struct SimNetwork {
@@ -77,6 +120,9 @@ pub struct SimNetwork {
     /// Paxos while it runs on an older copy of its store.
     no_rounds: BTreeMap<NodeId, Height>,
     lines: Lines,
+    /// The shortest delay of a message that uses none of the `lines`.
+    delay_min: Duration,
+    mishap: Option<Mishap>,
     thief: Option<Box<Liar>>,
     entropy: Entropy,
     record: SharedRecord,
@@ -117,6 +163,9 @@ pub enum Set {
     NoRounds(BTreeMap<NodeId, Height>),
     /// Sets the links between distant sites. They replace the general delays and error rates.
     Lines(Lines),
+    /// Adds a time to all general delays. Unlike on `Lines`, messages are still lost, doubled and reordered.
+    DelayMin(Duration),
+    Mishap(Option<Mishap>),
     /// Connects a thief in place of a limited site that is off.
     Thief(Box<Liar>),
     /// Lets the thief send each voter a message of every kind.
@@ -145,6 +194,8 @@ impl SimNetwork {
             held: Vec::new(),
             no_rounds: BTreeMap::new(),
             lines: Lines::default(),
+            delay_min: Duration::ZERO,
+            mishap: None,
             thief: None,
             entropy,
             record,
@@ -256,7 +307,7 @@ impl SimNetwork {
         self.record_fate(&outgoing, if copies == 1 { "" } else { "twice: " });
         for _ in 0..copies {
             let micros = u64::try_from(self.network_quality.delay_max.as_micros()).unwrap();
-            let due = Instant::now() + Duration::from_micros(self.entropy.below(micros + 1));
+            let due = Instant::now() + self.delay_min + Duration::from_micros(self.entropy.below(micros + 1));
             self.sent += 1;
             self.in_flight.insert((due, self.sent), outgoing.clone());
         }
@@ -286,6 +337,39 @@ impl SimNetwork {
             Packet::Shop(_, ShopMessage::RosterRequest { .. } | ShopMessage::Roster(_)) => {}
             Packet::Shop((from, to), message) => {
                 self.record.borrow_mut().add_note(format!("{fate}{from} -> {to}: {message:?}"))
+            }
+        }
+    }
+
+    /// Sends a message of a node, unless the planned mishap hits it.
+    fn send(&mut self, mut packet: Packet, ctx: &mut Context<Self>) {
+        let kind = packet.visit_message();
+        if kind == Some(VisitMessage::MarkedPull) {
+            self.record.borrow_mut().counts.add("marked PULLs");
+        }
+
+        let is_due = |mishap: &mut Mishap| {
+            let is_match = kind == Some(mishap.message);
+            let is_due = is_match && mishap.skipped == 0;
+            mishap.skipped = mishap.skipped.saturating_sub(is_match.into());
+            is_due
+        };
+        let Some(Mishap { fate, .. }) = self.mishap.take_if(is_due) else { return self.transmit(packet, ctx) };
+
+        match fate {
+            Fate::Lost => self.lose(&packet, "lost: "),
+            Fate::Late(delay) => {
+                ctx.run_later(delay, |network, ctx| network.transmit(packet, ctx));
+            }
+            Fate::Doubled(delay) => {
+                self.transmit(packet.clone(), ctx);
+                ctx.run_later(delay, |network, ctx| network.transmit(packet, ctx));
+            }
+            Fate::Unmarked => {
+                for lack in packet.lacks() {
+                    lack.awaits_move = false;
+                }
+                self.transmit(packet, ctx);
             }
         }
     }
@@ -464,6 +548,8 @@ impl Handler<Set> for SimNetwork {
             }
             Set::Lie => self.lie(ctx),
             Set::Lines(lines) => self.lines = lines,
+            Set::DelayMin(delay) => self.delay_min = delay,
+            Set::Mishap(mishap) => self.mishap = mishap,
             Set::Reconnect { peer, node } => self.reconnect(peer, node),
         }
     }
@@ -500,7 +586,7 @@ impl Handler<Outgoing> for SimNetwork {
             let message = thief.promise(*prepare, self.record.borrow().chain.tip());
             outgoing = Outgoing { from: way.1, epoch: liar::EPOCH, to: way.0, message };
         }
-        self.transmit(Packet::Paxos(outgoing), ctx);
+        self.send(Packet::Paxos(outgoing), ctx);
     }
 }
 
@@ -516,7 +602,7 @@ impl Handler<ToShopNetwork> for SimNetwork {
                         _ => "other messages of the liaison",
                     };
                     self.record.borrow_mut().counts.add(kind);
-                    self.transmit(Packet::Shop((from, to), message), ctx);
+                    self.send(Packet::Shop((from, to), message), ctx);
                 }
             }
             ToShopNetwork::LinkAdded(link) => self.add_link(*link),

@@ -53,6 +53,8 @@ pub struct Plan {
     pub limits: HomeLimits,
     pub timing: Timing,
     pub workload: Workload,
+    /// The delay that all messages have in addition. From 10 ms on, the nodes count as far apart.
+    pub delay_ms_min: u64,
     /// The longest delay of a message.
     pub delay_ms_max: u64,
     pub chaos: Duration,
@@ -109,6 +111,7 @@ impl Plan {
             limits: limits(tight, &mut entropy),
             timing: timing(&mut entropy),
             workload: workload(tight, &mut entropy),
+            delay_ms_min: 0,
             delay_ms_max: [20, 80, 80, 3_000][usize::try_from(entropy.below(4)).unwrap()],
             chaos: Duration::from_secs(20 + entropy.below(20)),
             fault_ms_max: 600 + entropy.below(1_000),
@@ -175,6 +178,22 @@ impl Plan {
             _ if loses_stores || plan.leaves => plan.late,
             _ => &["B", "C", "D", "E", "F", "G", "0"],
         };
+        plan
+    }
+}
+
+impl Plan {
+    /// Returns one of the other plans for distant nodes, at which most payments are those of visitors.
+    pub fn of_distant_sites(seed: u64) -> Self {
+        let plans = [Self::of, Self::of_replacements, Self::of_additions, Self::of_voters];
+        let mut plan = plans[usize::try_from(seed % 4).unwrap()](seed);
+        plan.delay_ms_min = 15 + seed % 30;
+        plan.workload.share_percent = 70;
+
+        // A clogged link would deliver the vote of a lost store on the connection of its successor, which TCP cannot.
+        if plan.faults.contains(&Fault::StoreLost) {
+            plan.faults.retain(|fault| *fault != Fault::Clog);
+        }
         plan
     }
 }

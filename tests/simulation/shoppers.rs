@@ -180,7 +180,7 @@ fn in_a_busy_bank_98_percent_of_the_payments_need_no_other_site() {
 }
 
 #[test]
-fn in_a_quiet_bank_a_shortage_takes_two_round_trips_and_a_first_payment_four() {
+fn in_a_quiet_bank_a_shortage_and_a_first_payment_take_two_round_trips() {
     simulate(async {
         let world = bank_with(1 << 40, ROUND_TRIP).await;
         let mut customer = customers(&world, 1).await.remove(0);
@@ -194,7 +194,7 @@ fn in_a_quiet_bank_a_shortage_takes_two_round_trips_and_a_first_payment_four() {
         }
         println!("round trips: {took:.2?}");
         // Disks take some time, too.
-        assert!(took[..2].iter().all(|took| *took < 4.6) && took[2..].iter().all(|took| *took < 2.5));
+        assert!(took.iter().all(|took| *took < 2.5));
         assert!(took[2..].iter().filter(|took| **took >= 1.0).count() >= 3, "too few payments were short");
         world.assert_no_violation();
     });

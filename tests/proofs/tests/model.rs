@@ -34,6 +34,7 @@ fn two_proposers() -> Scope {
         loses: reconciliation,
         last_height: Height(1),
         reaches: &[Reached::BlockOfA, Reached::BlockOfB, Reached::Adopted, Reached::AppliedAfterCrash],
+        shares_votes: false,
         reduced: true,
         collects: false,
         flaw: None,
@@ -97,6 +98,19 @@ fn slow_disks() -> Scope {
         slow: &["A", "B"],
         reaches: &[Reached::BlockOfA, Reached::AppliedAfterCrash],
         ..two_proposers()
+    }
+}
+
+/// A settles on a slow disk, and can crash at any point. All COMMITs are lost, so B and C learn of the block only by
+/// counting the vote of A with their own (R3).
+fn shared_votes() -> Scope {
+    Scope {
+        before: &[Before::Ask("A", Ask::Transfer("B", 30))],
+        slow: &["A"],
+        loses: |message| reconciliation(message) || matches!(message, Message::Commit(_)),
+        reaches: &[Reached::BlockOfA, Reached::AllAtLastHeight],
+        shares_votes: true,
+        ..slow_disks()
     }
 }
 
@@ -208,6 +222,11 @@ fn shops() -> Scope {
 
 /// Explores all states of a scope, and checks their number.
 fn explore(name: &str, scope: Scope, states: usize) {
+    assert_eq!(count_states(name, scope), states, "{name}: the core, or the model, does something else than before");
+}
+
+/// Explores all states of a scope, and returns their number.
+fn count_states(name: &str, scope: Scope) -> usize {
     let model = Model::new(scope);
     let seen = model.seen();
     let checker = model.checker().threads(2).spawn_bfs().join();
@@ -218,7 +237,7 @@ fn explore(name: &str, scope: Scope, states: usize) {
     checker.assert_properties();
     assert!(checker.is_done(), "{name}: it ended too early");
     assert_eq!(expanded, unique, "{name}: states were found and not looked at");
-    assert_eq!(unique, states, "{name}: the core, or the model, does something else than before");
+    unique
 }
 
 fn large() -> bool {
@@ -265,6 +284,11 @@ fn nothing_is_sent_between_a_write_and_its_flush() {
         let asks = &[("A", Ask::Settle), ("B", Ask::Transfer("C", 1))];
         explore("slow disks everywhere", Scope { asks, slow: ALL, ..slow_disks() }, 3_520_325);
     }
+}
+
+#[test]
+fn each_of_three_voters_learns_of_a_block_from_two_votes() {
+    count_states("shared votes", shared_votes());
 }
 
 #[test]

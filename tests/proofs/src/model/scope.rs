@@ -48,6 +48,8 @@ pub struct Scope {
     pub last_height: Height,
     /// Situations that the search must reach.
     pub reaches: &'static [Reached],
+    /// If true, votes also reach other nodes than their proposer, which multiplies the states.
+    pub shares_votes: bool,
     /// If true, states do not contain messages and timers without any further effect.
     pub reduced: bool,
     /// If true, the search collects the states of the nodes.
@@ -84,9 +86,7 @@ pub enum Before {
 pub(super) fn start(model: &Model) -> State {
     let nodes = model.names.map(|name| {
         let mut local = Local::new(name, &model.genesis);
-        // Votes for other receivers than the proposer would multiply the states. Random schedules and the simulation
-        // include them.
-        local.node.votes_for_proposers_only = true;
+        local.node.votes_for_proposers_only = !model.scope.shares_votes;
         local.node.says_before_it_writes = model.scope.flaw == Some(Flaw::SaysBeforeItWrites);
         local.node.has_shops = model.scope.settles > 0;
         local.node.start();
