@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use crate::client::moment_after;
 use crate::ledger::Wait;
 
-/// The terms on which legs are sent.
+/// The terms on which an order is sent. They pass through all steps as one value, until `transfers.rs` builds a call.
 #[derive(Clone, Copy)]
 pub(crate) struct Delivery {
     pub(crate) wait: Wait,
@@ -45,7 +45,6 @@ impl Delivery {
     }
 
     /// Returns the same terms without a deadline for the sites.
-    #[cfg(feature = "cli")]
     pub(crate) fn without_deadline(self) -> Self {
         Self { is_enforced: false, ..self }
     }

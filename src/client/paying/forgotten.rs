@@ -27,7 +27,7 @@ use crate::client::error::{NodeError, Unknown, Why};
 use crate::client::{Client, ClientError, Findings, Outcome, Payer, Receipt, Refusal};
 use crate::ledger::same_request::{RequestTerms, approving_entries};
 use crate::ledger::split::refund_part_id;
-use crate::ledger::{Action, Found, Grounds, PaymentPart, Verdict, Wait};
+use crate::ledger::{Action, Found, Grounds, PaymentPart, Verdict};
 use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
 use crate::wire::client::{CallBody, ReplyBody};
 
@@ -238,15 +238,15 @@ impl Client {
 /// Changes of accounts.
 impl Client {
     /// Sends a change to the site of its account, and looks up its id if that site has forgotten it.
-    pub(super) async fn decide_change(&self, request: AccountRequest<'_>, wait: Wait, within: Duration) -> LegResult {
-        let receipt = self.send_account_request(request, wait, within).await?;
+    pub(super) async fn decide_change(&self, request: AccountRequest<'_>, delivery: Delivery) -> LegResult {
+        let receipt = self.send_account_request(request, delivery).await?;
         if !has_expired(&receipt) || self.attempt.resolver != IdResolver::Client {
             return Ok(receipt);
         }
 
         let AccountRequest { id, account, .. } = request;
         let ids_from_ms = self.ids_from_ms(account.home()).await;
-        let search = self.search_forgotten(id, Payer::Part(account), within).await;
+        let search = self.search_forgotten(id, Payer::Part(account), delivery.left()).await;
 
         // A change counts for the whole account, whichever site has made it.
         let found = search.iter().flat_map(|findings| &findings.found);

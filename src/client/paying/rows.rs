@@ -61,7 +61,7 @@ impl Client {
     pub(crate) async fn repeat_change(&self, request: AccountRequest<'_>, delivery: Delivery) -> LegResult {
         match request.state {
             Some(_) => self.try_change(request, Some(request.account), delivery).await,
-            None => self.send_account_request(request, delivery.wait, delivery.left()).await,
+            None => self.send_account_request(request, delivery).await,
         }
     }
 }

@@ -82,20 +82,20 @@ impl Client {
         delivery: Delivery,
     ) -> Result<Receipt, ClientError> {
         let account = request.account;
-        let send = |account, left| self.decide_change(AccountRequest { account, ..request }, delivery.wait, left);
+        let send = |account| self.decide_change(AccountRequest { account, ..request }, delivery);
         let end = match request.schedule {
             Some(&Schedule::End(end)) if !request.opens => end,
-            _ => return send(account, delivery.left()).await,
+            _ => return send(account).await,
         };
 
         let receipt = match part.or(self.part_at_bound_site(account, Instant::now() + READ_WITHIN).await) {
-            Some(part) => send(part, delivery.left()).await?,
+            Some(part) => send(part).await?,
             None => {
                 let kind = SiteRequestKind::End;
                 let sent_id = self.sent_id(request.id);
                 let action = change_of_schedule(account);
                 let to_route = SiteRequest { kind, sent_id, named: account, action };
-                self.decide_at_one_site(request.id, to_route, None, delivery.left(), send).await?
+                self.decide_at_one_site(request.id, to_route, None, delivery, send).await?
             }
         };
 

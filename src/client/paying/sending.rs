@@ -60,15 +60,13 @@ impl Client {
         delivery: Delivery,
     ) -> BoxFuture<'a, LegResult> {
         let AccountRequest { id, account, reference, .. } = request;
-        let wait = delivery.wait;
-        let within = delivery.left();
-        let change_to = |state| StateChange { reference, ..StateChange::new(id, state, wait, within) };
+        let change_to = |state| StateChange { id, reference, state, successor: None, delivery };
 
         match (request.state, request.successor) {
             _ if request.schedule.is_some() => Box::pin(self.send_schedule(request, part, delivery)),
             (_, Some(new)) => Box::pin(self.replace_account(account, part, new, change_to(AccountState::Frozen))),
             (Some(state), _) => self.change_state(account, part, change_to(state)),
-            (None, _) => Box::pin(self.decide_change(request, wait, within)),
+            (None, _) => Box::pin(self.decide_change(request, delivery)),
         }
     }
 
@@ -123,14 +121,12 @@ impl Client {
         if let [hold @ CheckedLeg { kind: LegKind::ReplaceHold(old), .. }] = legs {
             return vec![self.replace_hold(*old, hold, delivery).await];
         }
-        let Delivery { wait, together, tells_balance, tells_accounts, .. } = delivery;
         // Requests for a node that has left the bank wait until its heir has taken over the accounts (R18).
         let has_left = |home: &NodeId| self.directory.serving_node(*home) != *home;
         let homes = legs.iter().map(|leg| leg.from.home());
-        let group_home = if together { homes.max_by_key(has_left) } else { None };
-        let requests: Vec<_> =
-            legs.iter().map(|leg| LegRequest { leg, group_home, tells_balance, tells_accounts }).collect();
-        let mut results = self.orders(&requests, wait, delivery.left(), delivery.is_enforced).await;
+        let group_home = if delivery.together { homes.max_by_key(has_left) } else { None };
+        let requests: Vec<_> = legs.iter().map(|leg| LegRequest { leg, group_home }).collect();
+        let mut results = self.orders(&requests, delivery).await;
 
         self.describe_passed_ends(legs, &mut results).await;
         let needs_chain = |(leg, result): (&CheckedLeg, &LegResult)| {

@@ -11,11 +11,12 @@ use std::time::Duration;
 use futures_util::future::{BoxFuture, join_all};
 use tokio::time::Instant;
 
+use super::delivery::Delivery;
 use super::transfers::AccountRequest;
 use crate::client::reading::asking::{Missed, MoreAnswers, Retry, is_impossible_part};
 use crate::client::sites::deciding::{SiteRequest, SiteRequestKind};
 use crate::client::sites::survey::Ability;
-use crate::client::{Client, ClientError, NodeError, Outcome, Payer, Receipt, Refusal, millis, moment_after};
+use crate::client::{Client, ClientError, NodeError, Outcome, Payer, Receipt, Refusal, millis};
 use crate::ledger::UNKNOWN_LIMIT;
 use crate::ledger::{AccountState, Action, Approval, Wait};
 use crate::types::{AccountId, Amount, Height, NodeId, TransferId, sum};
@@ -31,22 +32,13 @@ pub(super) struct StateChange<'a> {
     pub(super) reference: Option<&'a str>,
     pub(super) state: AccountState,
     pub(super) successor: Option<AccountId>,
-    pub(super) wait: Wait,
-    pub(super) until: Instant,
+    pub(super) delivery: Delivery,
 }
 
 impl StateChange<'_> {
-    pub(super) fn new(id: TransferId, state: AccountState, wait: Wait, deadline: Duration) -> Self {
-        Self { id, reference: None, state, successor: None, wait, until: moment_after(Instant::now(), deadline) }
-    }
-
-    fn time_left(self) -> Duration {
-        self.until.saturating_duration_since(Instant::now())
-    }
-
     /// Returns the time at which a site is skipped. It leaves most of the time to the others.
     fn skip_at(self) -> Instant {
-        Instant::now() + SITE_WITHIN.min(self.time_left() / 3)
+        Instant::now() + SITE_WITHIN.min(self.delivery.left() / 3)
     }
 }
 
@@ -107,31 +99,33 @@ impl Client {
         let Outcome::Approved(approval) = receipt.outcome else { return receipt };
         match change.state {
             AccountState::Frozen => {
-                receipt.not_heard = self.unaware_sites(part.whole(), approval, change.wait).await;
+                receipt.not_heard = self.unaware_sites(part.whole(), approval, change.delivery.wait).await;
                 receipt.can_still_pay = self.money_at(&receipt.not_heard, part.whole(), approval.origin).await;
             }
             AccountState::Open => {
                 receipt.still_frozen = self.is_still_frozen(part.whole(), approval.origin).await;
             }
-            AccountState::Closed => receipt.not_heard = self.unaware_sites(part.whole(), approval, change.wait).await,
+            AccountState::Closed => {
+                receipt.not_heard = self.unaware_sites(part.whole(), approval, change.delivery.wait).await
+            }
         }
         receipt
     }
 
     async fn send_state(&self, part: AccountId, change: StateChange<'_>) -> Result<Receipt, ClientError> {
-        let StateChange { id, reference, state, successor, wait, .. } = change;
+        let StateChange { id, reference, state, successor, .. } = change;
         let request = AccountRequest {
             opens: false,
             state: Some(state),
             successor,
             ..AccountRequest::opening(id, part, reference)
         };
-        let receipt = self.decide_change(request, wait, change.time_left()).await?;
+        let receipt = self.decide_change(request, change.delivery).await?;
         // Another site has reopened its part under the reference. This one may have missed that request, or have frozen
         // the account since. Its memory of the first id tells which (K1).
         if let (Some(_), Some(id)) = (receipt.payer, receipt.paid_before)
             && state.is_open()
-            && let Ok(own) = self.send_account_request(AccountRequest { id, ..request }, wait, change.time_left()).await
+            && let Ok(own) = self.send_account_request(AccountRequest { id, ..request }, change.delivery).await
             && own.is_approved()
         {
             return Ok(Receipt { outcome: own.outcome, payer: None, ..receipt });
@@ -144,7 +138,7 @@ impl Client {
         let action = Action::Set { account, state: change.state };
         let sent_id = self.sent_id(change.id);
         let request = SiteRequest { kind: SiteRequestKind::Freeze, sent_id, named: account, action };
-        let send = |part, _| async move {
+        let send = |part| async move {
             match self.send_state(part, change).await {
                 // The chain has no room for the account's remote parts, so only its home can freeze it (N2).
                 Err(error) if is_impossible_part(part, &error) => self.send_state(account, change).await,
@@ -154,7 +148,7 @@ impl Client {
                 result => result,
             }
         };
-        let receipt = self.decide_at_one_site(change.id, request, change.successor, change.time_left(), send).await?;
+        let receipt = self.decide_at_one_site(change.id, request, change.successor, change.delivery, send).await?;
         Ok(self.with_reach(Receipt { payer: None, ..receipt }, account, change).await)
     }
 
@@ -167,7 +161,7 @@ impl Client {
 
     /// Asks all sites to reopen their parts. Sites other than the home refuse that unless they have frozen theirs.
     async fn reopen(&self, account: AccountId, change: StateChange<'_>) -> Result<Receipt, ClientError> {
-        let survey = self.survey_all(change.time_left()).await;
+        let survey = self.survey_all(change.delivery.left()).await;
         let ask = async |part: AccountId| match survey.can_decide(part.home(), Ability::Log) {
             true if part != account && self.is_other_account(part, change.skip_at()).await => None,
             true => Some((part, Some(self.send_state(part, change).await))),

@@ -25,12 +25,13 @@ use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep_until};
 use tracing::debug;
 
+use super::delivery::Delivery;
 use super::receipt::{Receipt, interrupted};
 use crate::client::attempt::GRACE;
 use crate::client::connections::calls::BatchResult;
 use crate::client::connections::connection::NodeConnection;
 use crate::client::error::{ClientError, NodeError, Outcome, Unknown, Why};
-use crate::client::{Client, Transfer, millis, moment_after};
+use crate::client::{Client, Transfer, millis};
 use crate::ledger::home::WAIT_MS_MAX;
 use crate::ledger::{Deadline, Wait};
 use crate::types::{Height, NodeId, TransferId};
@@ -69,14 +70,12 @@ const TILL_TRY_WITHIN: Duration = Duration::from_millis(WAIT_MS_MAX + 1_000);
 struct RequestQueue<'a, T> {
     client: &'a Client,
     home: NodeId,
-    wait: Wait,
+    delivery: Delivery,
     orders: &'a [T],
     /// The time that the caller allows for all attempts together.
     deadline: Duration,
     /// The moment at which `deadline` runs out, or at which the client has given up.
     until: Instant,
-    /// True if the home should also enforce the deadline.
-    wants_enforcement: bool,
     /// True if the home does enforce the deadline. Its answers then arrive a little after it.
     is_enforced: bool,
     /// Indexes of the requests to send, in their order.
@@ -113,32 +112,27 @@ impl Client {
     pub(in crate::client) async fn send_account_request(
         &self,
         request: AccountRequest<'_>,
-        wait: Wait,
-        deadline: Duration,
+        delivery: Delivery,
     ) -> Result<Receipt, ClientError> {
-        let result = self.orders(&[request], wait, deadline, false).await.pop();
+        let result = self.orders(&[request], delivery.without_deadline()).await.pop();
         result.unwrap_or_else(|| Ok(interrupted(request.id))).map(Receipt::of_account_order)
     }
 
-    /// Sends requests to their homes. With `wants_enforcement`, the homes refuse requests that they have not decided by
-    /// the deadline.
+    /// Sends requests to their homes.
     pub(in crate::client) async fn orders<T: ClientOrder>(
         &self,
         orders: &[T],
-        wait: Wait,
-        deadline: Duration,
-        wants_enforcement: bool,
+        delivery: Delivery,
     ) -> Vec<Result<Receipt, ClientError>> {
         let Some(home) = orders.first().map(T::home) else { return Vec::new() };
         // `clocks` counts the uses of each id that this client has generated. At the first use, no earlier one can have
         // paid, which `handle_expired` relies on.
         let clocks = &self.directory.clocks;
         clocks.begin(orders.iter().map(T::id));
-        let began = Instant::now();
         let results = if orders.iter().all(|order| order.home() == home) {
-            RequestQueue::new(self, orders, wait, began, deadline, wants_enforcement).run().await
+            RequestQueue::new(self, orders, delivery).run().await
         } else {
-            Box::pin(self.orders_of_homes(orders, wait, began, deadline, wants_enforcement)).await
+            Box::pin(self.orders_of_homes(orders, delivery)).await
         };
         clocks.end(orders.iter().map(T::id));
         results
@@ -152,7 +146,7 @@ impl Client {
         wait: Wait,
         deadline: Duration,
     ) -> Vec<Result<Outcome, ClientError>> {
-        let receipts = self.orders(transfers, wait, deadline, false).await;
+        let receipts = self.orders(transfers, Delivery::new(wait, deadline).without_deadline()).await;
         receipts.into_iter().map(|receipt| Ok(receipt?.outcome)).collect()
     }
 
@@ -160,17 +154,14 @@ impl Client {
     async fn orders_of_homes<T: ClientOrder>(
         &self,
         orders: &[T],
-        wait: Wait,
-        began: Instant,
-        deadline: Duration,
-        wants_enforcement: bool,
+        delivery: Delivery,
     ) -> Vec<Result<Receipt, ClientError>> {
         let mut by_home: BTreeMap<NodeId, Vec<T>> = BTreeMap::new();
         for order in orders {
             by_home.entry(order.home()).or_default().push(*order);
         }
 
-        let new_queue = |orders| RequestQueue::new(self, orders, wait, began, deadline, wants_enforcement);
+        let new_queue = |orders| RequestQueue::new(self, orders, delivery);
         let mut queues: Vec<_> = by_home.values().map(Vec::as_slice).map(new_queue).collect();
         let runs: Vec<_> = queues.iter_mut().map(RequestQueue::run).collect();
         let of_homes = join_all(runs).await.into_iter().map(Vec::into_iter);
@@ -182,25 +173,19 @@ impl Client {
 }
 
 impl<'a, T: ClientOrder> RequestQueue<'a, T> {
-    /// Returns the queue of some requests for one home, whose deadline counts from `began`.
-    fn new(
-        client: &'a Client,
-        orders: &'a [T],
-        wait: Wait,
-        began: Instant,
-        deadline: Duration,
-        wants_enforcement: bool,
-    ) -> Self {
+    /// Returns the queue of some requests for one home.
+    fn new(client: &'a Client, orders: &'a [T], delivery: Delivery) -> Self {
+        let began = Instant::now();
+        let deadline = delivery.until.saturating_duration_since(began);
         Self {
             client,
             home: orders[0].home(),
-            wait,
+            delivery,
             orders,
             deadline,
-            until: moment_after(began, deadline),
-            wants_enforcement,
+            until: delivery.until,
             // Normally set when a call is sent. With a deadline of zero, the client would stop before that call.
-            is_enforced: wants_enforcement && deadline.is_zero(),
+            is_enforced: delivery.is_enforced && deadline.is_zero(),
             waiting: (0..orders.len()).collect(),
             states: vec![RequestState::default(); orders.len()],
             results: orders.iter().map(|order| Ok(Receipt::new(unknown(order.id(), deadline, None), None))).collect(),
@@ -224,7 +209,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
 
     /// Returns true if an approved request should still wait for its block.
     fn awaits_block(&self) -> bool {
-        self.wait == Wait::Settled && self.budget().is_none_or(|budget| budget.allows(Awaited::Block))
+        self.delivery.wait == Wait::Settled && self.budget().is_none_or(|budget| budget.allows(Awaited::Block))
     }
 
     fn is_group(&self) -> bool {
@@ -240,7 +225,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
     /// Returns true if the deadline had passed before anything was sent. The home is then asked to refuse the requests,
     /// so that a retry with the same id gets the same answer.
     fn is_too_late(&self) -> bool {
-        self.wants_enforcement && self.deadline.is_zero()
+        self.delivery.is_enforced && self.deadline.is_zero()
     }
 
     /// Drops requests that must not be sent after the deadline. Requests that a home may have received stay, because a
@@ -261,7 +246,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         if !self.waiting.is_empty() || self.needs_clock_check {
             Box::pin(self.send_and_retry()).await;
         }
-        if self.wait == Wait::Settled && self.reported > self.client.seen() && self.budget().is_none() {
+        if self.delivery.wait == Wait::Settled && self.reported > self.client.seen() && self.budget().is_none() {
             self.client.confirm_height(self.reported).await;
         }
         self.finish()
@@ -363,12 +348,12 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         connection: Arc<NodeConnection>,
         chunk: Vec<usize>,
     ) -> impl Future<Output = (Vec<usize>, BatchResult)> + use<'a, T> {
-        self.is_enforced = self.wants_enforcement;
+        self.is_enforced = self.delivery.is_enforced;
         let orders: Vec<T> = chunk.iter().map(|index| self.orders[*index]).collect();
         let try_within = if self.budget().is_some() { TILL_TRY_WITHIN } else { self.client.options.try_within };
         let attempt_until = self.asking_ends_at().min(Instant::now() + connection.attempt_limit(try_within));
 
-        let wait = self.wait;
+        let delivery = self.delivery;
         let until = self.until;
         let is_enforced = self.is_enforced;
         let client = self.client;
@@ -386,8 +371,8 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
             let ask = |within: Duration| {
                 // If a request is approved, but not settled by the deadline, the home reports that soon afterwards.
                 let left = until.saturating_duration_since(Instant::now()) + UNSETTLED_ANSWER_WITHIN;
-                let within = if is_enforced && wait == Wait::Settled { within.min(left) } else { within };
-                T::ask(&orders, Terms { wait, within_ms: millis(within), until_ms })
+                let within = if is_enforced && delivery.wait == Wait::Settled { within.min(left) } else { within };
+                T::ask(&orders, Terms { delivery, within_ms: millis(within), until_ms })
             };
             let batch = connection.submit(client, attempt_until, orders.len(), key_questions, ask).await;
             (chunk, batch)

@@ -112,7 +112,8 @@ impl Client {
         let wait = if account.home() == from.home() { Wait::Local } else { Wait::Settled };
         let opening = AccountRequest::opening(id, account, reference.as_deref());
         let announcing = self.with_attempt(|attempt| attempt.followed_by = Some(order.iter().map(announced).collect()));
-        let kind = match announcing.send_account_request(opening, wait, delivery.left() / 2).await {
+        let until = delivery.until - delivery.left() / 2;
+        let kind = match announcing.send_account_request(opening, Delivery { wait, until, ..delivery }).await {
             Ok(receipt) if receipt.was_paid_before() => SaleKind::Retry,
             // A repeated id gets the same approval as a new one, although the card may have been resold since.
             Ok(receipt) if receipt.is_approved() || has_expired(&receipt) => {

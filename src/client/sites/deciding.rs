@@ -9,7 +9,7 @@ use super::router::{Conclusion, Route, Router, Sites};
 use super::survey::{Ability, Questions, Survey};
 use crate::client::paying::forgotten::{Absence, Fate, IdResolver};
 use crate::client::reading::asking::MoreAnswers;
-use crate::client::{Client, ClientError, Findings, Receipt, moment_after};
+use crate::client::{Client, ClientError, Delivery, Findings, Receipt};
 use crate::ledger::same_request::RequestTerms;
 use crate::ledger::{Action, Found, Verdict};
 use crate::types::{AccountId, NodeId, TransferId};
@@ -106,24 +106,23 @@ impl Client {
         (!self.directory.clocks.is_unsent(id)).then_some(id)
     }
 
-    /// Has a change of an account decided by the right site. `send` gets the part at that site, and the remaining time.
+    /// Has a change of an account decided by the right site. `send` gets the part at that site.
     pub(in crate::client) async fn decide_at_one_site<F: Future<Output = Result<Receipt, ClientError>>>(
         &self,
         id: TransferId,
         request: SiteRequest,
         successor: Option<AccountId>,
-        deadline: Duration,
-        send: impl FnOnce(AccountId, Duration) -> F,
+        delivery: Delivery,
+        send: impl FnOnce(AccountId) -> F,
     ) -> Result<Receipt, ClientError> {
-        let until = moment_after(Instant::now(), deadline);
-        let patience = self.patience(deadline);
+        let patience = self.patience(delivery.left());
         let survey = self.survey_for(&[request], patience).await;
         let router = Router::new(self, &survey, patience);
         let asked = RequestTerms::Change { action: request.action, successor };
 
         match router.route(request).await {
             Route::To(part) => {
-                let result = send(part, until.saturating_duration_since(Instant::now())).await;
+                let result = send(part).await;
                 match self.conclude(&router, request, part, &result).await {
                     Conclusion::Stands => result,
                     Conclusion::Overruled(fate) => self.answer_to_change(&asked, id, fate),

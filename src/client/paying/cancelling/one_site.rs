@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use crate::client::paying::receipt::interrupted;
 use crate::client::paying::transfers::Cancelling;
-use crate::client::{Client, ClientError, Outcome, Payer, Receipt, Unknown, Why, moment_after};
+use crate::client::{Client, ClientError, Delivery, Outcome, Payer, Receipt, Unknown, Why, moment_after};
 use crate::ledger::{Verdict, Wait};
 use crate::types::{AccountId, TransferId};
 
@@ -23,7 +23,9 @@ impl Client {
         deadline: Duration,
     ) -> Result<Receipt, ClientError> {
         let until = moment_after(Instant::now(), deadline);
-        let mut results = self.orders(&[Cancelling { id, account: part }], Wait::Local, deadline, false).await;
+        let mut results = self
+            .orders(&[Cancelling { id, account: part }], Delivery::new(Wait::Local, deadline).without_deadline())
+            .await;
         let receipt = match results.pop().unwrap_or_else(|| Ok(interrupted(id))) {
             Ok(receipt) => receipt.for_request(id).by(part),
             Err(error) => return self.find_approval(id, Payer::Part(part)).await.ok_or(error),

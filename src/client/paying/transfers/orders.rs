@@ -4,14 +4,15 @@
 //! other option.
 
 use crate::client::paying::checked_leg::CheckedLeg;
-use crate::ledger::{AccountState, Schedule, Wait};
+use crate::client::paying::delivery::Delivery;
+use crate::ledger::{AccountState, Schedule};
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::client::{CallBody, CallLeg, DESCRIBED_MAX, TRANSFERS_MAX, Transfer};
 
 /// Settings for all requests of a call.
 #[derive(Clone, Copy)]
 pub(in crate::client) struct Terms {
-    pub(super) wait: Wait,
+    pub(super) delivery: Delivery,
     pub(super) within_ms: u64,
     /// The deadline by the clock of the home, if the home should enforce it.
     pub(super) until_ms: Option<u64>,
@@ -53,7 +54,7 @@ impl ClientOrder for Transfer {
         from.home()
     }
 
-    fn ask(orders: &[Self], Terms { wait, within_ms, until_ms }: Terms) -> CallBody {
+    fn ask(orders: &[Self], Terms { delivery: Delivery { wait, .. }, within_ms, until_ms }: Terms) -> CallBody {
         let transfers = orders.to_vec();
         match until_ms {
             Some(until_ms) => CallBody::Pay { wait, within_ms, until_ms, transfers, details: Vec::new() },
@@ -62,14 +63,12 @@ impl ClientOrder for Transfer {
     }
 }
 
-/// A leg, with the terms of its order.
+/// A leg on its way to its site.
 #[derive(Clone, Copy)]
 pub(in crate::client) struct LegRequest<'a> {
     pub(in crate::client) leg: &'a CheckedLeg,
     /// The home to which the whole order is sent, if it is a group.
     pub(in crate::client) group_home: Option<NodeId>,
-    pub(in crate::client) tells_balance: bool,
-    pub(in crate::client) tells_accounts: bool,
 }
 
 impl ClientOrder for LegRequest<'_> {
@@ -101,24 +100,22 @@ impl ClientOrder for LegRequest<'_> {
     }
 
     fn ask(orders: &[Self], terms: Terms) -> CallBody {
-        let Terms { wait, within_ms, .. } = terms;
+        let Delivery { wait, tells_balance: balance, tells_accounts: accounts, .. } = terms.delivery;
         // A single leg is not a group. It may be left over from a group whose other legs have been answered.
         let together = orders[0].is_together() && orders.len() > 1;
-        let balance = orders[0].tells_balance;
-        let accounts = orders[0].tells_accounts;
         if !balance && !accounts && orders.iter().all(|order| order.leg.is_ordinary() && order.leg.sale().is_none()) {
             return call_of_ordinary_legs(orders, together, terms);
         }
         let until_ms = terms.until_ms.unwrap_or(u64::MAX);
         let legs =
             orders.iter().map(|order| CallLeg { accounts, sale: order.leg.sale(), ..order.leg.for_call() }).collect();
-        CallBody::Order { wait, within_ms, until_ms, legs, together, balance }
+        CallBody::Order { wait, within_ms: terms.within_ms, until_ms, legs, together, balance }
     }
 }
 
 /// Returns the call for ordinary legs: their transfers, and the details of those that have any.
 fn call_of_ordinary_legs(orders: &[LegRequest<'_>], together: bool, terms: Terms) -> CallBody {
-    let Terms { wait, within_ms, .. } = terms;
+    let Terms { delivery: Delivery { wait, .. }, within_ms, .. } = terms;
     let mut transfers = Vec::with_capacity(orders.len());
     let mut details = Vec::new();
     for (index, LegRequest { leg, .. }) in (0..).zip(orders) {
@@ -165,7 +162,7 @@ impl ClientOrder for AccountRequest<'_> {
         self.account.home()
     }
 
-    fn ask(orders: &[Self], Terms { wait, within_ms, .. }: Terms) -> CallBody {
+    fn ask(orders: &[Self], Terms { delivery: Delivery { wait, .. }, within_ms, .. }: Terms) -> CallBody {
         let Self { id, account, opens, state, schedule, reference, successor } = orders[0];
         if let Some(schedule) = schedule.cloned() {
             let reference = reference.unwrap_or_default().into();
