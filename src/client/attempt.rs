@@ -38,8 +38,6 @@ pub(super) struct Attempt {
     unresponsive: Option<Arc<Mutex<BTreeSet<NodeId>>>>,
     pub(super) resolver: IdResolver,
 
-    /// True if the caller still wants the order after its deadline. Otherwise a late call gives it up (R22).
-    pub(super) is_wanted: bool,
     /// True if sites defer the payments instead of keeping them pending.
     pub(super) is_at_once: bool,
     /// The time of the lost approvals that the order repeats (R19).

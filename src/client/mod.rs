@@ -144,7 +144,7 @@ pub use options::ClientOptions;
 pub(crate) use paying::checked_leg::CheckedLeg;
 #[doc(hidden)]
 pub use paying::decision::{Decision, decision};
-pub(crate) use paying::delivery::Delivery;
+pub(crate) use paying::delivery::{Delivery, Intent};
 #[cfg(feature = "http")]
 pub(crate) use paying::keys;
 pub(crate) use paying::leg::LegKind;
@@ -154,7 +154,7 @@ pub use paying::prepared::Legs;
 #[cfg(feature = "cli")]
 pub(crate) use paying::prepared::PreparedLeg;
 #[cfg(feature = "http")]
-pub(crate) use paying::prepared::{BatchObjection, Intent, PreparedLegs};
+pub(crate) use paying::prepared::{BatchObjection, PreparedLegs};
 pub use paying::receipt::{OrderResult, Receipt};
 pub use paying::schedules::Sweep;
 #[cfg(feature = "cli")]

@@ -22,8 +22,8 @@ use super::steady::{CLOCK_WITHIN, READING_AGE_MAX, ROUND_TRIP_MAX, SteadyReading
 use super::tasks::{read, write};
 use super::test_clock::TestClock;
 use super::units::KnownUnits;
-use crate::client::Client;
 use crate::client::error::NodeError;
+use crate::client::{Client, Intent};
 use crate::ledger::voters::SITES_MAX;
 use crate::types::NodeId;
 use crate::wire::client::{Call, CallBody, REPLY_BYTES_MAX, ReplyBody};
@@ -303,6 +303,7 @@ impl NodeConnection {
         until: Instant,
         count: usize,
         key_questions: Option<Arc<KeyQuestions>>,
+        intent: Intent,
         ask: impl FnOnce(Duration) -> CallBody,
     ) -> BatchResult {
         let attempt = &client.attempt;
@@ -313,7 +314,7 @@ impl NodeConnection {
             call.repeats_refill = attempt.repeats_refill;
             call.followed_by.clone_from(&attempt.followed_by);
             call.key_questions = key_questions;
-            call.overdue = attempt.is_wanted && call.passed_deadline().is_some();
+            call.overdue = intent != Intent::GiveUp && call.passed_deadline().is_some();
             call.budget_from = attempt.budget_at(self.node()).map(|budget| budget.arrived);
             call
         };

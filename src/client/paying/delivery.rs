@@ -7,6 +7,16 @@ use tokio::time::Instant;
 use crate::client::moment_after;
 use crate::ledger::Wait;
 
+/// The purpose of sending an attempt. Each variant allows less than the one before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Intent {
+    Pay,
+    /// The attempt must not pay any more, but its site may still allow a new try (R22).
+    Overdue,
+    /// The caller only wants to end the earlier attempts.
+    GiveUp,
+}
+
 /// The terms on which an order is sent. They pass through all steps as one value, until `transfers.rs` builds a call.
 #[derive(Clone, Copy)]
 pub(crate) struct Delivery {
@@ -16,8 +26,7 @@ pub(crate) struct Delivery {
     pub(crate) is_enforced: bool,
     /// True if all legs are made, or none.
     pub(crate) together: bool,
-    /// True if the legs must not be paid, because the caller only wants to end their earlier attempts.
-    pub(in crate::client) gives_up: bool,
+    pub(crate) intent: Intent,
     /// True if receipts have the balance of the payers.
     pub(in crate::client) tells_balance: bool,
     /// True if receipts have the payers and the payees (Q6).
@@ -30,7 +39,7 @@ impl Delivery {
         Self {
             wait,
             until: moment_after(Instant::now(), deadline),
-            gives_up: false,
+            intent: Intent::Pay,
             is_enforced: true,
             together: false,
             tells_balance: false,
@@ -47,6 +56,11 @@ impl Delivery {
     /// Returns the same terms without a deadline for the sites.
     pub(crate) fn without_deadline(self) -> Self {
         Self { is_enforced: false, ..self }
+    }
+
+    /// Returns the same terms with this intent, unless they already allow less.
+    pub(crate) fn limited_to(self, intent: Intent) -> Self {
+        Self { intent: self.intent.max(intent), ..self }
     }
 
     pub(crate) fn left(self) -> Duration {

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::cancelling::LOOKUP_WITHIN;
 use super::checked_leg::CheckedLeg;
-use super::delivery::Delivery;
+use super::delivery::{Delivery, Intent};
 use super::sending::LegResult;
 use crate::client::{Client, ClientError, Metadata, NodeError, Outcome, Receipt, Unknown, Why};
 use crate::types::NodeId;
@@ -28,7 +28,7 @@ impl Client {
             let too_late = Delivery { until: Instant::now(), ..delivery };
             let mut results = self.dispatch_late(legs, too_late).await;
             // An overdue copy asks only about its id.
-            if !self.attempt.is_wanted {
+            if delivery.intent == Intent::GiveUp {
                 self.ask_by_reference(legs, &mut results, too_late).await;
             }
 

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use super::delivery::Intent;
 use super::leg::{LegKind, OneLeg};
 use super::schedules::change_of_schedule;
 use crate::ledger::{AccountState, Action, Details, DetailsError, End, Price, Refill, Schedule, Wait};
@@ -30,7 +31,7 @@ pub struct Order<L = OneLeg> {
     pub(crate) legs: L,
     pub(crate) wait: Wait,
     pub(crate) deadline: Duration,
-    pub(crate) gives_up: bool,
+    pub(crate) intent: Intent,
     /// The idempotency keys of an HTTP request, which are valid for no other legs (K4).
     pub(crate) keys: Vec<String>,
 }
@@ -59,7 +60,7 @@ pub struct AccountChange {
 
 impl<L> Order<L> {
     pub(crate) fn of(legs: L) -> Self {
-        Self { legs, wait: Wait::Local, deadline: DEFAULT_DEADLINE, gives_up: false, keys: Vec::new() }
+        Self { legs, wait: Wait::Local, deadline: DEFAULT_DEADLINE, intent: Intent::Pay, keys: Vec::new() }
     }
 
     #[cfg(feature = "cli")]
@@ -229,7 +230,7 @@ impl Order {
     /// be. With their id, that also covers the attempts that are still on their way. An error or an unknown
     /// result proves nothing, so give up again.
     pub fn give_up(self) -> Self {
-        Self { gives_up: true, ..self }
+        Self { intent: Intent::GiveUp, ..self }
     }
 
     fn with(mut self, change: impl FnOnce(&mut OneLeg)) -> Self {
@@ -249,7 +250,7 @@ impl Order<ManyLegs> {
             if order.wait == Wait::Settled {
                 batch.wait = Wait::Settled;
             }
-            batch.gives_up |= order.gives_up;
+            batch.intent = batch.intent.max(order.intent);
             batch.legs.legs.push(order.legs);
         }
         batch

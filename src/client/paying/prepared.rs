@@ -13,7 +13,7 @@ use tracing::{Instrument as _, Span, debug, debug_span, field};
 
 use super::checked_leg::CheckedLeg;
 use super::checking::CheckedLegs;
-use super::delivery::Delivery;
+use super::delivery::{Delivery, Intent};
 use super::forgotten::IdResolver;
 use super::keys::reference_for;
 use super::leg::{OneLeg, OrderError};
@@ -123,22 +123,6 @@ pub(crate) struct PreparedLegs<'a> {
     span: Span,
 }
 
-/// The purpose of sending an attempt. Each variant allows less than the one before it.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Intent {
-    Pay,
-    /// The attempt must not pay any more, but its site may still allow a new try (R22).
-    Overdue,
-    GiveUp,
-}
-
-impl Intent {
-    fn apply(self, client: &mut Client, delivery: &mut Delivery) {
-        delivery.gives_up |= self != Self::Pay;
-        client.attempt.is_wanted &= self != Self::GiveUp;
-    }
-}
-
 /// The reason why none of many legs is sent.
 pub(crate) enum BatchObjection {
     /// A key of the order was used for other legs.
@@ -162,10 +146,8 @@ pub(crate) struct PreparedChange {
 impl<L> Order<L> {
     /// Starts the deadline, and returns the client that enforces it.
     fn begin(&self, client: &Client) -> (Client, Delivery) {
-        let delivery = Delivery { gives_up: self.gives_up, ..Delivery::new(self.wait, self.deadline) };
-        let mut client = client.for_order(delivery.until, IdResolver::Client);
-        client.attempt.is_wanted = !self.gives_up;
-        (client, delivery)
+        let delivery = Delivery::new(self.wait, self.deadline).limited_to(self.intent);
+        (client.for_order(delivery.until, IdResolver::Client), delivery)
     }
 }
 
@@ -227,11 +209,6 @@ impl PreparedLeg<'_> {
         use crate::ledger::Wait::{Local, Settled};
         let usual = if self.leg.kind.is_hold() && !self.leg.manner.is_alone { Settled } else { Local };
         self.delivery.wait = wait.unwrap_or(usual);
-    }
-
-    #[cfg(feature = "http")]
-    pub(crate) fn set_intent(&mut self, intent: Intent) {
-        intent.apply(&mut self.client, &mut self.delivery);
     }
 
     /// Checks the leg, and sends it. Returns the checked leg with its result.
@@ -300,7 +277,7 @@ impl PreparedLegs<'_> {
 
         match intents.clone().max() {
             None | Some(Intent::Pay) => {}
-            Some(strictest) if self.delivery.together => strictest.apply(&mut self.client, &mut self.delivery),
+            Some(strictest) if self.delivery.together => self.delivery = self.delivery.limited_to(strictest),
             Some(_) => self.intents = intents.collect(),
         }
     }
@@ -343,10 +320,7 @@ impl PreparedLegs<'_> {
         let positions: Vec<_> = (0..self.intents.len()).filter(|position| self.intents[*position] == intent).collect();
         let legs: Vec<_> = positions.iter().map(|position| self.checked.sendable[*position].clone()).collect();
 
-        let mut client = self.client.clone();
-        let mut delivery = self.delivery;
-        intent.apply(&mut client, &mut delivery);
-        let results = client.send_legs(&legs, delivery).await;
+        let results = self.client.send_legs(&legs, self.delivery.limited_to(intent)).await;
         positions.into_iter().zip(results).collect()
     }
 }
@@ -403,7 +377,7 @@ impl PreparedChange {
 /// Rejects giving up on a leg that is new by definition. Its refusal would say nothing about the earlier attempts.
 fn check_identified(leg: &OneLeg, delivery: Delivery) -> Result<(), OrderError> {
     let is_anonymous = leg.id.is_none() && leg.details.reference.is_none();
-    if delivery.gives_up && is_anonymous { Err(OrderError::NothingToGiveUp) } else { Ok(()) }
+    if delivery.intent != Intent::Pay && is_anonymous { Err(OrderError::NothingToGiveUp) } else { Ok(()) }
 }
 
 /// Returns the span for all events of an order. Notes and tokens must stay out of the log.

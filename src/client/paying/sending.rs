@@ -21,7 +21,7 @@ use tokio::time::timeout;
 use tracing::debug;
 
 use super::checked_leg::CheckedLeg;
-use super::delivery::Delivery;
+use super::delivery::{Delivery, Intent};
 use super::forgotten::has_expired;
 use super::leg::LegKind;
 use super::receipt::interrupted;
@@ -91,7 +91,7 @@ impl Client {
     /// Has each leg decided by its site. The results have the order of `legs`.
     pub(in crate::client) async fn send_legs(&self, legs: &[CheckedLeg], delivery: Delivery) -> Vec<LegResult> {
         match legs {
-            _ if delivery.gives_up => self.give_up(legs, delivery).await,
+            _ if delivery.intent != Intent::Pay => self.give_up(legs, delivery).await,
             _ if legs.iter().any(CheckedLeg::opens_payee) => self.open_and_send(legs, delivery).await,
             _ if legs.iter().any(CheckedLeg::is_void) => self.send_with_voids(legs, delivery).await,
             _ => self.dispatch(legs, delivery).await,

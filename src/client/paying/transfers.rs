@@ -374,7 +374,8 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
                 let within = if is_enforced && delivery.wait == Wait::Settled { within.min(left) } else { within };
                 T::ask(&orders, Terms { delivery, within_ms: millis(within), until_ms })
             };
-            let batch = connection.submit(client, attempt_until, orders.len(), key_questions, ask).await;
+            let batch =
+                connection.submit(client, attempt_until, orders.len(), key_questions, delivery.intent, ask).await;
             (chunk, batch)
         }
     }

@@ -10,7 +10,7 @@ use super::refund_plan::{Answers, FoundSales, Importance, OtherUses, Planner, Qu
 use super::sale::Sale;
 use super::{LEGS_AT_ONCE, Lookup, Till, search_time};
 use crate::client::{
-    Client, ClientError, Delivery, Details, HoldState, OneLeg, OrderError, Payer, ReadLevel, Referred,
+    Client, ClientError, Delivery, Details, HoldState, Intent, OneLeg, OrderError, Payer, ReadLevel, Referred,
 };
 use crate::ledger::{Found, ReferenceKind, Verdict};
 use crate::types::{AccountId, AccountList, Amount, Height, NodeId};
@@ -123,7 +123,7 @@ impl Client {
             }
             Question::AwaitSale { sale, site, is_alone } => {
                 // A site refuses a refund that is given up for being late, whether it knows the sale or not.
-                if !delivery.gives_up {
+                if delivery.intent == Intent::Pay {
                     Box::pin(self.await_sale(&sale, site, is_alone, delivery)).await?;
                 }
                 answers.has_awaited_sale = true;

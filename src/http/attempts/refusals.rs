@@ -113,16 +113,19 @@ impl Refusals {
     ) -> Result<Recorded<Box<OutcomeJson>>, Problem> {
         let sent = &order.legs;
         let intent = self.intent(LegAttempt { sent, prepared: &prepared.leg });
-        prepared.set_intent(intent);
+        prepared.delivery = prepared.delivery.limited_to(intent);
 
         // Giving up bars an id for good, and the next try of a release derives the same one from its key.
-        let has_ended = intent == Intent::GiveUp;
-        if has_ended {
+        if intent == Intent::GiveUp {
             prepared.leg.to_mut().id = sent.id;
         }
 
         let mut outcome = send(prepared).await?;
-        outcome.state_next_step(if has_ended || order.gives_up { Purpose::GivingUp } else { Purpose::Order });
+        outcome.state_next_step(if prepared.delivery.intent == Intent::GiveUp {
+            Purpose::GivingUp
+        } else {
+            Purpose::Order
+        });
         self.record(LegAttempt { sent, prepared: &prepared.leg }, &outcome);
         Ok(Recorded { may_be_approved: may_be_approved(&outcome), result: outcome })
     }
@@ -140,7 +143,7 @@ impl Refusals {
         batch.set_intents(&intents);
 
         let mut outcomes = send(batch).await?;
-        let gives_up_all = order.gives_up || order.legs.together && intents.contains(&Intent::GiveUp);
+        let gives_up_all = order.intent == Intent::GiveUp || order.legs.together && intents.contains(&Intent::GiveUp);
         for (at, outcome) in outcomes.iter_mut().enumerate() {
             let gives_up = gives_up_all || intents[at] == Intent::GiveUp;
             outcome.state_next_step(if gives_up { Purpose::GivingUp } else { Purpose::Row });

@@ -16,8 +16,8 @@ use super::repeats;
 use super::short_bodies::BatchPayment;
 use super::units::{check_unambiguous, check_units};
 use crate::client::{
-    BatchObjection, CheckedLeg, Client, ClientError, Delivery, ManyLegs, OneLeg, OrderError, PreparedLegs, Receipt,
-    Refusal,
+    BatchObjection, CheckedLeg, Client, ClientError, Delivery, Intent, ManyLegs, OneLeg, OrderError, PreparedLegs,
+    Receipt, Refusal,
 };
 use crate::http::attempts::key::{AnyKey, Key, checked_reference};
 use crate::http::attempts::key_readings::{KeyReadings, KeyUse};
@@ -285,7 +285,7 @@ impl BatchSender<'_> {
                 Err(error) => {
                     let mut reason = ReasonJson::new(&error, Some(error.to_string()));
                     reason.id_ahead = error.is_id_ahead();
-                    if self.together || self.terms.gives_up {
+                    if self.together || self.terms.intent == Intent::GiveUp {
                         self.fail(position, error.into())?;
                     }
                     not_sent(leg, reason)
@@ -328,7 +328,7 @@ impl BatchSender<'_> {
         for (position, _) in self.failed {
             leave_in_doubt(&mut outcomes[position]);
         }
-        if self.terms.gives_up {
+        if self.terms.intent == Intent::GiveUp {
             for outcome in outcomes.iter_mut().filter(|outcome| outcome.has_code(Code::CONFLICT)) {
                 outcome.reason = Some(ReasonJson::new(Code::OTHER_ORDER, Some(OTHER_ORDER.to_owned())).into());
                 leave_in_doubt(outcome);

@@ -10,7 +10,7 @@ use super::new_payment::{AmountField, NewPayment, given_amount};
 use super::payments::{outcome_response, pay, send};
 use super::short_bodies::Release;
 use crate::client::keys::reference_for;
-use crate::client::{Client, Details, OneLeg, PreparedLeg, Refusal};
+use crate::client::{Client, Details, Intent, OneLeg, PreparedLeg, Refusal};
 use crate::http::attempts::key::{AnyKey, Key, checked_reference};
 use crate::http::attempts::refusals::Refusals;
 use crate::http::attempts::timing;
@@ -185,7 +185,7 @@ pub(in crate::http) async fn release_hold(
     ends: OptionalBody<HoldAccounts>,
 ) -> Result<HttpResponse, Problem> {
     let HoldAccounts { from, to, at: site, reference } = ends.0;
-    let terms = OrderTerms { wait: None, deadline: Instant::now() + timeout.within_ms.0, gives_up: false };
+    let terms = OrderTerms { wait: None, deadline: Instant::now() + timeout.within_ms.0, intent: Intent::Pay };
     let hold = *hold;
     let leg = match (from, to) {
         (Some(from), Some(to)) => OneLeg::new(from.0, to.0.into(), Amount::ZERO),

@@ -12,7 +12,9 @@ use utoipa::IntoParams;
 use super::new_payment::{NewPayment, Sendable, unsendable};
 use super::repeats;
 use super::units::{check_unambiguous, check_units};
-use crate::client::{self, AccountChange, CheckedLeg, Client, ClientError, Details, Order, PreparedLeg, Receipt};
+use crate::client::{
+    self, AccountChange, CheckedLeg, Client, ClientError, Details, Intent, Order, PreparedLeg, Receipt,
+};
 use crate::http::attempts::key::{AnyKey, DAY_MS, Key};
 use crate::http::attempts::key_readings::{KeyReadings, KeyUse};
 use crate::http::attempts::refusals::{Recorded, Refusals};
@@ -86,7 +88,7 @@ pub(in crate::http) async fn pay(
     let readings = KeyReadings::new(request, key)?;
     let pay = async move |client: Borrowed, refusals: &mut Refusals| {
         // The fast path of a sale with a key. An attempt that may be given up has more steps than one call.
-        let may_be_given_up = terms.gives_up || !refusals.of_others.is_empty();
+        let may_be_given_up = terms.intent == Intent::GiveUp || !refusals.of_others.is_empty();
         if let Some((key, text)) = readings.to_check_in_order(&payment)
             && payment.is_sale()
             && !payment.open
@@ -141,7 +143,7 @@ pub(super) fn sharing_for(payment: &NewPayment, key: Option<&Key>) -> Sharing {
 /// Fails if a request to give up differs from the attempts that it should end. The caller would take that refusal for
 /// proof that nothing was paid.
 pub(super) fn check_given_up(terms: OrderTerms, outcome: &OutcomeJson) -> Result<(), Problem> {
-    if terms.gives_up && outcome.has_code(Code::CONFLICT) {
+    if terms.intent == Intent::GiveUp && outcome.has_code(Code::CONFLICT) {
         return Err(Problem::new(StatusCode::BAD_REQUEST, Code::OTHER_ORDER, OTHER_ORDER));
     }
     Ok(())

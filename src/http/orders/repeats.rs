@@ -4,6 +4,7 @@
 //! `Idempotency-Key` can reveal such a copy, because two equal sales are valid.
 
 use super::new_payment::NewPayment;
+use crate::client::Intent;
 use crate::http::attempts::key::Key;
 use crate::http::requests::answer::Problem;
 use crate::http::requests::waiting::OrderTerms;
@@ -42,7 +43,7 @@ fn needs_key(order: &NewPayment, terms: OrderTerms) -> bool {
     // A hold ends only once.
     let ends_hold = order.from_hold.is_some();
     // The client rejects these with other advice: such a refund needs a reference, and giving up needs the first key.
-    let is_checked_later = order.of.is_some() || terms.gives_up;
+    let is_checked_later = order.of.is_some() || terms.intent == Intent::GiveUp;
 
     !(is_identified || ends_hold || is_checked_later)
 }

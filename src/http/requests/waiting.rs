@@ -11,7 +11,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::queries::query_flag;
 use crate::actors::shared::steady::SteadyClock;
-use crate::client::{AccountChange, Order};
+use crate::client::{AccountChange, Intent, Order};
 use crate::ledger::Wait;
 use crate::types::TransferId;
 use crate::wire::wall_clock_ms;
@@ -194,7 +194,7 @@ pub(in crate::http) struct HoldParams {
 pub(in crate::http) struct OrderTerms {
     pub(in crate::http) wait: Option<Wait>,
     pub(in crate::http) deadline: Instant,
-    pub(in crate::http) gives_up: bool,
+    pub(in crate::http) intent: Intent,
 }
 
 impl WaitParams {
@@ -206,7 +206,11 @@ impl WaitParams {
 impl HoldParams {
     pub(in crate::http) fn terms(&self, request: &HttpRequest) -> OrderTerms {
         let deadline = Instant::now() + self.within_ms.left(request);
-        OrderTerms { wait: self.wait.map(Wait::from), deadline, gives_up: self.give_up }
+        OrderTerms {
+            wait: self.wait.map(Wait::from),
+            deadline,
+            intent: if self.give_up { Intent::GiveUp } else { Intent::Pay },
+        }
     }
 }
 
@@ -217,7 +221,7 @@ impl OrderTerms {
 
     /// Returns the order for these legs and idempotency keys, with the time that is left.
     pub(in crate::http) fn order<L>(self, legs: L, keys: Vec<String>) -> Order<L> {
-        Order { legs, wait: self.wait.unwrap_or(Wait::Local), deadline: self.left(), gives_up: self.gives_up, keys }
+        Order { legs, wait: self.wait.unwrap_or(Wait::Local), deadline: self.left(), intent: self.intent, keys }
     }
 }
 

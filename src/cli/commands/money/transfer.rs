@@ -15,7 +15,8 @@ use crate::cli::commands::{DeadlineArgs, NodesArgs, WaitArg};
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, Report};
 use crate::client::{
-    CheckedLeg, Client, ClientError, HoldState, OneLeg, Order, Outcome, PreparedLeg, Receipt, Refusal, Unknown, Why,
+    CheckedLeg, Client, ClientError, HoldState, Intent, OneLeg, Order, Outcome, PreparedLeg, Receipt, Refusal, Unknown,
+    Why,
 };
 use crate::ledger::kind::RequestKind;
 use crate::ledger::{Action, Details, Manner, Metadata, Price, Wait};
@@ -154,7 +155,8 @@ pub(in crate::cli::commands) struct AttemptArgs {
 
 impl AttemptArgs {
     pub(in crate::cli::commands) fn order(&self, leg: OneLeg) -> Order {
-        Order { gives_up: self.give_up, ..Order::of(leg).within(self.deadline.deadline) }
+        let order = Order::of(leg).within(self.deadline.deadline);
+        if self.give_up { order.give_up() } else { order }
     }
 }
 
@@ -222,7 +224,11 @@ pub(super) async fn send_typed(
     }
 
     let result = ask(client, &prepared, signals.next(), Typed::CommandLine).await;
-    if order.gives_up { explain_giving_up(result, order.legs.id.is_some()) } else { Ok(result?.finished) }
+    if order.intent == Intent::GiveUp {
+        explain_giving_up(result, order.legs.id.is_some())
+    } else {
+        Ok(result?.finished)
+    }
 }
 
 /// The report on an order that was sent, with the reason if it was refused.
