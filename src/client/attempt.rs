@@ -1,4 +1,4 @@
-//! The state of one request: its time limits, the sites that have not responded, and the extras of its calls.
+//! The state of one request: its time limits, and the sites that have not responded.
 //!
 //! All other fields of a [`Client`] outlive its requests. The steps of a request include public reads, so they get its
 //! [`Attempt`] with their handle of the client. The functions in `reading/asking.rs` apply it to every question, so a
@@ -12,13 +12,10 @@ use std::time::Duration;
 use tokio::time::Instant;
 use tracing::debug;
 
-use super::paying::forgotten::IdResolver;
 use super::reading::asking::is_unreachable;
 use super::{Client, ClientError, locked, moment_after};
 use crate::types::NodeId;
-use crate::wire::client::CallLeg;
 use crate::wire::reach::{Awaited, Budget};
-use crate::wire::shortcut::KeyQuestions;
 
 /// Time after an order's deadline in which the client still gets the site's decision, and completes the receipt.
 pub(super) const GRACE: Duration = Duration::from_secs(5);
@@ -36,27 +33,13 @@ pub(super) struct Attempt {
     pub(super) seen_by_till: Option<Arc<AtomicU64>>,
     /// The sites that have not responded to their last question. All steps of an order share them.
     unresponsive: Option<Arc<Mutex<BTreeSet<NodeId>>>>,
-    pub(super) resolver: IdResolver,
-
-    /// True if sites defer the payments instead of keeping them pending.
-    pub(super) is_at_once: bool,
-    /// The time of the lost approvals that the order repeats (R19).
+    /// The time of the lost approvals that all orders of this handle repeat (R19).
     pub(super) repeated_ms: Option<u64>,
     /// True if those approvals were refills.
     pub(super) repeats_refill: bool,
-    /// The legs that will pay the account which this attempt opens.
-    pub(super) followed_by: Option<Arc<[CallLeg]>>,
-    /// The questions about the key of a payment, if nobody has asked them yet. Its calls carry them (K6).
-    pub(super) key_questions: Option<Arc<KeyQuestions>>,
 }
 
 impl Attempt {
-    fn begin_order(&mut self, deadline: Instant, resolver: IdResolver) {
-        self.end = Some(moment_after(deadline, GRACE));
-        self.unresponsive = Some(Arc::default());
-        self.resolver = resolver;
-    }
-
     /// Returns `until`, or the end of the order if that comes first.
     pub(super) fn limit(&self, until: Instant) -> Instant {
         self.ends().fold(until, Instant::min)
@@ -122,8 +105,11 @@ impl Client {
     }
 
     /// Returns a handle for one order with this deadline.
-    pub(super) fn for_order(&self, deadline: Instant, resolver: IdResolver) -> Self {
-        self.with_attempt(|attempt| attempt.begin_order(deadline, resolver))
+    pub(super) fn for_order(&self, deadline: Instant) -> Self {
+        self.with_attempt(|attempt| {
+            attempt.end = Some(moment_after(deadline, GRACE));
+            attempt.unresponsive = Some(Arc::default());
+        })
     }
 
     /// Returns a handle for a search that may outlast the order.

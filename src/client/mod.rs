@@ -315,13 +315,6 @@ impl Client {
         self.repeating(time_ms).with_attempt(|attempt| attempt.repeats_refill = true)
     }
 
-    /// Returns a client whose batches each site decides in order, until a payment would have to wait. That payment and
-    /// the site's later ones are *deferred*: they end with the error `busy`. It needs `calls_in_flight` of 1.
-    #[cfg(feature = "cli")]
-    pub(crate) fn at_once(&self) -> Self {
-        self.with_attempt(|attempt| attempt.is_at_once = true)
-    }
-
     /// Returns the sites with which the client is connected.
     #[cfg(feature = "cli")]
     pub(crate) fn connected_sites(&self) -> BTreeSet<NodeId> {

@@ -22,8 +22,8 @@ use super::steady::{CLOCK_WITHIN, READING_AGE_MAX, ROUND_TRIP_MAX, SteadyReading
 use super::tasks::{read, write};
 use super::test_clock::TestClock;
 use super::units::KnownUnits;
+use crate::client::Client;
 use crate::client::error::NodeError;
-use crate::client::{Client, Intent};
 use crate::ledger::voters::SITES_MAX;
 use crate::types::NodeId;
 use crate::wire::client::{Call, CallBody, REPLY_BYTES_MAX, ReplyBody};
@@ -303,18 +303,17 @@ impl NodeConnection {
         until: Instant,
         count: usize,
         key_questions: Option<Arc<KeyQuestions>>,
-        intent: Intent,
-        ask: impl FnOnce(Duration) -> CallBody,
+        ask: impl FnOnce(Duration) -> Call,
     ) -> BatchResult {
         let attempt = &client.attempt;
         let has_key_questions = key_questions.is_some();
         let call = |tag| {
-            let mut call = call_with_units(tag, ask(within(until)), client.parsed_with());
+            let mut call = ask(within(until));
+            call.tag = tag;
+            call.units_known = if call.ask.has_amounts() { client.parsed_with() } else { None };
             call.repeated_ms = attempt.repeated_ms;
             call.repeats_refill = attempt.repeats_refill;
-            call.followed_by.clone_from(&attempt.followed_by);
             call.key_questions = key_questions;
-            call.overdue = intent != Intent::GiveUp && call.passed_deadline().is_some();
             call.budget_from = attempt.budget_at(self.node()).map(|budget| budget.arrived);
             call
         };

@@ -1,5 +1,7 @@
 //! A leg that has passed its check. It has an id, and names the *parts* that pay: the money of an account at one site.
 
+use std::sync::Arc;
+
 use super::leg::LegKind;
 use crate::client::short::Planned;
 use crate::ledger::card_sale::SaleKind;
@@ -8,6 +10,7 @@ use crate::ledger::same_request::{LegTerms, RequestTerms};
 use crate::ledger::{Action, Details, Manner, PaymentPart, Price};
 use crate::types::{AccountId, AccountList, Amount, TransferId};
 use crate::wire::client::{CallLeg, Transfer};
+use crate::wire::shortcut::KeyQuestions;
 
 /// How far the caller has fixed the site that decides a leg.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,6 +56,8 @@ pub(crate) struct CheckedLeg {
     /// True if the caller has chosen the id, which the client then never replaces.
     pub(crate) is_id_given: bool,
     pub(crate) planned: Option<Box<Planned>>,
+    /// The questions about the key of a payment, if nobody has asked them yet. Its calls carry them (K6).
+    pub(crate) key_questions: Option<Arc<KeyQuestions>>,
 }
 
 impl CheckedLeg {
@@ -74,6 +79,7 @@ impl CheckedLeg {
             old_payers: None,
             is_id_given: false,
             planned: None,
+            key_questions: None,
         }
     }
 

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::forgotten::IdResolver;
 use crate::client::moment_after;
 use crate::ledger::Wait;
 
@@ -27,6 +28,10 @@ pub(crate) struct Delivery {
     /// True if all legs are made, or none.
     pub(crate) together: bool,
     pub(crate) intent: Intent,
+    /// True if each site decides a batch in order, until a payment would have to wait. That payment and the site's later
+    /// ones are *deferred*: they end with the error `busy`. It needs `calls_in_flight` of 1.
+    pub(crate) is_at_once: bool,
+    pub(in crate::client) resolver: IdResolver,
     /// True if receipts have the balance of the payers.
     pub(in crate::client) tells_balance: bool,
     /// True if receipts have the payers and the payees (Q6).
@@ -42,6 +47,8 @@ impl Delivery {
             intent: Intent::Pay,
             is_enforced: true,
             together: false,
+            is_at_once: false,
+            resolver: IdResolver::Caller,
             tells_balance: false,
             tells_accounts: false,
         }

@@ -36,12 +36,11 @@ use crate::wire::client::{CallBody, ReplyBody};
 const SEARCH_MIN: Duration = Duration::from_secs(60);
 
 /// The party that looks up an id which its site has forgotten.
-#[derive(Clone, Copy, Default, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq)]
 pub(in crate::client) enum IdResolver {
     Client,
     /// The caller gets `expired`, as `paxbank run` does, which needs no search for a row with a reference.
     /// This is the default, because a search may outlast any deadline, so only an order asks for one.
-    #[default]
     Caller,
 }
 
@@ -83,8 +82,8 @@ impl Client {
             for (leg, result) in legs.iter().zip(&mut *results) {
                 let Ok(receipt) = result else { continue };
                 if receipt.lacks_parts_of(leg) {
-                    *result = self.complete_parts(leg, receipt.clone(), delivery.left()).await;
-                } else if has_expired(receipt) && self.attempt.resolver == IdResolver::Client {
+                    *result = self.complete_parts(leg, receipt.clone(), delivery).await;
+                } else if has_expired(receipt) && delivery.resolver == IdResolver::Client {
                     let ids_from_ms = self.ids_from_ms(leg.from.home()).await;
                     // Each search may read the whole chain, so a batch begins none after its time is over.
                     let fate = match legs.len() > 1 && !delivery.together && self.attempt.is_out_of_time() {
@@ -113,8 +112,7 @@ impl Client {
             }
             return;
         }
-        let is_left_to_caller = |receipt: &Receipt| has_expired(receipt) && self.attempt.resolver != IdResolver::Client;
-        if results.iter().flatten().any(|receipt| receipt.is_approved() || is_left_to_caller(receipt)) {
+        if results.iter().flatten().any(Receipt::is_approved) {
             return;
         }
 
@@ -133,9 +131,9 @@ impl Client {
     }
 
     /// Looks up the parts of an approved leg with a list.
-    async fn complete_parts(&self, leg: &CheckedLeg, receipt: Receipt, within: Duration) -> LegResult {
+    async fn complete_parts(&self, leg: &CheckedLeg, receipt: Receipt, delivery: Delivery) -> LegResult {
         let leg = receipt.payer.map_or_else(|| leg.clone(), |part| leg.at_site_of(part));
-        let found = self.find_entries(&leg, receipt.id.unwrap_or(leg.id), within).await?;
+        let found = self.find_entries(&leg, receipt.id.unwrap_or(leg.id), delivery).await?;
         if !found.is_approved() {
             return Ok(found);
         }
@@ -150,9 +148,15 @@ impl Client {
         &self,
         leg: &CheckedLeg,
         id: TransferId,
-        within: Duration,
+        delivery: Delivery,
     ) -> LegResult {
-        self.answer_to_leg(leg, id, self.fate_of_leg(leg, id, within).await)
+        match self.fate_of_leg(leg, id, delivery.left()).await {
+            // After `expired`, this caller would search again, and take the payment of a part for a conflict.
+            Fate::Absent(Absence::Lost | Absence::Shadowed) if delivery.resolver == IdResolver::Caller => {
+                Ok(not_heard(id, None))
+            }
+            fate => self.answer_to_leg(leg, id, fate),
+        }
     }
 
     fn fate_of_leg<'a>(&'a self, leg: &'a CheckedLeg, id: TransferId, within: Duration) -> BoxFuture<'a, Fate> {
@@ -206,10 +210,6 @@ impl Client {
     pub(in crate::client) fn answer_to_leg(&self, leg: &CheckedLeg, id: TransferId, fate: Fate) -> LegResult {
         let (entries, has_heard_payee) = match fate {
             Fate::Made { entries, has_heard_payee } => (entries, has_heard_payee),
-            // After `expired`, this caller would search again, and take the payment of a part for a conflict.
-            Fate::Absent(Absence::Lost | Absence::Shadowed) if self.attempt.resolver != IdResolver::Client => {
-                return Ok(not_heard(id, None));
-            }
             Fate::Absent(absence) => return Ok(self.receipt_without_entry(id, &absence)),
         };
         let entries = approving_entries(&leg.terms(), entries).ok_or(ClientError::Conflict(id))?;
@@ -240,7 +240,7 @@ impl Client {
     /// Sends a change to the site of its account, and looks up its id if that site has forgotten it.
     pub(super) async fn decide_change(&self, request: AccountRequest<'_>, delivery: Delivery) -> LegResult {
         let receipt = self.send_account_request(request, delivery).await?;
-        if !has_expired(&receipt) || self.attempt.resolver != IdResolver::Client {
+        if !has_expired(&receipt) || delivery.resolver != IdResolver::Client {
             return Ok(receipt);
         }
 

@@ -294,6 +294,7 @@ impl OneLeg {
             old_payers: None,
             is_id_given: self.id.is_some(),
             planned: self.planned.clone(),
+            key_questions: None,
         })
     }
 

@@ -7,6 +7,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::pin::pin;
+use std::sync::Arc;
 
 use futures_util::future::{BoxFuture, join_all};
 use tracing::{Instrument as _, Span, debug, debug_span, field};
@@ -24,6 +25,7 @@ use crate::client::{Client, ClientError, OrderResult, Receipt};
 use crate::ledger::details::check_visible;
 use crate::ledger::{Details, SiteError};
 use crate::types::{AccountId, ShortName, TransferId};
+use crate::wire::shortcut::KeyQuestions;
 
 /// # Pay
 impl Client {
@@ -106,6 +108,7 @@ pub(crate) struct PreparedLeg<'a> {
     pub(crate) delivery: Delivery,
     /// An id to begin with, which the client may replace, unlike that of the leg.
     pub(crate) first_id: Option<TransferId>,
+    key_questions: Option<Arc<KeyQuestions>>,
     client: Client,
     span: Span,
 }
@@ -146,8 +149,9 @@ pub(crate) struct PreparedChange {
 impl<L> Order<L> {
     /// Starts the deadline, and returns the client that enforces it.
     fn begin(&self, client: &Client) -> (Client, Delivery) {
-        let delivery = Delivery::new(self.wait, self.deadline).limited_to(self.intent);
-        (client.for_order(delivery.until, IdResolver::Client), delivery)
+        let delivery =
+            Delivery { intent: self.intent, resolver: IdResolver::Client, ..Delivery::new(self.wait, self.deadline) };
+        (client.for_order(delivery.until), delivery)
     }
 }
 
@@ -178,7 +182,7 @@ impl Order {
     pub(crate) async fn prepare_with_questions(&self, client: &Client, key: &str) -> Option<PreparedLeg<'_>> {
         let mut prepared = self.expand(client).await;
         let questions = prepared.client.questions_to_carry(key, self.keys.is_empty(), prepared.leg.to_mut())?;
-        prepared.client.attempt.key_questions = Some(questions.into());
+        prepared.key_questions = Some(questions.into());
         Some(prepared)
     }
 
@@ -198,7 +202,7 @@ impl Order {
             }
         }
 
-        PreparedLeg { leg, delivery, first_id: None, client, span }
+        PreparedLeg { leg, delivery, first_id: None, key_questions: None, client, span }
     }
 }
 
@@ -219,8 +223,9 @@ impl PreparedLeg<'_> {
         let Self { ref client, delivery, ref span, .. } = *self;
         check_identified(&self.leg, delivery)?;
         let checked = client.check_leg(&self.leg, delivery.left()).instrument(span.clone()).await;
-        let leg =
+        let mut leg =
             checked.inspect_err(|error| span.in_scope(|| debug!(code = error.code(), "the order is not sent")))?;
+        leg.key_questions.clone_from(&self.key_questions);
 
         let id = self.first_id.unwrap_or(leg.id);
         span.record("id", field::display(id));
@@ -354,7 +359,7 @@ impl PreparedChange {
         let span = order_span(reference);
         span.record("id", field::display(id));
 
-        let request = AccountRequest { id, account, opens, state, schedule, reference, successor };
+        let request = AccountRequest { id, account, opens, state, schedule, reference, successor, followed_by: None };
         let attempt = |id| client.try_change(AccountRequest { id, ..request }, part, delivery);
         let (id, mut result) = client
             .with_valid_id(id, given.is_some(), order.action(), delivery, attempt, report)

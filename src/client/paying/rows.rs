@@ -24,13 +24,13 @@ pub(crate) struct PreparedRows<'a> {
 
 impl Client {
     pub(crate) fn prepare_rows<'a>(&self, legs: &'a [CheckedLeg], delivery: Delivery) -> PreparedRows<'a> {
-        PreparedRows { legs, delivery, client: self.for_order(delivery.until, IdResolver::Caller) }
+        PreparedRows { legs, delivery, client: self.for_order(delivery.until) }
     }
 
     /// Returns the answer to a row whose id has expired, after a search for that id alone.
     pub(crate) async fn look_up_row(&self, leg: &CheckedLeg, within: Duration) -> LegResult {
-        let client = self.for_order(Delivery::new(Wait::Local, within).until, IdResolver::Client);
-        let mut receipt = client.find_entries(leg, leg.id, within).await?;
+        let delivery = Delivery { resolver: IdResolver::Client, ..Delivery::new(Wait::Local, within) };
+        let mut receipt = self.for_order(delivery.until).find_entries(leg, leg.id, delivery).await?;
         receipt.add_amounts(leg);
         Ok(receipt)
     }

@@ -25,7 +25,7 @@ use futures_util::stream::FuturesUnordered;
 use tokio::time::{Instant, sleep_until};
 use tracing::debug;
 
-use super::delivery::Delivery;
+use super::delivery::{Delivery, Intent};
 use super::receipt::{Receipt, interrupted};
 use crate::client::attempt::GRACE;
 use crate::client::connections::calls::BatchResult;
@@ -35,7 +35,7 @@ use crate::client::{Client, Transfer, millis};
 use crate::ledger::home::WAIT_MS_MAX;
 use crate::ledger::{Deadline, Wait};
 use crate::types::{Height, NodeId, TransferId};
-use crate::wire::client::FailureCode;
+use crate::wire::client::{Call, FailureCode};
 use crate::wire::reach::{Awaited, Budget};
 use crate::wire::shortcut::KeyQuestions;
 pub(crate) use orders::AccountRequest;
@@ -197,7 +197,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
             was_ready: false,
             problem: None,
             reported: Height(0),
-            key_questions: client.attempt.key_questions.clone(),
+            key_questions: orders[0].key_questions(),
         }
     }
 
@@ -366,16 +366,18 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
                 // Giving up must never pay, so it does not rely on an estimate of the site's clock.
                 true if is_too_late => Some(0),
                 true => Some(connection.deadline(until).await),
-                false => client.attempt.is_at_once.then_some(Deadline::AT_ONCE.0),
+                false => delivery.is_at_once.then_some(Deadline::AT_ONCE.0),
             };
             let ask = |within: Duration| {
                 // If a request is approved, but not settled by the deadline, the home reports that soon afterwards.
                 let left = until.saturating_duration_since(Instant::now()) + UNSETTLED_ANSWER_WITHIN;
                 let within = if is_enforced && delivery.wait == Wait::Settled { within.min(left) } else { within };
-                T::ask(&orders, Terms { delivery, within_ms: millis(within), until_ms })
+                let mut call = Call::new(0, T::ask(&orders, Terms { delivery, within_ms: millis(within), until_ms }));
+                call.overdue = delivery.intent != Intent::GiveUp && call.passed_deadline().is_some();
+                call.followed_by = orders[0].followed_by();
+                call
             };
-            let batch =
-                connection.submit(client, attempt_until, orders.len(), key_questions, delivery.intent, ask).await;
+            let batch = connection.submit(client, attempt_until, orders.len(), key_questions, ask).await;
             (chunk, batch)
         }
     }

@@ -110,10 +110,11 @@ impl Client {
 
         // Other sites know an account only with its block (A3).
         let wait = if account.home() == from.home() { Wait::Local } else { Wait::Settled };
-        let opening = AccountRequest::opening(id, account, reference.as_deref());
-        let announcing = self.with_attempt(|attempt| attempt.followed_by = Some(order.iter().map(announced).collect()));
+        let legs: Vec<_> = order.iter().map(announced).collect();
+        let opening =
+            AccountRequest { followed_by: Some(&legs), ..AccountRequest::opening(id, account, reference.as_deref()) };
         let until = delivery.until - delivery.left() / 2;
-        let kind = match announcing.send_account_request(opening, Delivery { wait, until, ..delivery }).await {
+        let kind = match self.send_account_request(opening, Delivery { wait, until, ..delivery }).await {
             Ok(receipt) if receipt.was_paid_before() => SaleKind::Retry,
             // A repeated id gets the same approval as a new one, although the card may have been resold since.
             Ok(receipt) if receipt.is_approved() || has_expired(&receipt) => {

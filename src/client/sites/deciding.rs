@@ -123,7 +123,7 @@ impl Client {
         match router.route(request).await {
             Route::To(part) => {
                 let result = send(part).await;
-                match self.conclude(&router, request, part, &result).await {
+                match self.conclude(&router, request, part, &result, delivery).await {
                     Conclusion::Stands => result,
                     Conclusion::Overruled(fate) => self.answer_to_change(&asked, id, fate),
                     Conclusion::Unknown(receipt) => Ok(*receipt),
@@ -141,9 +141,10 @@ impl Client {
         request: SiteRequest,
         part: AccountId,
         result: &Result<Receipt, ClientError>,
+        delivery: Delivery,
     ) -> Conclusion {
         match router.conclude(request, part, result).await {
-            Conclusion::Overruled(Fate::Absent(_)) if self.attempt.resolver != IdResolver::Client => Conclusion::Stands,
+            Conclusion::Overruled(Fate::Absent(_)) if delivery.resolver != IdResolver::Client => Conclusion::Stands,
             conclusion => conclusion,
         }
     }

@@ -7,7 +7,6 @@
 //! sites, and the variable `patience` is the time limit for one question.
 
 use std::borrow::Cow;
-use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
@@ -105,7 +104,7 @@ impl Client {
                     let (at_site, result) = match route {
                         Route::To(part) => {
                             let (at_site, answer) = self.or_as_named(leg, part, answer, delivery).await;
-                            match self.conclude(&router_until(concluded_by), request, part, &answer).await {
+                            match self.conclude(&router_until(concluded_by), request, part, &answer, delivery).await {
                                 Conclusion::Stands if request.waits_for_home(part, survey) => {
                                     (at_site, advise_on_silent_home(answer, part.home()))
                                 }
@@ -150,13 +149,15 @@ impl Client {
 
     /// Returns the result of a leg for which the router has searched the chain, with the leg at the site of its entry.
     async fn answer_from_chain(&self, leg: &CheckedLeg, fate: Fate, delivery: Delivery) -> (CheckedLeg, LegResult) {
-        let Fate::Made { entries, .. } = &fate else { return (leg.clone(), self.answer_to_leg(leg, leg.id, fate)) };
+        let Fate::Made { entries, .. } = &fate else {
+            return (leg.clone(), self.answer_to_leg(leg, leg.id, fate));
+        };
         let leg = leg.at_site_of(entries[0].from);
 
         // The router has found the entry of only one payer.
         let result = match leg.others.is_empty() {
             true => self.answer_to_leg(&leg, leg.id, self.with_hold_state(&leg, fate).await),
-            false => self.find_entries(&leg, leg.id, delivery.left()).await,
+            false => self.find_entries(&leg, leg.id, delivery).await,
         };
         let result = result.map(|receipt| receipt.or_by(leg.from));
         (leg, result)
@@ -194,7 +195,7 @@ impl Client {
                         own_results = self.decide_at(legs, part, delivery).await;
                     }
 
-                    match self.conclude(&router, request, part, &own_results[lead]).await {
+                    match self.conclude(&router, request, part, &own_results[lead], delivery).await {
                         Conclusion::Stands if request.waits_for_home(part, &survey) => {
                             let results = own_results.into_iter().map(|one| advise_on_silent_home(one, part.home()));
                             return (at_site_of(legs, part).into(), results.collect());
@@ -214,7 +215,7 @@ impl Client {
             for leg in legs {
                 results.push(match own_results.next() {
                     Some(Ok(receipt)) if receipt.is_approved() => Ok(receipt),
-                    _ => self.follow_lead(leg, &of_lead, delivery.left()).await,
+                    _ => self.follow_lead(leg, &of_lead, delivery).await,
                 });
             }
             let part = of_lead.ok().and_then(|receipt| receipt.payer);
@@ -230,12 +231,12 @@ impl Client {
     }
 
     /// Returns the result of a leg of a group, given that of the leading leg, which did not come from the group's site.
-    async fn follow_lead(&self, leg: &CheckedLeg, of_lead: &LegResult, within: Duration) -> LegResult {
+    async fn follow_lead(&self, leg: &CheckedLeg, of_lead: &LegResult, delivery: Delivery) -> LegResult {
         let mut receipt = of_lead.clone()?;
         match (&mut receipt.outcome, receipt.payer) {
             (Outcome::Approved(_), Some(part)) => {
                 let leg = leg.at_site_of(part);
-                return Ok(self.find_entries(&leg, leg.id, within).await?.by(leg.from));
+                return Ok(self.find_entries(&leg, leg.id, delivery).await?.by(leg.from));
             }
             (Outcome::Unknown(unknown), _) => unknown.id = leg.id,
             _ => {}

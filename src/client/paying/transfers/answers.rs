@@ -35,7 +35,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         self.per_call = if must_split { chunk.len() / 2 } else { self.per_call.saturating_mul(2) };
 
         let stops_batch = |one: &HomeAnswer| matches!(one.answer, Answer::Busy | Answer::Expired);
-        let defers_rest = self.client.attempt.is_at_once && answers.iter().flatten().any(stops_batch);
+        let defers_rest = self.delivery.is_at_once && answers.iter().flatten().any(stops_batch);
 
         let mut to_retry = Vec::new();
         let mut retry_reason = None;

@@ -3,11 +3,14 @@
 //! A *leg* is one payment, hold, charge, release or refund. It is *ordinary* if it has one payer, a fixed price and no
 //! other option.
 
+use std::sync::Arc;
+
 use crate::client::paying::checked_leg::CheckedLeg;
 use crate::client::paying::delivery::Delivery;
 use crate::ledger::{AccountState, Schedule};
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::client::{CallBody, CallLeg, DESCRIBED_MAX, TRANSFERS_MAX, Transfer};
+use crate::wire::shortcut::KeyQuestions;
 
 /// Settings for all requests of a call.
 #[derive(Clone, Copy)]
@@ -20,9 +23,6 @@ pub(in crate::client) struct Terms {
 
 /// A request that a home decides.
 pub(in crate::client) trait ClientOrder: Copy {
-    /// Maximum number of requests in one call.
-    const PER_CALL_MAX: usize;
-
     fn id(&self) -> TransferId;
 
     /// Returns the home that decides the request.
@@ -33,9 +33,17 @@ pub(in crate::client) trait ClientOrder: Copy {
         false
     }
 
+    fn key_questions(&self) -> Option<Arc<KeyQuestions>> {
+        None
+    }
+
+    fn followed_by(&self) -> Option<Arc<[CallLeg]>> {
+        None
+    }
+
     /// Returns how many of the next requests fit into one call.
     fn call_len(_orders: impl Iterator<Item = Self>) -> usize {
-        Self::PER_CALL_MAX
+        1
     }
 
     /// Returns the call for these requests. There must be at least one.
@@ -43,7 +51,9 @@ pub(in crate::client) trait ClientOrder: Copy {
 }
 
 impl ClientOrder for Transfer {
-    const PER_CALL_MAX: usize = TRANSFERS_MAX;
+    fn call_len(_orders: impl Iterator<Item = Self>) -> usize {
+        TRANSFERS_MAX
+    }
 
     fn id(&self) -> TransferId {
         self.0
@@ -72,8 +82,6 @@ pub(in crate::client) struct LegRequest<'a> {
 }
 
 impl ClientOrder for LegRequest<'_> {
-    const PER_CALL_MAX: usize = TRANSFERS_MAX;
-
     fn id(&self) -> TransferId {
         self.leg.id
     }
@@ -84,6 +92,10 @@ impl ClientOrder for LegRequest<'_> {
 
     fn is_together(&self) -> bool {
         self.group_home.is_some()
+    }
+
+    fn key_questions(&self) -> Option<Arc<KeyQuestions>> {
+        self.leg.key_questions.clone()
     }
 
     fn call_len(orders: impl Iterator<Item = Self>) -> usize {
@@ -143,17 +155,17 @@ pub(crate) struct AccountRequest<'a> {
     pub(crate) schedule: Option<&'a Schedule>,
     pub(crate) reference: Option<&'a str>,
     pub(crate) successor: Option<AccountId>,
+    /// The legs that will pay the account which this request opens.
+    pub(crate) followed_by: Option<&'a [CallLeg]>,
 }
 
 impl<'a> AccountRequest<'a> {
     pub(crate) fn opening(id: TransferId, account: AccountId, reference: Option<&'a str>) -> Self {
-        Self { id, account, opens: true, state: None, schedule: None, reference, successor: None }
+        Self { id, account, opens: true, state: None, schedule: None, reference, successor: None, followed_by: None }
     }
 }
 
 impl ClientOrder for AccountRequest<'_> {
-    const PER_CALL_MAX: usize = 1;
-
     fn id(&self) -> TransferId {
         self.id
     }
@@ -162,8 +174,12 @@ impl ClientOrder for AccountRequest<'_> {
         self.account.home()
     }
 
+    fn followed_by(&self) -> Option<Arc<[CallLeg]>> {
+        self.followed_by.map(Arc::from)
+    }
+
     fn ask(orders: &[Self], Terms { delivery: Delivery { wait, .. }, within_ms, .. }: Terms) -> CallBody {
-        let Self { id, account, opens, state, schedule, reference, successor } = orders[0];
+        let Self { id, account, opens, state, schedule, reference, successor, .. } = orders[0];
         if let Some(schedule) = schedule.cloned() {
             let reference = reference.unwrap_or_default().into();
             return CallBody::Schedule { id, account, schedule, opens, reference, wait, within_ms };
@@ -188,8 +204,6 @@ pub(in crate::client) struct Cancelling {
 }
 
 impl ClientOrder for Cancelling {
-    const PER_CALL_MAX: usize = 1;
-
     fn id(&self) -> TransferId {
         self.id
     }

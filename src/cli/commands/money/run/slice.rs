@@ -164,8 +164,9 @@ impl Homes {
 
         let mut delivery = Delivery::new(Wait::Local, self.within).together(slice.is_group);
         delivery.is_enforced = slice.is_group;
-        let client = if at_once { &self.client.at_once() } else { &self.client };
-        let replies: Vec<Reply> = client.prepare_rows(&legs, delivery).send().await;
+        delivery.is_at_once = at_once;
+
+        let replies: Vec<Reply> = self.client.prepare_rows(&legs, delivery).send().await;
         let is_in_time = !delivery.left().is_zero();
 
         let mut late = Vec::new();
