@@ -1,17 +1,15 @@
 //! The header `Idempotency-Key`, which identifies a request that is sent several times.
 
-use std::ops::Range;
-
 use actix_web::HttpRequest;
 use actix_web::http::header::HeaderName;
 use utoipa::IntoParams;
 
+use super::key_readings::{KeyReadings, KeyUse};
 use crate::client::keys::reference_for;
 use crate::http::requests::answer::Problem;
 use crate::ledger::details::canonical;
 use crate::ledger::{Details, REFERENCE_BYTES_MAX};
 use crate::types::{Hasher, TransferId};
-use crate::wire::wall_clock_ms;
 
 const NAME: &str = "Idempotency-Key";
 
@@ -34,7 +32,7 @@ pub(in crate::http) enum Key {
 /// The header in the OpenAPI document.
 #[derive(IntoParams)]
 #[into_params(parameter_in = Header)]
-#[expect(dead_code, reason = "[`Key::of`] reads it")]
+#[expect(dead_code, reason = "[`text`] reads it")]
 pub(in crate::http) struct AnyKey {
     /// A site executes the request only once, however often it gets the same key with the same body. Retry at the same
     /// site, because two sites can each pay one key. A ULID or a version 7 UUID is used as the `id`, so send no other
@@ -49,21 +47,6 @@ pub(in crate::http) struct AnyKey {
 }
 
 impl Key {
-    /// Returns the key of a request for one payment.
-    pub(in crate::http) fn of(request: &HttpRequest) -> Result<Option<Self>, Problem> {
-        Ok(text(request)?.map(|key| Self::read(key, FIRST_MS..wall_clock_ms() + DAY_MS)))
-    }
-
-    /// Returns the key of any other request. An id may be of any age here.
-    pub(in crate::http) fn of_any_age(request: &HttpRequest) -> Result<Option<Self>, Problem> {
-        Ok(text(request)?.map(|key| Self::read(key, 0..wall_clock_ms() + DAY_MS)))
-    }
-
-    /// Returns the key as a reference, whatever its form. So the end of a hold can have the key whose id the hold has.
-    pub(in crate::http) fn as_reference(request: &HttpRequest) -> Result<Option<Self>, Problem> {
-        Ok(text(request)?.map(|key| Self::Reference(key.to_owned())))
-    }
-
     /// Returns the key as a text.
     pub(in crate::http) fn text(&self) -> String {
         match self {
@@ -95,11 +78,6 @@ impl Key {
             }
         }
     }
-
-    fn read(text: &str, times_ms: Range<u64>) -> Self {
-        let id = text.parse().ok().filter(|id: &TransferId| times_ms.contains(&id.unix_ms()));
-        id.map_or_else(|| Self::Reference(text.to_owned()), Self::Id)
-    }
 }
 
 /// Returns the id and the reference of an opening or a change of state. Those of the body come before the key.
@@ -109,7 +87,7 @@ pub(in crate::http) fn names_of(
     reference: Option<&str>,
 ) -> Result<(Option<TransferId>, Option<Box<str>>), Problem> {
     let reference = checked_reference(reference)?;
-    Ok(match Key::of_any_age(request)? {
+    Ok(match KeyReadings::of(request, KeyUse::Change)?.present {
         Some(Key::Id(key)) => (id.or(Some(key)), reference),
         Some(Key::Reference(key)) if reference.is_none() => (id, checked_reference(Some(&key))?),
         _ => (id, reference),
@@ -122,7 +100,7 @@ pub(in crate::http) fn checked_reference(text: Option<&str>) -> Result<Option<Bo
     texts.map(|texts| texts.reference).map_err(|error| Problem::usage(error.to_string()))
 }
 
-fn text(request: &HttpRequest) -> Result<Option<&str>, Problem> {
+pub(super) fn text(request: &HttpRequest) -> Result<Option<&str>, Problem> {
     let Some(key) = request.headers().get(&HEADER) else { return Ok(None) };
     // The draft standard of the header has the key in quotes, which few clients send.
     let key = key.to_str().ok().map(|key| key.trim().trim_matches('"').trim());
@@ -143,22 +121,6 @@ pub(in crate::http) fn id_at(key: TransferId, index: u64) -> TransferId {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_key_that_begins_with_a_time_is_an_id_and_any_other_a_reference() {
-        // The example of RFC 9562.
-        let (uuid, now_ms) = ("017F22E2-79B0-7CC3-98C4-DC0C0C07398F", 1_645_557_742_000);
-        let id: TransferId = uuid.parse().unwrap();
-        assert_eq!(id.unix_ms(), now_ms);
-        for text in [uuid.to_owned(), id.to_string()] {
-            assert_eq!(Key::read(&text, 0..now_ms + DAY_MS), Key::Id(id));
-        }
-        let texts = ["919108f7-52d1-4320-9bac-f847db4148a8", "017F22E2-79B0-7CC3-98C4-DC0C0C07398", "order-17"];
-        // An order number that has the form of an id of the year 4199.
-        for text in texts.into_iter().chain(["20261221000000000000000017"]) {
-            assert_eq!(Key::read(text, 0..now_ms + DAY_MS), Key::Reference(text.to_owned()));
-        }
-    }
 
     #[test]
     fn batch_ids_have_the_time_of_the_key_and_do_not_collide_with_other_keys() {

@@ -253,3 +253,40 @@ impl RefusedIds {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::output::json::ReasonJson;
+
+    #[test]
+    fn r20_r22_the_outcome_of_an_attempt_determines_the_intent_of_the_others() {
+        use Intent::{GiveUp, Overdue, Pay};
+        use OutcomeCode::{NotSent, Refused, Unknown};
+        let void = |id: u128| Order::refund_of("S-1", None).reference("V-1").id(id.into()).legs;
+        let [first, other] = [1, 2].map(void);
+        let attempt = |leg| LegAttempt { sent: leg, prepared: leg };
+        let too_late = || Code::from(&Refusal::TooLate);
+
+        // The intents are those of a later copy, of another attempt that is waiting, and of a new try.
+        for (code, reason, next_step, expected) in [
+            (Refused, Code::from(&Refusal::Frozen), NextStep::Final, [GiveUp, GiveUp, Pay]),
+            (Refused, too_late(), NextStep::Final, [GiveUp, GiveUp, Pay]),
+            (Refused, too_late(), NextStep::NewId, [Overdue, GiveUp, Pay]),
+            (Refused, Code::CONFLICT, NextStep::Final, [Pay; 3]),
+            (NotSent, Code::KEY, NextStep::Final, [Pay; 3]),
+            (Unknown, too_late(), NextStep::Repeat, [Pay; 3]),
+        ] {
+            let mut outcome = OutcomeJson::without_entry(1.into(), code, ReasonJson::new(reason, None));
+            outcome.next_step = Some(next_step);
+            let mut refusals = Refusals::new(None, Arc::default());
+            refusals.record(attempt(&first), &outcome);
+
+            let later = Refusals::new(None, refusals.ids.clone());
+            let waiting = Refusals { of_others: vec![refusals.own.into()], ..Refusals::new(None, refusals.ids) };
+            let intents =
+                [later.intent(attempt(&first)), waiting.intent(attempt(&other)), later.intent(attempt(&other))];
+            assert_eq!(intents, expected, "{code:?}, {next_step:?}");
+        }
+    }
+}

@@ -102,17 +102,17 @@ pub(in crate::http) async fn make_transfers(
         }
     }
     let reference = checked_reference(reference.as_deref())?.map(|text| Key::Reference(text.into()));
-    let key = Key::of_any_age(&request)?;
+    let readings = KeyReadings::of(&request, KeyUse::Batch)?;
+    let key = reference.as_ref().or(readings.present.as_ref());
     check_limits(&transfers, together)?;
-    repeats::check_batch(&transfers, reference.as_ref().or(key.as_ref()), terms)?;
+    repeats::check_batch(&transfers, key, terms)?;
 
-    let turn = caller.queue(&transfers, reference.as_ref().or(key.as_ref()), terms.deadline);
-    let timed = timing::start(&transfers, reference.as_ref().or(key.as_ref()), terms);
+    let turn = caller.queue(&transfers, key, terms.deadline);
+    let timed = timing::start(&transfers, key, terms);
     check_unambiguous(&caller, transfers.iter().filter_map(|new| new.units())).await?;
 
-    let readings = KeyReadings::new(&request, key)?;
     let pay_all = async move |client: Borrowed, refusals: &mut Refusals| {
-        let key = readings.choose(&client, &transfers, KeyUse::Batch, terms.left()).await?;
+        let key = readings.choose(&client, &transfers, terms.left()).await?;
         let keys: Vec<_> = key.into_iter().chain(reference).collect();
         pay(&client, transfers, &keys, together, terms, refusals).await
     };

@@ -9,9 +9,9 @@ use super::holds::{HoldTerms, make_hold};
 use super::new_payment::{AmountField, NewPayment, given_amount};
 use super::payments::{outcome_response, pay, send};
 use super::short_bodies::Release;
-use crate::client::keys::reference_for;
 use crate::client::{Client, Details, Intent, OneLeg, PreparedLeg, Refusal};
 use crate::http::attempts::key::{AnyKey, Key, checked_reference};
+use crate::http::attempts::key_readings::{KeyReadings, KeyUse};
 use crate::http::attempts::refusals::Refusals;
 use crate::http::attempts::timing;
 use crate::http::callers::clients::HttpCaller;
@@ -130,15 +130,12 @@ pub(in crate::http) async fn replace_hold(
 ) -> Result<HttpResponse, Problem> {
     let NewReplacement { amount, unit, until_ms, reference, note, id, at, up_to } = new.0;
     let payment = NewPayment { amount: amount.into(), unit, reference, note, id, at, up_to, ..NewPayment::default() };
-    let terms = HoldTerms { key: replacement_key(&request, *hold)?, until_ms, instead_of: Some(*hold) };
+    let terms = HoldTerms {
+        readings: KeyReadings::of(&request, KeyUse::Replacement(*hold))?,
+        until_ms,
+        instead_of: Some(*hold),
+    };
     make_hold(caller, &request, settling.terms(&request), payment, terms).await
-}
-
-/// Returns the key of the hold that replaces `old`. The old hold may have used the same `Idempotency-Key`, so the new
-/// one gets a reference that combines the header with the old id.
-fn replacement_key(request: &HttpRequest, old: TransferId) -> Result<Option<Key>, Problem> {
-    let Some(header) = Key::as_reference(request)? else { return Ok(None) };
-    Ok(Some(Key::Reference(reference_for(&header.text(), &old.to_string()))))
 }
 
 /// The accounts of a hold. Both can be left out, and so can the whole body, unless several holds have the id.
@@ -193,7 +190,7 @@ pub(in crate::http) async fn release_hold(
         _ => return Err(Problem::usage("send both `from` and `to`, or neither")),
     };
     let has_accounts = leg.lookup.is_none();
-    let key = release_key(&request, hold, has_accounts)?;
+    let key = KeyReadings::of(&request, KeyUse::Release { hold, has_accounts })?.present;
     let reference = release_reference(reference.as_deref(), key.as_ref())?;
 
     // The queue and the timing identify an order by its payments, so the release is described as one.
@@ -223,17 +220,6 @@ pub(in crate::http) async fn release_hold(
     };
     let outcome = caller.run_to_completion(timed, |client| turn.run(client, release)).await??;
     Ok(outcome_response(&outcome))
-}
-
-/// Returns the key of a release, from its `Idempotency-Key`.
-///
-/// One header may serve a hold, its replacements and its release. A header in the form of an id therefore counts as a
-/// reference, unless the release names its accounts and the header differs from the id of the hold.
-fn release_key(request: &HttpRequest, hold: TransferId, has_accounts: bool) -> Result<Option<Key>, Problem> {
-    match Key::of_any_age(request)? {
-        Some(Key::Id(id)) if id == hold || !has_accounts => Key::as_reference(request),
-        key => Ok(key),
-    }
 }
 
 /// Returns the reference of a release: the one in its body, or else its key, if that is not an id.

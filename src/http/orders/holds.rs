@@ -115,13 +115,13 @@ pub(in crate::http) async fn hold_money(
         alone,
         ..NewPayment::default()
     };
-    let terms = HoldTerms { key: Key::of_any_age(&request)?, until_ms, instead_of };
+    let terms = HoldTerms { readings: KeyReadings::of(&request, KeyUse::Hold)?, until_ms, instead_of };
     make_hold(caller, &request, settling.terms(&request), payment, terms).await
 }
 
 /// The properties of a request for a hold that a payment lacks.
 pub(in crate::http) struct HoldTerms {
-    pub(in crate::http) key: Option<Key>,
+    pub(in crate::http) readings: KeyReadings,
     pub(in crate::http) until_ms: Option<f64>,
     pub(in crate::http) instead_of: Option<TransferId>,
 }
@@ -131,11 +131,12 @@ pub(super) async fn make_hold(
     request: &HttpRequest,
     terms: OrderTerms,
     payment: NewPayment,
-    HoldTerms { key, until_ms, instead_of }: HoldTerms,
+    HoldTerms { readings, until_ms, instead_of }: HoldTerms,
 ) -> Result<HttpResponse, Problem> {
+    let key = readings.present.as_ref();
     // A replacement ends the old hold, so its copy is refused.
     if instead_of.is_none() {
-        repeats::check_order(&payment, key.as_ref(), terms)?;
+        repeats::check_order(&payment, key, terms)?;
     }
 
     let mut payment = Box::new(payment);
@@ -146,18 +147,17 @@ pub(super) async fn make_hold(
     )]
     let until_ms = until_ms.map(|until_ms| until_ms as u64);
     let caller = caller.in_time_unless_settling(terms.wait);
-    let turn = caller.queue(std::slice::from_ref(&payment), key.as_ref(), terms.deadline);
-    let timed = timing::start(std::slice::from_ref(&payment), key.as_ref(), terms);
+    let turn = caller.queue(std::slice::from_ref(&payment), key, terms.deadline);
+    let timed = timing::start(std::slice::from_ref(&payment), key, terms);
     check_unambiguous(&caller, payment.units().into_iter()).await?;
 
     let has_reference = payment.own_reference().is_some();
     // The questions about a key that is an id would delay those of a shared client.
     let may_share = instead_of.is_none() && !matches!(key, Some(Key::Id(_)));
-    let sharing = if may_share { sharing_for(&payment, key.as_ref()) } else { Sharing::IfNeeded };
-    let readings = KeyReadings::new(request, key)?;
+    let sharing = if may_share { sharing_for(&payment, key) } else { Sharing::IfNeeded };
     let is_offline = cut_off::is_offline(request);
     let hold = async move |client: Borrowed, refusals: &mut Refusals| {
-        let key = readings.choose(&client, std::slice::from_ref(&payment), KeyUse::Hold, terms.left()).await?;
+        let key = readings.choose(&client, std::slice::from_ref(&payment), terms.left()).await?;
         let leg = match payment.take_leg(key.as_ref(), &client) {
             Ok(leg) => leg,
             Err(outcome) => return Ok(Recorded::invalid(outcome)),

@@ -3,6 +3,8 @@
 //! A *site* is a node that can pay out of an account: its home, or another node that has a part of its money. A *leg*
 //! is the client's form of one payment or hold.
 
+use std::slice;
+
 use actix_web::http::StatusCode;
 use actix_web::http::header::HeaderValue;
 use actix_web::{HttpRequest, HttpResponse, get, post, web};
@@ -73,46 +75,56 @@ pub(in crate::http) async fn pay(
     terms: OrderTerms,
     mut payment: Box<NewPayment>,
 ) -> Result<HttpResponse, Problem> {
-    let key = match (Key::of(request)?, payment.from_hold) {
-        (Some(Key::Id(key)), Some(hold)) if key == hold || payment.is_short() => Key::as_reference(request)?,
-        (key, _) => key,
+    let key_use = match payment.from_hold {
+        Some(hold) => KeyUse::Charge { hold, has_accounts: !payment.is_short() },
+        None => KeyUse::Payment,
     };
-    repeats::check_order(&payment, key.as_ref(), terms)?;
+    let readings = KeyReadings::of(request, key_use)?;
+    let key = readings.present.as_ref();
+    repeats::check_order(&payment, key, terms)?;
 
     let caller = caller.in_time_unless_settling(terms.wait);
-    let turn = caller.queue(std::slice::from_ref(&payment), key.as_ref(), terms.deadline);
-    let timed = timing::start(std::slice::from_ref(&payment), key.as_ref(), terms);
+    let turn = caller.queue(slice::from_ref(&payment), key, terms.deadline);
+    let timed = timing::start(slice::from_ref(&payment), key, terms);
+    let sharing = sharing_for(&payment, key);
     check_unambiguous(&caller, payment.units().into_iter()).await?;
 
-    let sharing = sharing_for(&payment, key.as_ref());
-    let readings = KeyReadings::new(request, key)?;
-    let pay = async move |client: Borrowed, refusals: &mut Refusals| {
+    let in_turn = async move |client: Borrowed, refusals: &mut Refusals| {
         // The fast path of a sale with a key. An attempt that may be given up has more steps than one call.
-        let may_be_given_up = terms.intent == Intent::GiveUp || !refusals.of_others.is_empty();
-        if let Some((key, text)) = readings.to_check_in_order(&payment)
-            && payment.is_sale()
-            && !payment.open
-            && !may_be_given_up
-            && let Ok(order) = payment_order(&mut payment.clone(), Some(key.clone()), &client, terms)
-            && let Some(mut prepared) = order.prepare_with_questions(&client, text).await
+        if let Some(key) = readings.to_check_in_order(&payment)
+            && terms.intent == Intent::Pay
+            && refusals.of_others.is_empty()
+            && let Some(result) = pay_if_key_is_new(&client, refusals, &payment, key, terms).await
         {
-            match decide(&client, refusals, &payment, &order, &mut prepared).await {
-                Err(problem) if problem.needs_key_check() => {}
-                result => return result,
-            }
+            return result;
         }
 
-        let key = readings.choose(&client, std::slice::from_ref(&payment), KeyUse::Payment, terms.left()).await?;
-        let order = match payment_order(&mut payment, key, &client, terms) {
-            Ok(order) => order,
-            Err(outcome) => return Ok(Recorded::invalid(outcome)),
-        };
-        let mut prepared = order.prepare(&client).await;
-        decide(&client, refusals, &payment, &order, &mut prepared).await
+        let key = readings.choose(&client, slice::from_ref(&payment), terms.left()).await?;
+        match payment_order(&mut payment, key, &client, terms) {
+            Ok(order) => decide(&client, refusals, &payment, &order, &mut order.prepare(&client).await).await,
+            Err(outcome) => Ok(Recorded::invalid(outcome)),
+        }
     };
-    let outcome = caller.run_order(timed, sharing, |client| turn.run(client, pay)).await??;
+    let outcome = caller.run_order(timed, sharing, |client| turn.run(client, in_turn)).await??;
+
     check_given_up(terms, &outcome)?;
     Ok(outcome_response(&outcome))
+}
+
+/// Sends a sale together with the questions about its key (K6). Returns `None` if they must be asked first.
+async fn pay_if_key_is_new(
+    client: &Client,
+    refusals: &mut Refusals,
+    sale: &NewPayment,
+    (key, text): (&Key, &str),
+    terms: OrderTerms,
+) -> Option<Result<Recorded<Box<OutcomeJson>>, Problem>> {
+    let order = payment_order(&mut sale.clone(), Some(key.clone()), client, terms).ok()?;
+    let mut prepared = order.prepare_with_questions(client, text).await?;
+    match decide(client, refusals, sale, &order, &mut prepared).await {
+        Err(problem) if problem.needs_key_check() => None,
+        result => Some(result),
+    }
 }
 
 fn payment_order(payment: &mut NewPayment, key: Option<Key>, client: &Client, terms: OrderTerms) -> Sendable<Order> {
