@@ -424,7 +424,6 @@ impl Client {
     }
 
     /// Returns true if the client has found this node in its own process, and is connected with it.
-    #[cfg(feature = "http")]
     fn is_in_process_of(&self, node: NodeId) -> bool {
         self.directory.live(Some(node)).is_some_and(|connection| connection.has_shortcut())
     }

@@ -234,7 +234,6 @@ impl NodeConnection {
     }
 
     /// Returns true if an earlier call has found the node in this process.
-    #[cfg(feature = "http")]
     pub(in crate::client) fn has_shortcut(&self) -> bool {
         matches!(self.shortcut.get(), Some(Some(_)))
     }

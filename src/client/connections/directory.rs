@@ -38,7 +38,6 @@ pub(in crate::client) struct Directory {
     known: Mutex<KnownNodes>,
     pub(in crate::client) units: Arc<KnownUnits>,
     /// Only the clients of an HTTP server have this.
-    #[cfg(feature = "http")]
     pub(in crate::client) recent_holds: std::sync::OnceLock<crate::client::short::recent_holds::CallerHolds>,
     /// Name resolutions by address, until a caller has used their results. A resolution may take longer than one
     /// attempt to connect; the next attempt then continues with it.
@@ -122,7 +121,6 @@ impl Directory {
             clocks: Clocks::default(),
             known,
             units: Arc::default(),
-            #[cfg(feature = "http")]
             recent_holds: std::sync::OnceLock::new(),
             lookups: Mutex::default(),
             searches: Mutex::default(),

@@ -77,14 +77,22 @@ impl Client {
             }
         }
 
+        if by_hold.is_empty() {
+            return Cow::Borrowed(legs);
+        }
+
         let until = moment_after(Instant::now(), within / 2);
         let mut searches = Vec::new();
         for ((hold, _), (position, named)) in by_hold {
             searches.push(async move {
                 let leg = &legs[position];
                 let within = LOOKUP_WITHIN.min(until.saturating_duration_since(Instant::now()) / 2);
-                let holders = self.payers_if_lacking(hold, leg, within).await.ok()??;
-                let others = holders.iter().filter(|holder| !named.contains(&holder.whole()));
+                let holders = match self.take_recent_payers(hold, leg) {
+                    Some(payers) => payers,
+                    None => Box::pin(self.payers_if_lacking(hold, leg, within)).await.ok()??,
+                };
+                let mut others = holders.iter().filter(|holder| !named.contains(&holder.whole())).peekable();
+                others.peek()?;
                 Some((position, AccountList::new(leg.from.iter().chain(others)).ok()?))
             });
         }

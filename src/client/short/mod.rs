@@ -13,7 +13,6 @@
 mod awaiting;
 mod holds;
 mod opening;
-#[cfg(feature = "http")]
 pub(super) mod recent_holds;
 mod refund_plan;
 mod refunds;
