@@ -6,9 +6,9 @@ use std::time::Duration;
 use super::{Till, search_time};
 use crate::client::paying::holds::holders;
 use crate::client::paying::leg::reference_kind;
-use crate::client::{Client, ClientError, Delivery, Findings, OneLeg, OrderError, Payer, Referred};
+use crate::client::{Client, Delivery, Findings, OneLeg, OrderError, Payer, Referred};
 use crate::ledger::payment_parts::position_in;
-use crate::ledger::{Found, Verdict};
+use crate::ledger::{Found, ReferenceKind, Verdict};
 use crate::types::{AccountId, AccountList, Amount, NodeId, TransferId};
 
 /// The properties of a hold that the leg which ends it must name.
@@ -96,11 +96,10 @@ impl Client {
         delivery: Delivery,
     ) -> Result<&'h Found, OrderError> {
         let mut earlier = EarlierEnds::default();
-        let sites: BTreeSet<_> = holds.iter().map(|hold| hold.from.home()).collect();
-        for site in sites {
-            match self.find_ends_at(site, holds[0].id, leg, search_time(None, delivery)).await {
+        for hold in holds {
+            match self.find_earlier_ends(hold, leg, search_time(None, delivery)).await {
                 Ok(payers) => earlier.payers.extend(payers),
-                Err(_) => earlier.not_heard.extend([self.directory.serving_node(site)]),
+                Err(_) => earlier.not_heard.extend([self.directory.serving_node(hold.from.home())]),
             }
         }
 
@@ -108,23 +107,34 @@ impl Client {
         Ok(holds[earlier.choose(&holders)?])
     }
 
-    /// Returns the parts out of which a site has approved the id of a leg, or may have ended `hold` under its reference.
-    async fn find_ends_at(
+    /// Returns the parts for which the site of a hold has approved the id or the reference of a leg.
+    async fn find_earlier_ends(
         &self,
-        site: NodeId,
-        hold: TransferId,
+        hold: &Found,
         leg: &OneLeg,
         within: Duration,
-    ) -> Result<Vec<AccountId>, ClientError> {
+    ) -> Result<Vec<AccountId>, OrderError> {
+        let site = hold.from.home();
+        let kind = reference_kind(leg.kind.is_hold(), &leg.details, leg.amount);
         let mut payers = Vec::new();
-        if let Some(reference) = &leg.details.reference {
+
+        match &leg.details.reference {
+            // No search finds the reference of a release.
+            Some(_) if kind == ReferenceKind::Release => {
+                let used = self.find_use(hold.from, &leg.details.clone().naming(kind), within).await?;
+                payers.extend(used.map(|_| hold.from));
+            }
             // The index does not name the hold of a request. Any use of the reference keeps the leg from paying again.
-            let kind = reference_kind(leg.kind.is_hold(), &leg.details, leg.amount);
-            let ends_hold =
-                |entry: &Referred| entry.kind == kind && entry.details.from_hold.is_none_or(|ended| ended == hold);
-            let requests = self.find_requests(Some(site), reference, None, &ends_hold, within).await?;
-            payers.extend(requests.found.into_iter().filter(ends_hold).map(|entry| entry.from));
+            Some(reference) => {
+                let ends_hold = |entry: &Referred| {
+                    entry.kind == kind && entry.details.from_hold.is_none_or(|ended| ended == hold.id)
+                };
+                let requests = self.find_requests(Some(site), reference, None, &ends_hold, within).await?;
+                payers.extend(requests.found.into_iter().filter(ends_hold).map(|entry| entry.from));
+            }
+            None => {}
         }
+
         if let Some(id) = leg.id {
             let findings = self.search_id_at(Some(site), id, Payer::Any, within).await?;
             let approved = findings.found.iter().filter(|found| matches!(found.verdict, Verdict::Approved(_)));

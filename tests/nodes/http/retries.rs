@@ -68,6 +68,7 @@ async fn q4_the_retry_of_the_end_of_a_hold_is_recognized_although_another_hold_h
         ("charge", named("id")),
         ("replace", named("reference")),
         ("replace", named("id")),
+        ("release", json!({ "reference": "release" })),
     ] {
         let id = new_id();
         let hold = |payer| json!({ "from": payer, "to": "C", "amount": 9, "id": id });
