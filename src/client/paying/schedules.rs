@@ -85,6 +85,7 @@ impl Client {
         let send = |account| self.decide_change(AccountRequest { account, ..request }, delivery);
         let end = match request.schedule {
             Some(&Schedule::End(end)) if !request.opens => end,
+            Some(Schedule::Refill(refill)) => return self.send_refill(request, refill, delivery).await,
             _ => return send(account).await,
         };
 
@@ -110,6 +111,30 @@ impl Client {
             }
         }
         Ok(receipt)
+    }
+
+    /// Sends a request with a refill. A sender that omits `up_to` repeats the present setting, which may have changed
+    /// since the first attempt. A reference is compared with that setting, so a conflict is tried with the other one.
+    async fn send_refill(
+        &self,
+        request: AccountRequest<'_>,
+        refill: &Refill,
+        delivery: Delivery,
+    ) -> Result<Receipt, ClientError> {
+        let result = self.decide_change(request, delivery).await;
+        if request.reference.is_none() || !matches!(result, Err(ClientError::Conflict(_))) {
+            return result;
+        }
+
+        let Ok(balance) = self.whole_balance(request.account, ReadLevel::Local, READ_WITHIN).await else {
+            return result;
+        };
+        if balance.told.refill.is_some_and(|present| present.up_to) != refill.up_to {
+            return result;
+        }
+
+        let first = Schedule::Refill(Refill { up_to: !refill.up_to, ..refill.clone() });
+        self.decide_change(AccountRequest { schedule: Some(&first), ..request }, delivery).await
     }
 
     /// Returns an approval only if it is about the `asked` end or refill, and an unknown outcome if no node can tell.
