@@ -10,7 +10,8 @@ use futures_util::StreamExt as _;
 use futures_util::stream::iter;
 use tokio::time::timeout;
 
-use crate::client::{Client, ClientError, DebtMark, DebtsPage, DueMark, Payer};
+use crate::client::{Client, ClientError, DebtMark, DebtsPage, DueMark, Findings, Payer};
+use crate::ledger::{Found, Verdict};
 use crate::types::shell::paxbank;
 use crate::types::{AccountId, Amount, TransferId, Unit, sum};
 use crate::wire::client::StatementEntry;
@@ -61,11 +62,11 @@ async fn settling_commands(
 ) -> Result<Vec<String>, ClientError> {
     let mut statement = client.whole_statement(part.whole(), 0..u64::MAX, within).await?;
     let mut by_payers: BTreeMap<Vec<AccountId>, Settlement> = BTreeMap::new();
-    let mut orders = BTreeMap::new();
+    let mut payments: Vec<TransferId> = Vec::new();
     let mut swept = Amount::ZERO;
     let mut returned = Amount::ZERO;
 
-    // The statement begins with the newest entry, so each order precedes its advance, whose id has the order's time.
+    // The statement begins with the newest entry, so each payment precedes its advance.
     while uncovered > Amount::ZERO
         && let Some(entry) = statement.next().await?
     {
@@ -79,18 +80,17 @@ async fn settling_commands(
             Some(DebtMark::Advance) if is_here => {
                 let amount = credit.min(uncovered);
                 uncovered = uncovered.saturating_sub(amount);
-                let Some(&order) = orders.get(&id.unix_ms()) else { continue };
 
-                let payers = later_payers(client, order, part, within).await?;
+                // An advance has the time of its payment's id. That of a hold is followed by the charge.
+                let own = payments.iter().rfind(|payment| payment.unix_ms() == id.unix_ms());
+                let Some(&payment) = own.or(payments.last()) else { continue };
+                let payers = later_payers(client, payment, part, within).await?;
                 let settlement = by_payers.entry(payers).or_insert(Settlement { advance: id, amount: Amount::ZERO });
                 settlement.amount = sum([settlement.amount, amount]);
             }
             None if details.due == Some(DueMark::Expired) => swept = sum([swept, debit]),
             None if returns_sweep => returned = sum([returned, credit]),
-            None if is_here && debit > Amount::ZERO => {
-                let order = details.from_hold.unwrap_or(id);
-                orders.insert(order.unix_ms(), order);
-            }
+            None if is_here && debit > Amount::ZERO => payments.push(id),
             _ => {}
         }
     }
@@ -99,17 +99,35 @@ async fn settling_commands(
     Ok(by_payers.iter().map(|(payers, settlement)| settlement.command(payers, part)).collect())
 }
 
-/// Returns the accounts that an order has listed after the one that `part` belongs to.
+/// Returns the accounts that would have paid if `part` had not borrowed, by a payment or by its hold.
 async fn later_payers(
     client: &Client,
-    order: TransferId,
+    payment: TransferId,
     part: AccountId,
     within: Duration,
 ) -> Result<Vec<AccountId>, ClientError> {
-    let findings = client.search_id(order, Payer::Account(part), within).await?;
-    let entries = findings.found.iter().filter(|found| found.from == part).flat_map(|found| &found.parts);
-    let payers = entries.map(|entry| entry.from.whole());
-    Ok(payers.skip_while(|payer| *payer != part.whole()).filter(|payer| *payer != part.whole()).collect())
+    let findings = client.search_id(payment, Payer::Account(part), within).await?;
+    let payers = payers_after(&findings, part);
+
+    match findings.of(part).and_then(|found| found.details.as_ref()?.from_hold) {
+        Some(hold) if payers.is_empty() => {
+            Ok(payers_after(&client.search_id(hold, Payer::Account(part), within).await?, part))
+        }
+        _ => Ok(payers),
+    }
+}
+
+/// Returns the payers whose entries follow that of `part` in one order. Those that have paid nothing come last (L15).
+fn payers_after(findings: &Findings, part: AccountId) -> Vec<AccountId> {
+    let Some(own) = findings.of(part).filter(|own| !own.parts.is_empty()) else { return Vec::new() };
+    let seq = |found: &Found| match found.verdict {
+        Verdict::Approved(approval) => Some(approval.seq),
+        _ => None,
+    };
+
+    let later = findings.found.iter().filter(|found| found.parts == own.parts && seq(found) > seq(own));
+    let by_seq: BTreeMap<_, _> = later.map(|found| (seq(found), found.from.whole())).collect();
+    by_seq.into_values().collect()
 }
 
 impl Settlement {
