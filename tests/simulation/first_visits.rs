@@ -11,8 +11,8 @@ use actix::Actor as _;
 use paxos_banking::actors::ledger::SubmitChecked;
 use paxos_banking::actors::message::SubmitOrder;
 use paxos_banking::client::Refusal;
-use paxos_banking::ledger::{AccountState, Action, Answer, Details, Leg, Order, Request, Wait};
-use paxos_banking::types::{AccountId, Amount, Height, NodeId};
+use paxos_banking::ledger::{AccountState, Action, Answer, Details, Leg, Order, Price, Request, Wait};
+use paxos_banking::types::{AccountId, Amount, Height};
 use tokio::sync::oneshot;
 use tokio::task::{JoinHandle, spawn_local};
 use tokio::time::{Instant, sleep, timeout};
@@ -91,15 +91,19 @@ impl Sites {
         card
     }
 
-    /// Sends the payment or hold of a till.
-    fn send(&self, site: &str, payers: &[AccountId], price: u64, details: &Details) -> Visit {
+    /// Returns the payment or hold of a till.
+    fn leg(&self, site: &str, payers: &[AccountId], price: u64, details: &Details) -> Leg {
         let site = node(site);
         let id = self.bank.new_id();
         let till = AccountId::of_node(site);
         let of = |payer: &AccountId| order(id, payer.at(site).unwrap(), till, Amount::new(price), details.clone());
         let mut leg = Leg { others: payers[1..].iter().map(of).collect(), ..of(&payers[0]).into() };
         leg.manner.is_alone = true;
+        leg
+    }
 
+    fn send(&self, leg: Leg) -> Visit {
+        let site = leg.payment.request.from.home();
         let (sender, answers) = oneshot::channel();
         let reply_to = Reply(Some(sender)).start().recipient();
         let submit = SubmitOrder { tag: 0, order: Order::Legs { legs: vec![leg], together: false }, reply_to };
@@ -113,7 +117,7 @@ impl Sites {
     }
 
     fn pay(&self, site: &str, card: AccountId, price: u64) -> Visit {
-        self.send(site, &[card], price, &Details::default())
+        self.send(self.leg(site, &[card], price, &Details::default()))
     }
 
     /// Returns the settled entries that move the money of a card between its sites, or freeze it.
@@ -150,7 +154,7 @@ impl Sites {
         details.until_ms = (cards.len() > 1).then(|| now_ms() + 3_600_000);
         let price = FUNDS * cards.len() as u64 - 90;
 
-        let visit = self.send(site, cards, price, &details);
+        let visit = self.send(self.leg(site, cards, price, &details));
         self.assert_approved_within(visit, limit, &format!("the first visit of {cards:?} at {site}")).await;
 
         sleep(SETTLED_WITHIN).await;
@@ -212,6 +216,23 @@ fn s13_a_first_visit_among_far_voters_takes_two_round_trips_wherever_the_ballot_
             sites.give_ballot_to(proposer).await;
             let (answer, took) = sites.pay("B", card, FUNDS + 1).await.unwrap();
             assert!(is_short_of_funds(answer.as_ref()) && took < ROUND_TRIP.mul_f64(1.3), "{answer:?} after {took:?}");
+        }
+        sites.bank.0.assert_no_violation();
+    });
+}
+
+#[test]
+fn s13_an_order_that_empties_a_card_at_a_shop_takes_one_move_and_one_collection() {
+    simulate(async {
+        let mut sites = Sites::chain(1, ROUND_TRIP).await;
+        for (price, amount) in [(Price::Fixed, FUNDS + 1), (Price::All, u64::MAX)] {
+            let card = sites.new_card("A").await;
+            let mut leg = Leg { price, ..sites.leg("north", &[card], amount, &Details::default()) };
+            leg.manner.pays_part = price == Price::Fixed;
+
+            sites.assert_approved_within(sites.send(leg), ROUND_TRIP.mul_f64(3.4), &format!("{price:?}")).await;
+            sleep(SETTLED_WITHIN).await;
+            assert_eq!((sites.total(card), sites.moves_and_freezes(card).len()), (0, 1));
         }
         sites.bank.0.assert_no_violation();
     });

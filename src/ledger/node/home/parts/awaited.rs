@@ -37,8 +37,9 @@ impl AwaitedMove {
                 continue;
             }
 
+            // Frozen money needs a request for the whole part (L18).
             let (from, at) = givers_of(local, to).next()?;
-            if local.part_spendable(from, at) < missing {
+            if local.part_spendable(from, at) < missing || !local.state_of(from).is_open() {
                 return None;
             }
             lacks.push(Lack { to, from, has, lacks: missing, id, awaits_move: true });

@@ -56,7 +56,12 @@ impl Home {
         }
 
         let awaited = AwaitedMove::find(&self.local, &self.links, needs)?;
-        (self.judge().coverage(&pending.order) == Coverage::Full).then_some(awaited)
+        match self.judge().coverage(&pending.order) {
+            Coverage::Full => Some(awaited),
+            // A voter's final collection can bring the move too, but a shop would ask for a gathering before it (D1).
+            Coverage::Partial if self.local.is_shop() => Some(awaited),
+            Coverage::Partial | Coverage::Short | Coverage::Unknown => None,
+        }
     }
 
     /// Returns true if any payer of an order has money at another connected site than the giver.

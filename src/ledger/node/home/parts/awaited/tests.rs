@@ -90,7 +90,7 @@ fn s13_an_order_collects_unless_one_far_site_has_all_that_it_lacks() {
 }
 
 #[test]
-fn s13_an_order_that_would_be_paid_in_part_collects_at_once() {
+fn s13_at_a_voter_an_order_that_would_be_paid_in_part_collects_at_once() {
     for (price, expected) in [(100, &["await A"][..]), (101, &["pull A", "collect"])] {
         with_far_peers(&[("alice@A", 100), (AT_B, 0)], |sites| {
             let request = payment(1, AT_B, price, Details::default()).request;

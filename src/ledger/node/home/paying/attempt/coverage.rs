@@ -1,25 +1,26 @@
 //! Compares the price of a waiting order with the money that its payers have at all sites, as far as this home knows.
 //! Changes nothing.
 
-use crate::ledger::Leg;
 use crate::ledger::node::home::paying::AdmittedOrder;
 use crate::ledger::node::home::paying::rules::Judge;
+use crate::ledger::{Leg, Price};
 
 /// The result of that comparison.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::ledger::node::home::paying) enum Coverage {
     /// The payers have the whole price, so the order needs only a move (S13).
     Full,
+    /// The order takes all that its payers have. After the move, a collection must show that there is no more (L14).
+    Partial,
     /// The order will be refused, unless a collection finds more money (S4).
     Short,
-    /// More than the price decides: the order is a refund, is paid in part, involves debts, or lacks an account.
+    /// More than the price decides: the order is a refund or a refill, involves debts, or lacks an account.
     Unknown,
 }
 
 impl Judge<'_> {
     pub(in crate::ledger::node::home::paying) fn coverage(&self, order: &AdmittedOrder<'_>) -> Coverage {
-        let is_sale = |leg: &Leg| leg.price.is_fixed() && !leg.payment.details.is_refund();
-        if !order.legs.iter().all(is_sale) {
+        if order.legs.iter().any(|leg| leg.price == Price::FillTo || leg.payment.details.is_refund()) {
             return Coverage::Unknown;
         }
 
@@ -29,11 +30,13 @@ impl Judge<'_> {
             return Coverage::Unknown;
         }
 
+        let is_pay_out = |leg: &Leg| leg.price == Price::All;
         if divided.anywhere.short.is_none() {
-            return if divided.anywhere.is_partial { Coverage::Unknown } else { Coverage::Full };
+            let takes_all = divided.anywhere.is_partial || order.legs.iter().any(is_pay_out);
+            return if takes_all { Coverage::Partial } else { Coverage::Full };
         }
 
-        let takes_less = order.legs.iter().any(|leg| leg.manner.pays_part);
+        let takes_less = order.legs.iter().any(|leg| leg.manner.pays_part || is_pay_out(leg));
         let can_borrow_now = self.lend_now(&divided.bills).is_some_and(|funding| funding.division.short.is_none());
         let can_borrow = order.is_alone() && (can_borrow_now || self.can_borrow_rest_after_fetching(&divided));
         if takes_less || can_borrow { Coverage::Unknown } else { Coverage::Short }
