@@ -252,6 +252,18 @@ fn s13_a_first_visit_is_as_fast_during_another_settlement_of_its_shop() {
 }
 
 #[test]
+fn s13_a_proposer_that_hangs_delays_no_first_visit_beyond_its_patience() {
+    simulate(async {
+        let mut sites = Sites::start(1, |_, _| ROUND_TRIP).await;
+        let card = sites.new_card("A").await;
+        sites.give_ballot_to("C").await;
+
+        sites.bank.0.pause(node("C"), true);
+        sites.assert_approved_within(sites.pay("B", card, 10), Duration::from_millis(1_400), "a first visit").await;
+    });
+}
+
+#[test]
 fn d10_a_card_of_a_slow_shop_waits_for_one_round_trip_of_that_shop() {
     simulate(async {
         let round_trip_of = |one: &str, other: &str| match (one, other) {

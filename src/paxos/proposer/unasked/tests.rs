@@ -304,3 +304,11 @@ fn r6_a_node_goes_on_offering_its_log_after_a_collection_that_found_nothing() {
     assert!(offers_after_idle_of(3));
     assert!(!offers_after_idle_of(4), "its acceptor has not promised that ballot");
 }
+
+#[test]
+fn s13_a_request_that_needs_all_logs_ends_the_wait_for_an_offer() {
+    let mut proposer = follower();
+    let _ = proposer.on_settle(None);
+    assert_eq!(proposer.on_settle(Some(0)), [], "no request waits");
+    assert_eq!(sent(&proposer.on_settle(Some(1))).len(), 3);
+}

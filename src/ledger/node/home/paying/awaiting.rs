@@ -88,6 +88,10 @@ impl Home {
     /// Ends the waits whose moves are overdue. The request may be lost, or the giver may hang.
     pub(super) fn end_overdue_move_waits(&mut self, step: &mut Step) {
         while let Some(number) = self.pending.first_overdue_move(self.clock.now()) {
+            // The opening may have been offered to a proposer that hangs, so the collection does not wait for it.
+            if !self.pending.needs_collection() {
+                self.pending.end_settlement();
+            }
             self.collect_for(step, number);
         }
     }

@@ -353,7 +353,7 @@ impl PendingOrders {
     }
 
     /// Returns true if an order or a client waits for the logs of other nodes.
-    fn needs_collection(&self) -> bool {
+    pub(super) fn needs_collection(&self) -> bool {
         self.orders.len() > self.by_move_end.len() || !self.collection_waiters.is_empty()
     }
 

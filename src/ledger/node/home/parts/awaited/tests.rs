@@ -115,6 +115,14 @@ fn s13_an_overdue_move_is_followed_by_a_collection() {
 }
 
 #[test]
+fn s13_the_collection_after_an_overdue_move_does_not_wait_for_the_settlement_of_the_opening() {
+    with_far_peers(&[("alice@A", 100)], |sites| {
+        drop(pay_at_b(sites, 1, 10));
+        assert_eq!(requests(&pass_time(sites.running("B"), 600)), ["collect"]);
+    });
+}
+
+#[test]
 fn s13_a_giver_that_goes_offline_ends_the_wait() {
     with_far_peers(&[("alice@A", 100), (AT_B, 0)], |sites| {
         drop(pay_at_b(sites, 1, 10));
