@@ -143,7 +143,6 @@ impl ClientError {
     }
 
     /// Returns true if a payment was not decided, because the questions about its key must be asked first (K6).
-    #[cfg(feature = "http")]
     pub(crate) fn needs_key_check(&self) -> bool {
         let Self::Failed(error) = self else { return false };
         matches!(&**error, NodeError::Failed { failure, .. } if failure.fact() == Some(FailureFact::KeyMayBeUsed))

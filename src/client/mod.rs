@@ -126,9 +126,7 @@ use backon::{BackoffBuilder as _, ExponentialBuilder};
 use tokio::time::Instant;
 
 pub(crate) use administration::faults::Fault;
-#[cfg(feature = "cli")]
 pub(crate) use administration::members;
-#[cfg(feature = "cli")]
 pub(crate) use administration::rule_resets::{RuleResets, RuleSetting};
 pub(crate) use administration::shops::Concern;
 pub(crate) use administration::status::STATUS_WITHIN;
@@ -145,21 +143,16 @@ pub(crate) use paying::checked_leg::CheckedLeg;
 #[doc(hidden)]
 pub use paying::decision::{Decision, decision};
 pub(crate) use paying::delivery::{Delivery, Intent};
-#[cfg(feature = "http")]
 pub(crate) use paying::keys;
 pub(crate) use paying::leg::LegKind;
 pub use paying::leg::{OneLeg, OrderError};
 pub use paying::order::{AccountChange, ManyLegs, Order};
 pub use paying::prepared::Legs;
-#[cfg(feature = "cli")]
 pub(crate) use paying::prepared::PreparedLeg;
-#[cfg(feature = "http")]
 pub(crate) use paying::prepared::{BatchObjection, PreparedLegs};
 pub use paying::receipt::{OrderResult, Receipt};
 pub use paying::schedules::Sweep;
-#[cfg(feature = "cli")]
 pub(crate) use paying::sending::{SendEvent, Sent};
-#[cfg(feature = "cli")]
 pub(crate) use paying::transfers::AccountRequest;
 #[cfg(feature = "cli")]
 pub(crate) use reading::clearing::{ClearingLine, ClearingQuery};
@@ -169,12 +162,10 @@ pub(crate) use reading::journal::{Coverage, GUESSED_TIME, MovementPages};
 pub use reading::pages::{ChainPages, LogPages};
 pub use reading::reads::FromNode;
 pub use reading::report::{PeriodReport, ReportLine, ReportQuery};
-#[cfg(feature = "cli")]
 pub(crate) use reading::settling::PriorSettlement;
 pub use reading::statements::{PastBalance, WholeStatement};
 pub use reading::totals::{PaymentTotals, TotalsError, TotalsLine};
 pub(crate) use short::Lookup;
-#[cfg(feature = "http")]
 pub(crate) use short::recent_holds::RecentHolds;
 pub(crate) use sites::payer::Payer;
 #[doc(hidden)]
@@ -316,7 +307,6 @@ impl Client {
     }
 
     /// Returns the sites with which the client is connected.
-    #[cfg(feature = "cli")]
     pub(crate) fn connected_sites(&self) -> BTreeSet<NodeId> {
         let sites = self.directory.homes().into_keys().chain(self.heirs().into_keys());
         sites.filter(|site| self.directory.live(Some(self.directory.serving_node(*site))).is_some()).collect()
@@ -411,14 +401,12 @@ impl Client {
     }
 
     /// Makes the client reach all nodes through pipes in memory.
-    #[cfg(feature = "node")]
     pub(crate) fn connecting_by(self, open_pipe: connections::greeting::OpenPipe) -> Self {
         self.directory.greeter.pipes.get_or_init(|| open_pipe);
         self
     }
 
     /// Hands orders to this node without a socket.
-    #[cfg(feature = "http")]
     pub(crate) fn in_process_of(self, own_node: OwnNode) -> Self {
         Self { own_node: Some(own_node), ..self }
     }
@@ -429,20 +417,17 @@ impl Client {
     }
 
     /// Shares the greatest seen height with other clients.
-    #[cfg(feature = "http")]
     pub(crate) fn sharing_seen_height(self, seen: Arc<AtomicU64>) -> Self {
         Self { seen, ..self }
     }
 
     /// Shares with other clients which sites have stopped responding.
-    #[cfg(feature = "http")]
     pub(crate) fn sharing_stalled_sites(self, stalled: StalledSites) -> Self {
         Self { stalled, ..self }
     }
 
     /// Returns true if a node may still be busy with a call that this client has given up. Its other answers may be
     /// late.
-    #[cfg(feature = "http")]
     pub(crate) fn is_behind(&self) -> bool {
         self.directory.is_behind()
     }

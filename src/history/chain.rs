@@ -106,7 +106,6 @@ impl Chain {
     }
 
     /// Like [`Chain::is_conserved`], for a check after each block: it reads no balance again.
-    #[cfg(feature = "cli")]
     pub(crate) fn has_right_sums(&self) -> bool {
         self.tip.check_sums().is_ok()
     }

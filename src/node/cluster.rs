@@ -32,7 +32,6 @@ use crate::types::entropy::Entropy;
 use crate::types::{Height, NodeId};
 use crate::wire::clock::machine_clock_ms;
 use network::{AttachNode, Cut, DetachNode, InProcessNetwork};
-#[cfg(feature = "cli")]
 pub(crate) use running::Apart;
 #[doc(hidden)]
 pub use running::RunningNode;

@@ -32,12 +32,10 @@ pub struct Monitor {
     pub(super) persistence: Recipient<IsHindered>,
     pub(super) ledger: Recipient<IsHindered>,
     /// `None` if the node keeps no index.
-    #[cfg_attr(not(feature = "http"), expect(dead_code, reason = "only HTTP reports readiness"))]
     pub(super) index: Option<IndexHealth>,
 }
 
 /// The name for monitors of a node that makes no payments with a reference, because its index is not usable.
-#[cfg(feature = "http")]
 pub(crate) const NO_INDEX: &str = "no_index";
 
 /// Reasons why a node does not serve all of its customers, although it has caught up.
@@ -100,7 +98,6 @@ impl Monitor {
     }
 
     /// Returns the number of duplicate payments that the node has found since it started.
-    #[cfg(feature = "http")]
     pub(crate) fn paid_twice(&self) -> u64 {
         self.index.as_ref().map_or(0, IndexHealth::paid_twice)
     }
@@ -129,7 +126,6 @@ impl Monitor {
     }
 
     /// Returns the name of the [`Hindrance`], or else [`NO_INDEX`] if that applies.
-    #[cfg(feature = "http")]
     pub(crate) async fn hindrance_name(&self) -> Option<&'static str> {
         match self.hindrance().await {
             Some(hindrance) => Some(hindrance.name()),
@@ -137,13 +133,11 @@ impl Monitor {
         }
     }
 
-    #[cfg(feature = "http")]
     pub(crate) fn service(&self) -> &Service {
         &self.service
     }
 
     /// Adds a shortcut to a connection with `node`. Returns false if that is no connection of this node.
-    #[cfg(feature = "http")]
     pub(crate) async fn take_shortcut(self, node: NodeId, shortcut: crate::wire::shortcut::Shortcut) -> bool {
         let Some(listener) = &self.listener else { return false };
         node == self.node() && listener.send(shortcut).await.unwrap_or(false)

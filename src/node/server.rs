@@ -307,7 +307,6 @@ impl Server {
     }
 
     /// Settles the logs of all reachable nodes. Returns false if that fails.
-    #[cfg(feature = "cli")]
     pub(crate) async fn settle(&self, within: Duration) -> bool {
         self.service.answer(CallBody::Settle { within_ms: crate::client::millis(within) }).await.is_ok()
     }

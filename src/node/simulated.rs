@@ -3,7 +3,6 @@
 //!
 //! It also exposes the JSON of `paxbank outcome` and `paxbank follow`, which the simulation compares with the chain.
 
-#[cfg(feature = "cli")]
 pub mod restore;
 
 use std::pin::pin;
@@ -23,7 +22,6 @@ use crate::actors::index::{IndexPort, ReadPast};
 use crate::actors::ledger::{KeepBankFacts, ShareTime};
 use crate::actors::liaison::ToShopNetwork;
 use crate::client::{Client, ClientError, Payer};
-#[cfg(feature = "cli")]
 use crate::client::{PeriodReport, ReportQuery};
 use crate::ledger::home::SavedTime;
 use crate::ledger::{Block, Genesis};
@@ -261,7 +259,6 @@ pub async fn outcome(bank: &Client, id: TransferId, payer: AccountId, within: Du
 ///
 /// # Errors
 /// No node could be reached.
-#[cfg(feature = "cli")]
 pub async fn report(bank: &Client, query: &ReportQuery, within: Duration) -> Result<PeriodReport, ClientError> {
     Ok(bank.settled_report(query, &[], within).await?.told)
 }

@@ -13,13 +13,11 @@ use std::collections::{BTreeMap, BTreeSet};
 #[doc(hidden)]
 pub use reasons::refusal_text;
 pub(crate) use reasons::{EXTEND_ADVICE, explain_refusal, new_ids_advice, no_quorum_text, obstacle_text};
-#[cfg(feature = "cli")]
 pub(crate) use schedules::{packs_text, refill_text, rule_text};
 #[doc(hidden)]
 pub use values::{
     balance_json, balances_json, block_json, entry_json, genesis_json, refusal_json, replays_json, settled_json,
 };
-#[cfg(feature = "cli")]
 pub(crate) use values::{chain_ends_json, set_totals, set_unit};
 pub(crate) use values::{set_amount, set_balances};
 
@@ -369,7 +367,6 @@ pub(crate) fn rest_text(outcome: &json::OutcomeJson) -> String {
 }
 
 /// Returns a line for each account of a receipt but the shop's own, and one for the other payments of a refunded order.
-#[cfg(feature = "cli")]
 pub(crate) fn receipt_lines(outcome: &json::OutcomeJson) -> String {
     let mut lines = String::new();
     for row in outcome.split.accounts.iter().filter(|row| row.customer != Some(false)) {
@@ -392,7 +389,6 @@ pub(crate) fn receipt_lines(outcome: &json::OutcomeJson) -> String {
 }
 
 /// Returns a request as text: `promo@A,ann@A→shop@B up to 50 at B`. `action` is that of its first account.
-#[cfg(feature = "cli")]
 pub(crate) fn request_text_of(order: &crate::client::CheckedLeg, action: &Action) -> String {
     use crate::ledger::Price;
 

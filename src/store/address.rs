@@ -208,7 +208,6 @@ impl StoreAddress {
     }
 
     /// Returns true if `node` has a store at this address. Creates nothing.
-    #[cfg(feature = "cli")]
     pub(crate) fn exists(&self, node: NodeId) -> Result<bool, StoreError> {
         match self {
             // If the directory cannot be read, opening the store reports why.

@@ -10,7 +10,6 @@ use std::path::Path;
 use tempfile::NamedTempFile;
 
 use crate::platform::files::{FileId, sync_all, sync_directory, sync_file};
-#[cfg(feature = "cli")]
 use crate::platform::permissions::private_file_options;
 use crate::platform::permissions::{copy_owner, create_private_directory, set_mode};
 
@@ -24,7 +23,6 @@ pub(crate) fn sync_name(path: &Path) -> io::Result<()> {
 ///
 /// # Errors
 /// Among others, the file exists.
-#[cfg(feature = "cli")]
 pub(crate) fn create_new_private(path: &Path, text: &str) -> io::Result<()> {
     let mut file = create_private_file(path)?;
     if let Err(error) = file.write_all(text.as_bytes()).and_then(|()| sync_all(&file)) {
@@ -35,7 +33,6 @@ pub(crate) fn create_new_private(path: &Path, text: &str) -> io::Result<()> {
 }
 
 /// Like [`File::create_new`], for a file that only this user may read.
-#[cfg(feature = "cli")]
 pub(crate) fn create_private_file(path: &Path) -> io::Result<File> {
     private_file_options().read(true).write(true).create_new(true).open(path)
 }
@@ -91,7 +88,6 @@ pub(crate) fn inherit_access(new: &File, path: &Path) -> io::Result<bool> {
 }
 
 /// Renames a file to `NAME.kept`, or else to the first of `NAME.kept-2` and so on that is free. Returns the new path.
-#[cfg(feature = "cli")]
 pub(crate) fn move_aside(path: &Path) -> io::Result<std::path::PathBuf> {
     let mut number = 1;
     loop {

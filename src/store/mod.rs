@@ -42,12 +42,10 @@ pub(crate) mod id_ranges;
 pub(crate) mod index;
 pub(crate) mod index_folder;
 pub(crate) mod journal;
-#[cfg(feature = "cli")]
 pub(crate) mod loader;
 #[doc(hidden)]
 pub mod memory;
 pub(crate) mod plan;
-#[cfg(feature = "cli")]
 pub(crate) mod reader;
 #[doc(hidden)]
 pub mod record;
@@ -58,7 +56,6 @@ pub mod redb;
 pub(crate) mod redis;
 mod replay;
 pub(crate) mod room;
-#[cfg(feature = "cli")]
 pub(crate) mod survivor;
 
 pub(crate) use address::STORE_WAIT;

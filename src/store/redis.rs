@@ -32,7 +32,6 @@ use super::check::{conflict, encode_epoch, epoch_after, other_epoch, other_head}
 use super::{STORE_WAIT, Store, StoreError, Stream, Write, field};
 use crate::types::{Epoch, NodeId};
 
-#[cfg(feature = "cli")]
 mod activity;
 mod address;
 mod advice;
@@ -44,7 +43,6 @@ mod info;
 mod look;
 mod replicas;
 mod safety;
-#[cfg(feature = "cli")]
 mod settings;
 mod tls;
 

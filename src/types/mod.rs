@@ -19,7 +19,6 @@ pub mod codec;
 pub(crate) mod currency;
 pub mod entropy;
 mod hash;
-#[cfg(feature = "node")]
 pub(crate) mod mask;
 pub(crate) mod names;
 pub(crate) mod number;

@@ -10,7 +10,6 @@ use super::Hasher;
 use super::codec::{ValueWriter, append_padded};
 
 pub(crate) mod error;
-#[cfg(feature = "client")]
 pub(crate) mod fragment;
 pub(crate) mod packed;
 mod padded;

@@ -32,7 +32,6 @@ impl DecimalMark {
     }
 
     /// Makes this process read amounts with this mark.
-    #[cfg(feature = "cli")]
     pub(crate) fn make_current(self) {
         PROCESS_MARK.get_or_init(|| self);
     }
@@ -48,7 +47,6 @@ impl DecimalMark {
     }
 
     /// Returns the decimal mark that the writer of an amount uses, if the amount proves it: `0.125`, `1,000,000`.
-    #[cfg(feature = "cli")]
     pub(crate) fn proven_by(amount: &str) -> Option<Self> {
         let amount = normalize(amount);
         let last = Self::last_in(number_in(&amount))?;
@@ -62,7 +60,6 @@ impl DecimalMark {
     }
 
     /// Returns the mark that stands between thousands if this one stands before decimals.
-    #[cfg(feature = "cli")]
     pub(crate) fn other(self) -> Self {
         if self == Self::Point { Self::Comma } else { Self::Point }
     }

@@ -111,7 +111,6 @@ impl Unit {
     }
 
     /// Returns the decimals that ISO 4217 has for this name, if the unit has others.
-    #[cfg(feature = "cli")]
     pub(crate) fn other_standard_decimals(self) -> Option<u8> {
         decimals_of(self.name()).filter(|standard| *standard != self.decimals)
     }

@@ -33,7 +33,6 @@ pub(crate) fn test_clock_offset_ms() -> Option<i64> {
 }
 
 /// Makes this process a demo, whose clocks are `offset_ms` ahead of the system's clock.
-#[cfg(feature = "cli")]
 pub(crate) fn set_test_clock_offset(offset_ms: i64) {
     TEST_CLOCK_OFFSET_MS.get_or_init(AtomicI64::default).store(offset_ms, Ordering::Relaxed);
 }
@@ -49,7 +48,6 @@ pub(crate) fn system_clock_ms() -> u64 {
 }
 
 /// Sets the time that [`wall_clock_ms`] counts on from. With `None`, it follows the machine's clock again.
-#[cfg(feature = "node")]
 pub(crate) fn set_process_time(now_ms: Option<u64>) {
     *PROCESS_TIME.write().unwrap_or_else(PoisonError::into_inner) = now_ms.map(|ms| (ms, Instant::now()));
 }

@@ -37,7 +37,6 @@ thread_local! {
 }
 
 /// Calls `poll`, and adds the delays that it notes to `delays`.
-#[cfg(feature = "http")]
 pub(crate) fn collect<T>(delays: &mut Delays, poll: impl FnOnce() -> T) -> T {
     let outer = CURRENT.replace(Some(std::mem::take(delays)));
     let output = poll();

@@ -156,7 +156,6 @@ impl Reply {
     }
 
     /// Returns the whole frame with this reply. Writes outcomes without serde, which is faster.
-    #[cfg(feature = "node")]
     pub(crate) fn frame(&self) -> Vec<u8> {
         super::frame::frame_with(|bytes| match &self.told {
             ReplyBody::Outcomes(outcomes) if self.further_units.is_empty() && self.earlier.is_empty() => {

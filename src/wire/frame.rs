@@ -20,7 +20,6 @@ pub(crate) const LENGTH_BYTES: usize = 4;
 const READ_BUFFER_INITIAL_BYTES: usize = 1 << 13;
 
 /// Maximum number of bytes in one read: many small frames, or the beginning of a large one.
-#[cfg(feature = "node")]
 pub(crate) const READ_BYTES: usize = 1 << 13;
 
 /// Limits for the frames of the other side.
@@ -86,7 +85,6 @@ pub async fn read_frame(from: &mut (impl AsyncRead + Unpin), limits: &FrameLimit
 ///
 /// # Errors
 /// As [`read_frame`].
-#[cfg(feature = "node")]
 pub(crate) async fn read_frame_in_parts(
     from: &mut (impl AsyncRead + Unpin),
     limits: &FrameLimits,
@@ -198,7 +196,6 @@ mod tests {
         }
     }
 
-    #[cfg(feature = "node")]
     #[tokio::test(start_paused = true)]
     async fn a_long_frame_may_arrive_slowly_in_parts_but_a_pause_times_out() {
         let limits = FrameLimits { bytes_max: 1 << 20, ..LIMITS };

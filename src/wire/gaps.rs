@@ -85,7 +85,6 @@ impl Gaps {
     }
 
     /// Like [`Gaps::of`], for an answer about the chain alone. That lacks nothing while other sites are merely off.
-    #[cfg(feature = "cli")]
     pub(crate) fn of_chain(status: &Status) -> Option<Self> {
         Self::of(status).filter(|gaps| gaps.is_cut_off || gaps.is_behind)
     }

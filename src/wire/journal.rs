@@ -8,7 +8,6 @@ use crate::ledger::Metadata;
 use crate::types::{AccountId, Amount, Height, TransferId};
 
 /// Maximum number of movements on a page.
-#[cfg(feature = "node")]
 pub(crate) const JOURNAL_PAGE_MAX: usize = if cfg!(test) { 100 } else { 4_096 };
 
 /// A call for a page of a journal.

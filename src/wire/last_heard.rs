@@ -17,7 +17,6 @@ pub struct LastHeard {
     pub is_closed: bool,
 }
 
-#[cfg(feature = "cli")]
 impl LastHeard {
     /// Describes a site that may never have been heard.
     pub(crate) fn text(last: Option<Self>) -> String {

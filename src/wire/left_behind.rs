@@ -6,10 +6,8 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::account::Hold;
-#[cfg(feature = "node")]
 use crate::ledger::Bank;
 use crate::ledger::Debt;
-#[cfg(feature = "node")]
 use crate::types::NodeId;
 use crate::types::{AccountId, Height};
 
@@ -36,7 +34,6 @@ impl SiteRemains {
     /// The largest length of a list. All of them fit into a reply.
     pub const LISTED_MAX: usize = 15_000;
 
-    #[cfg(feature = "node")]
     pub(crate) fn of(bank: &Bank, site: NodeId) -> Self {
         let marks = bank.marks();
         let frozen = marks.states().map(|(account, _)| account).filter(|account| account.home() == site);

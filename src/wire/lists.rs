@@ -21,7 +21,6 @@ pub const LIST_PAGE_MAX: usize = 1_000;
 const LIST_PAGE_DEFAULT: u64 = 100;
 
 /// Maximum number of [`PaymentsQuery::accounts`].
-#[cfg(feature = "node")]
 pub(crate) const QUERY_ACCOUNTS_MAX: usize = 64;
 
 /// A query for accounts. The default is the first page of all accounts.
@@ -276,7 +275,6 @@ impl ListedPayment {
     }
 
     /// Returns the same payment without a block.
-    #[cfg(feature = "node")]
     pub(crate) fn unsettled(self) -> Self {
         Self { height: Height(0), is_unsettled: true, ..self }
     }

@@ -8,7 +8,6 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 use crate::ledger::{Answer, Approval, Grounds, Split, Wait};
 use crate::types::codec::ValueReader;
-#[cfg(feature = "node")]
 use crate::types::codec::ValueWriter;
 use crate::types::{Amount, Height, NodeId, Seq, TransferId};
 
@@ -170,7 +169,6 @@ impl TransferOutcome {
     }
 
     /// Writes an array of outcomes, with the bytes that serde gives it.
-    #[cfg(feature = "node")]
     pub(super) fn write_all(outcomes: &[Self], to: &mut ValueWriter<'_>) {
         const TYPICAL_BYTES: usize = 16;
         to.rows(outcomes.len(), TYPICAL_BYTES);

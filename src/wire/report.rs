@@ -10,7 +10,6 @@ use crate::types::names::fragment::NameFragment;
 use crate::types::{AccountId, Amount, Height, NodeId, Seq};
 
 /// Number of lines from which on a page ends.
-#[cfg(feature = "node")]
 pub(crate) const REPORT_PAGE_MAX: usize = 20_000;
 
 /// A call for a page of a report. It covers the accounts that the client may read.
@@ -42,7 +41,6 @@ pub struct ReportCall {
     pub(crate) moved: bool,
 }
 
-#[cfg(feature = "node")]
 impl ReportCall {
     pub(crate) fn covers(&self, account: AccountId) -> bool {
         self.site.is_none_or(|site| site == account.home()) && self.contains.is_none_or(|text| text.is_in(account))
@@ -82,7 +80,6 @@ pub struct ReportPage {
     pub next: Option<ReportCursor>,
 }
 
-#[cfg(feature = "node")]
 impl ReportPage {
     pub(crate) fn add(&mut self, account: AccountId, sums: PeriodSums) {
         self.lines.extend((sums != PeriodSums::default()).then_some((account, sums)));

@@ -43,7 +43,6 @@ impl SocketEnds {
     }
 
     /// Numbers a new simulated connection.
-    #[cfg(feature = "node")]
     pub(crate) fn next_simulated() -> Self {
         SIMULATED_CONNECTIONS.set(SIMULATED_CONNECTIONS.get() + 1);
         Self::last_simulated()
@@ -56,7 +55,6 @@ impl SocketEnds {
 }
 
 /// A call on its way to the node.
-#[cfg_attr(not(feature = "node"), expect(dead_code, reason = "only a node reads it"))]
 pub(crate) struct DirectOrder {
     pub(crate) call: Box<Call>,
     pub(crate) reply_to: oneshot::Sender<DirectReply>,
@@ -106,7 +104,6 @@ impl CallBody {
 }
 
 /// The node's end of a shortcut.
-#[cfg_attr(not(feature = "node"), expect(dead_code, reason = "only a node reads it"))]
 pub(crate) struct Shortcut {
     pub(crate) ends: SocketEnds,
     pub(crate) orders: mpsc::UnboundedReceiver<Vec<DirectOrder>>,

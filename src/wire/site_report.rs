@@ -85,7 +85,6 @@ pub struct FloatReport {
     pub owed: Amount,
 }
 
-#[cfg(feature = "node")]
 impl SiteReport {
     const TEXT_MAX: usize = 600;
     const PROGRAM_MAX: usize = 32;

@@ -247,7 +247,6 @@ impl Referred {
     }
 
     /// Returns the entries whose payer or payee a client may read. The newest entry comes first.
-    #[cfg(feature = "node")]
     pub(crate) fn readable(entries: &[Self], may_read: &dyn Fn(AccountId) -> bool) -> Vec<Self> {
         let is_hidden = |entry: &Self| !may_read(entry.from) && !may_read(entry.to);
         let mut readable = Vec::new();

@@ -5,10 +5,8 @@ use std::ops::{AddAssign, Range};
 use serde::{Deserialize, Serialize};
 
 use super::gaps::Gaps;
-#[cfg(feature = "node")]
 use crate::ledger::split::refund_part_id;
 use crate::types::{AccountId, Height, NodeId, UnitWord};
-#[cfg(feature = "node")]
 use crate::types::{Amount, TransferId};
 
 /// The shortest period of the sums: a quarter of an hour. In all time zones, hours and days begin with one.
@@ -78,7 +76,6 @@ impl TurnoverQuery {
     }
 }
 
-#[cfg(feature = "node")]
 impl Sellers {
     /// Returns the named account of a home.
     pub(crate) fn account_at(&self, home: NodeId) -> Option<AccountId> {
@@ -121,7 +118,6 @@ pub struct TurnoverLine {
     pub sums: Turnover,
 }
 
-#[cfg(feature = "node")]
 impl TurnoverPage {
     pub(crate) fn add(&mut self, period: usize, site: Option<NodeId>, word: Option<UnitWord>, sums: Turnover) {
         match self.lines.binary_search_by_key(&(period, site, word), |line| (line.period, line.site, line.word)) {
@@ -158,19 +154,16 @@ impl AddAssign for Turnover {
 }
 
 /// Counts consecutive entries of one payment, or of one refund, once (L15, L16).
-#[cfg(feature = "node")]
 pub(crate) struct PaymentCounter<Seller> {
     latest: Option<BegunPayment<Seller>>,
 }
 
-#[cfg(feature = "node")]
 impl<Seller> Default for PaymentCounter<Seller> {
     fn default() -> Self {
         Self { latest: None }
     }
 }
 
-#[cfg(feature = "node")]
 #[derive(Clone, Copy)]
 struct BegunPayment<Seller> {
     id: TransferId,
@@ -179,14 +172,12 @@ struct BegunPayment<Seller> {
 }
 
 /// The contribution of one entry to a [`Turnover`].
-#[cfg(feature = "node")]
 pub(crate) struct CountedEntry {
     amount: Amount,
     is_refund: bool,
     is_first: bool,
 }
 
-#[cfg(feature = "node")]
 impl<Seller: Copy + Eq> PaymentCounter<Seller> {
     pub(crate) fn count(&mut self, id: TransferId, seller: Seller, amount: Amount, is_refund: bool) -> CountedEntry {
         let is_same_payment = |latest: &BegunPayment<Seller>| {
@@ -201,7 +192,6 @@ impl<Seller: Copy + Eq> PaymentCounter<Seller> {
     }
 }
 
-#[cfg(feature = "node")]
 impl From<CountedEntry> for Turnover {
     fn from(CountedEntry { amount, is_refund, is_first }: CountedEntry) -> Self {
         match is_refund {

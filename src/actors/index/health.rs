@@ -38,7 +38,6 @@ impl IndexHealth {
     }
 
     /// Returns true if the index is usable. Waits for one that has just begun to open.
-    #[cfg(feature = "http")]
     pub(crate) async fn is_usable(&self) -> bool {
         let mut state = self.state.clone();
         let since = match *state.borrow() {

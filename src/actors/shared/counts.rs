@@ -126,7 +126,6 @@ impl Counts {
     }
 
     /// Returns the durations of the store's writes like [`Self::latencies`], for the buckets of [`SYNCS_US`].
-    #[cfg(feature = "http")]
     pub(crate) fn syncs(&self) -> HistogramValues {
         self.syncs.values()
     }
@@ -143,7 +142,6 @@ impl Counts {
         *self.settled.lock().unwrap_or_else(PoisonError::into_inner).entry(site).or_default() += count;
     }
 
-    #[cfg(feature = "http")]
     pub(crate) fn settled(&self, site: NodeId) -> u64 {
         self.settled.lock().unwrap_or_else(PoisonError::into_inner).get(&site).copied().unwrap_or_default()
     }

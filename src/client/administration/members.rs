@@ -26,7 +26,6 @@ use crate::types::{Height, Incarnation, NodeId, nodes_text};
 use crate::wire::client::{CallBody, Failure, FailureCode, MemberStatus, ReplyBody, State, Status};
 use crate::wire::members::{how_to_return, name_is_used_up};
 use crate::wire::remarks::Conditions;
-#[cfg(feature = "cli")]
 pub(crate) use removal::Departure;
 
 /// The largest difference between clocks with which nodes can be replaced or removed.
@@ -131,7 +130,6 @@ impl Client {
     }
 
     /// Returns a node as the serving node sees it that knows most about it. Not all may have a link with it.
-    #[cfg(feature = "cli")]
     pub(crate) async fn member(&self, node: NodeId) -> Option<MemberStatus> {
         self.member_seen_by_peer(node, &self.direct_status().await.ok()?, STATUS_WITHIN).await.ok()?.1
     }

@@ -5,7 +5,6 @@ pub(super) mod status;
 
 pub(super) mod faults;
 pub(crate) mod members;
-#[cfg(feature = "cli")]
 pub(super) mod rule_resets;
 pub(super) mod shops;
 mod upgrade;

@@ -186,13 +186,11 @@ impl Client {
     }
 
     /// Like [`Client::status`], but reuses connections. The client must have no other calls in progress.
-    #[cfg(feature = "http")]
     pub(crate) async fn poll_status(&self) -> Result<StatusReport, ClientError> {
         self.status_report(Survey::Poll).await
     }
 
     /// Returns the status of the node at the client's first address, or of another one if that node is down.
-    #[cfg(feature = "http")]
     pub(crate) async fn own_status(&self) -> Result<Status, ClientError> {
         let site = self.own_site(FAR_WITHIN).await?;
         match self.ask_one(site, CallBody::Status, STATUS_WITHIN).await? {

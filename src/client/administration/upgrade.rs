@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-#[cfg(feature = "cli")]
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -113,7 +112,6 @@ impl Client {
     }
 
     /// Makes this process read and write amounts in the units of this bank.
-    #[cfg(feature = "cli")]
     #[must_use]
     pub(crate) fn adopting_bank_unit(self) -> Self {
         self.directory.units.are_current.store(true, Ordering::Relaxed);

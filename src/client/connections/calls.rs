@@ -83,7 +83,6 @@ struct CallTable {
     /// Time of the last reply.
     last_reply: Instant,
     /// True if a caller has stopped waiting for a reply. The node may still be busy with that call.
-    #[cfg_attr(not(feature = "http"), allow(dead_code, reason = "nobody else hands clients on"))]
     has_abandoned_call: bool,
 }
 
@@ -146,7 +145,6 @@ impl Calls {
         locked(&self.table).broken.clone()
     }
 
-    #[cfg(feature = "http")]
     pub(super) fn has_abandoned_call(&self) -> bool {
         locked(&self.table).has_abandoned_call
     }

@@ -228,7 +228,6 @@ impl NodeConnection {
     }
 
     /// Returns true if the node may still work on a call that this client has given up.
-    #[cfg(feature = "http")]
     pub(in crate::client) fn is_behind(&self) -> bool {
         self.calls.has_abandoned_call()
     }

@@ -276,7 +276,6 @@ impl Directory {
     }
 
     /// Returns true if a node may still work on a call that this client has given up.
-    #[cfg(feature = "http")]
     pub(in crate::client) fn is_behind(&self) -> bool {
         locked(&self.known).live.values().any(|connection| connection.is_behind())
     }

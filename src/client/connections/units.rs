@@ -104,13 +104,11 @@ impl Client {
     }
 
     /// Makes the next query for the units ask a node.
-    #[cfg(feature = "cli")]
     pub(crate) fn expect_new_units(&self) {
         *locked(&self.directory.units.reported) = None;
     }
 
     /// Returns a client with the same connections, to which no earlier or other [`Client::units_for_parsing`] applies.
-    #[cfg(feature = "http")]
     pub(crate) fn parsing_apart(self) -> Self {
         Self { parsed_with: Default::default(), ..self }
     }

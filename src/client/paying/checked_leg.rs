@@ -62,7 +62,6 @@ pub(crate) struct CheckedLeg {
 
 impl CheckedLeg {
     /// Returns a leg with one payer, a fixed price and no options.
-    #[cfg(feature = "cli")]
     pub(crate) fn new(Transfer(id, from, to, amount): Transfer, details: Details) -> Self {
         Self {
             kind: if details.begins_hold() { LegKind::Hold } else { LegKind::Transfer },
@@ -89,7 +88,6 @@ impl CheckedLeg {
     }
 
     /// Returns the same leg, whose reference also counts if it is a hold or a release.
-    #[cfg(feature = "cli")]
     pub(crate) fn with_reference_kind(mut self) -> Self {
         let kind = super::leg::reference_kind(self.details.begins_hold(), &self.details, self.amount);
         self.details = self.details.naming(kind);

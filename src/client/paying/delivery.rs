@@ -55,7 +55,6 @@ impl Delivery {
     }
 
     /// Returns the same terms for a group, or for independent legs.
-    #[cfg(feature = "cli")]
     pub(crate) fn together(self, together: bool) -> Self {
         Self { together, ..self }
     }

@@ -1,9 +1,7 @@
 //! The *call key*, an idempotency key for everything that one call sends. It names the legs of a batch, and is valid
 //! for no other legs (K4).
 
-#[cfg(feature = "http")]
 mod known;
-#[cfg(feature = "http")]
 mod single;
 
 use std::collections::BTreeSet;

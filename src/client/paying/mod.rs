@@ -24,7 +24,6 @@ pub(super) mod receipt;
 pub(super) mod refunds;
 mod repeats;
 mod replacing;
-#[cfg(feature = "cli")]
 mod rows;
 pub(super) mod schedules;
 pub(super) mod sending;

@@ -63,7 +63,6 @@ impl<L> Order<L> {
         Self { legs, wait: Wait::Local, deadline: DEFAULT_DEADLINE, intent: Intent::Pay, keys: Vec::new() }
     }
 
-    #[cfg(feature = "cli")]
     pub(crate) fn waiting(self, wait: Wait) -> Self {
         Self { wait, ..self }
     }

@@ -115,7 +115,6 @@ pub(crate) struct PreparedLeg<'a> {
 
 /// A batch or a group whose legs are checked. A batch is sent without the legs that have errors.
 pub(crate) struct PreparedLegs<'a> {
-    #[cfg_attr(not(feature = "http"), allow(dead_code, reason = "only HTTP reports the legs that are not sent"))]
     pub(crate) legs: Cow<'a, [OneLeg]>,
     pub(crate) checked: CheckedLegs,
     /// The intent of each sendable leg, or nothing if `delivery` holds for all.
@@ -157,10 +156,8 @@ impl<L> Order<L> {
 
 impl Order {
     pub(crate) async fn prepare(&self, client: &Client) -> PreparedLeg<'_> {
-        #[cfg_attr(not(feature = "http"), expect(unused_mut, reason = "only HTTP has keys"))]
         let mut prepared = self.expand(client).await;
 
-        #[cfg(feature = "http")]
         if let Some(key) = self.keys.first() {
             let PreparedLeg { leg, client, delivery, .. } = &mut prepared;
             let leg = leg.to_mut();
@@ -178,7 +175,6 @@ impl Order {
 
     /// Like [`Order::prepare`], for a sale that carries the questions about its key, which is either in `keys` or is
     /// its id. Returns `None` if the client must ask them first (K6).
-    #[cfg(feature = "http")]
     pub(crate) async fn prepare_with_questions(&self, client: &Client, key: &str) -> Option<PreparedLeg<'_>> {
         let mut prepared = self.expand(client).await;
         let questions = prepared.client.questions_to_carry(key, self.keys.is_empty(), prepared.leg.to_mut())?;
@@ -208,7 +204,6 @@ impl Order {
 
 impl PreparedLeg<'_> {
     /// Sets the event to wait for. By default, only a hold that is not approved locally waits for its block.
-    #[cfg(feature = "cli")]
     pub(crate) fn wait_for(&mut self, wait: Option<crate::ledger::Wait>) {
         use crate::ledger::Wait::{Local, Settled};
         let usual = if self.leg.kind.is_hold() && !self.leg.manner.is_alone { Settled } else { Local };
@@ -236,7 +231,6 @@ impl PreparedLeg<'_> {
             .instrument(span.clone())
             .await;
 
-        #[cfg(feature = "http")]
         if let (id, Ok(receipt)) = &sent {
             client.remember_hold(&leg, *id, receipt);
         }
@@ -275,7 +269,6 @@ impl Order<ManyLegs> {
 
 impl PreparedLegs<'_> {
     /// Sets the intent of each leg. A group takes the strictest one.
-    #[cfg(feature = "http")]
     pub(crate) fn set_intents(&mut self, intents: &[Intent]) {
         let sendable = (0..intents.len()).filter(|position| !self.checked.errors.contains_key(position));
         let intents = sendable.map(|position| intents[position]);

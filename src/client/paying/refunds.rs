@@ -35,7 +35,6 @@ struct EarlierPayments {
 
 impl Referred {
     /// Returns the amount that the payee has not refunded.
-    #[cfg(feature = "cli")]
     pub(crate) fn kept(&self) -> Amount {
         self.amount.checked_sub(self.refunded.unwrap_or_default()).unwrap_or_default()
     }

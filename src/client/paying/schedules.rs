@@ -199,7 +199,6 @@ impl Client {
     }
 
     /// Returns the present refill of an account.
-    #[cfg(feature = "cli")]
     pub(crate) async fn refill_of(&self, account: AccountId, within: Duration) -> Result<Option<Refill>, ClientError> {
         Ok(self.whole_balance(account, ReadLevel::Local, within).await?.told.refill)
     }

@@ -139,7 +139,6 @@ impl Client {
     }
 
     /// Generates an id like [`Client::new_id_for`], whose 80 bits after the time are made from random ones by `bits`.
-    #[cfg(feature = "cli")]
     pub(crate) fn new_id_with(&self, home: NodeId, bits: impl FnOnce(u128) -> u128) -> TransferId {
         let random = crate::client::locked(&self.entropy).wide();
         self.directory.clocks.generate_id(Some(home), bits(random))

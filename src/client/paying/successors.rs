@@ -52,7 +52,6 @@ impl Client {
 
     /// Returns the balance of an account if it is replaced, and readable. Asks `site`, or else all sites that a
     /// reopening would reach, because only its own site knows an unsettled replacement.
-    #[cfg(feature = "cli")]
     pub(crate) async fn balance_if_replaced(
         &self,
         account: AccountId,

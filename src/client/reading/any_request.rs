@@ -29,7 +29,6 @@ pub(in crate::client) struct FollowedHold {
 
 impl Client {
     /// Returns a page of the requests with a name, and the charges of the holds among them.
-    #[cfg(feature = "cli")]
     pub(crate) async fn find_by_name(
         &self,
         name: &str,
@@ -125,7 +124,6 @@ impl Client {
 
     /// Returns the advice for a user who has cancelled an id in the form of a UUID, if one of the payers has paid with that
     /// text as its reference. Cancelling the id has no effect on that payment.
-    #[cfg(feature = "cli")]
     pub(crate) async fn objection_to_cancelling(
         &self,
         key: &str,
@@ -143,7 +141,6 @@ impl Client {
     }
 }
 
-#[cfg(feature = "cli")]
 impl Findings<Referred> {
     /// Returns true if a batch with this key may have payments that no search by the key can find.
     ///

@@ -35,7 +35,6 @@ impl Heights {
     }
 
     /// Returns the status of the node `at`, or else of the node that can best collect the logs of all sites.
-    #[cfg(feature = "cli")]
     pub(super) fn settler(&self, at: Option<NodeId>) -> Option<&Status> {
         let rank = |status: &&Status| {
             let is_able = status.state == State::Ready && status.can_settle();

@@ -29,14 +29,12 @@ pub(super) const SITES_WITHIN: Duration = Duration::from_secs(1);
 
 impl Client {
     /// Makes this handle serve a request of a till, to which the server has returned heights up to `seen`.
-    #[cfg(feature = "http")]
     pub(crate) fn serve_till(&mut self, seen: Arc<std::sync::atomic::AtomicU64>, budget: Option<Budget>) {
         self.attempt.seen_by_till = Some(seen);
         self.attempt.budget = budget;
     }
 
     /// Waits until the till's site has all blocks that the till has seen elsewhere, as far as the budget allows.
-    #[cfg(feature = "http")]
     pub(crate) async fn catch_up_with_till(&self) {
         let (Some(budget), Some(seen)) = (&self.attempt.budget, &self.attempt.seen_by_till) else { return };
         budget.wait_for(Awaited::Height(Height(seen.load(Ordering::Relaxed)))).await;

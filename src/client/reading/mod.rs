@@ -18,7 +18,6 @@ pub(super) mod statements;
 pub(super) mod totals;
 mod turnover;
 
-#[cfg(feature = "cli")]
 mod chain_gaps;
 #[cfg(feature = "cli")]
 pub(super) mod clearing;
@@ -27,7 +26,5 @@ mod in_time;
 #[cfg(feature = "cli")]
 pub(super) mod journal;
 pub(super) mod pages;
-#[cfg(feature = "cli")]
 pub(super) mod settling;
-#[cfg(feature = "cli")]
 mod till_balance;

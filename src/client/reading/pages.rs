@@ -50,7 +50,6 @@ impl Client {
 
     /// Returns the height of each node's chain, and the errors of nodes that did not answer. Asks all nodes at the same
     /// time, and fetches no block.
-    #[cfg(feature = "cli")]
     pub(crate) async fn chain_heights(
         &self,
         deadline: Duration,
@@ -70,7 +69,6 @@ impl Client {
 
 impl LogPages {
     /// Starts with this entry.
-    #[cfg(feature = "http")]
     pub(crate) fn from(self, first: Seq) -> Self {
         Self { next: Some(first), ..self }
     }

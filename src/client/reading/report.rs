@@ -92,7 +92,6 @@ impl PeriodReport {
     }
 
     /// Returns an explanation for people if the filters of the query have left no line.
-    #[cfg(feature = "cli")]
     pub(crate) fn notice(&self) -> Option<&'static str> {
         let is_filtered = self.query.site.is_some() || self.query.contains.is_some();
         (is_filtered && self.lines.is_empty()).then_some(if self.query.moved {

@@ -238,7 +238,6 @@ impl WholeStatement {
     }
 
     /// Makes another client read the further pages.
-    #[cfg(feature = "http")]
     pub(crate) fn continue_with(&mut self, client: &Client) {
         self.pages.client = client.clone();
     }

@@ -31,7 +31,6 @@ impl Client {
         till: Option<&Till>,
         delivery: Delivery,
     ) -> Result<(), OrderError> {
-        #[cfg(feature = "http")]
         if let Some(hold) = self.take_recent_hold(id, leg) {
             hold.complete(leg, lacks_amount);
             return Ok(());

@@ -90,7 +90,6 @@ impl Client {
         Self { till_site: Some(site), ..self }
     }
 
-    #[cfg(feature = "http")]
     pub(crate) fn set_till_site(&mut self, site: Option<NodeId>) {
         self.till_site = site;
     }

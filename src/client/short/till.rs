@@ -87,7 +87,6 @@ impl OneLeg {
     }
 }
 
-#[cfg(feature = "http")]
 impl crate::client::AccountChange {
     /// Returns true if a till of this site has asked for a change that must wait for other sites.
     pub(crate) fn asks_for_others_than(&self, site: NodeId) -> bool {

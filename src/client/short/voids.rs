@@ -57,7 +57,6 @@ impl Client {
     }
 
     /// Returns true if a new id can help a void whose result [may be due to its amount](CheckedLeg::may_be_outdated).
-    #[cfg(feature = "http")]
     pub(crate) fn can_renew_void<'a>(
         &'a self,
         leg: &'a CheckedLeg,

@@ -309,7 +309,6 @@ impl<V> Accounts<V> {
 
 /// Tables whose accounts have numbers, in order of insertion. These functions do not maintain the account order, so
 /// nothing may iterate over such a table in that order.
-#[cfg(feature = "node")]
 impl<V> Accounts<V> {
     /// Returns a table of the same accounts with other values. Both share the names until one of them grows.
     pub(crate) fn map<W>(&self, value: impl FnMut(&V) -> W) -> Accounts<W> {

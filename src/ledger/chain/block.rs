@@ -174,7 +174,6 @@ impl Block {
     }
 
     /// Returns the smallest and the largest id of the entries, without the id 0.
-    #[cfg(feature = "node")]
     pub(crate) fn id_range(&self) -> Option<(TransferId, TransferId)> {
         let least = self.summaries.iter().map(|summary| summary.least_id).min()?;
         let greatest = self.summaries.iter().map(|summary| summary.greatest_id).max()?;

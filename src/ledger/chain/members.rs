@@ -17,14 +17,12 @@ use crate::types::{Hasher, Height, Incarnation, NodeId, Seq, TransferId};
 
 mod election;
 mod restoration;
-#[cfg(feature = "node")]
 mod view;
 
 pub use election::Election;
 pub(crate) use restoration::ENDED_STORE;
 use restoration::LastRestore;
 pub use restoration::Restoration;
-#[cfg(feature = "node")]
 pub(crate) use view::{MemberObjection, View};
 
 /// Number of seqs that a home skips when its store is replaced. Because of this gap, unsettled entries of the lost

@@ -185,7 +185,6 @@ impl Details {
     }
 
     /// Returns true for a payment with a reference that any site could make: it is no refund, and concerns no hold.
-    #[cfg(feature = "client")]
     pub(crate) fn is_invoice(&self) -> bool {
         self.reference.is_some() && !self.is_refund() && !self.begins_hold() && !self.ends_hold()
     }

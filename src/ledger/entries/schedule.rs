@@ -15,11 +15,9 @@ use crate::types::{AccountId, Amount, Hasher, UnitTable};
 const LAST_DAYS_MS: u64 = 2 * DAY_MS;
 
 /// The default grace period. It outlasts the outages in which a site may have extended a card.
-#[cfg(feature = "client")]
 const GRACE_MS: u64 = 30 * DAY_MS;
 
 /// The default grace period of packs. It is short, because expired credits can be spent until they are swept.
-#[cfg(feature = "client")]
 const PACKS_GRACE_MS: u64 = DAY_MS;
 
 /// The bank's rule for accounts that can expire, chosen by the beginning of their names.
@@ -62,7 +60,6 @@ impl ExpiryRule {
     }
 
     /// Fills in an omitted grace period: that of the `stored` rule whose place this one takes, or else the default.
-    #[cfg(feature = "client")]
     pub(crate) fn completed(self, stored: &[Self]) -> Self {
         let old = stored.iter().find(|old| old.prefix == self.prefix).or_else(|| self.overridden_packs(stored));
         let grace_ms = match old {
@@ -75,7 +72,6 @@ impl ExpiryRule {
     }
 
     /// Returns the stored rule with packs from which this rule takes some or all accounts, if this rule has no term.
-    #[cfg(feature = "client")]
     pub(crate) fn overridden_packs<'a>(&self, stored: &'a [Self]) -> Option<&'a Self> {
         use crate::types::Unit;
 
@@ -108,7 +104,6 @@ impl ExpiryRule {
     }
 
     /// Checks that the options of the rule fit together.
-    #[cfg(feature = "node")]
     pub(crate) fn check_options(&self) -> Result<(), &'static str> {
         match self {
             Self { packs: true, renew: true, .. } => {

@@ -3,7 +3,6 @@
 use std::str::FromStr;
 
 use crate::ledger::{Period, Term};
-#[cfg(feature = "cli")]
 use {crate::ledger::ExpiryRule, crate::types::AccountId};
 
 impl FromStr for Period {
@@ -50,7 +49,6 @@ fn split_term(text: &str) -> Option<(Term, &str)> {
     Some((Term::new(count.parse().ok()?, period.trim_end().trim_end_matches(',').parse().ok()?), rest))
 }
 
-#[cfg(feature = "cli")]
 impl ExpiryRule {
     /// Like [`ExpiryRule::new`], for a pattern such as `gift-*`.
     pub(crate) fn for_pattern(pattern: &str, rest_to: AccountId) -> Result<Self, &'static str> {

@@ -240,7 +240,6 @@ impl Checkpoint {
 
     /// Takes the time of the first entry from `other`. After a checkpoint of a release up to 0.7.0, that is an
     /// estimate.
-    #[cfg(feature = "node")]
     pub(crate) fn take_first_entry_of(&mut self, other: &Self) {
         self.at.first_entry_ms = other.at.first_entry_ms;
     }

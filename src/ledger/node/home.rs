@@ -75,7 +75,6 @@ mod schedules;
 mod settling;
 mod step;
 mod successors;
-#[cfg(feature = "cli")]
 mod test_clock;
 mod upkeep;
 
@@ -96,9 +95,7 @@ use crate::types::{Height, NodeId, Seq};
 pub use action::{HomeAction, own_entries_wait_for};
 use advances::{Floats, Repayments};
 use clock::Clock;
-#[cfg(feature = "client")]
 pub(crate) use clock::HORIZON_AHEAD;
-#[cfg(feature = "node")]
 pub(crate) use clock::SavedTime;
 pub use clock::{IDS_AHEAD_MAX, Untimely};
 use holds::Holds;
@@ -110,12 +107,10 @@ use members::Membership;
 #[doc(hidden)]
 pub use members::shop::Demand;
 use mode::Mode;
-#[cfg(feature = "client")]
 pub(crate) use own_entry::is_of_home;
 use parts::{Drain, EarlyLacks, SurplusRequests};
 pub use parts::{LACKS_MAX, Lack};
 use paying::late_orders::LateOrders;
-#[cfg(feature = "client")]
 pub(crate) use paying::patience::{BUDGET_MS, PATIENCE_MS, WAIT_MS_MAX, waiting_ms_max};
 use paying::pending::PendingOrders;
 pub use paying::tracing::Tracing;
@@ -127,7 +122,6 @@ use settling::saving::Checkpoints;
 pub use settling::saving::Progress;
 use step::Step;
 use successors::ForwardQueue;
-#[cfg(feature = "cli")]
 pub(crate) use test_clock::{BlockedChore, DueProgress};
 
 #[doc(hidden)]

@@ -97,7 +97,6 @@ impl Memory {
     }
 
     /// Like [`Memory::new`], with the horizons of some accounts, and that of the accounts that do not exist.
-    #[cfg(feature = "node")]
     pub(crate) fn with_horizons(capacity: usize, horizons: &Accounts<TransferId>, shared: Option<TransferId>) -> Self {
         let shelf_above = |id: &TransferId| {
             let mut shelf = Shelf::default();
@@ -352,7 +351,6 @@ impl Memory {
 
     /// Prefetches what [`Memory::settled`] reads for up to [`LOOKUP_BATCH`](crate::ledger::prefetch::LOOKUP_BATCH)
     /// operations.
-    #[cfg(feature = "node")]
     pub(crate) fn prefetch_settled(&self, existing: &Existing, operations: &[Operation]) {
         let accounts = operations.iter().map(|operation| operation.action.accounts());
         let mut found = Vec::new();

@@ -7,6 +7,5 @@ pub mod home;
 pub(crate) mod memory;
 #[doc(hidden)]
 pub mod outcome;
-#[cfg(feature = "cli")]
 pub(crate) mod restore;
 pub(crate) mod settled_at;

@@ -127,13 +127,11 @@ impl Answers {
     }
 
     /// Takes the entries of the payments that were approved before, with the numbers of their requests.
-    #[cfg(feature = "node")]
     pub(crate) fn take_repeated(&mut self) -> Vec<(u64, RepeatedEntry)> {
         std::mem::take(&mut self.repeated.0)
     }
 
     /// Returns the numbers of the requests whose ids were known, in the order of the answers.
-    #[cfg(feature = "node")]
     pub(crate) fn known_ids(&self) -> &[u64] {
         &self.known_ids.0
     }

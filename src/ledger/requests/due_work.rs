@@ -63,7 +63,6 @@ impl DueWork {
     }
 
     /// Leaves out the names of all other accounts. The counts stay.
-    #[cfg(feature = "client")]
     pub(crate) fn retain_names(&mut self, is_kept: impl Fn(AccountId) -> bool) {
         for overdue in [&mut self.sweeps, &mut self.refills, &mut self.spent_sources] {
             overdue.example.take_if(|(account, _)| !is_kept(*account));

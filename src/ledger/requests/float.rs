@@ -10,7 +10,6 @@ use crate::ledger::entries::debts::Debt;
 use crate::types::{AccountId, Amount, AmountError, Height, NameError, SumError, Unit, UnitTable};
 
 /// Stands for the limit of a site whose floats a node has never heard (A9).
-#[cfg(feature = "client")]
 pub(crate) const UNKNOWN_LIMIT: Amount = Amount::new(u64::MAX);
 
 /// An account out of which its home advances money, and the most that one customer may owe it.

@@ -73,7 +73,6 @@ impl Grounds {
     }
 
     /// Completes a [`Refusal::RefundTooLarge`]. A home calculates the amount for each answer, and does not store it.
-    #[cfg(feature = "client")]
     pub(crate) fn set_refund_left(&mut self, amount: Option<Amount>) {
         if let Refusal::RefundTooLarge { left } = &mut self.0.refusal {
             *left = amount;

@@ -37,7 +37,6 @@ impl Guesses {
     }
 
     /// Removes the periods beyond the limit, which no honest shop reports.
-    #[cfg(feature = "node")]
     pub(crate) fn bounded(mut self) -> Self {
         self.periods_ms.truncate(PERIODS_MAX);
         self.periods_ms.shrink_to_fit();

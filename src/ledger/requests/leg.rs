@@ -138,7 +138,6 @@ impl Leg {
     }
 
     /// Returns all requests that the index may have a past for.
-    #[cfg(feature = "node")]
     pub(crate) fn questions_mut(&mut self) -> impl Iterator<Item = &mut Described> {
         std::iter::once(&mut self.payment).chain(&mut self.others).chain(&mut self.key_questions)
     }

@@ -12,7 +12,6 @@ pub(super) mod leg;
 pub(crate) mod log_search;
 pub(super) mod obstacle;
 pub(crate) mod order;
-#[cfg(feature = "client")]
 pub(crate) mod order_history;
 pub(super) mod pack;
 pub(super) mod past;
@@ -20,7 +19,6 @@ pub(crate) mod payment_parts;
 pub(super) mod receipt;
 pub(crate) mod refusal;
 pub(crate) mod request;
-#[cfg(feature = "client")]
 pub(crate) mod same_request;
 pub(super) mod site_limits;
 pub(crate) mod split;

@@ -27,7 +27,6 @@ impl Pack {
     }
 
     /// Returns true if the credits are still valid, and will have expired at `limit_ms`.
-    #[cfg(feature = "client")]
     pub(crate) fn expires_by(&self, limit_ms: u64) -> bool {
         !self.is_expired && self.expires_ms.is_some_and(|expires_ms| expires_ms <= limit_ms)
     }

@@ -26,7 +26,6 @@ macro_rules! refusals {
         }
 
         impl Refusal {
-            #[cfg(feature = "http")]
             pub(crate) const CODES: &[&str] = &[$($code,)* $($plain_code),*];
 
             /// Returns the stable code of the refusal, which is the same over HTTP and on the command line.

@@ -213,7 +213,6 @@ impl Found {
     }
 
     /// Returns true if the entry only names a payer, and others have paid (L15).
-    #[cfg(feature = "client")]
     pub(crate) fn only_names_payer(&self) -> bool {
         !self.parts.is_empty() && self.parts.iter().all(|part| part.from != self.from)
     }

@@ -40,13 +40,11 @@ impl Unresolved {
     /// The largest length of each list.
     pub(crate) const LISTED_MAX: usize = 100;
 
-    #[cfg(feature = "client")]
     pub(crate) fn is_empty(&self) -> bool {
         *self == Self::default()
     }
 
     /// Leaves out all matters that name any other account.
-    #[cfg(feature = "node")]
     pub(crate) fn retain_names(&mut self, is_kept: impl Fn(AccountId) -> bool) {
         self.creditors.retain(|account| is_kept(*account));
         self.split_cards.retain(|split| is_kept(split.old) && split.rivals.iter().all(|rival| is_kept(rival.card)));

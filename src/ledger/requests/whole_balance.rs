@@ -179,7 +179,6 @@ impl WholeBalance {
     }
 
     /// Returns the free amounts of the other parts than [`account`](Self::account), by site. Leaves out empty ones.
-    #[cfg(feature = "client")]
     pub(crate) fn elsewhere(&self) -> std::collections::BTreeMap<NodeId, Amount> {
         let others = || self.parts.iter().filter(|part| part.account != self.account && part.free() > Amount::ZERO);
         let at = |site| sum(others().filter(|part| part.site == site).map(PartBalance::free));
@@ -229,7 +228,6 @@ impl WholeBalance {
     }
 
     /// Like [`WholeBalance::with_answers`], but keeps the chain of this answer even if another one is longer (A10).
-    #[cfg(feature = "cli")]
     pub(crate) fn with_logs_of(&self, others: &[Self]) -> Self {
         self.on_chain(self, others)
     }

@@ -177,7 +177,6 @@ impl NodePorts {
 pub(crate) type Monitored = Arc<Mutex<Option<Monitor>>>;
 
 /// The nodes behind the HTTP server of one site.
-#[cfg(feature = "http")]
 pub(crate) struct Backend {
     pub(crate) site: NodeId,
     pub(crate) clients_at: Vec<SocketAddr>,
@@ -270,7 +269,6 @@ impl Demo {
 
     /// Returns the nodes behind each site's HTTP server. That of the first site has all nodes, so that programs need
     /// only one address, whichever nodes are killed.
-    #[cfg(feature = "http")]
     pub(crate) fn backends(&self) -> Vec<Backend> {
         let mut backends = Vec::new();
         for (&site, ports) in &self.ports {

@@ -12,7 +12,6 @@ use crate::ledger::Metadata;
 pub(crate) struct MetadataJson(pub(crate) Metadata);
 
 /// The metadata in a request. Its values are normalized, and empty or `null` ones are omitted.
-#[cfg(feature = "http")]
 #[derive(Clone, Debug)]
 pub(crate) struct NewMetadata(pub(crate) Metadata);
 
@@ -35,7 +34,6 @@ impl<'de> Deserialize<'de> for MetadataJson {
     }
 }
 
-#[cfg(feature = "http")]
 impl<'de> Deserialize<'de> for NewMetadata {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         Metadata::of_payment(deserializer.deserialize_any(PairsVisitor)?).map(Self).map_err(de::Error::custom)

@@ -12,34 +12,28 @@
 
 mod account;
 mod chain;
-#[cfg(feature = "cli")]
 mod debts;
 pub(crate) mod event;
-#[cfg(feature = "cli")]
 pub(crate) mod export;
 mod fields;
 mod gaps;
 #[cfg(feature = "cli")]
 mod journal;
-#[cfg(feature = "cli")]
 mod lists;
 mod lookup;
 mod metadata;
-#[cfg_attr(not(feature = "http"), allow(dead_code, reason = "only answers over HTTP state their step"))]
 mod next_step;
 mod node;
 mod parties;
 mod payment;
 mod reach;
 mod reason;
-#[cfg(feature = "cli")]
 mod report;
 mod schedules;
 #[cfg(feature = "http")]
 mod schema;
 mod split;
 mod statement;
-#[cfg(feature = "cli")]
 mod totals;
 mod unit;
 
@@ -47,36 +41,28 @@ use serde::{Serialize, Serializer};
 
 pub(crate) use account::{BalanceJson, HoldJson};
 pub(crate) use chain::{BlockJson, EntryJson};
-#[cfg(feature = "cli")]
 pub(crate) use debts::{DebtJson, FloatJson};
 pub(crate) use gaps::GapsJson;
 #[cfg(feature = "cli")]
 pub(crate) use journal::{clearing_line, journal_entry};
-#[cfg(feature = "cli")]
 pub(crate) use lists::{ListedAccountJson, ListedPaymentJson};
 pub(crate) use metadata::MetadataJson;
-#[cfg(feature = "http")]
 pub(crate) use metadata::NewMetadata;
 pub(crate) use next_step::{Code, NextStep};
-#[cfg(feature = "http")]
 pub(crate) use next_step::{Purpose, Vantage};
-#[cfg(feature = "http")]
 pub(crate) use node::OverdueJson;
 pub(crate) use node::{MemberJson, SettledJson, SiteOffJson, StatusJson};
 pub(crate) use payment::{HeldMoney, OutcomeCode, OutcomeJson};
 pub(crate) use reach::ReachJson;
 pub(crate) use reason::ReasonJson;
-#[cfg(feature = "cli")]
 pub(crate) use report::ReportLineJson;
 pub(crate) use schedules::{AccountScheduleJson, RuleJson, ScheduleNotesJson, SweepJson};
 pub(crate) use split::PartJson;
 pub(crate) use statement::{PaymentsJson, StatementEntryJson};
-#[cfg(feature = "cli")]
 pub(crate) use totals::{PaymentTotalsJson, REFUNDS_NOTICE};
 pub(crate) use unit::{FurtherUnitJson, UnitJson};
 
 use crate::types::Amount;
-#[cfg(feature = "http")]
 use crate::types::AmountError;
 pub(crate) use crate::types::time::time_text as time;
 
@@ -91,7 +77,6 @@ impl Serialize for Digits {
 }
 
 /// An amount in a request: a number, or a string from programs that round large numbers.
-#[cfg(feature = "http")]
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Units {
     pub(crate) amount: Amount,
@@ -100,11 +85,9 @@ pub(crate) struct Units {
 }
 
 /// Like [`Units`], for the amount of a charge, which may be 0.
-#[cfg(feature = "http")]
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct UnitsOrZero(pub(crate) Units);
 
-#[cfg(feature = "http")]
 pub(crate) const AT_LEAST_ONE: &str = "the amount must be at least 1";
 
 #[cfg(feature = "http")]
@@ -126,7 +109,6 @@ impl<'de> serde::Deserialize<'de> for UnitsOrZero {
     }
 }
 
-#[cfg(feature = "http")]
 impl Units {
     fn read(written: &str) -> Result<Self, String> {
         // The fast path of nearly all amounts.
@@ -146,11 +128,9 @@ impl Units {
 }
 
 /// The largest integer up to which floating-point numbers are exact.
-#[cfg(feature = "http")]
 const EXACT_MAX: f64 = 9_007_199_254_740_991.0;
 
 /// Returns the integer that some programs write as `20.0` or `2e1`. `None` if the number is not exactly an integer.
-#[cfg(feature = "http")]
 fn whole(written: &str) -> Option<u64> {
     let real = written.parse().ok().filter(|real| (0.0..=EXACT_MAX).contains(real))?;
     #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it is within these bounds")]
@@ -161,7 +141,6 @@ fn whole(written: &str) -> Option<u64> {
 
 /// Returns a sum of amounts as a number and as a text. A sum may be negative, or larger than any amount. The number is
 /// rounded if it has more than 64 bits.
-#[cfg(feature = "cli")]
 pub(crate) fn sum(sum: i128) -> [serde_json::Value; 2] {
     #[expect(clippy::cast_precision_loss, reason = "the text is exact")]
     let number = serde_json::to_value(sum).unwrap_or_else(|_| (sum as f64).into());

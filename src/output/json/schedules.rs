@@ -4,9 +4,7 @@ use serde::Serialize;
 
 use super::{Digits, time};
 use crate::client::Sweep;
-#[cfg(feature = "cli")]
 use crate::client::{AccountChange, Client, Order, ReadLevel};
-#[cfg(feature = "cli")]
 use crate::ledger::Schedule;
 use crate::ledger::{ExpiryRule, Pack, Refill, ZoneName};
 use crate::types::{AccountId, Amount, TransferId};
@@ -120,7 +118,6 @@ pub(crate) struct ScheduleNotesJson {
     pub(crate) may_be_swept: bool,
 }
 
-#[cfg(feature = "cli")]
 impl ScheduleNotesJson {
     /// Time limit for reading the account after the change.
     const READ_WITHIN: std::time::Duration = std::time::Duration::from_secs(3);

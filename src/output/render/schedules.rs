@@ -6,10 +6,8 @@ use super::wording::AFTER_EXPIRY;
 use crate::ledger::Pack;
 use crate::ledger::{End, ExpiryRule, Refill, Schedule, ZoneName};
 use crate::output::json::time;
-#[cfg(feature = "cli")]
 use crate::types::AccountId;
 use crate::types::Unit;
-#[cfg(feature = "cli")]
 use crate::types::time::duration_text;
 
 /// Returns a rule as text: `gift-* expire after 3 years; their money goes to breakage@A, 1 day after their end`.
@@ -35,7 +33,6 @@ pub(crate) fn refill_text(refill: &Refill) -> String {
 }
 
 /// Returns the packs of an account as text: `300 through 2028-01-04, 300 through 2028-01-14`.
-#[cfg(feature = "cli")]
 pub(crate) fn packs_text(account: AccountId, packs: &[Pack], zone: Option<&ZoneName>) -> String {
     let zone = zone.cloned().unwrap_or_default();
     let text = |pack: &Pack| {

@@ -42,7 +42,6 @@ pub(crate) fn set_totals(json: &mut Value, totals: &Totals) {
 }
 
 /// Sets the field `unit` of a JSON object if the account counts in a further unit.
-#[cfg(feature = "cli")]
 pub(crate) fn set_unit(json: &mut Value, account: AccountId) {
     if let Some(unit) = json::UnitJson::further_of(account) {
         json["unit"] = json::value(&unit);

@@ -106,7 +106,6 @@ impl LineBudget {
 
 impl SlowOrders {
     /// Returns the number of slow orders, including those without a line.
-    #[cfg(feature = "http")]
     pub(crate) fn total(&self) -> u64 {
         locked(&self.lines).total
     }

@@ -42,7 +42,6 @@ impl Watchers {
 
 impl RedisStore {
     /// Returns the ways in which a failover can lose payments of a node that waits for `awaited` replicas, with advice.
-    #[cfg(feature = "cli")]
     pub(crate) fn failover_risks(address: &RedisAddress, awaited: u8) -> Result<Vec<String>, StoreError> {
         super::look::connect_despite_settings(address)?.failover_risks(address, awaited)
     }

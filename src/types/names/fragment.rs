@@ -16,7 +16,6 @@ pub(crate) struct NameFragment(Name<PART_NAME_BYTES_MAX>);
 impl NameFragment {
     /// Returns true if `NAME@NODE` of an account contains the fragment. It allocates nothing, because a search asks
     /// this for every account of the bank.
-    #[cfg_attr(not(feature = "node"), allow(dead_code))]
     pub(crate) fn is_in(&self, account: AccountId) -> bool {
         let name_len = account.name.len();
         let mut text = [b'@'; PART_NAME_BYTES_MAX + 1 + NODE_NAME_BYTES_MAX];

@@ -19,7 +19,6 @@ pub(super) const NODE_BYTES: AllowedBytes = AllowedBytes::alphanumeric_and(b"-_.
 pub(super) const ACCOUNT_BYTES: AllowedBytes = AllowedBytes::alphanumeric_and(b"-_.:");
 
 /// The bytes in a part of `NAME@NODE`.
-#[cfg(feature = "client")]
 pub(super) const FRAGMENT_BYTES: AllowedBytes = AllowedBytes::alphanumeric_and(b"-_.:@");
 
 /// A table that is true for each byte that a name may contain.

@@ -93,7 +93,6 @@ impl Unit {
 
     /// Like [`Unit::read`], for an amount in a command. Rejects `€12.500`, because both readings are valid, and writers
     /// of this currency use both decimal marks.
-    #[cfg(feature = "cli")]
     pub(crate) fn read_typed(self, text: &str) -> Result<Amount, SumError> {
         let amount = self.read(text)?;
         let is_mark_unknown = DecimalMark::current().or(usual_mark(self.name())).is_none();
@@ -172,7 +171,6 @@ impl Unit {
     }
 
     /// Returns a sentence for the user if a doubtful text was read as thousands, which gave `amount`.
-    #[cfg(feature = "cli")]
     pub(crate) fn thousands_warning(self, text: &str, amount: Amount) -> Option<String> {
         let written = DecimalMark::doubtful_in(text)?;
         (self.read_counting(text, Some(written.other()), true) == Ok(amount))
@@ -180,7 +178,6 @@ impl Unit {
     }
 
     /// Returns a sentence for the operator if a setting may be read as thousands. Its unit may not be known yet.
-    #[cfg(feature = "cli")]
     pub(crate) fn setting_warning(text: &str) -> Option<String> {
         let is_plain_number = text.parse::<f64>().is_ok();
         (DecimalMark::doubtful_in(text).is_some() && !is_plain_number).then(|| {
@@ -201,7 +198,6 @@ impl Unit {
     }
 
     /// Returns true if a doubtful amount names its currency, whose writers use this mark only for thousands: `$1,250`.
-    #[cfg(feature = "cli")]
     pub(crate) fn names_usual_thousands(self, text: &str, written: DecimalMark) -> bool {
         let is_named = self.without_name(normalize(text).trim()).is_some_and(|(_, is_named)| is_named);
         is_named && usual_mark(self.name()) == Some(written.other())

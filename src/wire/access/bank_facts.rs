@@ -34,7 +34,6 @@ impl BankFacts {
     }
 
     /// Returns the format level of the chain that the ledger has applied.
-    #[cfg(feature = "node")]
     pub(crate) fn level(&self) -> u8 {
         self.level.load(Ordering::Relaxed)
     }

@@ -190,7 +190,6 @@ impl Identity {
 
     /// Returns this identity with another certificate. `None` unless a trusted authority has signed that for the same key
     /// and party, and it lasts at least as long.
-    #[cfg(feature = "cli")]
     pub(crate) fn with_certificate(&self, certificate: &CertificateDer<'static>) -> Option<Self> {
         let own = self.own()?;
         let intermediates = own.chain[1..].to_vec();
@@ -203,7 +202,6 @@ impl Identity {
     }
 
     /// Returns true if a trusted authority has signed this certificate, and it lasts longer than the own one.
-    #[cfg(feature = "cli")]
     pub(crate) fn ends_before(&self, certificate: &CertificateDer<'static>) -> bool {
         let ends_later = |own: &OwnCertificate| {
             tls::dates(certificate, &own.chain[1..], &self.authorities).is_ok_and(|dates| dates[1] > own.dates[1])
@@ -217,7 +215,6 @@ impl Identity {
     }
 
     /// Returns true if the certificate is valid for a server of this name or address.
-    #[cfg(feature = "http")]
     pub(crate) fn is_at(&self, host: &str) -> bool {
         let own = self.own().and_then(|own| webpki::EndEntityCert::try_from(&own.chain[0]).ok());
         let name = rustls::pki_types::ServerName::try_from(host).ok();

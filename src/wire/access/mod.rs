@@ -10,30 +10,22 @@
 // (`Rights`) grants rights to clients. Blocks do not depend on these files, so that nodes with different files still
 // have the same chain.
 
-#[cfg(feature = "node")]
 pub(crate) mod advice;
-#[cfg(feature = "node")]
 mod bank_facts;
 #[doc(hidden)]
 pub mod identity;
 pub(crate) mod party;
 pub(crate) mod pem;
-#[cfg(feature = "node")]
 #[doc(hidden)]
 pub mod rights;
-#[cfg(feature = "node")]
 pub(crate) mod served;
-#[cfg(feature = "node")]
 pub(crate) mod settings;
 pub(crate) mod tls;
 
-#[cfg(feature = "node")]
 pub(crate) use bank_facts::BankFacts;
 pub use identity::{Identity, IdentityError};
 pub(crate) use party::Party;
-#[cfg(feature = "node")]
 #[doc(hidden)]
 pub use rights::Rights;
-#[cfg(feature = "node")]
 #[doc(hidden)]
 pub use served::{Access, Credentials};

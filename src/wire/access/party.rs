@@ -32,7 +32,6 @@ pub(super) fn is_limited(certificate: &CertificateDer<'_>) -> bool {
 
 impl Party {
     /// Returns the URI in the certificate of this party.
-    #[cfg(feature = "cli")]
     pub(crate) fn uri(self, is_limited: bool) -> String {
         match self {
             Self::Node(name) if is_limited => format!("{LIMITED_SITE}{name}"),

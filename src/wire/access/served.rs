@@ -10,9 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-#[cfg(feature = "http")]
 use rustls::server::{ClientHello, ResolvesServerCert};
-#[cfg(feature = "http")]
 use rustls::sign::CertifiedKey;
 use rustls::{ClientConfig, ServerConfig};
 use tokio::net::TcpStream;
@@ -300,7 +298,6 @@ impl Access {
     }
 
     /// The TLS settings of the HTTP server. Clients need no certificate, and the node presents its current one.
-    #[cfg(feature = "http")]
     pub(crate) fn for_browsers(&self) -> io::Result<ServerConfig> {
         tls::showing(Arc::new(self.clone())).map_err(io::Error::other)
     }
@@ -364,7 +361,6 @@ impl Access {
     }
 }
 
-#[cfg(feature = "http")]
 impl ResolvesServerCert for Access {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         // The settings of the client port have the same key, which is already parsed there.

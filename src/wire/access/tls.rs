@@ -5,13 +5,11 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-#[cfg(feature = "node")]
 use rustls::ServerConfig;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::client::{Resumption, verify_server_cert_signed_by_trust_anchor};
 use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-#[cfg(feature = "node")]
 use rustls::server::NoServerSessionStorage;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
@@ -40,7 +38,6 @@ pub(crate) fn crypto_provider() -> CryptoProvider {
 
 /// The party at the other end of a connection, as its certificate names it.
 #[derive(Clone, Debug)]
-#[cfg_attr(not(feature = "node"), allow(dead_code))]
 pub(crate) struct Shown {
     pub(crate) party: Party,
     pub(crate) is_limited: bool,
@@ -67,7 +64,6 @@ impl Shown {
     }
 
     /// Returns the last second in which the certificate is valid. `None` if none of these authorities has signed it.
-    #[cfg(feature = "node")]
     pub(super) fn ends_s(&self, authorities: &RootCertStore) -> Option<u64> {
         dates(&self.chain[0], &self.chain[1..], authorities).ok().map(|[_, ends]| ends)
     }
@@ -101,7 +97,6 @@ pub(crate) fn dialling(identity: &Identity) -> Result<ClientConfig, String> {
 
 /// Returns the TLS settings for connections that a node accepts. Peers must show a certificate. Clients may send a
 /// token instead.
-#[cfg(feature = "node")]
 pub(super) fn accepting(identity: &Identity, requires_certificate: bool) -> Result<ServerConfig, String> {
     let own = identity.own().ok_or("it has no key, but a node needs one")?;
     let trust = Arc::new(Verifier { requires_certificate, ..Verifier::new(identity.authorities())? });
@@ -118,7 +113,6 @@ pub(super) fn accepting(identity: &Identity, requires_certificate: bool) -> Resu
 }
 
 /// Returns the TLS settings of a server that asks clients for no certificate.
-#[cfg(feature = "http")]
 pub(super) fn showing(certificates: Arc<dyn rustls::server::ResolvesServerCert>) -> Result<ServerConfig, String> {
     let config = ServerConfig::builder_with_provider(crypto_provider().into()).with_protocol_versions(&[&TLS13]);
     let config = config.map_err(|error| error.to_string())?;

@@ -20,7 +20,6 @@ pub(crate) struct AccountsBuilder<V> {
 
 impl<V> AccountsBuilder<V> {
     /// Returns the number of accounts that were added.
-    #[cfg(feature = "cli")]
     pub(crate) fn len(&self) -> usize {
         self.rows.len()
     }

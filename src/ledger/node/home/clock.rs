@@ -134,7 +134,6 @@ impl Clock {
         self.newest = if self.is_guess() { u128::MAX.into() } else { newest_at(self.wall_ms) };
     }
 
-    #[cfg(feature = "cli")]
     pub(super) fn share(&mut self) {
         self.is_shared = true;
     }

@@ -38,7 +38,6 @@ impl OutcomeJson {
     }
 
     /// Like [`Self::add_request`].
-    #[cfg(feature = "cli")]
     pub(crate) fn answering(mut self, request: (&Action, Option<&Details>), payer: Option<AccountId>) -> Self {
         self.add_request(request, payer);
         self
@@ -51,7 +50,6 @@ impl OutcomeJson {
 
     /// Removes the facts of a request that do not describe its whole leg: the first account of a list, and an
     /// amount that is no price.
-    #[cfg(feature = "cli")]
     pub(crate) fn keep_to_leg(&mut self, leg: &crate::client::CheckedLeg) {
         if !leg.others.is_empty() {
             let listed_side = if leg.is_refund() { &mut self.to } else { &mut self.from };
@@ -65,7 +63,6 @@ impl OutcomeJson {
     }
 
     /// Like [`Self::keep_to_leg`].
-    #[cfg(feature = "cli")]
     pub(crate) fn of_leg(mut self, leg: &crate::client::CheckedLeg) -> Self {
         self.keep_to_leg(leg);
         self

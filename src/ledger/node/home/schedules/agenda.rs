@@ -518,7 +518,6 @@ impl Agenda {
 }
 
 /// The test clock of a demo.
-#[cfg(feature = "cli")]
 impl Agenda {
     pub(in crate::ledger::node::home) fn hurry(&mut self, now: Deadline) {
         self.next_turn_ms = now.0;

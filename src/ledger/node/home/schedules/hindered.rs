@@ -121,7 +121,6 @@ impl Hindered {
 }
 
 /// The test clock of a demo.
-#[cfg(feature = "cli")]
 impl Hindered {
     pub(super) fn contains(&self, chore: Chore) -> bool {
         match chore {

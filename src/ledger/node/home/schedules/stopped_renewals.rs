@@ -78,7 +78,6 @@ impl StoppedRenewals {
         true
     }
 
-    #[cfg(feature = "cli")]
     pub(super) fn end_pause(&mut self) {
         self.next_attempt_ms = 0;
     }
