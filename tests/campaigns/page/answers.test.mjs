@@ -9,6 +9,9 @@ import { fill, freeze, press, storedOrders, until } from './clerk.mjs';
 
 after(close);
 
+/** The card that the demo opens with. */
+const CARD = 'card:ann@A';
+
 const TABLE = JSON.parse(readFileSync(new URL('answers.json', import.meta.url)));
 const TRANSFERS = '**/v1/transfers?*';
 
@@ -19,7 +22,7 @@ const afterPaying = (respond) => (route) => route.fetch().then(() => respond(rou
 test('answers to orders', async (test) => {
     const { at } = await demo(test);
     const page = await open(test, `${at}/#/counter`);
-    const funds = async () => (await get(at, '/v1/accounts/A')).spendable;
+    const funds = async (account = CARD) => (await get(at, `/v1/accounts/${account}`)).spendable;
 
     /** Gives the next attempts these answers, and later ones those of the node. Returns the ids that are sent. */
     const script = async (...responses) => {
@@ -32,7 +35,7 @@ test('answers to orders', async (test) => {
         return ids;
     };
     const sell = async (kind, text) => {
-        await fill(page.locator('.panel'), { 'Card': 'A@A', 'Amount': '1', 'Paid to': 'B@B' });
+        await fill(page.locator('.panel'), { 'Card': CARD, 'Amount': '1', 'Paid to': 'B@B' });
         await press(page, /^Charge \d/);
         await says(page.locator(`.said.${kind}:not(.past)`), text);
     };
@@ -95,14 +98,14 @@ test('answers to orders', async (test) => {
     });
 
     await test.test('the Pay form does not deny a payment whose answer was lost', async () => {
-        const before = await funds();
+        const before = await funds('A');
         await page.goto(`${at}/#/watch`);
         await script(afterPaying(answer('a broken connection')), answer('a node that is not ready'), answer('an invalid request'));
         await press(page, 'Pay');
         await says(page.locator('.try .unknown'), 'may have been made');
         await press(page, 'Check again');
         await page.getByText('It is paid.').waitFor();
-        assert.equal(await funds(), before - 10);
+        assert.equal(await funds('A'), before - 10);
     });
 
     await test.test('a freeze whose answer was lost stays unknown after a rejection', async () => {

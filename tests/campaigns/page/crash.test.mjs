@@ -15,7 +15,7 @@ test('an order that was paid just before the browser was killed is shown again',
     const { processInfo } = await session.send('SystemInfo.getProcessInfo');
 
     const paid = new Promise((resolve) => { page.route('**/v1/transfers?*', (route) => resolve(route.fetch())); });
-    await fill(page.locator('.panel'), { 'Card': 'A@A', 'Amount': '7', 'Paid to': 'B@B' });
+    await fill(page.locator('.panel'), { 'Card': 'card:ann@A', 'Amount': '7', 'Paid to': 'B@B' });
     await press(page, /^Charge \d/);
     assert.ok((await paid).ok());
 
