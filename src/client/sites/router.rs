@@ -24,9 +24,12 @@ use tracing::debug;
 use super::deciding::{SiteRequest, SiteRequestKind, has_mark};
 use super::survey::{Ability, Survey};
 use crate::client::paying::forgotten::{Absence, Fate, has_expired};
-use crate::client::{ClientError, Hold, Outcome, Receipt, Refusal, Unknown, Why};
+use crate::client::{ClientError, Hold, NodeError, Outcome, Receipt, Refusal, Unknown, Why};
 use crate::types::{AccountId, NodeId, TransferId};
 use crate::wire::client::{FailureCode, Known};
+
+/// Shortest time in which a site can be asked for a reference.
+const INQUIRY_MIN: Duration = Duration::from_millis(100);
 
 /// The questions that a [`Router`] asks if its survey is not enough.
 pub(in crate::client) trait Sites {
@@ -262,12 +265,28 @@ impl<S: Sites> Router<'_, S> {
 
     /// Returns the parts whose sites come before that of `chosen`, and are passed over only because they cannot write.
     /// Each of them keeps a routed payment, unless it says that it has no earlier attempt.
-    pub(super) fn unwritable_before(&self, request: SiteRequest, chosen: AccountId) -> Vec<AccountId> {
+    ///
+    /// # Errors
+    /// There is no time to ask the sites, so any of them may have paid, and none may get the payment.
+    pub(super) fn unwritable_before(
+        &self,
+        request: SiteRequest,
+        chosen: AccountId,
+    ) -> Result<Vec<AccountId>, ClientError> {
         if request.kind != SiteRequestKind::Order || self.site_with_id(request).is_some() {
-            return Vec::new();
+            return Ok(Vec::new());
         }
         let in_turn = std::iter::once(request.account()).chain(self.survey.parts_elsewhere(request.account()));
-        in_turn.take_while(|part| *part != chosen).filter(|part| self.survey.cannot_write(*part)).collect()
+        let parts: Vec<_> =
+            in_turn.take_while(|part| *part != chosen).filter(|part| self.survey.cannot_write(*part)).collect();
+
+        if let Some(first) = parts.first()
+            && self.patience < INQUIRY_MIN
+        {
+            let why = "it cannot write to its store, and there was no time to look for earlier attempts. Try again.";
+            return Err(ClientError::NotReady(NodeError::undecided(first.home(), FailureCode::Store, why)));
+        }
+        Ok(parts)
     }
 
     /// Returns the part at the first site by name that can decide in place of the account's home.

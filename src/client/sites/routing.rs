@@ -134,10 +134,15 @@ impl Client {
             route => return route,
         };
 
-        for earlier in router.unwritable_before(request, part) {
+        let unwritable = match router.unwritable_before(request, part) {
+            Ok(parts) => parts,
+            Err(error) => return Route::Ended(Box::new(Err(error))),
+        };
+        for earlier in unwritable {
             if !self.denies_attempts(earlier, leg, router.patience).await {
-                part = earlier;
-                break;
+                // That site may have denied an earlier attempt, which a stand-in has then paid.
+                let paid_at = self.part_with_reference(leg, request.account(), router.survey, router.patience).await;
+                return Route::To(paid_at.unwrap_or(earlier));
             }
         }
 

@@ -36,9 +36,6 @@ impl Client {
     /// Returns true if the site of `part` says that neither an entry nor a waiting order has the reference or the call
     /// key of `leg`. Silence and all other answers leave that open.
     pub(super) async fn denies_attempts(&self, part: AccountId, leg: &CheckedLeg, patience: Duration) -> bool {
-        if patience.is_zero() {
-            return false;
-        }
         let until = Instant::now() + patience;
         let reference = Details { reference: leg.details.reference.clone(), ..Details::default() };
         let call_key = Details { order_key: leg.details.order_key, ..Details::default() };

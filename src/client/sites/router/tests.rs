@@ -267,6 +267,8 @@ fn s10_each_site_that_is_passed_over_because_it_cannot_write_is_asked_for_earlie
         let route = router.route(request).now_or_never().unwrap();
         assert!(matches!(route, Route::To(to) if to == part(chosen)), "{conditions:?}, {known:?}");
         let asked: Vec<_> = asked.iter().copied().map(part).collect();
-        assert_eq!(router.unwritable_before(request, part(chosen)), asked, "{conditions:?}, {known:?}");
+        let hurried = Router::new(&before, &survey, Duration::ZERO).unwritable_before(request, part(chosen));
+        assert_eq!(hurried.is_ok(), asked.is_empty(), "nothing is sent without the answers: {conditions:?}");
+        assert_eq!(router.unwritable_before(request, part(chosen)), Ok(asked), "{conditions:?}, {known:?}");
     }
 }
