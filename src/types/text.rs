@@ -96,6 +96,13 @@ pub(crate) fn deserialize_option<'de, D: Deserializer<'de>>(deserializer: D) -> 
 /// The longest accepted address of a node, in bytes: a host name and a port.
 pub(crate) const ADDRESS_BYTES_MAX: usize = 280;
 
+/// The end of the address of a site that only dials out. It is no port, so no program looks the name before it up.
+pub(crate) const DIALS_OUT: &str = ":dials-out";
+
+pub(crate) fn is_dial_out(address: &str) -> bool {
+    address.ends_with(DIALS_OUT)
+}
+
 /// Returns true if the text can be an address. It is sent to clients and printed, so other characters are rejected.
 pub(crate) fn is_address(text: &str) -> bool {
     text.len() <= ADDRESS_BYTES_MAX && text.bytes().all(|byte| byte.is_ascii_graphic())

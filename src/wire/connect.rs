@@ -16,6 +16,8 @@ use tokio::time::{sleep, timeout};
 use super::simulated::SimulatedMachine;
 use super::socket::Socket;
 use crate::types::NodeId;
+use crate::types::text::DIALS_OUT;
+pub(crate) use crate::types::text::is_dial_out;
 
 /// Time limit for a lookup. Resolvers commonly turn to their second server after five seconds, and ask for each name
 /// twice.
@@ -28,16 +30,9 @@ const ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 const KEEPALIVE: TcpKeepalive =
     TcpKeepalive::new().with_time(Duration::from_secs(15)).with_interval(Duration::from_secs(3));
 
-/// The end of the address of a site that only dials out. It is no port, so no program looks the name before it up.
-const DIALS_OUT: &str = ":dials-out";
-
 /// Returns what a site that accepts no connections from other sites has in place of its addresses (D2).
 pub(crate) fn dial_out_address(site: NodeId) -> String {
     format!("{site}{DIALS_OUT}")
-}
-
-pub(crate) fn is_dial_out(address: &str) -> bool {
-    address.ends_with(DIALS_OUT)
 }
 
 /// Returns the addresses of `address`, which is `HOST:PORT`, in the order in which to try them.

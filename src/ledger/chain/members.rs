@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 
 use crate::ledger::ignored_in_eq::IgnoredInEq;
-use crate::types::text::is_address;
+use crate::types::text::{is_address, is_dial_out};
 use crate::types::{Hasher, Height, Incarnation, NodeId, Seq, TransferId};
 
 mod election;
@@ -311,12 +311,9 @@ impl Members {
 
     /// Returns true if a node has left the bank as a shop, whose server may have been stolen (T6).
     pub(crate) fn is_removed_shop(&self, node: NodeId) -> bool {
-        // Without a record, an invited shop is known by having joined without an address.
-        let looks_invited = || {
-            let has_only_dialled = |member: &Member| member.joined > Height(0) && member.address.is_none();
-            self.voters().is_some() && self.nodes.get(&node).is_some_and(has_only_dialled)
-        };
-        self.heirs.contains_key(&node) && self.was_shop.0.get(&node).copied().unwrap_or_else(looks_invited)
+        // Without a record, a shop is known by dialling out, as each invited one does.
+        let dials_out = || self.nodes.get(&node).and_then(|member| member.address.as_deref()).is_some_and(is_dial_out);
+        self.heirs.contains_key(&node) && self.was_shop.0.get(&node).copied().unwrap_or_else(dials_out)
     }
 
     fn is_shop(&self, node: NodeId) -> bool {
@@ -535,7 +532,9 @@ mod tests {
         };
         let mut members = Members::default();
         for (name, store) in [("early", 4), ("voter", 5), ("shop", 6)] {
-            members.record_addition(&Addition::new(node(name), Incarnation(store), BTreeMap::new()), Height(store));
+            let address = (name == "shop").then(|| "shop:dials-out".to_owned());
+            let addition = Addition::new(node(name), Incarnation(store), BTreeMap::new()).at(address);
+            members.record_addition(&addition, Height(store));
         }
         members = remove(&members, "early");
         members.voters = ["A", "B", "voter"].map(node).into();
@@ -546,7 +545,8 @@ mod tests {
         assert_eq!(names.map(|name| members.is_removed_shop(node(name))), [false, false, false, true, true]);
 
         members.was_shop.0.clear();
-        assert_eq!(["B", "shop"].map(|name| members.is_removed_shop(node(name))), [false, true], "an older checkpoint");
+        let by_older_checkpoint = names.map(|name| members.is_removed_shop(node(name)));
+        assert_eq!(by_older_checkpoint, [false, false, false, true, false]);
     }
 
     #[test]

@@ -133,9 +133,16 @@ impl Remove {
         let is_running = report.is_running(gone);
         let has_settled = report.last_heard(gone).is_some_and(|last| last.is_closed);
         let consent = Consent::new(self.yes, output);
+        // A thief can stop a server cleanly too, so only the operator can tell a theft.
+        let confirms = match report.is_shop(gone) && (is_running || has_settled) {
+            true => {
+                " Its card replacements will be confirmed. If its server may have been stolen, use --stolen instead."
+            }
+            false => "",
+        };
         match is_running {
-            true => consent.confirm(&format!("{gone} will leave permanently."), "Remove it?")?,
-            false => consent.confirm(&loss_warning(gone), "Is it permanently offline?")?,
+            true => consent.confirm(&format!("{gone} will leave permanently.{confirms}"), "Remove it?")?,
+            false => consent.confirm(&(loss_warning(gone) + confirms), "Is it permanently offline?")?,
         }
 
         let (FromNode { node, told }, departure) =

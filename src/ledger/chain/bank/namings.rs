@@ -64,7 +64,10 @@ impl Bank {
                     {
                         let old = self.whole_of(part);
                         let new = self.whole_of(successor);
-                        let time_ms = time_ms.unwrap_or_default();
+
+                        // A thief can backdate the entry, but not to before his site's entries in earlier blocks.
+                        let earliest_ms = self.newest_id_of(entry.origin).map(|id| id.unix_ms());
+                        let time_ms = time_ms.max(earliest_ms).unwrap_or_default();
                         self.namings.0.entry((new, old)).or_insert(Naming {
                             old,
                             new,

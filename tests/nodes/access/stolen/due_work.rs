@@ -81,6 +81,7 @@ async fn t6_an_orderly_removal_confirms_the_replacements_of_its_shop() {
     replace_at_the_shop(&office).await;
 
     office.nodes.remove("north").unwrap().terminate().await;
+    office.until("{ paxbank members remove north --heir A 2>&1 || true; } | grep 'will be confirmed.*--stolen'").await;
     office.ok("paxbank members remove north --heir A --yes --deadline 50s").await;
     office.ok("paxbank transfer B card-4@north 500 --wait settled").await;
     office.until(&has("card-5@north", 530)).await;

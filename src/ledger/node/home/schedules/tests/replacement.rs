@@ -160,6 +160,23 @@ fn c10_no_voter_overrules_a_date_that_the_offline_shop_did_not_know() {
 }
 
 #[test]
+fn c10_a_backdated_naming_revives_no_card() {
+    run(|sites| {
+        let end = End::At(NOON + 10_000);
+        set_ends(sites, End::At(LATER), end);
+        limit_c(sites);
+        let id_after_the_end = u128::from(NOON + 20_000) << 80;
+        assert_eq!(send(at(sites, "C", NOON), order(id_after_the_end, "other@C", None)), "approved");
+        settle(sites, &NODES);
+
+        assert_eq!(send(at(sites, "C", NOON), replace(3, "gift-1..A@C", NEW)), "approved");
+        settle(sites, &NODES);
+        work(sites, NOON + 30_000);
+        assert_eq!(end_at(sites, "A", NEW), end);
+    });
+}
+
+#[test]
 fn c10_a_checkpoint_keeps_the_namings() {
     run(|sites| {
         replace_at_limited_site(sites);
