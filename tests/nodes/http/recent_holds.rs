@@ -69,6 +69,11 @@ async fn q4_a_remembered_hold_ends_like_one_that_is_searched() {
                 let mut body = body.clone();
                 body[name] = json!(new_id());
                 let id = hold(&http, &body, headers).await;
+                // Another site finds a hold only once it has its block.
+                if hold_end.1.get("at").is_some() {
+                    bank.settled().await;
+                }
+
                 let first = end(&http, &id, hold_end, headers).await;
                 let again = end(&http, &id, hold_end, headers).await;
                 answers.push([first, again].each_ref().map(essence));
