@@ -177,7 +177,7 @@ impl Order {
     /// its id. Returns `None` if the client must ask them first (K6).
     pub(crate) async fn prepare_with_questions(&self, client: &Client, key: &str) -> Option<PreparedLeg<'_>> {
         let mut prepared = self.expand(client).await;
-        let questions = prepared.client.questions_to_carry(key, self.keys.is_empty(), prepared.leg.to_mut())?;
+        let questions = prepared.client.questions_to_carry(key, self.keys.is_empty(), &mut prepared.leg)?;
         prepared.key_questions = Some(questions.into());
         Some(prepared)
     }

@@ -3,6 +3,8 @@
 //! The body becomes a *leg*, which is the client's form of one payment or hold. The *key* of a request is its header
 //! `Idempotency-Key` (`key.rs`).
 
+use std::borrow::Cow;
+
 use serde::{Deserialize, Deserializer, de};
 use utoipa::ToSchema;
 
@@ -204,10 +206,10 @@ impl NewPayment {
         }
 
         // The reference of the body comes first.
-        let reference = self.reference.take().filter(|text| !text.trim().is_empty());
+        let reference = self.reference.take().filter(|text| !text.trim().is_empty()).map(Cow::from);
         let (id, reference) = match key {
-            Some(Key::Id(key)) => (Some(*key), reference.or_else(|| self.of.is_some().then(|| key.to_string()))),
-            Some(Key::Reference(key)) => (self.id, reference.or_else(|| Some(key.clone()))),
+            Some(Key::Id(key)) => (Some(*key), reference.or_else(|| self.of.is_some().then(|| key.to_string().into()))),
+            Some(Key::Reference(key)) => (self.id, reference.or_else(|| Some(Cow::from(key.as_str())))),
             None => (self.id, reference),
         };
         let texts = Details::new(&reference.unwrap_or_default(), &self.note.take().unwrap_or_default(), None);

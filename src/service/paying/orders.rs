@@ -6,6 +6,7 @@
 //! A *leg* is one payment, hold, charge, release or refund, and has a *request* for each of its payers (`parts`). A
 //! *slot* is the number of an open call on this connection. [`Reads`] has the client's rights.
 
+use std::iter::repeat_n;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -110,10 +111,10 @@ fn read_legs(legs: Vec<CallLeg>, wait: Wait, until: Deadline, tells_balance: boo
     let read_leg = |leg: CallLeg| {
         let is_record = leg.record && leg.has_form_of_record();
         let CallLeg { transfers, details, price, up_to, alone, payee_balance, accounts, sale, .. } = leg;
-        let mut parts = transfers.iter().map(|transfer| {
+        let mut parts = transfers.iter().zip(repeat_n(details, transfers.len())).map(|(transfer, details)| {
             let amount = if price == Price::All { Amount::new(u64::MAX) } else { transfer.3 };
             let request = Request { amount, ..transfer.request(wait) };
-            Described { request, until, details: details.clone(), past: Past::default() }
+            Described { request, until, details, past: Past::default() }
         });
         let payment = match parts.next() {
             Some(first) if transfers.len() <= PAYERS_MAX => first,

@@ -1,5 +1,6 @@
 //! The call key of a single payment or hold (K4), and the questions about it that a payment can carry (K6).
 
+use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -71,7 +72,7 @@ impl Client {
         &self,
         key: &str,
         is_id: bool,
-        leg: &mut OneLeg,
+        leg: &mut Cow<'_, OneLeg>,
     ) -> Option<KeyQuestions> {
         let site = self.only_deciding_site(leg).filter(|site| self.is_in_process_of(*site))?;
         let parts: BTreeSet<_> = leg.possible_parts().collect();
@@ -82,7 +83,7 @@ impl Client {
         if is_id {
             return Some(KeyQuestions { parts, keys: leg.uses_of_reference(key) });
         }
-        let KeyForms { beside_reference, as_reference: mut keys, .. } = leg.record_key(key)?;
+        let KeyForms { beside_reference, as_reference: mut keys, .. } = leg.to_mut().record_key(key)?;
         keys.push(beside_reference);
         Some(KeyQuestions { parts, keys })
     }
