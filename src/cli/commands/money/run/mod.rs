@@ -102,8 +102,8 @@ line is also held back if it needs money that an offline site has approved for a
 sent.
 
 Exit status: 0 every line is paid, 1 a line was refused or is a conflict, or --all has left money behind, 2 usage
-error or unconfirmed question, 3 no node reachable or other lines not sent, 4 the outcome of a line is unknown, and its
-site may still approve it.";
+error or unconfirmed question, 3 no node reachable, or other lines not sent or not checked, 4 the outcome of a line is
+unknown, and its site may still approve it.";
 
 /// Makes the payments in a file, in order.
 #[derive(Args)]

@@ -6,6 +6,7 @@
 use std::collections::BTreeSet;
 
 use futures_util::StreamExt as _;
+use futures_util::future::join_all;
 use futures_util::stream::iter;
 
 use super::conflicts::LOOKUPS_IN_FLIGHT;
@@ -16,7 +17,7 @@ use super::slice::{Homes, Slice};
 use super::stretches::site_of;
 use crate::client::{ClientError, PayerBalance, ReadLevel, Receipt};
 use crate::ledger::Price;
-use crate::types::{Amount, NodeId, sum};
+use crate::types::{AccountId, Amount, NodeId, sum};
 use crate::wire::client::FailureCode;
 
 impl Homes {
@@ -83,21 +84,25 @@ impl Homes {
         let add_balance = async |index: usize| {
             let End::Decided(receipt) = slice.result(index).clone() else { return };
             if receipt.was_paid_before() {
-                let balance = self.balance_of_payers(&slice.lines[index]).await;
-                slice.end(index, End::Decided(Box::new(Receipt { balance: Some(balance), ..*receipt })));
+                let reads = join_all(slice.lines[index].payers().map(|payer| self.available(payer))).await;
+                slice.end(index, End::Decided(Box::new(Receipt { balance: money_left(&reads), ..*receipt })));
             }
         };
         iter(lines.iter().copied()).for_each_concurrent(LOOKUPS_IN_FLIGHT, add_balance).await;
     }
 
-    async fn balance_of_payers(&self, line: &TransferLine) -> PayerBalance {
-        let mut left = PayerBalance::new(Amount::ZERO, false);
-        for payer in line.payers() {
-            match self.client.whole_balance(payer, ReadLevel::Local, self.within).await {
-                Ok(balance) => left.amount = sum([left.amount, balance.told.available()]),
-                Err(_) => left.is_incomplete = true,
-            }
-        }
-        left
+    async fn available(&self, payer: AccountId) -> Result<Amount, ClientError> {
+        Ok(self.client.whole_balance(payer, ReadLevel::Local, self.within).await?.told.available())
     }
+}
+
+/// Adds up the balances of a line's payers. The sum is incomplete if a retry may read more of them. Returns `None` if
+/// no money was found, but this client may not read all payers.
+pub(super) fn money_left(reads: &[Result<Amount, ClientError>]) -> Option<PayerBalance> {
+    let is_denied = |read: &Result<Amount, ClientError>| matches!(read, Err(ClientError::Failed(_)));
+    let amount = sum(reads.iter().flatten().copied());
+    let is_incomplete = reads.iter().any(|read| read.is_err() && !is_denied(read));
+
+    let is_hidden = amount == Amount::ZERO && !is_incomplete && reads.iter().any(is_denied);
+    (!is_hidden).then(|| PayerBalance::new(amount, is_incomplete))
 }

@@ -45,6 +45,8 @@ pub(super) struct Results {
     not_emptied: u64,
     /// Number of lines in `not_emptied` whose payers certainly have money left.
     paid_in_part: u64,
+    /// Number of other lines in `not_emptied`, whose payers' balances a retry may be able to read.
+    unread: u64,
     /// True if a line has no reference, so that a retry would pay it again.
     has_unreferenced: bool,
     /// The time of the last earlier payment of a row that has its reference from the name of the run.
@@ -72,6 +74,7 @@ impl Results {
             out_of_reach: 0,
             not_emptied: 0,
             paid_in_part: 0,
+            unread: 0,
             has_unreferenced: false,
             named_paid_ms: None,
         }
@@ -106,10 +109,14 @@ impl Results {
             self.flush();
             self.bar.suspend(|| remark(format_args!("{} still has {amount}", from.whole())));
         }
+
         let is_unread = receipt.balance.is_some_and(|left| left.is_incomplete);
+        // A client that may not read the payers only gets a warning, because no retry would tell it more.
+        let is_hidden = receipt.was_paid_before() && receipt.balance.is_none();
         let has_money_left = left.is_some() || !receipt.out_of_reach.is_empty();
-        self.not_emptied += u64::from(has_money_left || is_unread);
+        self.not_emptied += u64::from(has_money_left || is_unread || is_hidden);
         self.paid_in_part += u64::from(has_money_left);
+        self.unread += u64::from(is_unread && !has_money_left);
     }
 
     fn result_count(&self) -> u64 {
@@ -134,6 +141,10 @@ impl Results {
 
     /// Returns advice on the next run, unless every row is paid and some of them now.
     fn advice(&self) -> Option<String> {
+        if self.unread > 0 && !self.has_unreferenced {
+            return Some("The balances of some payers cannot be read now. Run the same command again.".to_owned());
+        }
+
         let total = self.result_count();
         if total > 0 && self.paid_before == total {
             return Some(match self.named_paid_ms {
@@ -167,7 +178,7 @@ impl Results {
         }
         self.not_sent += total.saturating_sub(self.result_count());
         let Self { approved, paid_before, refused, unknown, not_sent, blocked, .. } = self;
-        let status = exit_status(unknown, not_sent - blocked, refused + blocked + self.paid_in_part);
+        let status = exit_status(unknown, not_sent - blocked + self.unread, refused + blocked + self.paid_in_part);
 
         if let Some(advice) = self.advice() {
             remark(advice);
@@ -209,7 +220,7 @@ impl Results {
 }
 
 /// Returns the exit status of a run with these numbers of lines: 4 if an outcome is unknown, otherwise 3 if a retry may
-/// send a line, otherwise 1 if a line has failed, otherwise 0.
+/// send or check a line, otherwise 1 if a line has failed, otherwise 0.
 pub(super) fn exit_status(unknown: u64, to_retry: u64, failed: u64) -> u8 {
     match (unknown, to_retry, failed) {
         (0, 0, 0) => 0,
@@ -255,5 +266,42 @@ impl ResultSink for Results {
         if self.output == Output::Human && !self.buffer.is_empty() {
             self.bar.clone().suspend(|| self.flush_buffer());
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::pay_outs::money_left;
+    use super::*;
+    use crate::client::{ClientError, NodeError, Outcome};
+    use crate::ledger::Approval;
+    use crate::types::{AccountId, Seq};
+
+    /// Returns the exit status after a pay-out that was made before, and whether there is a warning.
+    fn verdict(reads: &[Result<Amount, ClientError>]) -> (u8, bool) {
+        let account = AccountId::new("band", "A".parse().unwrap()).unwrap();
+        let approval = Approval { origin: account.home(), seq: Seq(1), height: None };
+        let mut receipt = Receipt::new(Outcome::Approved(approval), Some(1.into()));
+        receipt.balance = money_left(reads);
+
+        let mut results = Results::new(Output::Human, ProgressBar::hidden(), None);
+        results.note_money_left(Transfer(2.into(), account, account, Amount::ZERO), &receipt);
+        let has_warning = results.not_emptied > 0;
+        (results.finish(0, 0.0).status, has_warning)
+    }
+
+    #[test]
+    fn a_repeated_pay_out_succeeds_only_if_its_payers_are_empty_or_may_not_be_read() {
+        let cause = || NodeError::Nobody { failed: Vec::new() }.into();
+        let late = || Err(ClientError::Late(cause()));
+        let denied = || Err(ClientError::Failed(cause()));
+        let has = |units| Ok(Amount::new(units));
+
+        assert_eq!(verdict(&[has(0), has(0)]), (0, false));
+        assert_eq!(verdict(&[has(0), denied()]), (0, true));
+        assert_eq!(verdict(&[has(0), late()]), (3, true));
+        assert_eq!(verdict(&[denied(), late()]), (3, true));
+        assert_eq!(verdict(&[has(48), denied()]), (1, true));
+        assert_eq!(verdict(&[has(48), late()]), (1, true));
     }
 }
