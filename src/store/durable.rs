@@ -39,16 +39,11 @@ pub(crate) fn create_private_file(path: &Path) -> io::Result<File> {
 
 /// Writes a file atomically and durably. An existing file keeps its permissions, and a new one gets `mode`.
 pub(crate) fn replace(path: &Path, bytes: &[u8], mode: u32) -> io::Result<()> {
-    replace_with(path, mode, |mut file| file.write_all(bytes)).map(drop)
-}
-
-/// Like [`replace`], with the content that `write` produces. Returns the file, which is open at its end.
-pub(crate) fn replace_with(path: &Path, mode: u32, write: impl FnOnce(&File) -> io::Result<()>) -> io::Result<File> {
-    let new = create_beside(path, mode)?;
-    write(new.as_file())?;
+    let mut new = create_beside(path, mode)?;
+    new.write_all(bytes)?;
     sync_all(new.as_file())?;
-    let file = new.persist(path)?;
-    sync_name(path).map(|()| file)
+    new.persist(path)?;
+    sync_name(path)
 }
 
 /// Like [`replace`], for a file that a power failure may damage.

@@ -15,7 +15,7 @@ use super::series::named_reference;
 use super::slice::{Homes, Slice};
 use super::stretches::site_of;
 use crate::client::{ClientError, NodeError, Outcome, Receipt, Referred};
-use crate::ledger::{Approval, PaymentPart, Price};
+use crate::ledger::{Approval, PaymentPart};
 use crate::types::number::DecimalMark;
 use crate::types::shell::paxbank;
 use crate::types::text::printable;
@@ -93,14 +93,14 @@ impl EarlierPayment {
     /// Returns true if refunds have brought the payment down to the corrected amount of its line.
     fn is_refunded_down_to(&self, line: &TransferLine) -> bool {
         let [paid] = &self.entries[..] else { return false };
-        let is_exact = line.balancing.as_ref().is_none_or(|leg| leg.is_simple() && !leg.may_pay_less());
         let has_accounts = (paid.from.whole(), paid.to) == (line.triplet.from.whole(), line.triplet.to);
         let is_refunded = self.refunded() > Amount::ZERO && !paid.has_hidden_payers;
-        is_exact && has_accounts && is_refunded && paid.amount.checked_sub(self.refunded()) == Some(line.triplet.amount)
+        let rest = paid.amount.checked_sub(self.refunded());
+        line.is_exact() && has_accounts && is_refunded && rest == Some(line.triplet.amount)
     }
 
     fn has_other_note(&self, line: &TransferLine) -> bool {
-        let has_other_total = is_refill(line) && self.noted_total().is_some_and(|total| total != line.triplet.amount);
+        let has_other_total = line.is_refill() && self.noted_total().is_some_and(|total| total != line.triplet.amount);
         has_other_total || has_identifying_note(line) && self.first().details.note != line.details.note
     }
 
@@ -146,14 +146,10 @@ impl EarlierPayment {
     }
 }
 
-fn is_refill(line: &TransferLine) -> bool {
-    line.balancing.as_ref().is_some_and(|leg| leg.price == Price::FillTo)
-}
-
 /// Returns true if the line has a note of its own, but no reference of its own. The note then tells it from a row that
 /// had its place in an earlier try.
 fn has_identifying_note(line: &TransferLine) -> bool {
-    let is_own = |note: &str| !(is_refill(line) && note.starts_with(TOTAL_NOTE));
+    let is_own = |note: &str| !(line.is_refill() && note.starts_with(TOTAL_NOTE));
     line.series.is_some() && line.details.note.as_deref().is_some_and(is_own)
 }
 
@@ -166,7 +162,7 @@ impl Homes {
         let mut unchecked = Vec::new();
         for &index in lines {
             let line = &slice.lines[index];
-            if (is_refill(line) || has_identifying_note(line)) && slice.result(index).earlier_id().is_some() {
+            if (line.is_refill() || has_identifying_note(line)) && slice.result(index).earlier_id().is_some() {
                 unchecked.push((index, slice.result(index).clone()));
                 slice.end(index, End::uncompared("the run was interrupted"));
             }
@@ -265,7 +261,7 @@ impl Homes {
     pub(super) async fn conflict_text(&self, line: &TransferLine, paid: &EarlierPayment) -> String {
         let Referred { id, from, to, .. } = paid.first();
         let reference = printable(line.details.reference.as_deref().unwrap_or_default());
-        if is_refill(line)
+        if line.is_refill()
             && let Some(total) = paid.noted_total()
         {
             return format!(

@@ -9,7 +9,7 @@ use super::lines::TransferLine;
 use super::slice::Homes;
 use super::stretches::site_of;
 use crate::client::{Outcome, ReadLevel};
-use crate::ledger::{Approval, PartBalance, Price};
+use crate::ledger::{Approval, PartBalance};
 use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
 
 /// Maximum number of payees that are kept. Beyond it, a site's last credit stands for its credits to any account.
@@ -83,7 +83,7 @@ impl UnsettledCredits {
 
         // Each read settles the logs of all sites that it reaches.
         let mut funds = Amount::ZERO;
-        for account in leg.payers().chain((leg.price == Price::FillTo).then_some(leg.to)) {
+        for account in leg.payers().chain(line.is_refill().then_some(leg.to)) {
             if credits.is_empty() {
                 return None;
             }

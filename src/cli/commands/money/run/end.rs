@@ -142,12 +142,10 @@ impl End {
             Ok(Outcome::Unknown(Unknown { why, .. })) => {
                 Self::Unknown(undecided(why.code(), why.to_string(), !waits_for_money(&why)))
             }
-            // The home knows the id with other content, and did nothing for this line.
-            Err(error @ ClientError::Conflict(_)) => Self::NotSent(undecided(error.code(), error.to_string(), false)),
-            Err(error) if error.has_code(FailureCode::BadCall) => {
-                Self::NotSent(undecided(error.code(), error.to_string(), false))
+            Err(error) => {
+                let has_answered = matches!(error, ClientError::Conflict(_)) || error.has_code(FailureCode::BadCall);
+                Self::NotSent(undecided(error.code(), error.to_string(), !has_answered))
             }
-            Err(error) => Self::NotSent(undecided(error.code(), error.to_string(), true)),
         }
     }
 

@@ -21,7 +21,7 @@ use crate::client::{CheckedLeg, Client, Transfer};
 use crate::input::table::{ColumnUses, RoundNumber, SkippedRows, TableOptions};
 use crate::input::triplets::{Reader, Triplet, TripletError, TripletFault};
 use crate::ledger::voters::NODES_EVER_MAX;
-use crate::ledger::{Details, DetailsError};
+use crate::ledger::{Details, DetailsError, Price};
 use crate::types::{AccountId, NodeId, TransferId, nodes_text};
 use crate::wire::client::Referred;
 
@@ -31,7 +31,7 @@ const IN_MEMORY_MAX: usize = 1 << 20;
 /// All lines of a file, which have the right form.
 pub(super) struct Checked {
     spool: BufWriter<SpooledTempFile>,
-    count: u64,
+    pub(super) count: u64,
     /// Counts the rows of each series.
     series: Repeats,
     /// First line that names each home, and its account. One home more than a bank can have is enough to find an
@@ -48,7 +48,7 @@ pub(super) struct Checked {
     /// The first payments whose references a spreadsheet may have rounded.
     doubtful: Vec<(RoundNumber, Triplet)>,
     pub(super) respelled: RespelledLines,
-    columns: ColumnUses,
+    pub(super) columns: ColumnUses,
     pub(super) skipped: SkippedRows,
     /// Sentences about doubtful readings, which the user must confirm.
     pub(super) doubts: Vec<String>,
@@ -80,6 +80,16 @@ pub(super) struct TransferLine {
 impl TransferLine {
     pub(super) fn has_reference(&self) -> bool {
         self.details.reference.is_some()
+    }
+
+    /// Returns true for a line of `--fill-to`.
+    pub(super) fn is_refill(&self) -> bool {
+        self.balancing.as_ref().is_some_and(|leg| leg.price == Price::FillTo)
+    }
+
+    /// Returns true if one account pays exactly the amount of the line.
+    pub(super) fn is_exact(&self) -> bool {
+        self.balancing.as_ref().is_none_or(|leg| leg.is_simple() && !leg.may_pay_less())
     }
 
     /// Returns the key of the line's series, if other rows may have to wait for the line.
@@ -218,14 +228,6 @@ impl Checked {
             _ => "; to leave it out of the chain, give its column another name, such as comment",
         };
         Err(CommandFailure::usage(format!("{shown}, line {number}: {why}{advice}")))
-    }
-
-    pub(super) fn columns(&self) -> &ColumnUses {
-        &self.columns
-    }
-
-    pub(super) fn count(&self) -> u64 {
-        self.count
     }
 
     /// Returns the first line that each retry would pay again, unless the user has chosen that.

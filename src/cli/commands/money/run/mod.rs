@@ -150,7 +150,11 @@ impl RunFile {
         let client = self.nodes.client_with(self.client_options())?;
         let within = self.deadline.deadline;
         let shown = shown(&self.file);
-        self.warn_or_stop(check_no_old_record(&self.file, &shown))?;
+        match check_no_old_record(&self.file, &shown) {
+            // A dry run should show the file in any case.
+            Err(failure) if self.dry_run => remark(failure.message),
+            checked => checked?,
+        }
 
         // The units of the bank determine how the amounts are read.
         client.units_for_parsing(within).await?;
@@ -167,10 +171,10 @@ impl RunFile {
         let (checked, search) = self.check(&client, input, options, &shown).await?;
         search.warn_of_missed_sites();
         let preview =
-            self.dry_run.then(|| Preview::new(output, self.flags.clone(), checked.columns(), &checked.skipped));
+            self.dry_run.then(|| Preview::new(output, self.flags.clone(), &checked.columns, &checked.skipped));
         let doubts = checked.doubts.clone();
         let unprotected = checked.first_unprotected();
-        let total = checked.count();
+        let total = checked.count;
         let mut lines = checked.into_lines(&shown)?;
         let group = if self.together { Some(together::all(&client, &mut lines, within).await?) } else { None };
 
@@ -216,15 +220,6 @@ impl RunFile {
             remark(format_args!("the rest of the lines cannot be read back from the temporary files: {error}"));
         }
         Ok(results.finish(total, began.elapsed().as_secs_f64()))
-    }
-
-    /// Turns a failure into a warning in a dry run, which should show the file in any case.
-    fn warn_or_stop(&self, checked: Result<(), CommandFailure>) -> Result<(), CommandFailure> {
-        match checked {
-            Err(failure) if self.dry_run => remark(failure.message),
-            checked => checked?,
-        }
-        Ok(())
     }
 
     fn consent(&self, output: Output) -> Consent {

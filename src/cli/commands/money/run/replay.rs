@@ -20,6 +20,7 @@ use self::missed::RepeatedSales;
 use self::report::{ReplayReport, RowEnd};
 use self::revived::RevivedCards;
 use super::RunFile;
+use super::earlier::serving_site;
 use crate::cli::{CommandFailure, Finished, Output, remark};
 use crate::client::{Client, HoldState};
 use crate::input::approvals::{self, ApprovalKind, LostApproval};
@@ -192,8 +193,7 @@ impl TableReplay<'_> {
     }
 
     async fn settle_at(&self, account: AccountId) -> bool {
-        let home = self.client.heirs().get(&account.home()).copied().unwrap_or(account.home());
-        self.client.settle(Some(home), self.within).await.is_ok()
+        self.client.settle(Some(serving_site(self.client, account.home())), self.within).await.is_ok()
     }
 
     /// Returns a row as it is sent first, or `None` for a hold whose time is over.

@@ -127,18 +127,17 @@ impl DraftStretch {
     fn add(&mut self, line: &TransferLine, is_connected: impl Fn(NodeId) -> bool) -> bool {
         // The first line of a site is sent alone, which shows whether the site is reachable.
         let Some(site) = deciding_site(line).filter(|site| is_connected(*site)) else { return false };
-        let is_exact = line.balancing.as_ref().is_none_or(|leg| leg.is_simple() && !leg.may_pay_less());
 
         for Triplet { from, amount, .. } in line.triplets() {
             let part = if from.home() == site { from } else { from.whole() };
             let payer = self.uses.entry(from.whole()).or_default();
             let earlier = payer.debits.unwrap_or(Debits { part, total: Some(Amount::ZERO) });
             // Without an earlier credit, the line could pay less.
-            if earlier.part != part || payer.is_credited && !is_exact {
+            if earlier.part != part || payer.is_credited && !line.is_exact() {
                 return false;
             }
 
-            let total = if is_exact { earlier.total.map(|total| sum([total, amount])) } else { None };
+            let total = if line.is_exact() { earlier.total.map(|total| sum([total, amount])) } else { None };
             payer.debits = Some(Debits { part, total });
         }
 

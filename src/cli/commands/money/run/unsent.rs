@@ -5,7 +5,6 @@ use std::hash::{BuildHasher as _, RandomState};
 
 use super::end::{End, HeldBackReason};
 use super::lines::TransferLine;
-use crate::ledger::Price;
 use crate::types::{AccountId, NodeId};
 
 /// Homes that are down, and the accounts of undecided lines. All parts of an account count as one.
@@ -68,8 +67,7 @@ impl Unsent {
 
 /// Returns the accounts whose balances decide a line: its payers, and a payee that is filled up.
 fn deciding_accounts(line: &TransferLine) -> impl Iterator<Item = AccountId> {
-    let fills_payee = line.balancing.as_ref().is_some_and(|leg| leg.price == Price::FillTo);
-    line.triplets().map(|triplet| triplet.from).chain(fills_payee.then_some(line.triplet.to))
+    line.triplets().map(|triplet| triplet.from).chain(line.is_refill().then_some(line.triplet.to))
 }
 
 /// A set of accounts in 8 MB, however many there are: a Bloom filter.
