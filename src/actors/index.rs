@@ -177,7 +177,7 @@ impl IndexActor {
             };
             actor.durable = actor.durable.max(view.head.height);
 
-            let added = actor.feed.as_ref().map(|feed| feed.added.clone()).unwrap_or_default();
+            let added = actor.feed.as_ref().map_or_default(|feed| feed.added.clone());
             let opened = thread.open((view.head.height, view.head.tip), added).into_actor(actor);
             ctx.spawn(opened.map(|reached, actor, ctx| match reached.unwrap_or_else(|_| Err(thread_ended())) {
                 Ok(height) => actor.on_opened(height, ctx),

@@ -125,7 +125,7 @@ fn list<'a>(heading: &str, commands: impl Iterator<Item = (&'a str, impl Display
 pub(super) fn summaries_first(command: Command) -> Command {
     const REST: &str = "{usage-heading} {usage}\n\n{before-help}{all-args}{after-help}";
     command.mut_subcommands(|subcommand| {
-        let advice = instead(subcommand.get_name()).map(|advice| format!("{advice}\n")).unwrap_or_default();
+        let advice = instead(subcommand.get_name()).map_or_default(|advice| format!("{advice}\n"));
         summaries_first(subcommand).help_template(format!("{{about-with-newline}}{advice}\n{REST}"))
     })
 }

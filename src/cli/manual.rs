@@ -78,8 +78,8 @@ impl Manual {
 
 /// Returns the page of a command. As in its help, the examples come before the flags.
 fn page(command: Command) -> Result<String, CommandFailure> {
-    let examples = command.get_before_long_help().map(ToString::to_string).unwrap_or_default();
-    let notes = command.get_after_long_help().map(ToString::to_string).unwrap_or_default();
+    let examples = command.get_before_long_help().map_or_default(ToString::to_string);
+    let notes = command.get_after_long_help().map_or_default(ToString::to_string);
     let has_arguments = command.get_arguments().next().is_some();
     let has_commands = command.has_subcommands();
     let man = Man::new(command).source(concat!("paxbank ", env!("CARGO_PKG_VERSION")));

@@ -68,7 +68,7 @@ fn time_limit_text(within: Duration) -> String {
 }
 
 fn last_error_suffix(last: &Option<Arc<NodeError>>) -> String {
-    last.as_ref().map(|error| format!(" Last error: {error}")).unwrap_or_default()
+    last.as_ref().map_or_default(|error| format!(" Last error: {error}"))
 }
 
 /// Names the node before its message, except for an unknown account, which the reader should see first.

@@ -198,6 +198,6 @@ impl History {
             _ => true,
         };
         let what = || format!("{} is refused as {}", violation::content_text(from, content), refusal.code());
-        if is_correct { Ok(()) } else { Err(Violation::of(Rule::TrueReason, identity, what())) }
+        is_correct.ok_or_else(|| Violation::of(Rule::TrueReason, identity, what()))
     }
 }

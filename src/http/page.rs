@@ -111,7 +111,7 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; c
 /// Adds the routes of the page that `site` serves. In a demo, visitors can also kill nodes and cut links.
 pub(super) fn routes(config: &mut ServiceConfig, site: NodeId, demo: Option<&DemoFront>) {
     // The name of a node has no character that means anything in HTML.
-    let ports = demo.map(|demo| format!(" data-demo='{}'", serde_json::json!(demo.ports))).unwrap_or_default();
+    let ports = demo.map_or_default(|demo| format!(" data-demo='{}'", serde_json::json!(demo.ports)));
     let body = format!("<body data-site=\"{site}\"{ports}>");
     for &(name, kind, text) in FILES {
         let plain = web::Bytes::from_static(text.as_bytes());

@@ -147,7 +147,7 @@ impl LostApproval {
         let Details { reference, note, refund_of, until_ms, from_hold, paid_to, .. } = &self.details;
         let texts = || to_read_back(reference.as_deref().unwrap_or_default(), note.as_deref().unwrap_or_default());
         let typed = |amount| Unit::of(self.from()).typed(amount);
-        let id = |id: Option<TransferId>| id.map(|id| id.to_string()).unwrap_or_default().into();
+        let id = |id: Option<TransferId>| id.map_or_default(|id| id.to_string()).into();
         let schedule = self.details.schedule.as_deref();
         let refill = schedule.and_then(Schedule::refill);
         let until_ms = match schedule {
@@ -156,7 +156,7 @@ impl LostApproval {
         };
 
         match field {
-            Field::Note if self.kind == ApprovalKind::Refill => refill.map(periods_text).unwrap_or_default().into(),
+            Field::Note if self.kind == ApprovalKind::Refill => refill.map_or_default(periods_text).into(),
             Field::Until if schedule == Some(&Schedule::End(End::Never)) => NEVER.into(),
             Field::From => self.accounts(|part| part.from),
             Field::To if self.kind.has_payee() => self.accounts(|part| part.to),
@@ -172,8 +172,8 @@ impl LostApproval {
             }
             Field::Group => self.group.as_deref().unwrap_or_default().into(),
             Field::Hold => id(*from_hold),
-            Field::Until => until_ms.map(time_text).unwrap_or_default().into(),
-            Field::PaidTo => paid_to.as_ref().map(ToString::to_string).unwrap_or_default().into(),
+            Field::Until => until_ms.map_or_default(time_text).into(),
+            Field::PaidTo => paid_to.as_ref().map_or_default(ToString::to_string).into(),
             Field::Time => time_text(self.time_ms).into(),
             Field::Metadata => self.metadata_cell().into(),
             Field::To | Field::Amount | Field::Parts => "".into(),
@@ -197,7 +197,7 @@ impl LostApproval {
 /// Returns the note of a refill's row, such as `month Europe/Berlin up-to next 2027-01-31T23:00:00Z`.
 fn periods_text(refill: &Refill) -> String {
     let up_to = if refill.up_to { " up-to" } else { "" };
-    let next = refill.wanted_next_ms.map(|ms| format!(" next {}", time_text(ms))).unwrap_or_default();
+    let next = refill.wanted_next_ms.map_or_default(|ms| format!(" next {}", time_text(ms)));
     format!("{} {}{up_to}{next}", refill.every.name(), refill.zone)
 }
 

@@ -55,14 +55,14 @@ impl Reporter {
         let figures = |page: &DebtsPage| FloatReport { balance: page.balance, limit: page.limit, owed: page.owed };
         let floats = match timeout(CHECK_INTERVAL, self.monitor.floats()).await {
             Ok(Some(pages)) => pages.iter().map(|page| (page.float, figures(page))).collect(),
-            _ => last.map(|last| last.floats.clone()).unwrap_or_default(),
+            _ => last.map_or_default(|last| last.floats.clone()),
         };
         let status = match timeout(CHECK_INTERVAL, self.monitor.whole_status()).await {
             Ok(Some(status)) => status,
             _ => self.monitor.status().await.ok()?,
         };
         let access = status.access.unwrap_or_default();
-        let due = status.levels.map(|levels| levels.due).unwrap_or_default();
+        let due = status.levels.map_or_default(|levels| levels.due);
         let report = SiteReport {
             trouble: access.trouble,
             free_bytes: self.room.as_ref().and_then(|room| *room.borrow()),

@@ -174,14 +174,14 @@ impl Server {
         let index_place = IndexPlace::choose(store.as_ref(), &node);
         let index = index_place.path.clone().map(|path| IndexActor::new(path, genesis.clone()));
         let index_health = index.as_ref().ok().map(IndexActor::health);
-        let filter = index.as_ref().map(IndexActor::filter).unwrap_or_default();
+        let filter = index.as_ref().map_or_default(IndexActor::filter);
         let index = index.map(IndexActor::start);
         let board = board
             .with_settings(Some(peers_at.clone()), peers.is_empty() && !node.no_new_bank)
             .with_missing_index(index_place.warning.clone());
         let absences =
             store.index_place().map(|index| Absences::in_file(index.with_extension("sites"), genesis.cluster()));
-        let backlogs = absences.as_ref().map(Absences::backlogs).unwrap_or_default();
+        let backlogs = absences.as_ref().map_or_default(Absences::backlogs);
         let time_file = store.index_place().ok().map(|index| index.with_extension("time"));
         let time_keeper = TimeKeeper::new(time_file, config.sets_process_time);
         let saved_time = time_keeper.saved.clone();

@@ -139,7 +139,7 @@ impl Journal {
                 Some(movements) => self.entries_of(movements),
                 None => {
                     self.stage = Stage::Closing(0);
-                    self.summary.as_mut().map(DaySummary::finish).unwrap_or_default()
+                    self.summary.as_mut().map_or_default(DaySummary::finish)
                 }
             },
             Stage::Closing(first) if first < self.balances.len() => {

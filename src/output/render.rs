@@ -343,7 +343,7 @@ pub(crate) fn refunded_text(outcome: &json::OutcomeJson) -> String {
 /// Returns the sum of a payment's refunds as the end of its line. Empty if there is none.
 pub(crate) fn refunds_text(refunded: Option<Amount>, unit: Unit) -> String {
     let refunded = refunded.filter(|refunded| *refunded > Amount::ZERO);
-    refunded.map(|refunded| format!("; {} of it came back", unit.show(refunded))).unwrap_or_default()
+    refunded.map_or_default(|refunded| format!("; {} of it came back", unit.show(refunded)))
 }
 
 /// Returns the amounts that the home has chosen or could not reach, as text that follows an outcome. Empty if there are

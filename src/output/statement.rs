@@ -60,14 +60,14 @@ impl StatementCsv {
         let label = debt.map(|mark| mark.name()).or(due.map(|mark| mark.name()));
         let note = label.map(|label| format!("[{label}]").into_boxed_str()).or(note);
         let [reference, note] = [reference, note].map(Option::unwrap_or_default);
-        let [id, refund_of] = [*id, refund_of].map(|id| id.map(|id| id.to_string()).unwrap_or_default());
+        let [id, refund_of] = [*id, refund_of].map(|id| id.map_or_default(|id| id.to_string()));
 
         let cells = [
-            time_ms.map(|time_ms| time_in(&self.zone, time_ms)).unwrap_or_default().into(),
+            time_ms.map_or_default(|time_ms| time_in(&self.zone, time_ms)).into(),
             dialect.sum(unit, credit.units().into()),
             dialect.sum(unit, debit.units().into()),
             dialect.sum(unit, balance.0),
-            other.map(AccountId::whole).map(|other| dialect.account(other)).unwrap_or_default(),
+            other.map(AccountId::whole).map_or_default(|other| dialect.account(other)),
             dialect.text(&id),
             if entry.is_unsettled { "unsettled".into() } else { height.to_string().into() },
             dialect.text(&reference),

@@ -265,6 +265,8 @@ fn send_commit(peer: NodeId, chosen: &Block, block: Option<Arc<Block>>) -> Learn
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::ledger::{Action, Change, LEVEL_NEWEST, Operation, Run};
     use crate::types::{Amount, Seq};
@@ -441,10 +443,10 @@ mod tests {
         let (mut learner, first) = (learner(), block(1, Hash::ZERO));
         let _ = learner.on_applied(&first);
         let other = Commit { height: Height(1), hash: Hash::ZERO, block: None };
-        assert!(matches!(
+        assert_matches!(
             learner.on_commit(node("B"), other)[..],
             [LearnerAction::Halt(HaltReason::OtherBlock { height: Height(1), .. })]
-        ));
+        );
     }
 
     #[test]

@@ -379,6 +379,8 @@ impl From<Hello> for Message {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::ledger::{Action, Operation, Run};
     use crate::types::Amount;
@@ -407,7 +409,7 @@ mod tests {
             assert_eq!((known.height(), &known), (stored.height(), &stored));
             let mut sent = Vec::new();
             codec::encode_into(&mut sent, &stored);
-            assert!(matches!(codec::decode(&sent), Ok(SentBlock::Known(block)) if block == known.block().unwrap()));
+            assert_matches!(codec::decode(&sent), Ok(SentBlock::Known(block)) if block == known.block().unwrap());
             assert_eq!(hashed(&known), hashed(&stored));
             stored
         });

@@ -1,5 +1,6 @@
 //! The behaviour on which the stores rely, on whichever system runs the tests.
 
+use std::assert_matches;
 use std::fs::{self, File, TryLockError};
 use std::io::{ErrorKind, Write as _};
 
@@ -35,7 +36,7 @@ fn a_locked_file_can_be_shortened_synced_and_read_but_not_locked_again() {
     sync_directory(directory.path()).unwrap();
 
     assert_eq!(fs::read(&path).unwrap(), b"one, two");
-    assert!(matches!(try_lock_advisory(&File::open(&path).unwrap()), Err(TryLockError::WouldBlock)));
+    assert_matches!(try_lock_advisory(&File::open(&path).unwrap()), Err(TryLockError::WouldBlock));
 }
 
 #[test]

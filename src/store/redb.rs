@@ -460,7 +460,7 @@ impl Store for RedbStore {
     }
 
     fn damaged_blocks(&self) -> DamagedBlocks {
-        self.blocks.as_ref().map(SettledBlocks::damaged).unwrap_or_default()
+        self.blocks.as_ref().map_or_default(SettledBlocks::damaged)
     }
 
     fn index_place(&self) -> Result<PathBuf, &'static str> {

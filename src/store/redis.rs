@@ -429,7 +429,7 @@ fn arguments(write: &Write) -> Vec<Vec<u8>> {
     let mut all = vec![encode_epoch(write.epoch), encode_optional(write.head_before.as_deref()), head];
     all.push(decimal(write.appends.len() as u64));
     for append in &write.appends {
-        let after = append.after.map(decimal).unwrap_or_default();
+        let after = append.after.map_or_default(decimal);
         all.extend([
             decimal(stream_key_index(append.stream) as u64 + 1),
             after,

@@ -127,6 +127,8 @@ impl<'de> Visitor<'de> for OneOrSeveral {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::types::entropy::Entropy;
 
@@ -136,7 +138,7 @@ mod tests {
         assert_eq!((read("A"), read("promo@A, ann@A"), read("A,B,C,D,E,F,G,H")), (Ok(1), Ok(2), Ok(8)));
         assert_eq!(read("A,B,C,D,E,F,G,H,I"), Err(ListError::Length));
         assert_eq!(read("ann@A,ann..A@B"), Err(ListError::Twice("ann@A".parse().unwrap())));
-        assert!(matches!(read("ann@A,"), Err(ListError::Name(_))));
+        assert_matches!(read("ann@A,"), Err(ListError::Name(_)));
     }
 
     #[test]

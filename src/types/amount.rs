@@ -144,6 +144,8 @@ pub(crate) fn sum(amounts: impl IntoIterator<Item = Amount>) -> Amount {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -157,11 +159,11 @@ mod tests {
     fn each_bad_amount_is_told_apart() {
         for text in ["-5", "−250", "–250", "- 250", "250-", "250 −", "(250)", "-1,000", "€ −250", "-250 EUR", "(4.50)"]
         {
-            assert!(matches!(text.parse::<Amount>(), Err(AmountError::Negative(_))), "{text:?}");
+            assert_matches!(text.parse::<Amount>(), Err(AmountError::Negative(_)), "{text:?}");
         }
-        assert!(matches!("18446744073709551616".parse::<Amount>(), Err(AmountError::TooLarge(_))));
+        assert_matches!("18446744073709551616".parse::<Amount>(), Err(AmountError::TooLarge(_)));
         for text in ["", "-", "+5", "1.5", "1e3", " 5", "five", "−", "R-5", "5-6", "()"] {
-            assert!(matches!(text.parse::<Amount>(), Err(AmountError::NotANumber(_))), "{text:?}");
+            assert_matches!(text.parse::<Amount>(), Err(AmountError::NotANumber(_)), "{text:?}");
         }
         assert_eq!("0".parse(), Ok(Amount::ZERO));
     }

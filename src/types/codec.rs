@@ -64,6 +64,8 @@ pub fn decode<T: DeserializeOwned>(bytes: &[u8]) -> Result<T, DecodeError> {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -71,10 +73,10 @@ mod tests {
         let mut bytes = Vec::new();
         encode_into(&mut bytes, &("text", 7u32));
         assert_eq!(decode::<(String, u32)>(&bytes).unwrap(), ("text".to_owned(), 7));
-        assert!(matches!(decode::<(String, u32)>(&bytes[..bytes.len() - 1]), Err(DecodeError::Malformed(_))));
+        assert_matches!(decode::<(String, u32)>(&bytes[..bytes.len() - 1]), Err(DecodeError::Malformed(_)));
         for more in 0..=u8::MAX {
             let longer = [&bytes[..], &[more]].concat();
-            assert!(matches!(decode::<(String, u32)>(&longer), Err(DecodeError::LeftOver)), "{more}");
+            assert_matches!(decode::<(String, u32)>(&longer), Err(DecodeError::LeftOver), "{more}");
         }
     }
 

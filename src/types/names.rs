@@ -334,6 +334,8 @@ pub(crate) fn unresponsive_text<'a>(sites: impl IntoIterator<Item = &'a NodeId>)
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     #[test]
@@ -355,9 +357,9 @@ mod tests {
     fn an_invalid_name_is_refused_with_the_reason() {
         assert_eq!("".parse::<NodeId>(), Err(NameError::Empty));
         assert_eq!("a@".parse::<AccountId>(), Err(NameError::Empty));
-        assert!(matches!("a b".parse::<AccountId>(), Err(NameError::Character { character: ' ', .. })));
-        assert!(matches!("x@y@z".parse::<AccountId>(), Err(NameError::Character { character: '@', .. })));
-        assert!(matches!("a\u{0}".parse::<NodeId>(), Err(NameError::Character { .. })));
+        assert_matches!("a b".parse::<AccountId>(), Err(NameError::Character { character: ' ', .. }));
+        assert_matches!("x@y@z".parse::<AccountId>(), Err(NameError::Character { character: '@', .. }));
+        assert_matches!("a\u{0}".parse::<NodeId>(), Err(NameError::Character { .. }));
         let long = "seventeen-letters".parse::<NodeId>().unwrap_err().to_string();
         let expected = "the name that begins \"seventeen-le\"… is too long (17 bytes, 16 are allowed); write a shorter";
         assert!(long.starts_with(expected), "{long}");

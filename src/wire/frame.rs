@@ -165,6 +165,8 @@ pub async fn write_frame<T: Serialize>(to: &mut (impl AsyncWrite + Unpin), value
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
 
     const LIMITS: FrameLimits =
@@ -177,14 +179,14 @@ mod tests {
         let mut from = &bytes[..];
         assert_eq!(read_value::<String>(&mut from, &LIMITS).await.unwrap(), "one");
         assert_eq!(read_value::<String>(&mut from, &LIMITS).await.unwrap(), "two");
-        assert!(matches!(read_frame(&mut from, &LIMITS).await, Err(FrameError::Closed)));
+        assert_matches!(read_frame(&mut from, &LIMITS).await, Err(FrameError::Closed));
     }
 
     #[tokio::test]
     async fn a_frame_that_is_too_long_is_refused_by_its_length_alone() {
         let mut from = &[0xff, 0xff, 0xff, 0xff][..];
         let error = read_frame(&mut from, &LIMITS).await.unwrap_err();
-        assert!(matches!(error, FrameError::TooLong { bytes: 0xffff_ffff, max: 64 }), "{error}");
+        assert_matches!(error, FrameError::TooLong { bytes: 0xffff_ffff, max: 64 }, "{error}");
     }
 
     #[tokio::test]
@@ -192,7 +194,7 @@ mod tests {
         let bytes = frame_of(&"something");
         for cut in 1..bytes.len() {
             let error = read_frame(&mut &bytes[..cut], &LIMITS).await.unwrap_err();
-            assert!(matches!(error, FrameError::Io(_)), "{cut}: {error}");
+            assert_matches!(error, FrameError::Io(_), "{cut}: {error}");
         }
     }
 
@@ -214,7 +216,7 @@ mod tests {
         assert_eq!(codec::decode::<Vec<u32>>(&read).unwrap(), value);
         assert!(parts >= 40, "{parts}");
         let silent = read_frame_in_parts(&mut to, &limits, || ()).await.unwrap_err();
-        assert!(matches!(silent, FrameError::Slow(_)), "{silent}");
+        assert_matches!(silent, FrameError::Slow(_), "{silent}");
         drop(sender.await);
     }
 
@@ -222,7 +224,7 @@ mod tests {
     async fn neither_silence_nor_one_byte_a_second_holds_a_connection_for_long() {
         let (mut client, mut server) = tokio::io::duplex(64);
         let silent = read_frame(&mut server, &LIMITS).await.unwrap_err();
-        assert!(matches!(silent, FrameError::Idle(_)), "{silent}");
+        assert_matches!(silent, FrameError::Idle(_), "{silent}");
         let drip = tokio::spawn(async move {
             for byte in frame_of(&"0123456789") {
                 client.write_all(&[byte]).await.unwrap();
@@ -231,7 +233,7 @@ mod tests {
             client
         });
         let slow = read_frame(&mut server, &LIMITS).await.unwrap_err();
-        assert!(matches!(slow, FrameError::Slow(_)), "{slow}");
+        assert_matches!(slow, FrameError::Slow(_), "{slow}");
         drop(server);
         drip.abort();
     }

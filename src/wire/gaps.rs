@@ -56,7 +56,7 @@ impl Gaps {
         let Status { node, state, peers_up, behind, .. } = status;
         let unlinked = status.unlinked_sites();
         let waiting = status.waiting_sites();
-        let replaying = status.access.as_ref().map(|access| access.replaying.clone()).unwrap_or_default();
+        let replaying = status.access.as_ref().map_or_default(|access| access.replaying.clone());
         let is_cut_off = !unlinked.is_empty() && !status.are_a_majority(peers_up.iter().chain([node]));
         let is_behind = *behind > 0 || *state != State::Ready;
         let not_heard = unlinked.iter().chain(&waiting).chain(&replaying).copied().collect();

@@ -136,7 +136,7 @@ impl Status {
 
     /// Returns the limited sites whose entries wait for their limits. They are not heard, even with a link.
     pub(crate) fn waiting_sites(&self) -> BTreeSet<NodeId> {
-        self.access.as_ref().map(|access| access.waiting.clone()).unwrap_or_default()
+        self.access.as_ref().map_or_default(|access| access.waiting.clone())
     }
 
     /// Returns the sites whose guesses of the time affect a report of this period (D7).

@@ -1,5 +1,6 @@
 //! Tests of a balance whose sites answer from different chains (S12), or not at all (A7).
 
+use std::assert_matches;
 use std::time::Duration;
 
 use paxos_banking::ledger::{AccountState, PartBalance, WholeBalance};
@@ -17,7 +18,7 @@ type Chain = (u64, [u64; 3]);
 fn site(bank: &mut Bank, name: &'static str, chains: &[Chain]) -> Node {
     let mut chains = chains.to_vec();
     bank.start(name, move |call| {
-        assert!(matches!(call.ask, CallBody::WholeBalance { .. }), "{call:?}");
+        assert_matches!(call.ask, CallBody::WholeBalance { .. }, "{call:?}");
         let (height, amounts) = if chains.len() > 1 { chains.remove(0) } else { chains[0] };
         let part = |(account, amount): (&str, u64)| {
             let (account, amount): (AccountId, _) = (account.parse().unwrap(), Amount::new(amount));

@@ -1,5 +1,6 @@
 //! Tests of wrong clocks. They must not stop a payment, nor cause a second one.
 
+use std::assert_matches;
 use std::process::Output;
 use std::time::Duration;
 
@@ -122,7 +123,7 @@ async fn r10_the_library_reports_an_id_out_of_range_and_then_uses_the_clock_of_t
         assert!(matches!(error, ClientError::NotReady(_)) && !error.may_have_been_sent(), "{error}");
         assert!(error.to_string().contains("generate a new id"), "{error}");
         let outcome = client.transfer(request(&client, "A", "B", 5), LONG).await.unwrap();
-        assert!(matches!(outcome, Outcome::Approved(_)), "{outcome:?}");
+        assert_matches!(outcome, Outcome::Approved(_));
         if ahead > 0 {
             let Outcome::Unknown(unknown) = client.transfer(first, LONG).await.unwrap() else { panic!("sent twice") };
             assert_eq!(unknown.why, Why::Expired);
@@ -134,7 +135,7 @@ async fn r10_the_library_reports_an_id_out_of_range_and_then_uses_the_clock_of_t
     let client = client([&home.address]);
     client.status().await.unwrap();
     let request = Request { wait: Wait::Settled, ..request(&client, "A", "B", 5) };
-    assert!(matches!(client.transfer(request, LONG).await, Ok(Outcome::Approved(_))));
+    assert_matches!(client.transfer(request, LONG).await, Ok(Outcome::Approved(_)));
     assert_eq!((home.transfers().len(), request.amount), (1, Amount::new(5)));
 }
 

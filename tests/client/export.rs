@@ -1,6 +1,7 @@
 //! Tests of exported chains. A file is complete or does not exist, is verified whenever it is read, and can be compared
 //! with nodes.
 
+use std::assert_matches;
 use std::path::Path;
 use std::sync::Arc;
 
@@ -173,7 +174,7 @@ async fn an_export_overwrites_no_file_and_leaves_no_partial_one() {
     drop(a);
     std::fs::remove_file(&path).unwrap();
     let (status, value) = json_of(&["export", file, "--nodes", &b.address, "--deadline", "2s"]).await;
-    assert!(matches!(status, 3 | 5), "B fails, C forges: {value}");
+    assert_matches!(status, 3 | 5, "B fails, C forges: {value}");
     assert_eq!(files(directory.path()), Vec::<String>::new());
     drop(b);
     let (status, value) = json_of(&["export", file, "--nodes", &c.address, "--deadline", "2s"]).await;

@@ -1,5 +1,6 @@
 //! Tests of nodes with a wrong identity or impossible responses.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use paxos_banking::client::{ClientError, NodeError, Outcome};
@@ -29,7 +30,7 @@ async fn a_node_under_another_name_is_not_used_and_both_are_named() {
     let error = client.transfer(request(&client, "A", "B", 1), SHORT).await.unwrap_err();
     let expected = NodeError::WrongNode { address: a.address.clone(), expected: node("A"), found: node("C") };
     assert_eq!(error.node_error().as_deref(), Some(&expected));
-    assert!(matches!(error, ClientError::WrongPlace(_)));
+    assert_matches!(error, ClientError::WrongPlace(_));
     let text = error.to_string();
     assert!(text.contains("node A") && text.contains("node C"), "{text}");
 }
@@ -90,7 +91,7 @@ async fn a_home_that_moved_is_found_again_through_the_others() {
     let approve = |call: &Call| vec![all(call, &approved("A", 1, None))];
     let first = bank.start("A", approve);
     let client = client([&first.address]);
-    assert!(matches!(client.transfer(request(&client, "A", "B", 1), LONG).await, Ok(Outcome::Approved(_))));
+    assert_matches!(client.transfer(request(&client, "A", "B", 1), LONG).await, Ok(Outcome::Approved(_)));
     // A comes back at another address. B knows it, and the client has only heard of B.
     let second = moved.start_as("A", bank.welcome("A"), approve);
     let mut welcome = bank.welcome("B");
@@ -98,7 +99,7 @@ async fn a_home_that_moved_is_found_again_through_the_others() {
     let b = bank.start_as("B", welcome, |_| panic!("nothing is sent to it"));
     drop(first);
     let outcome = client.transfer(request(&client, "A", "B", 1), LONG).await;
-    assert!(matches!(outcome, Ok(Outcome::Approved(_))), "{outcome:?}");
+    assert_matches!(outcome, Ok(Outcome::Approved(_)));
     assert_eq!(second.transfers().len(), 1);
     assert!(!b.calls.lock().unwrap().is_empty());
 }
@@ -113,7 +114,7 @@ async fn is_dropped_and_retried(nonsense: impl Fn(&Call) -> Act + Send + 'static
     });
     let client = client([&home.address]);
     let outcome = client.transfer(request(&client, "A", "B", 1), LONG).await.unwrap();
-    assert!(matches!(outcome, Outcome::Approved(approval) if approval.seq == Seq(9)), "{outcome:?}");
+    assert_matches!(outcome, Outcome::Approved(approval) if approval.seq == Seq(9));
     assert_eq!((home.hellos(), home.transfers().len()), (2, 2), "one call on each of two connections");
 }
 
@@ -147,7 +148,7 @@ async fn an_answer_that_comes_too_late_harms_nobody() {
     });
     let client = hasty_client([&home.address]);
     let outcome = client.transfer(request(&client, "A", "B", 1), LONG).await.unwrap();
-    assert!(matches!(outcome, Outcome::Approved(_)), "{outcome:?}");
+    assert_matches!(outcome, Outcome::Approved(_));
     assert_eq!((home.hellos(), home.transfers().len()), (1, 2));
 }
 

@@ -2,6 +2,7 @@
 //!
 //! A site is a node that can spend a share of another node's account: `A..A@C` is the share of A at site C.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use paxos_banking::client::{ClientError, Order, OrderError, OrderResult, Outcome, Refusal};
@@ -103,7 +104,7 @@ async fn a_forgotten_id_is_approved_if_a_block_contains_it_and_expired_otherwise
         let (id, account) = (ID.parse().unwrap(), "A".parse().unwrap());
         let receipt = client.cancel_at(id, account, Duration::from_secs(2)).await.unwrap();
         match is_settled {
-            true => assert!(matches!(receipt.outcome, Outcome::Approved(Approval { seq: Seq(2), .. })), "{receipt:?}"),
+            true => assert_matches!(receipt.outcome, Outcome::Approved(Approval { seq: Seq(2), .. }), "{receipt:?}"),
             false => assert_eq!(receipt.code(), Some("expired"), "{receipt:?}"),
         }
     }
@@ -199,7 +200,7 @@ async fn an_approval_whose_amount_a_cancellation_does_not_find_has_an_unknown_re
     let id = ID.parse().unwrap();
     let receipt = client([&home.address]).cancel_at(id, "A".parse().unwrap(), LONG).await.unwrap();
     assert!(matches!(receipt.outcome, Outcome::Approved(_)) && receipt.amount.is_none(), "{receipt:?}");
-    assert!(matches!(receipt.result(), OrderResult::Unknown(unknown) if unknown.id == id), "{receipt:?}");
+    assert_matches!(receipt.result(), OrderResult::Unknown(unknown) if unknown.id == id, "{receipt:?}");
 }
 
 /// Sends a batch whose key was used for other payments. Its home finds that use only after it has failed so often.
@@ -226,10 +227,10 @@ async fn send_with_key(home: &Node, deadline: Duration) -> Result<ClientError, O
 #[tokio::test]
 async fn k4_a_key_does_not_count_as_unused_while_the_index_is_behind() {
     let found_later = send_with_used_key(2, LONG).await;
-    assert!(matches!(found_later, Ok(ClientError::Conflict(_))), "{found_later:?}");
+    assert_matches!(found_later, Ok(ClientError::Conflict(_)));
 
     let never_found = send_with_used_key(usize::MAX, Duration::from_secs(4)).await;
-    assert!(matches!(never_found, Err(OrderError::Client(ClientError::NotReady(_)))), "{never_found:?}");
+    assert_matches!(never_found, Err(OrderError::Client(ClientError::NotReady(_))));
 }
 
 #[tokio::test]
@@ -241,5 +242,5 @@ async fn k4_a_key_does_not_count_as_unused_while_only_the_index_is_silent() {
     });
 
     let result = send_with_key(&home, Duration::from_secs(6)).await;
-    assert!(matches!(result, Err(OrderError::Client(ClientError::NotReady(_)))), "{result:?}");
+    assert_matches!(result, Err(OrderError::Client(ClientError::NotReady(_))));
 }

@@ -1,5 +1,6 @@
 //! Tests of queries: which nodes are asked, and how their answers are combined.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
@@ -83,7 +84,7 @@ async fn a_settled_read_fails_over_to_other_nodes_and_never_goes_back_in_height(
     });
     assert!(carried, "each question carries the greatest height seen");
     let error = client.balance(account, ReadLevel::Local, SHORT).await.unwrap_err();
-    assert!(matches!(error, ClientError::NoNode(_)), "only the home knows: {error}");
+    assert_matches!(error, ClientError::NoNode(_), "only the home knows: {error}");
 }
 
 #[tokio::test]
@@ -146,7 +147,7 @@ async fn an_unknown_account_is_reported_at_once() {
     let client = client([&home.address]);
     let error = client.balance("x@A".parse().unwrap(), ReadLevel::Local, LONG).await.unwrap_err();
     assert_eq!(error.code(), "unknown_account");
-    assert!(matches!(error, ClientError::Failed(_)));
+    assert_matches!(error, ClientError::Failed(_));
 }
 
 #[tokio::test]
@@ -214,7 +215,7 @@ async fn a_settled_trace_beats_an_unsettled_one_and_who_was_not_heard_is_named()
     let client = client([&a.address]);
     let traced = client.find(client.new_id(), SHORT).await.unwrap();
     let [trace] = &traced.found[..] else { panic!("{traced:?}") };
-    assert!(matches!(trace.verdict, Verdict::Approved(approval) if approval.height == Some(Height(4))));
+    assert_matches!(trace.verdict, Verdict::Approved(approval) if approval.height == Some(Height(4)));
     assert_eq!(traced.heard, [node("A"), node("B")].into());
     assert_eq!(traced.not_heard.keys().collect::<Vec<_>>(), [&node("C")]);
 }
@@ -269,7 +270,7 @@ async fn the_status_of_all_nodes_comes_from_any_address_and_names_the_dead() {
     assert_eq!(report.nodes[&node("C")], None);
     assert_eq!(report.failed.keys().collect::<Vec<_>>(), [&bank.address("C")]);
     drop((a, b));
-    assert!(matches!(client.status().await, Err(ClientError::NoNode(_))));
+    assert_matches!(client.status().await, Err(ClientError::NoNode(_)));
 }
 
 #[tokio::test]

@@ -1,5 +1,6 @@
 //! Tests of payments and files with references, with a scripted home.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -140,6 +141,6 @@ async fn a_retry_whose_search_for_refunds_is_cut_short_is_unknown_and_not_paid()
 
     let retry = Order::pay(account("A"), account("sales@A"), Amount::new(5)).reference("w-1");
     let receipt = client([&home.address]).send(&retry.within(Duration::from_secs(3))).await.unwrap();
-    assert!(matches!(receipt.result(), OrderResult::Unknown(_)), "{receipt:?}");
+    assert_matches!(receipt.result(), OrderResult::Unknown(_), "{receipt:?}");
     assert!(home.calls.lock().unwrap().iter().any(|call| matches!(call, CallBody::Refer { .. })));
 }

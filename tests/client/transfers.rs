@@ -1,5 +1,6 @@
 //! Tests of transfers: retries with the same id, deadlines, the answers of a home, and batches.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use paxos_banking::client::{ClientError, Outcome, Refusal, Why};
@@ -80,7 +81,7 @@ async fn r10_a_home_that_is_never_ready_gives_an_error_that_nothing_was_decided(
         });
         let client = hasty_client([&home.address]);
         let outcome = client.transfer(request, Duration::from_millis(700)).await.unwrap();
-        assert!(matches!(outcome, Outcome::Unknown(_)), "{outcome:?}");
+        assert_matches!(outcome, Outcome::Unknown(_));
         assert!(home.transfers().len() > 2, "it was not ready again after that");
     }
 }
@@ -99,7 +100,7 @@ async fn r18_an_heir_that_does_not_know_yet_that_it_is_one_refuses_nothing() {
     });
     let client = client([&heir.address]);
     let outcome = client.transfer(request(&client, "C", "A", 20), LONG).await.unwrap();
-    assert!(matches!(outcome, Outcome::Approved(approval) if approval.seq == Seq(5)), "{outcome:?}");
+    assert_matches!(outcome, Outcome::Approved(approval) if approval.seq == Seq(5));
     assert_eq!(heir.transfers().len(), 3);
 }
 
@@ -114,7 +115,7 @@ async fn r17_a_node_that_lacks_blocks_does_not_hide_one_that_was_added() {
     let client = client([&a.address]);
     assert_eq!(client.nodes(LONG).await.unwrap().len(), 2);
     let outcome = client.transfer(request(&client, "C", "A", 20), LONG).await.unwrap();
-    assert!(matches!(outcome, Outcome::Approved(_)), "{outcome:?}");
+    assert_matches!(outcome, Outcome::Approved(_));
 }
 
 #[tokio::test]
@@ -122,7 +123,7 @@ async fn where_nobody_listens_nothing_was_sent_and_the_error_says_so() {
     let client = client([&free_address(), &free_address()]);
     let request = request(&client, "A", "B", 20);
     let error = client.transfer(request, Duration::from_millis(100)).await.unwrap_err();
-    assert!(matches!(error, ClientError::NoNode(_)), "{error}");
+    assert_matches!(error, ClientError::NoNode(_), "{error}");
     assert!(error.to_string().contains("cannot be reached"), "{error}");
 }
 
@@ -141,7 +142,7 @@ async fn once_a_try_may_have_arrived_the_outcome_is_unknown_and_no_error() {
         drop(home);
     };
     let (outcome, ()) = futures_util::future::join(client.transfer(request, Duration::from_secs(2)), dies).await;
-    assert!(matches!(&outcome, Ok(Outcome::Unknown(unknown)) if unknown.id == request.id), "{outcome:?}");
+    assert_matches!(&outcome, Ok(Outcome::Unknown(unknown)) if unknown.id == request.id);
 }
 
 #[tokio::test]
@@ -149,7 +150,7 @@ async fn settled_means_that_the_height_is_known_and_the_deadline_ends_the_wait()
     let mut bank = Bank::new().await;
     let mut count = 0;
     let a = bank.start("A", move |call| {
-        assert!(matches!(call.ask, CallBody::Transfers { wait: Wait::Settled, .. }));
+        assert_matches!(call.ask, CallBody::Transfers { wait: Wait::Settled, .. });
         count += 1;
         vec![all(call, &approved("A", 1, (count > 2).then_some(7)))]
     });
@@ -157,7 +158,7 @@ async fn settled_means_that_the_height_is_known_and_the_deadline_ends_the_wait()
     let client = client([&a.address, &b.address]);
     let settled = |from| paxos_banking::ledger::Request { wait: Wait::Settled, ..request(&client, from, "C", 20) };
     let outcome = client.transfer(settled("A"), LONG).await.unwrap();
-    assert!(matches!(outcome, Outcome::Approved(approval) if approval.height == Some(Height(7))), "{outcome:?}");
+    assert_matches!(outcome, Outcome::Approved(approval) if approval.height == Some(Height(7)));
     assert_eq!(client.seen(), Height(7));
     let outcome = client.transfer(settled("B"), Duration::from_secs(2)).await.unwrap();
     let Outcome::Approved(approval) = outcome else { panic!("approved, not yet settled, but {outcome:?}") };
@@ -188,7 +189,7 @@ async fn refused_expired_and_conflict_are_final() {
     assert_eq!(client.transfer(request, LONG).await.unwrap(), Outcome::Refused(refusal()));
     assert_eq!(client.seen(), Height(3));
     let outcome = client.transfer(request, LONG).await.unwrap();
-    assert!(matches!(&outcome, Outcome::Unknown(unknown) if unknown.why == Why::Expired), "{outcome:?}");
+    assert_matches!(&outcome, Outcome::Unknown(unknown) if unknown.why == Why::Expired);
     assert_eq!(client.transfer(request, LONG).await, Err(ClientError::Conflict(request.id)));
     assert_eq!(home.transfers().len(), 3);
 }

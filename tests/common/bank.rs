@@ -235,7 +235,7 @@ impl Bank {
             }
             tokio::task::yield_now().await;
         }
-        let log = self.nodes.get(name).map(NodeProcess::log).unwrap_or_default();
+        let log = self.nodes.get(name).map_or_default(NodeProcess::log);
         panic!("{name} is still {last:?}; its log:\n{log}");
     }
 

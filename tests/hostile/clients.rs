@@ -1,5 +1,6 @@
 //! Tests of the client port with hostile connections.
 
+use std::assert_matches;
 use std::io::Write as _;
 use std::net::TcpStream;
 
@@ -46,8 +47,9 @@ async fn silent_connections_neither_lock_out_new_clients_nor_evict_idle_ones() {
     let (memory, files) = (node.memory(), node.files());
     println!("silent strangers: {} came, {files} files, {memory} MiB", held.len());
     assert!(files <= FILES_MAX && memory <= QUIET_MEMORY_MAX, "{files} files, {memory} MiB");
-    assert!(
-        matches!(quiet.ask(CallBody::Status).await, ReplyBody::Status(_)),
+    assert_matches!(
+        quiet.ask(CallBody::Status).await,
+        ReplyBody::Status(_),
         "it keeps its place before those who say nothing"
     );
     let log = node.process.log();
@@ -165,5 +167,5 @@ async fn control_characters_in_a_name_are_escaped_in_the_reply_and_in_the_log() 
     assert_eq!(printable(error), error);
     let log = node.process.log();
     assert!(!log.contains("\\u001b") && !log.contains('\u{202e}') && !log.contains('\u{9b}'), "{log}");
-    assert!(matches!(rude.ask(CallBody::Status).await, ReplyBody::Status(_)));
+    assert_matches!(rude.ask(CallBody::Status).await, ReplyBody::Status(_));
 }

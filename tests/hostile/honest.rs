@@ -1,5 +1,6 @@
 //! Honest clients, which measure the effects of an attack.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -133,7 +134,7 @@ async fn pay(
         let deadline = if behaviour == Behaviour::Fresh { PATIENCE } else { DEADLINE };
         let outcome = send_request(&client, request, deadline).await.unwrap();
         durations.push(began.elapsed());
-        assert!(matches!(outcome, Outcome::Approved(_)), "{behaviour:?}: {outcome:?}");
+        assert_matches!(outcome, Outcome::Approved(_), "{behaviour:?}: {outcome:?}");
         count.0.fetch_add(1, Ordering::Relaxed);
         count.1.notify_waiters();
     }

@@ -5,6 +5,7 @@
 //!
 //! `TILLS_ROUNDS` sets the number of rounds (default 10).
 
+use std::assert_matches;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -46,14 +47,14 @@ async fn sell_everywhere(client: &Client, stock: AccountId, within: Duration) ->
 async fn round(network: &Network, client: &Client, number: usize) -> [u64; 3] {
     let stock = AccountId::new(&format!("stock{number}"), node("A")).unwrap();
     let opening = Order::open(stock).settled().within(PATIENCE);
-    assert!(matches!(client.send(&opening).await.unwrap().outcome, Outcome::Approved(_)));
+    assert_matches!(client.send(&opening).await.unwrap().outcome, Outcome::Approved(_));
     let filled = Order::pay(account("A"), stock, Amount::new(STOCK)).settled().within(PATIENCE);
-    assert!(matches!(client.send(&filled).await.unwrap().outcome, Outcome::Approved(_)));
+    assert_matches!(client.send(&filled).await.unwrap().outcome, Outcome::Approved(_));
     // Each site sells a unit first, so that it has a share of the stock.
     for site in NAMES {
         let from = stock.at(node(site)).unwrap();
         let payment = Order::pay(from, account(site), Amount::new(1)).within(PATIENCE);
-        assert!(matches!(client.send(&payment).await.unwrap().outcome, Outcome::Approved(_)));
+        assert_matches!(client.send(&payment).await.unwrap().outcome, Outcome::Approved(_));
     }
     let alone = NAMES[number % NAMES.len()];
     let others = NAMES.into_iter().filter(|name| *name != alone);

@@ -1,5 +1,6 @@
 //! Clients that make transfers continuously, and the check of the bank afterwards.
 
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -75,7 +76,7 @@ impl Load {
         let (from, to, amount) = (account(from), account(to), Amount::new(1));
         let request = Request { id: client.new_id(), from, to, amount, wait: Wait::Local };
         let outcome = send_request(&client, request, PATIENCE).await.unwrap();
-        assert!(matches!(outcome, Outcome::Approved(_)), "{outcome:?}");
+        assert_matches!(outcome, Outcome::Approved(_));
         self.shared.outcomes.lock().unwrap().push((request, outcome));
     }
 

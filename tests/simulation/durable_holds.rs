@@ -1,5 +1,6 @@
 //! The search for a hold reports only what is durable (R3), and waits for no other caller's write.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use paxos_banking::ledger::{Answer, Details, LEVEL_NEWEST};
@@ -46,7 +47,7 @@ async fn run(seed: u64) {
         bank.0.disks[&site].set_health(SLOW_DISK);
         let approved = bank.new_id();
         let answers = hold(home.clone(), approved).await;
-        assert!(matches!(answers.as_deref(), Some([Answer::Approved(_)])), "{answers:?}");
+        assert_matches!(answers.as_deref(), Some([Answer::Approved(_)]), "{answers:?}");
 
         let in_flight = bank.new_id();
         spawn_local(hold(home.clone(), in_flight));

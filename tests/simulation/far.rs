@@ -2,6 +2,7 @@
 //!
 //! All links are up, so a payment succeeds exactly if the account has the money, as in a bank without a network.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -123,7 +124,7 @@ async fn catch_up() {
         })
         .collect();
     for answer in paid {
-        assert!(matches!(answer.await, Ok(Answer::Approved(_))));
+        assert_matches!(answer.await, Ok(Answer::Approved(_)));
     }
     let height = node.bank().await.unwrap().height;
     let bytes: usize =

@@ -1,6 +1,7 @@
 //! A limited site replaces cards of any size. Their money counts once, follows in portions, and delays no sale (T3,
 //! T6).
 
+use std::assert_matches;
 use std::time::Duration;
 
 use paxos_banking::ledger::{
@@ -62,7 +63,7 @@ impl Desk {
 
     async fn approve(&self, site: NodeId, order: Order) {
         let answer = timeout(PATIENCE, self.bank.0.node(site).unwrap().ask(order)).await;
-        assert!(matches!(answer, Ok(Ok(Answer::Approved(_)))), "{site} has answered {answer:?}");
+        assert_matches!(answer, Ok(Ok(Answer::Approved(_))), "{site} has answered {answer:?}");
     }
 
     /// Cuts the lines of these shops, and restores all others.
@@ -174,7 +175,7 @@ fn t6_a_shop_that_has_restarted_and_is_cut_off_forwards_only_what_its_sales_have
         let (from, to, amount) = (desk.new, AccountId::of_node(north), Amount::new(40));
         let sale = Request { id: desk.bank.new_id(), from, to, amount, wait: Wait::Local };
         let answer = timeout(PATIENCE, desk.bank.0.node(north).unwrap().transfer(sale)).await;
-        assert!(matches!(answer, Ok(Ok(Answer::Approved(_)))), "{answer:?}");
+        assert_matches!(answer, Ok(Ok(Answer::Approved(_))));
         desk.cut(&[]).await;
         // ALLOWANCE rounds the use down to a percent.
         assert!(desk.followed().await <= DAILY.div_ceil(100));

@@ -1,6 +1,7 @@
 //! Measures payments in network round trips. All sites are equally far from each other, and only the network takes
 //! virtual time.
 
+use std::assert_matches;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -45,7 +46,7 @@ async fn pay(world: &World, home: NodeId, wait: Wait, amount: u64) -> f64 {
     };
     let began = Instant::now();
     let answer = world.node(home).unwrap().transfer(request).await.unwrap();
-    assert!(matches!(answer, Answer::Approved(_)), "{answer:?}");
+    assert_matches!(answer, Answer::Approved(_));
     world.record.borrow_mut().answered(number, answer);
     began.elapsed().as_secs_f64() / ROUND_TRIP.as_secs_f64()
 }

@@ -3,6 +3,7 @@
 //!
 //! A site is the location of a node. A payment is short if its site has too little of the customer's money.
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::f64::consts::TAU;
 use std::time::Duration;
@@ -90,7 +91,7 @@ impl Customer {
 
     async fn get_wage(&mut self, amount: u64) {
         let answer = self.transfer(0, AccountId::of_node(self.account.home()), self.account, amount).await;
-        assert!(matches!(answer, Answer::Approved(_)), "{answer:?}");
+        assert_matches!(answer, Answer::Approved(_));
         self.balance += amount;
     }
 
@@ -138,7 +139,7 @@ async fn customers(world: &World, count: u64) -> Vec<Customer> {
     let customers: Vec<_> = (0..count).map(customer).collect();
     let opening = |customer: &Customer| Opening { id: 1.into(), account: customer.account, wait: Wait::Settled };
     for answer in join_all(customers.iter().map(|customer| sites[0].open(opening(customer)))).await {
-        assert!(matches!(answer, Ok(Answer::Approved(_))), "{answer:?}");
+        assert_matches!(answer, Ok(Answer::Approved(_)));
     }
     customers
 }

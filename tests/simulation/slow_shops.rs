@@ -1,5 +1,6 @@
 //! Shops that sell over a connection with a long round trip, beside shops with fast connections (D10, D11).
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -172,7 +173,7 @@ async fn first_visits_beside_refusals(seed: u64) {
             sleep(Duration::from_millis(random.below(5_000))).await;
             let from = AccountId::of_node(south);
             let top_up = Request { id: bank.new_id(), from, to, amount: Amount::new(5), wait: Wait::Local };
-            assert!(matches!(bank.0.node(south).unwrap().transfer(top_up).await, Ok(Answer::Approved(_))));
+            assert_matches!(bank.0.node(south).unwrap().transfer(top_up).await, Ok(Answer::Approved(_)));
             assert!(sells(&bank, east, to, 15).await, "R9: {to} was refused on a log from before its top-up");
         }
     };

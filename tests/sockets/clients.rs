@@ -1,5 +1,6 @@
 //! Tests of the client port.
 
+use std::assert_matches;
 use std::collections::{BTreeMap, BTreeSet};
 
 use paxos_banking::client::Refusal;
@@ -121,7 +122,7 @@ async fn an_account_is_opened_once_and_known_to_all_once_it_is_settled() {
     );
     b.until(|status| status.height == Height(1)).await;
     let tag = b.send(transfers(Wait::Settled, 10_000, &[(4, "B", "new@A", 7)])).await;
-    assert!(matches!(b.outcomes(tag, 1).await[&0], Answer::Approved(_)));
+    assert_matches!(b.outcomes(tag, 1).await[&0], Answer::Approved(_));
     a.until(|status| status.height == Height(2)).await;
     let ReplyBody::Balance(at_a) = a.ask(balance("new@A", ReadLevel::Local, 2)).await else { panic!() };
     assert_eq!((at_a.spendable, at_a.settled), (Some(Amount::new(7)), Amount::new(7)));

@@ -1,5 +1,6 @@
 //! Tests of the peer port.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use paxos_banking::ledger::{Genesis, Wait};
@@ -128,7 +129,7 @@ async fn a_restarted_peer_replaces_its_older_process_but_not_the_reverse() {
 
     let mut restarted = Stranger::at(&address).await;
     restarted.send(&Message::from(hello("A", "B", 1, 6))).await;
-    assert!(matches!(restarted.receive().await, Some(Message::Hello(_))));
+    assert_matches!(restarted.receive().await, Some(Message::Hello(_)));
     // The old connection is closed, although it had no fault.
     assert_eq!(first.refusal().await, None);
 
@@ -149,7 +150,7 @@ async fn a_restarted_peer_replaces_its_older_process_but_not_the_reverse() {
     while matches!(received, Some(Message::Hello(_))) {
         received = restarted.receive().await;
     }
-    assert!(matches!(received, Some(Message::ReconcileAck(_))), "the best connection goes on: {received:?}");
+    assert_matches!(received, Some(Message::ReconcileAck(_)), "the best connection goes on: {received:?}");
 }
 
 #[actix_rt::test]
@@ -260,5 +261,5 @@ async fn a_long_message_on_a_slow_link_does_not_time_out() {
     client.outcomes(tag, batch.len()).await;
     // Sending B's log takes longer than a peer may be silent.
     let settled = client.ask(CallBody::Settle { within_ms: 25_000 }).await;
-    assert!(matches!(settled, ReplyBody::Settled { .. }), "{settled:?}");
+    assert_matches!(settled, ReplyBody::Settled { .. });
 }

@@ -1,5 +1,6 @@
 //! Tests of `paxbank run` as a process, with homes that remember few ids. Each line must be paid exactly once.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::process::Stdio;
@@ -121,7 +122,7 @@ async fn s10_a_paid_group_is_found_after_its_home_has_forgotten_an_id_that_other
     let client = bank.client();
     let (card, shop) = (account("card@B"), account("A"));
     let approved_id = |receipt: Receipt| {
-        assert!(matches!(receipt.outcome, Outcome::Approved(_)), "{receipt:?}");
+        assert_matches!(receipt.outcome, Outcome::Approved(_), "{receipt:?}");
         receipt.id
     };
 
@@ -159,7 +160,7 @@ async fn r10_a_killed_run_is_continued_by_its_name_while_others_pay_from_the_sam
                 let request = Request { id: client.new_id(), from, to, amount, wait: Wait::Local };
                 // The id may expire before it arrives, because the homes remember few.
                 let result = client.transfer(request, PATIENCE).await;
-                assert!(matches!(result, Ok(_) | Err(ClientError::NotReady(_))), "{result:?}");
+                assert_matches!(result, Ok(_) | Err(ClientError::NotReady(_)));
             }
             rounds.send_modify(|rounds| *rounds += 1);
         }

@@ -1,5 +1,6 @@
 //! Tests of further units with clients that do not know them, because they have parsed their amounts before.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use paxos_banking::client::{Client, ClientOptions, Order, Outcome};
@@ -20,7 +21,7 @@ fn further(word: &str, unit: &str) -> FurtherUnit {
 
 async fn open(client: &Client, name: &str) {
     let receipt = client.send(&Order::open(account(name)).settled().within(WITHIN)).await.unwrap();
-    assert!(matches!(receipt.outcome, Outcome::Approved(_)), "{receipt:?}");
+    assert_matches!(receipt.outcome, Outcome::Approved(_), "{receipt:?}");
 }
 
 fn payment(client: &Client, from: &str, to: &str) -> Request {
@@ -56,7 +57,7 @@ async fn u5_no_client_moves_amounts_in_a_unit_that_it_does_not_know() {
     assert_eq!(early.units_for_parsing(WITHIN).await.unwrap().of(points.from), named.unit);
     let money = payment(&early, "A", "B");
     for payment in [&points, &money] {
-        assert!(matches!(send_request(&early, *payment, WITHIN).await.unwrap(), Outcome::Approved(_)));
+        assert_matches!(send_request(&early, *payment, WITHIN).await.unwrap(), Outcome::Approved(_));
     }
     let mixed = payment(&early, "pts-shop@A", "B");
     assert!(!matches!(send_request(&early, mixed, WITHIN).await.unwrap(), Outcome::Approved(_)));
@@ -68,14 +69,14 @@ async fn u5_a_question_that_waits_while_its_unit_arrives_is_checked_again() {
     let server = plan.start(Sockets::new().await, &[]).await;
     let (mut operator, within_ms) = (raw_client::Client::greeted(server.client_address()).await, 30_000);
     operator.until_ready().await;
-    assert!(matches!(
+    assert_matches!(
         operator.ask(CallBody::Upgrade { without: [].into(), within_ms }).await,
         ReplyBody::Upgraded { .. }
-    ));
+    );
     for (known, word) in [(0, "pts"), (1, "seat")] {
         let account = account(&format!("{word}-shop@A"));
         let open = CallBody::Open { id: raw_client::id(u128::from(known) + 1), account, wait: Wait::Local, within_ms };
-        assert!(matches!(operator.ask(open).await, ReplyBody::Outcomes(_)));
+        assert_matches!(operator.ask(open).await, ReplyBody::Outcomes(_));
         // The node admits all calls at once, and answers one after the other.
         let calls = [
             CallBody::FurtherUnit { further: further(word, &format!("{word}:0")), within_ms },

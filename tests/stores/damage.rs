@@ -1,6 +1,8 @@
 //! Tests that every damaged record is found and named when the store is loaded (R13). The record `head` describes
 //! the store's last write, and a horizon is the id up to which a home has forgotten requests.
 
+use std::assert_matches;
+
 use paxos_banking::store::{StoreError, Stream, audit, read_blocks, read_stored, recover};
 use paxos_banking::types::{Hasher, Height};
 
@@ -193,7 +195,7 @@ fn r13_an_outdated_head_among_newer_records_is_found() {
         for (number, head) in heads.into_iter().enumerate() {
             fixture.put("head", Some(head));
             let error = load(fixture).unwrap_err();
-            assert!(matches!(error, StoreError::Corrupt { .. }), "head before write {number}: {error}");
+            assert_matches!(error, StoreError::Corrupt { .. }, "head before write {number}: {error}");
         }
     });
 }
@@ -241,7 +243,7 @@ fn r13_a_stream_that_changed_under_a_running_process_is_not_written_to() {
         let operations = vec![transfer(10, "A", "B")];
         let first = paxos_banking::types::Seq(10);
         let write = journal.write(vec![paxos_banking::effect::Record::Log { first, operations }]);
-        assert!(matches!(store.write(&write), Err(StoreError::Conflict { key, .. }) if key == "log/8"));
+        assert_matches!(store.write(&write), Err(StoreError::Conflict { key, .. }) if key == "log/8");
         assert_eq!(dump(&mut *store), before);
     });
 }

@@ -1,5 +1,6 @@
 //! Tests of the embedded store on a failing disk. Each single operation fails once, with and without a loss of power.
 
+use std::assert_matches;
 use std::io::Error;
 use std::sync::{Arc, Mutex};
 
@@ -205,7 +206,7 @@ fn r13_a_write_in_doubt_that_one_start_misses_stays_missing() {
         // The second operation from now is the sync of the record.
         (disk_state.fails_at, disk_state.done) = (Some(disk_state.operations + 2), true);
     }
-    assert!(matches!(store.write(&in_doubt), Err(StoreError::Unknown(_))));
+    assert_matches!(store.write(&in_doubt), Err(StoreError::Unknown(_)));
     let log = disk.0.lock().unwrap().files[1].clone();
     drop(store);
     let found = state(&mut open_with(&disk, 16).unwrap()).unwrap();
@@ -236,7 +237,7 @@ fn r13_a_write_in_doubt_before_an_interrupted_shutdown_does_not_prevent_a_start(
             (disk_state.fails_at, disk_state.done) = (Some(disk_state.operations + 2), true);
             disk_state.ends_at = Some(disk_state.operations + 2 + ends_after);
         }
-        assert!(matches!(store.write(&in_doubt), Err(StoreError::Unknown(_))));
+        assert_matches!(store.write(&in_doubt), Err(StoreError::Unknown(_)));
         drop(store);
         let has_finished = disk.operations() < disk.0.lock().unwrap().ends_at.unwrap();
         for in_first_format in [false, true] {

@@ -1,5 +1,6 @@
 //! Tests of the embedded store's files: a second process, flipped bytes at any place, and files that are cut off.
 
+use std::assert_matches;
 use std::path::{Path, PathBuf};
 
 use paxos_banking::effect::{Record, Slot};
@@ -369,7 +370,7 @@ fn r13_a_file_that_was_emptied_is_not_taken_for_a_new_one() {
     let fixture = RedbFixture::new();
     run_script(&mut *fixture.open().unwrap());
     let error = load(&fixture.path(), &[]).unwrap_err();
-    assert!(matches!(&error, StoreError::Corrupt { what, .. } if what.contains("empty")), "{error}");
+    assert_matches!(&error, StoreError::Corrupt { what, .. } if what.contains("empty"), "{error}");
 }
 
 #[test]
@@ -378,9 +379,9 @@ fn an_invalid_path_is_refused_with_its_name() {
     let error = RedbStore::open(directory.path()).err().unwrap();
     assert!(error.to_string().contains(&directory.path().display().to_string()), "{error}");
     let error = RedbStore::open("/dev/null/A.redb").err().unwrap();
-    assert!(matches!(&error, StoreError::Open { path, .. } if path == "/dev/null/A.redb"), "{error}");
+    assert_matches!(&error, StoreError::Open { path, .. } if path == "/dev/null/A.redb", "{error}");
     let text = directory.path().join("notes.txt");
     let error = load(&text, b"this was never a store").unwrap_err();
-    assert!(matches!(&error, StoreError::Corrupt { key, .. } if key.ends_with("notes.txt")), "{error}");
+    assert_matches!(&error, StoreError::Corrupt { key, .. } if key.ends_with("notes.txt"), "{error}");
     assert_eq!(std::fs::read(&text).unwrap(), b"this was never a store", "and it is left as it was");
 }

@@ -1,6 +1,7 @@
 //! Follows the advice of error messages literally, on servers with common configurations. The store must not lose a
 //! write by that, nor in the next crash. "Log" means the append-only file of Redis here.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use paxos_banking::effect::Record;
@@ -227,10 +228,8 @@ async fn a_node_waits_for_the_rewrite_of_a_log_that_is_switched_on_again() {
     server.cli(&["CONFIG", "SET", "rdb-key-save-delay", "1000000"]);
     server.cli(&["CONFIG", "SET", "appendonly", "yes"]);
     let error = open_and_recover(address(&server)).err().unwrap();
-    assert!(
-        matches!(&error, StoreError::Preparing(what) if what.contains("still creating its append-only file")),
-        "{error}"
-    );
+    assert_matches!(&error, StoreError::Preparing(what) if what.contains("still creating its append-only file"),
+        "{error}");
     // This takes longer than a node waits for a server that cannot be reached.
     let opened = patiently(Duration::from_millis(1), || open_and_recover(address(&server))).await;
     assert!(opened.is_ok());
@@ -258,7 +257,7 @@ fn r13_writes_wait_for_a_log_that_was_switched_off_between_two_checks() {
     let error = store.check_epoch(epoch).unwrap_err();
     assert!(error.may_be_retried() && error.to_string().contains("writing a new append-only file"), "{error}");
     let write = journal.write(Vec::new());
-    assert!(matches!(store.write(&write), Err(StoreError::NotWritten(_))));
+    assert_matches!(store.write(&write), Err(StoreError::NotWritten(_)));
     server.cli(&["CONFIG", "SET", "appendonly", "no"]);
 }
 

@@ -1,6 +1,7 @@
 //! Tests of invalid answers, and of answers that reject a request for now. Each must be an error, never a panic or a
 //! successful write.
 
+use std::assert_matches;
 use std::io::{Read, Write as _};
 use std::net::TcpListener;
 
@@ -58,18 +59,18 @@ fn temporary_errors_of_a_server_are_told_apart_from_permanent_ones() {
         "ERR max number of clients reached",
     ] {
         let error = open(&server(vec![format!("-{reply}\r\n").into_bytes()])).err().unwrap();
-        assert!(matches!(&error, StoreError::Unread(what) if what.contains(reply)), "{error}");
+        assert_matches!(&error, StoreError::Unread(what) if what.contains(reply), "{error}");
     }
     for reply in ["DENIED Redis is running in protected mode", "NOAUTH Authentication required."] {
         let error = open(&server(vec![format!("-{reply}\r\n").into_bytes()])).err().unwrap();
-        assert!(matches!(&error, StoreError::Denied { what, .. } if what.contains(reply)), "{error}");
+        assert_matches!(&error, StoreError::Denied { what, .. } if what.contains(reply), "{error}");
     }
     let loading = INFO.replace("loading:0", "loading:1");
     let error = open(&server(vec![format!("${}\r\n{loading}\r\n", loading.len()).into_bytes()])).err().unwrap();
-    assert!(matches!(&error, StoreError::Preparing(what) if what.contains("LOADING")), "{error}");
+    assert_matches!(&error, StoreError::Preparing(what) if what.contains("LOADING"), "{error}");
     let old = INFO.replace("7.0.15", "6.0.16");
     let error = open(&server(vec![format!("${}\r\n{old}\r\n", old.len()).into_bytes()])).err().unwrap();
-    assert!(matches!(&error, StoreError::Unsafe { settings, .. } if settings[0].name == "redis_version"), "{error}");
+    assert_matches!(&error, StoreError::Unsafe { settings, .. } if settings[0].name == "redis_version", "{error}");
 }
 
 #[test]
@@ -144,6 +145,6 @@ fn an_error_does_not_show_a_password_that_the_server_echoes() {
     let mut address: RedisAddress = server(vec![reply.into()]).parse().unwrap();
     address.credentials = Some(RedisCredentials::new(Some("me".to_owned()), "hunter2".to_owned()));
     let error = RedisStore::open(address, node("A")).err().unwrap();
-    assert!(matches!(&error, StoreError::Denied { what, .. } if what.contains("whether AUTH is disabled")), "{error}");
+    assert_matches!(&error, StoreError::Denied { what, .. } if what.contains("whether AUTH is disabled"), "{error}");
     assert!(!format!("{error} {error:?}").contains("hunter2"), "{error:?}");
 }

@@ -1,6 +1,8 @@
 //! Tests of blocks that are moved from a Redis into an archive. Readers of the chain see no difference, and a crash
 //! between any two steps loses nothing.
 
+use std::assert_matches;
+
 use paxos_banking::entropy::Entropy;
 use paxos_banking::store::{
     ArchivedRedis, Disk, RedisStore, Store, StoreAddress, StoreError, Stream, audit, read_blocks,
@@ -145,7 +147,7 @@ fn r13_a_lost_answer_to_a_removal_harms_neither_this_process_nor_the_next() {
         // The first request reads a part, and the second removes it.
         proxy.set_after(1, Mode::LoseAnswers);
         let error = store.tidy().unwrap_err();
-        assert!(matches!(error, StoreError::Unknown(_)), "{error}");
+        assert_matches!(error, StoreError::Unknown(_), "{error}");
         proxy.set(Mode::Pass);
         assert_eq!(fixture.in_redis(), [0, 8]);
         if restart {

@@ -1,6 +1,7 @@
 //! Tests that an archive which is damaged or belongs to another Redis is reported, and that nothing is changed. The
 //! archive is the file into which a store moves settled blocks from its Redis.
 
+use std::assert_matches;
 use std::path::Path;
 
 use paxos_banking::store::{
@@ -79,7 +80,7 @@ fn r13_an_archive_beside_a_new_redis_or_that_of_another_store_is_refused() {
     recover(&mut new_store, &RecoverOptions { incarnation: Incarnation(7), ..options() }).unwrap();
     drop(new_store);
     assert_other_archive(start_node(&flushed), "contains store 0000000000000007 of node A");
-    assert!(matches!(run_check(&flushed), Err(StoreError::OtherArchive { .. })));
+    assert_matches!(run_check(&flushed), Err(StoreError::OtherArchive { .. }));
     assert_eq!(std::fs::read(flushed.file()).unwrap().len(), mine.len(), "it was left as it was");
     flushed.server = fixture.server;
     assert_eq!(start_node(&flushed).unwrap(), growing.model.state());
@@ -154,17 +155,17 @@ fn damage_in_the_archive_is_found_and_named_when_it_is_read() {
         *forged.last_mut().unwrap() ^= 1;
         put_archived(&fixture, height, Some(&forged));
         let key = Stream::Chain.key(height);
-        assert!(matches!(run_check(&fixture), Err(StoreError::Corrupt { key: found, .. }) if found == key));
+        assert_matches!(run_check(&fixture), Err(StoreError::Corrupt { key: found, .. }) if found == key);
         put_archived(&fixture, height, Some(&intact));
     }
     let intact = read_archived(&fixture, 5).unwrap();
     put_archived(&fixture, 5, None);
-    assert!(matches!(run_check(&fixture), Err(StoreError::Corrupt { key, .. }) if key == "chain/5"));
+    assert_matches!(run_check(&fixture), Err(StoreError::Corrupt { key, .. }) if key == "chain/5");
     put_archived(&fixture, 5, Some(&intact));
     assert_eq!(run_check(&fixture).unwrap(), 11);
     let identity = replace_identity(&fixture, None);
     let path = fixture.file().display().to_string();
-    assert!(matches!(run_check(&fixture), Err(StoreError::Corrupt { key, .. }) if key == path));
+    assert_matches!(run_check(&fixture), Err(StoreError::Corrupt { key, .. }) if key == path);
     replace_identity(&fixture, identity.as_deref());
     // Flip bits throughout the file. Each must be found, or must not affect any block.
     let file = std::fs::read(fixture.file()).unwrap();
@@ -186,7 +187,7 @@ fn damage_in_the_archive_is_found_and_named_when_it_is_read() {
     std::fs::write(fixture.file(), &file[..file.len() / 2]).unwrap();
     assert!(run_check(&fixture).is_err());
     std::fs::write(fixture.file(), []).unwrap();
-    assert!(matches!(run_check(&fixture), Err(StoreError::Corrupt { .. })));
+    assert_matches!(run_check(&fixture), Err(StoreError::Corrupt { .. }));
     std::fs::write(fixture.file(), &file).unwrap();
     assert_eq!(start_node(&fixture).unwrap(), growing.model.state());
 }

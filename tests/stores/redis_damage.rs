@@ -3,6 +3,7 @@
 //! must have exactly the state after an earlier write, which its peers detect (R13). `REDIS_DAMAGES` sets the number of
 //! damages, and `REDIS_SEED` replays one.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::path::Path;
 
@@ -216,7 +217,7 @@ impl History {
         let recovered = match recover(&mut store, &options()) {
             Ok(recovered) => recovered,
             Err(StoreError::Corrupt { .. }) => {
-                assert!(matches!(audited, Err(StoreError::Corrupt { .. })), "a check finds it, too: {audited:?}");
+                assert_matches!(audited, Err(StoreError::Corrupt { .. }), "a check finds it, too: {audited:?}");
                 return Fate::Named;
             }
             Err(other) => panic!("{other}"),

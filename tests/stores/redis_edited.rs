@@ -1,6 +1,7 @@
 //! Tests of a store that somebody has changed with `redis-cli`, and of a full server. The store names the fault, and
 //! changes nothing.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 use paxos_banking::effect::{Record, Slot};
@@ -170,7 +171,7 @@ fn r13_a_foreign_entry_is_named_and_nothing_is_written_after_it() {
     };
     add("SERVER-LOG-A", "9-3", &["record", "odd id"]);
     expect_corrupt(store.read(Stream::Log, 0, u64::MAX, usize::MAX), "log/9");
-    assert!(matches!(store.write(&write), Err(StoreError::Conflict { key, .. }) if key == "log/9"));
+    assert_matches!(store.write(&write), Err(StoreError::Conflict { key, .. }) if key == "log/9");
     fixture.server.cli(&["XDEL", "SERVER-LOG-A", "9-3"]);
     fixture.server.cli(&["XSETID", "SERVER-LOG-A", "9-0"]);
     store.write(&write).unwrap();
@@ -210,7 +211,7 @@ fn r13_a_server_that_is_emptied_under_a_running_process_is_not_filled_again() {
     fixture.server.flush_all();
     // The server may only have been started in another directory, so the store is not reported as damaged.
     let written = store.write(&journal.write(log(10)));
-    assert!(matches!(written, Err(StoreError::Untrusted { .. })), "{written:?}");
+    assert_matches!(written, Err(StoreError::Untrusted { .. }));
     expect_corrupt(read_blocks(&mut store, Height(1), Height(3), 1 << 20), "chain/1");
     assert_eq!(fixture.server.cli(&["DBSIZE"]), "0");
     // A server that was emptied while the node was stopped gets a new store. Peers recognize this by its incarnation.
@@ -238,7 +239,7 @@ fn r13_a_full_server_makes_no_partial_write_and_continues_when_there_is_room() {
         let before = image(&fixture);
         fixture.server.cli(&["CONFIG", "SET", "maxmemory", "1"]);
         let error = store.write(&write).unwrap_err();
-        assert!(matches!(&error, StoreError::NotWritten(what) if what.contains("OOM")), "{error}");
+        assert_matches!(&error, StoreError::NotWritten(what) if what.contains("OOM"), "{error}");
         let error = store.take_epoch(9).unwrap_err();
         assert!(error.may_be_retried() && error.to_string().contains("OOM"), "{error}");
         assert_eq!(image(&fixture), before);

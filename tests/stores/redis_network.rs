@@ -1,5 +1,6 @@
 //! Tests of network and server failures: crashes, pauses, lost answers and delayed writes.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -109,12 +110,12 @@ fn r13_a_write_whose_answer_was_lost_is_unknown_and_done_once() {
     let write = journal.write(log(2));
     proxy.set(Mode::LoseAnswers);
     let error = store.write(&write).unwrap_err();
-    assert!(matches!(error, StoreError::Unknown(_)), "{error}");
+    assert_matches!(error, StoreError::Unknown(_), "{error}");
     let once = dump(&mut fixture.redis());
     assert!(once.contains_key("log/2"), "it was done");
     // The handshake gets no answer either. A write that was never sent is not in doubt.
-    assert!(matches!(store.write(&write), Err(StoreError::NotWritten(_))));
-    assert!(matches!(store.fields(), Err(StoreError::Unread(_))));
+    assert_matches!(store.write(&write), Err(StoreError::NotWritten(_)));
+    assert_matches!(store.fields(), Err(StoreError::Unread(_)));
     proxy.set(Mode::Pass);
     store.write(&write).unwrap();
     assert_eq!(dump(&mut store), once);
@@ -174,7 +175,7 @@ fn r13_an_epoch_whose_answer_was_lost_is_recognized_by_its_token() {
     let mut store = open(&proxy.address());
     store.take_epoch(1).unwrap();
     proxy.set_after(1, Mode::LoseAnswers);
-    assert!(matches!(store.take_epoch(2), Err(StoreError::Unknown(_))));
+    assert_matches!(store.take_epoch(2), Err(StoreError::Unknown(_)));
     proxy.set(Mode::Pass);
     assert_eq!(store.take_epoch(2).unwrap().number, 2, "the one that was set without an answer");
     assert_eq!(store.take_epoch(2).unwrap().number, 3, "and another start is another epoch");
@@ -189,7 +190,7 @@ fn r13_a_write_to_a_paused_server_is_unknown_and_is_done_once_after_the_pause() 
     fixture.server.stop();
     let error = store.write(&write).unwrap_err();
     fixture.server.cont();
-    assert!(matches!(error, StoreError::Unknown(_)), "{error}");
+    assert_matches!(error, StoreError::Unknown(_), "{error}");
     store.write(&write).unwrap();
     store.write(&journal.write(log(2))).unwrap();
     assert_eq!(state(&mut store).unwrap().log.len(), 2);

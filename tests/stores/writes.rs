@@ -1,5 +1,7 @@
 //! Tests of the guarantees of a write, and of recovery after it.
 
+use std::assert_matches;
+
 use paxos_banking::effect::{Record, Slot};
 use paxos_banking::paxos::SentBlock;
 use paxos_banking::store::{
@@ -161,7 +163,7 @@ fn r13_an_older_write_that_lands_late_changes_nothing_and_trims_nothing() {
         assert_eq!(dump(&mut *store), before);
         let _skipped = journal.write(vec![Record::Admitted]);
         let early = journal.write(vec![Record::Promise(ballot(9, "A"))]);
-        assert!(matches!(store.write(&early), Err(StoreError::Conflict { key, .. }) if key == "head"));
+        assert_matches!(store.write(&early), Err(StoreError::Conflict { key, .. }) if key == "head");
         assert_eq!(dump(&mut *store), before);
     });
 }

@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use super::*;
 use crate::ledger::effect::{HaltReason, Record, Slot};
 use crate::ledger::{Block, BlockFault, LogOffer};
@@ -287,7 +289,7 @@ async fn r13_a_witness_that_has_seen_more_halts_and_nothing_is_voted_afterwards(
     acceptor.tell(prepared(ballot(8, "B"), 1, 0));
     acceptor.tell(accepting(ballot(8, "B"), &chain(1)[0]));
     let sent = recorder.take().await;
-    assert!(matches!(&sent[..], [Sent::Message(Halt(HaltReason::WentBack { .. }))]), "{sent:?}");
+    assert_matches!(&sent[..], [Sent::Message(Halt(HaltReason::WentBack { .. }))], "{sent:?}");
 }
 
 #[actix_rt::test]
@@ -296,11 +298,11 @@ async fn r13_a_halt_is_immediate_and_drops_messages_that_wait_for_a_write() {
     let acceptor = acceptor(&recorder);
     acceptor.tell(accepting(ballot(8, "B"), &chain(1)[0]));
     let sent = recorder.take().await;
-    assert!(matches!(&sent[..], [Sent::Persist(_)]), "{sent:?}");
+    assert_matches!(&sent[..], [Sent::Persist(_)], "{sent:?}");
     let known = KnownOfYou { promised: Some(ballot(9, "C")), ..KnownOfYou::default() };
     acceptor.tell(Witness(node("C"), known));
     let sent = recorder.take().await;
-    assert!(matches!(&sent[..], [Sent::Message(Halt(HaltReason::WentBack { .. }))]), "{sent:?}");
+    assert_matches!(&sent[..], [Sent::Message(Halt(HaltReason::WentBack { .. }))], "{sent:?}");
     recorder.confirm_write();
     recorder.expect_nothing().await;
 }

@@ -92,7 +92,7 @@ impl Absences {
     /// Reads the file, unless it is damaged or of another bank, and keeps it up to date from now on.
     pub(crate) fn in_file(path: PathBuf, cluster: Hash) -> Self {
         let saved = std::fs::read(&path).ok().and_then(|bytes| codec::decode::<(Hash, Contacts)>(&bytes).ok());
-        let contacts = saved.filter(|(bank, _)| *bank == cluster).map(|(_, contacts)| contacts).unwrap_or_default();
+        let contacts = saved.filter(|(bank, _)| *bank == cluster).map_or_default(|(_, contacts)| contacts);
         let (writer, versions) = mpsc::sync_channel::<Contacts>(256);
         let write = move || {
             while let Ok(first) = versions.recv() {

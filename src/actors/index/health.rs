@@ -53,7 +53,7 @@ impl IndexHealth {
         const EFFECT: &str = "payments with a reference, refunds and statements fail here";
         match &*self.state.borrow() {
             IndexState::Building(since, progress) if since.elapsed() >= OPENED_WITHIN => {
-                let progress = progress.map(|progress| format!(" ({})", progress.text())).unwrap_or_default();
+                let progress = progress.map_or_default(|progress| format!(" ({})", progress.text()));
                 Some(format!("its index is being built: {EFFECT} until that is done{progress}"))
             }
             IndexState::Failed(reason) => {

@@ -1,5 +1,6 @@
 mod settling;
 
+use std::assert_matches;
 use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
@@ -286,7 +287,7 @@ async fn r13_a_peer_that_has_seen_more_halts_the_ledger_and_it_approves_nothing_
     ledger.tell(Witness(node("B"), KnownOfYou { seq: Seq(1), ..KnownOfYou::default() }));
     ledger.do_send(submit(&recorder, &[(1, "B", 60)]));
     let sent = recorder.take().await;
-    assert!(matches!(&sent[..], [Sent::Message(Halt(HaltReason::WentBack { .. }))]), "{sent:?}");
+    assert_matches!(&sent[..], [Sent::Message(Halt(HaltReason::WentBack { .. }))], "{sent:?}");
 }
 
 #[actix_rt::test]

@@ -57,7 +57,7 @@ impl Distances {
         let mut times: Vec<_> = self.by_peer.iter().filter(|(peer, _)| counts(**peer)).map(|(_, time)| *time).collect();
         times.sort_unstable();
         let others = times.len().div_ceil(2);
-        others.checked_sub(1).map(|last| times[last]).unwrap_or_default()
+        others.checked_sub(1).map_or_default(|last| times[last])
     }
 }
 

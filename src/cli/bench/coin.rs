@@ -90,7 +90,7 @@ pub(super) async fn rounds(
     };
     let CoinAccounts { bank, client, nodes: processes, here, there, rich } = table;
     let directory = bank.as_ref().map_or_else(std::env::temp_dir, |bank| bank.path().to_owned());
-    let running = bank.as_ref().map(LocalBank::processes).unwrap_or_default();
+    let running = bank.as_ref().map_or_default(LocalBank::processes);
     let floors = Floors::measure(&directory, ENTRY_BYTES, ENTRY_BYTES).await?;
 
     let mut calls = super::load::latency_histogram();

@@ -98,7 +98,7 @@ impl Target {
     }
 
     pub(super) fn processes(&self) -> Vec<u32> {
-        self.bank.as_ref().map(LocalBank::processes).unwrap_or_default()
+        self.bank.as_ref().map_or_default(LocalBank::processes)
     }
 
     pub(super) fn directory(&self) -> PathBuf {

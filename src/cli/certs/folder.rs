@@ -187,7 +187,7 @@ impl Folder {
     }
 
     fn save(&self) -> Result<(), String> {
-        let next = self.next.as_ref().map(Authority::pem).unwrap_or_default();
+        let next = self.next.as_ref().map_or_default(Authority::pem);
         // Only keep the certificate of a former authority, and not its key.
         let former = if self.next.is_none() { self.trusted[1..].concat() } else { String::new() };
         let text = format!("{}{next}{former}", self.signer.pem());

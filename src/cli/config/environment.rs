@@ -29,7 +29,7 @@ pub(in crate::cli) fn unknown_variable_warning(name: &str) -> String {
     let keys: Vec<&str> = settings.iter().map(|(key, _)| key.as_str()).collect();
     let near_key = nearest(name.trim_start_matches(PREFIX), &keys);
     let near = settings.iter().find(|(key, _)| Some(key.as_str()) == near_key);
-    let hint = near.map(|(_, variable)| format!("; did you mean {variable}?")).unwrap_or_default();
+    let hint = near.map_or_default(|(_, variable)| format!("; did you mean {variable}?"));
     format!("the variable {name} is not a setting, and is ignored{hint}")
 }
 

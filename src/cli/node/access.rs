@@ -121,7 +121,7 @@ impl CredentialFiles {
     }
 
     fn withdrawn_by_voters(&self) -> BTreeSet<Fingerprint> {
-        self.kept.as_ref().map(KeptSettings::withdrawn).unwrap_or_default()
+        self.kept.as_ref().map_or_default(KeptSettings::withdrawn)
     }
 
     /// Returns the rights, and the text of a valid file.

@@ -44,7 +44,7 @@ mod served {
             }
             let Some(at) = &self.http_listen else { return Ok(()) };
             let is_local = at.to_socket_addrs().is_ok_and(|mut all| all.all(|address| address.ip().is_loopback()));
-            if is_local { Ok(()) } else { Err(exposed(at)) }
+            is_local.ok_or_else(|| exposed(at))
         }
 
         /// Listens at the configured address, if there is one.

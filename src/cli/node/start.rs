@@ -87,7 +87,7 @@ pub(super) async fn start(
     let has_no_address = |node: &&NodeId| !flags.dial_out && **node != id && !peers.contains_key(node);
     let without_address = genesis.nodes().iter().filter(has_no_address).copied().collect();
     let kept = flags.kept_settings()?;
-    let voter_addresses = kept.as_ref().map(KeptSettings::addresses).unwrap_or_default();
+    let voter_addresses = kept.as_ref().map_or_default(KeptSettings::addresses);
     let named = peers.keys().chain(voter_addresses.keys());
     let node = NodeConfig { client_address, met: previous.met, ..flags.node_config(genesis, named) };
     let disk = watch_free_space(directory.clone(), disk_use);
@@ -101,7 +101,7 @@ pub(super) async fn start(
         advance_also: super::flags::union_of(&flags.advance_also),
         kept_names: flags.kept_names.into_iter().collect(),
         voter_addresses,
-        voter_aliases: kept.as_ref().map(KeptSettings::aliases).unwrap_or_default(),
+        voter_aliases: kept.as_ref().map_or_default(KeptSettings::aliases),
         sets_process_time: true,
         is_guarded_by_shops,
         own_client: repeater.as_ref().map(Repeater::own_client),

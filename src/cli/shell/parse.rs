@@ -13,7 +13,7 @@ use crate::types::{Height, NodeId, Unit};
 pub enum ParseError {
     /// The first word is not a command.
     #[error("Unknown command {word:?}.{} Type help for a list, or a transfer as FROM TO AMOUNT, such as{}",
-            .suggestion.map(|suggestion| format!(" Did you mean {suggestion}?")).unwrap_or_default(),
+            .suggestion.map_or_default(|suggestion| format!(" Did you mean {suggestion}?")),
             in_unit(" A B 30"))]
     Unknown {
         /// The first word.

@@ -184,7 +184,7 @@ impl Client {
     /// [`ClientError`].
     #[doc(hidden)]
     pub async fn expiry_rules(&self, deadline: Duration) -> Result<Vec<ExpiryRule>, ClientError> {
-        Ok(self.ready_levels(deadline).await?.map(|levels| levels.expiry_rules).unwrap_or_default())
+        Ok(self.ready_levels(deadline).await?.map_or_default(|levels| levels.expiry_rules))
     }
 
     /// Returns the levels of a node that is ready, or `None` if its store does not respond.

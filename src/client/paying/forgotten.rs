@@ -169,7 +169,7 @@ impl Client {
             let ids = if leg.is_refund() { leg.transfers().count() } else { 1 };
             for index in 0..ids {
                 let search = self.search_forgotten(refund_part_id(id, index), Payer::Part(from), within).await;
-                let found = search.as_ref().map(|findings| approved_entries(leg, findings)).unwrap_or_default();
+                let found = search.as_ref().map_or_default(|findings| approved_entries(leg, findings));
                 if found.is_empty() {
                     match self.absence(&search, from) {
                         // The entries of a leg share a block, so a lost store cannot have had the later ones alone.

@@ -326,7 +326,7 @@ impl Receipt {
         if !leg.is_refund() && !leg.details.is_hold(asked) {
             self.add_kept();
         }
-        self.other_payments = leg.planned.as_ref().map(|planned| planned.other_payments.clone()).unwrap_or_default();
+        self.other_payments = leg.planned.as_ref().map_or_default(|planned| planned.other_payments.clone());
     }
 
     fn add_kept(&mut self) {

@@ -121,7 +121,7 @@ impl Client {
     async fn read_heights(&self, deadline: Duration) -> Heights {
         let until = Instant::now() + HEIGHTS_WITHIN.min(deadline / 3);
         let mut heights = Heights::default();
-        let nodes = self.nodes(deadline / 3).await.map(|_| self.directory.central_nodes()).unwrap_or_default();
+        let nodes = self.nodes(deadline / 3).await.map_or_default(|_| self.directory.central_nodes());
         let ask = |node| self.try_once(node, until, CallBody::Status);
         let take = |node, response| {
             let ReplyBody::Status(status) = response else { return Err(self.unexpected_response(node, "its status")) };

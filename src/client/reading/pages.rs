@@ -96,7 +96,7 @@ impl LogPages {
         };
         // Entries that were settled meanwhile are missing, so numbers may be skipped. They must still increase.
         let first = page.first().map_or(from, |LogEntry(seq, _)| *seq);
-        if first < from || page.windows(2).any(|pair| pair[0].0 >= pair[1].0) {
+        if first < from || page.array_windows().any(|[earlier, later]| earlier.0 >= later.0) {
             return Err(self.client.unexpected_response(node, "its log in order"));
         }
         self.next = page.last().map(|LogEntry(seq, _)| seq.next());

@@ -110,7 +110,7 @@ impl Client {
     /// Describes the gaps of a balance as the till's site sees them, so that they never name that site as unreachable.
     async fn gaps_of_round(&self, site: NodeId, round: &BalanceRound, was_behind: bool) -> Option<FromNode<Gaps>> {
         let of_site = if round.may_have_gaps { self.settled_gaps(site).await } else { None };
-        let mut gaps = of_site.map(|gaps| gaps.told).unwrap_or_default();
+        let mut gaps = of_site.map_or_default(|gaps| gaps.told);
 
         gaps.is_behind |= was_behind || !round.out_of_step.is_empty();
         let missing = &round.slow - &gaps.not_heard;

@@ -170,7 +170,7 @@ impl Witness<'_> {
         let wrong_balance = |rule, why: String| {
             let settled = balance.settled;
             let height = balance.height;
-            let spendable = balance.spendable.map(|spendable| format!("can spend {spendable}; ")).unwrap_or_default();
+            let spendable = balance.spendable.map_or_default(|spendable| format!("can spend {spendable}; "));
             let reported =
                 format!("{node} reported between {called} and {returned}: {account} {spendable}settled {settled}");
             Err(Violation { rule, about: None, what: format!("{reported} at height {height}; {why}") })

@@ -230,7 +230,7 @@ impl Turn {
 
         let mut queue = locked(&self.turns.queue);
         let request = queue.by_arrival.get_mut(&self.arrival);
-        Ok(request.map(|request| std::mem::take(&mut request.refusals_of_others)).unwrap_or_default())
+        Ok(request.map_or_default(|request| std::mem::take(&mut request.refusals_of_others)))
     }
 
     /// Passes refusals on to the other attempts of these orders, and lets those end before the caller hears anything.

@@ -183,7 +183,7 @@ impl HttpCaller {
     /// Checks the caller's right to data that this server has already read. Other requests are checked by the node that
     /// answers them.
     pub(in crate::http) fn check(&self, ask: &CallBody) -> Result<(), Problem> {
-        let facts = self.clients.access.as_ref().map(|access| access.facts().clone()).unwrap_or_default();
+        let facts = self.clients.access.as_ref().map_or_default(|access| access.facts().clone());
         let allow = |name, grants: &Grants| grants.allow_in(&facts, ask).map_err(|what| format!("{name} {what}"));
         let allowed = self.with_grants(allow)?;
         allowed.unwrap_or(Ok(())).map_err(|why| Problem::forbidden(FailureCode::BadCall, why))

@@ -121,8 +121,7 @@ impl Now {
         let of: Vec<NodeProgress> = up.iter().map(|one| (one.node, one.state, one.height, one.log)).collect();
         let (before, known, recipients) = last
             .as_ref()
-            .map(|cached| (cached.shown.clone(), cached.messages.clone(), cached.recipients.clone()))
-            .unwrap_or_default();
+            .map_or_default(|cached| (cached.shown.clone(), cached.messages.clone(), cached.recipients.clone()));
 
         let has_changed = before.of != of;
         let snapshot = async {

@@ -54,7 +54,7 @@ pub(in crate::http) async fn get_readyz(server_state: web::Data<ServerState>) ->
 #[get("/readyz/caught-up")]
 pub(in crate::http) async fn get_caught_up(server_state: web::Data<ServerState>) -> HttpResponse {
     let status = ready_status(&(server_state.metrics.monitor)()).await;
-    readiness(status.and_then(|status| server_state.catching_up.is_over(&status).then_some(()).ok_or("catching_up")))
+    readiness(status.and_then(|status| server_state.catching_up.is_over(&status).ok_or("catching_up")))
 }
 
 /// Checks the same as `/readyz/caught-up`, but also passes after 5 seconds without a majority.
@@ -69,7 +69,7 @@ pub(in crate::http) async fn get_caught_up(server_state: web::Data<ServerState>)
 pub(in crate::http) async fn get_caught_up_or_alone(server_state: web::Data<ServerState>) -> HttpResponse {
     let status = ready_status(&(server_state.metrics.monitor)()).await;
     let can_serve = |status| server_state.catching_up.is_over(&status) || is_alone(&status);
-    readiness(status.and_then(|status| can_serve(status).then_some(()).ok_or("catching_up")))
+    readiness(status.and_then(|status| can_serve(status).ok_or("catching_up")))
 }
 
 /// Returns true if the node has had no majority for a while. It may be the only one that still approves payments.

@@ -227,7 +227,7 @@ impl NewPayment {
         let manner = Manner { pays_part: self.up_to, is_alone: self.alone == Some(true) };
         let declines_alone = self.alone == Some(false);
 
-        let metadata = self.metadata.take().map(|new| new.0).unwrap_or_default();
+        let metadata = self.metadata.take().map_or_default(|new| new.0);
         let details = Details { reference, note, refund_of, from_hold, metadata, ..Details::default() };
         let parties = self.take_parties();
         Ok(OneLeg { id, site, payee_site, price, manner, details, fault, opens_payee, declines_alone, ..parties })

@@ -119,7 +119,7 @@ pub(in crate::http) async fn get_block(
         None => {
             let end = pages.height().unwrap_or_default();
             let gaps = client.chain_gaps(pages.node()).await;
-            let doubt = gaps.map(|gaps| format!("; but {}", gaps.text(gaps.node))).unwrap_or_default();
+            let doubt = gaps.map_or_default(|gaps| format!("; but {}", gaps.text(gaps.node)));
             let message = format!("there is no block {height}: the chain ends at height {end}{doubt}");
             Err(Problem::not_found(Code::UNKNOWN_BLOCK, message))
         }

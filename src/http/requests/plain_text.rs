@@ -21,7 +21,7 @@ pub(super) fn label(response: &mut ServiceResponse) {
     // A type with a weight or a version does not match, so Prometheus and other monitors keep their format.
     let accept = response.request().headers().get(ACCEPT).and_then(|types| types.to_str().ok()).unwrap_or_default();
     let accepts = |name: &str| accept.split(',').any(|accepted| accepted.trim() == name);
-    let own_type = response.headers().get(CONTENT_TYPE).map(HeaderValue::as_bytes).unwrap_or_default();
+    let own_type = response.headers().get(CONTENT_TYPE).map_or_default(HeaderValue::as_bytes);
 
     let is_own_type_named = TEXT_TYPES.into_iter().any(|name| own_type.starts_with(name.as_bytes()) && accepts(name));
     if is_own_type_named && accepts(PLAIN_TEXT) {

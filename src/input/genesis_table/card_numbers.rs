@@ -86,7 +86,7 @@ pub(crate) fn is_lower_case_code(name: &str) -> bool {
 
 /// Returns true if a name has a pair such as `4h`, which is common in random codes and rare in other names.
 pub(super) fn has_lower_case_after_digit(name: &str) -> bool {
-    name.as_bytes().windows(2).any(|pair| pair[0].is_ascii_digit() && pair[1].is_ascii_lowercase())
+    name.as_bytes().array_windows().any(|[first, second]| first.is_ascii_digit() && second.is_ascii_lowercase())
 }
 
 /// Returns the number of letters and digits in a name.

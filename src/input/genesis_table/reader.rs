@@ -408,7 +408,7 @@ impl<'a> TableReader<'a> {
     fn mistake_in_totals(&self, units: &[Unit]) -> Option<(u64, String)> {
         let (line, what) = self.totals.end(&self.balances)?;
         let (suspects, _) = self.sums.suspects(units, None);
-        let cause = suspects.first().map(|row| format!(". {}", row.text())).unwrap_or_default();
+        let cause = suspects.first().map_or_default(|row| format!(". {}", row.text()));
         Some((line, what + &cause))
     }
 

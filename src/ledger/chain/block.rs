@@ -277,7 +277,7 @@ struct BlockContent {
 impl BlockContent {
     fn is_canonical(&self) -> bool {
         let Self { runs, extras, change } = self;
-        let is_ordered = runs.windows(2).all(|pair| pair[0].origin < pair[1].origin);
+        let is_ordered = runs.array_windows().all(|[earlier, later]| earlier.origin < later.origin);
         let has_no_empty_run = runs.iter().all(|run| !run.operations.is_empty());
         let fits = |(run, extras): (&Run, &Extras)| extras.fits(run.first, run.operations.len());
         let extras_fit = extras.is_empty() || (extras.len() == runs.len() && runs.iter().zip(extras).all(fits));

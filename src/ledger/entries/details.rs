@@ -280,7 +280,7 @@ impl Details {
             hasher.text(text.as_deref().unwrap_or_default());
         }
 
-        let mut refund = self.refund_of.map(|id| id.to_bytes().to_vec()).unwrap_or_default();
+        let mut refund = self.refund_of.map_or_default(|id| id.to_bytes().to_vec());
         let StoredTerms(until_ms, from_hold, together, mark) = StoredTerms::of(self);
         let keys = StoredKeys::of(self);
         let has_terms = self.has_terms() || keys.is_some();
@@ -290,7 +290,7 @@ impl Details {
         hasher.bytes(&refund);
 
         if has_terms {
-            hasher.number(until_ms).bytes(&from_hold.map(|id| id.to_bytes().to_vec()).unwrap_or_default());
+            hasher.number(until_ms).bytes(&from_hold.map_or_default(|id| id.to_bytes().to_vec()));
             hasher.number(together.into());
         }
         match mark {
@@ -350,7 +350,7 @@ pub fn canonical(reference: &str) -> Cow<'_, str> {
 /// although the reference identifies nothing (R15).
 pub(crate) fn check_visible(reference: &str) -> Result<(), DetailsError> {
     let is_valid = reference.is_ascii() || reference.trim().is_empty() || !canonical(reference).is_empty();
-    if is_valid { Ok(()) } else { Err(DetailsError::Control("reference")) }
+    is_valid.ok_or(DetailsError::Control("reference"))
 }
 
 /// Unicode's `Default_Ignorable_Code_Point`: marks of direction, joiners, soft hyphens, byte order marks.

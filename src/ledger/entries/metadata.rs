@@ -187,7 +187,7 @@ fn check_pairs<'a>(pairs: impl Iterator<Item = (&'a str, &'a str)>) -> Result<()
 fn check_key(key: &str) -> Result<(), MetadataError> {
     let is_allowed = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-');
     let is_valid = (1..=KEY_BYTES_MAX).contains(&key.len()) && key.bytes().all(is_allowed);
-    if is_valid { Ok(()) } else { Err(MetadataError::InvalidKey(brief(key, 2 * KEY_BYTES_MAX))) }
+    is_valid.ok_or_else(|| MetadataError::InvalidKey(brief(key, 2 * KEY_BYTES_MAX)))
 }
 
 impl fmt::Debug for Metadata {

@@ -103,7 +103,7 @@ impl Memory {
             shelf.raise_horizon(*id);
             shelf
         };
-        let shared = shared.as_ref().map(shelf_above).unwrap_or_default();
+        let shared = shared.as_ref().map_or_default(shelf_above);
         Self { shelves: horizons.map(shelf_above), shared, ..Self::new(capacity) }
     }
 

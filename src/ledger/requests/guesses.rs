@@ -65,7 +65,7 @@ impl Guesses {
         periods.push((first_ms, last_ms));
         periods.sort_unstable();
         loop {
-            let gaps = periods.windows(2).map(|pair| pair[1].0.saturating_sub(pair[0].1));
+            let gaps = periods.array_windows().map(|[earlier, later]| later.0.saturating_sub(earlier.1));
             let Some((index, gap_ms)) = gaps.enumerate().min_by_key(|(_, gap_ms)| *gap_ms) else { return };
             if gap_ms > JOINED_WITHIN_MS && periods.len() <= PERIODS_MAX {
                 return;

@@ -123,6 +123,7 @@ impl Future for Gated {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
     use std::time::Duration;
 
     use super::super::{Cluster, ClusterConfig};
@@ -181,7 +182,7 @@ mod tests {
         running.pause(true);
         running.pause(true);
         running.pause(false);
-        assert!(matches!(cluster.node(a()).unwrap().transfer(request(1)).await, Ok(Answer::Approved(_))));
+        assert_matches!(cluster.node(a()).unwrap().transfer(request(1)).await, Ok(Answer::Approved(_)));
     }
 
     #[actix_rt::test]
@@ -194,8 +195,9 @@ mod tests {
         assert_eq!(answer.await, Err(NotRunning(a())));
         cluster.revive(a()).await.unwrap();
         cluster.ready(a()).await.unwrap();
-        assert!(
-            matches!(cluster.node(a()).unwrap().transfer(request(1)).await, Ok(Answer::Approved(_))),
+        assert_matches!(
+            cluster.node(a()).unwrap().transfer(request(1)).await,
+            Ok(Answer::Approved(_)),
             "it was never decided"
         );
     }

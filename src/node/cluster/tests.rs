@@ -1,3 +1,4 @@
+use std::assert_matches;
 use std::time::Duration;
 
 use super::*;
@@ -29,15 +30,15 @@ async fn all_nodes_know_and_use_a_new_account() {
         let (from, to, amount) = (account(from), account(to), Amount::new(40));
         cluster.node(from.home()).unwrap().transfer(Request { id: id.into(), from, to, amount, wait: Wait::Settled })
     };
-    assert!(matches!(transfer(2, "A", "new@B").await, Ok(Answer::Approved(_))));
-    assert!(matches!(transfer(3, "new@B", "C").await, Ok(Answer::Approved(_))), "it asks what it has got by now");
+    assert_matches!(transfer(2, "A", "new@B").await, Ok(Answer::Approved(_)));
+    assert_matches!(transfer(3, "new@B", "C").await, Ok(Answer::Approved(_)), "it asks what it has got by now");
     cluster.kill(nodes[1]).await;
     assert_eq!(cluster.node(nodes[1]).err(), Some(NotRunning(nodes[1])));
     cluster.revive(nodes[1]).await.unwrap();
     cluster.ready(nodes[1]).await.unwrap();
     assert_eq!(cluster.node(nodes[1]).unwrap().open(opening(1, Wait::Local)).await, Ok(approved), "R10");
     let again = cluster.node(nodes[1]).unwrap().open(opening(4, Wait::Local)).await.unwrap();
-    assert!(matches!(again.refusal(), Some(Refusal::AccountExists { .. })), "{again:?}");
+    assert_matches!(again.refusal(), Some(Refusal::AccountExists { .. }), "{again:?}");
 }
 
 #[actix_rt::test]
@@ -48,7 +49,7 @@ async fn a_caller_that_waits_for_a_cluster_misses_no_event_of_its_start() {
         let config = ClusterConfig::new(genesis.clone(), StoreAddress::Memory);
         let cluster = Cluster::start(config, Entropy::from_seed(seed), Box::new(|_| true)).await.unwrap();
         let complete = tokio::time::timeout(Duration::from_secs(30), cluster.wait_until_connected()).await;
-        assert!(matches!(complete, Ok(Ok(()))), "start {seed}: {complete:?}");
+        assert_matches!(complete, Ok(Ok(())), "start {seed}: {complete:?}");
     }
 }
 
@@ -70,7 +71,7 @@ async fn links_notice_a_partition_and_its_end() {
     };
     let settled = transfer(1, "A", "C", Wait::Settled).await.unwrap();
     let Answer::Approved(Approval { height: Some(height), .. }) = settled else { panic!("{settled:?}") };
-    assert!(matches!(transfer(2, "C", "A", Wait::Local).await, Ok(Answer::Approved(_))), "each home approves alone");
+    assert_matches!(transfer(2, "C", "A", Wait::Local).await, Ok(Answer::Approved(_)), "each home approves alone");
     assert_eq!(cluster.node(c).unwrap().bank().await.unwrap().height, Height(0));
     cluster.kill(c).await;
     cluster.revive(c).await.unwrap();
@@ -173,7 +174,7 @@ async fn a_till_of_a_cluster_sells_during_a_partition() {
     cluster.wait_until_connected().await.unwrap();
     assert_eq!(till.send(&pay("C", "A", 5)).await.unwrap().result(), paid(5));
     let refused = till.send(&pay("B", "C", 5)).await.unwrap().result();
-    assert!(matches!(refused, OrderResult::Refused(Refusal::CutOff { .. })), "{refused:?}");
+    assert_matches!(refused, OrderResult::Refused(Refusal::CutOff { .. }));
 }
 
 #[actix_rt::test]

@@ -92,7 +92,7 @@ impl ExpiryColumns {
 
 impl Dialect {
     pub(crate) fn accounts_header(self, expiry: Option<&ExpiryColumns>) -> String {
-        let expiry_titles = expiry.map(ExpiryColumns::titles).unwrap_or_default().iter().copied();
+        let expiry_titles = expiry.map_or_default(ExpiryColumns::titles).iter().copied();
         self.header(["account", "state", "total", "held", "unit", "owed"].into_iter().chain(expiry_titles))
     }
 
@@ -102,7 +102,7 @@ impl Dialect {
             [listed.total, listed.held, listed.owed].map(|amount| self.sum(unit, amount.units().into()));
         let cells =
             [self.account(listed.account), listed.state.name().into(), total, held, self.text(unit.name()), owed];
-        let expiry_cells = expiry.map(|columns| columns.cells(self, listed)).unwrap_or_default();
+        let expiry_cells = expiry.map_or_default(|columns| columns.cells(self, listed));
         self.row(cells.into_iter().chain(expiry_cells))
     }
 

@@ -97,7 +97,7 @@ impl JournalWriter {
         let dialect = self.dialect;
         let number = self.entries.to_string();
         let date = entry.date.to_string();
-        let time = entry.source.as_ref().map(|source| format!("{:.0}", source.time.time())).unwrap_or_default();
+        let time = entry.source.as_ref().map_or_default(|source| format!("{:.0}", source.time.time()));
         let texts: [Cow<'_, str>; 4] =
             entry.source.as_ref().map_or_else(Default::default, |EntrySource { movement, .. }| {
                 let id = |id: TransferId| Cow::from(dialect.text(&id.to_string()).into_owned());
@@ -105,10 +105,10 @@ impl JournalWriter {
                     dialect.text(movement.reference.as_deref().unwrap_or_default()),
                     dialect.text(movement.note.as_deref().unwrap_or_default()),
                     id(movement.id),
-                    movement.refund_of.map(id).unwrap_or_default(),
+                    movement.refund_of.map_or_default(id),
                 ]
             });
-        let metadata = entry.source.as_ref().map(|source| source.metadata.clone()).unwrap_or_default();
+        let metadata = entry.source.as_ref().map_or_default(|source| source.metadata.clone());
         let values: Vec<_> = dialect.metadata_cells(&metadata, &self.metadata_columns).collect();
 
         for Posting { account, unit, amount } in &entry.postings {

@@ -197,7 +197,7 @@ impl BalanceJson {
     /// Returns the balance of an account at all sites.
     pub(crate) fn whole(FromNode { node, told }: &FromNode<WholeBalance>, read: ReadLevel) -> Self {
         let own = told.parts.iter().find(|part| part.account == told.account);
-        let (spendable, settled) = own.map(|own| (own.spendable, own.settled)).unwrap_or_default();
+        let (spendable, settled) = own.map_or_default(|own| (own.spendable, own.settled));
         let elsewhere = told.elsewhere();
         let [total, held, owed, can_spend] = [told.total, told.held, told.owed, told.can_spend()].map(Some);
         Self {

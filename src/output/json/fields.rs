@@ -90,7 +90,7 @@ impl DetailsJson {
             paid_to: terms.paid_to.clone(),
             due: terms.due,
             schedule: terms.schedule.clone(),
-            metadata: metadata.map(|json| json.0).unwrap_or_default(),
+            metadata: metadata.map_or_default(|json| json.0),
             ..Details::default()
         }
     }

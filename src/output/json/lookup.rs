@@ -122,7 +122,7 @@ impl OutcomeJson {
             && (findings.not_heard.is_empty() || !seen.is_empty() && !seen.iter().any(may_be_paid_elsewhere));
         let mut others: Vec<_> =
             seen.iter().chain(&unseen).map(|found| Self::found(found).of_all_payers(found, findings)).collect();
-        let agree = others[..seen.len()].windows(2).all(|pair| pair[0].outcome == pair[1].outcome);
+        let agree = others[..seen.len()].array_windows().all(|[first, second]| first.outcome == second.outcome);
         if others.is_empty() || !is_sure {
             return Self { others, ..Self::unseen(id, findings) };
         }

@@ -149,7 +149,7 @@ impl Explanation<'_> {
     }
 
     fn insufficient(&self, available: Amount) -> String {
-        let payer = self.only_payer().map(|payer| format!("{} has ", payer.account)).unwrap_or_default();
+        let payer = self.only_payer().map_or_default(|payer| format!("{} has ", payer.account));
         format!("Insufficient funds: {payer}{} available.", self.unit.show(available))
     }
 
@@ -159,8 +159,8 @@ impl Explanation<'_> {
         let payable = self.receipt.payable;
         if self.could_not_pay_anyway() {
             let here = payable.filter(|payable| *payable < total).map(|payable| self.unit.show(payable));
-            let here = here.map(|here| format!(" Only {here} of that can be paid here.")).unwrap_or_default();
-            let because = unreachable.map(|sites| format!(", because {sites}")).unwrap_or_default();
+            let here = here.map_or_default(|here| format!(" Only {here} of that can be paid here."));
+            let because = unreachable.map_or_default(|sites| format!(", because {sites}"));
             return format!(
                 "{}{here} Recent top-ups at other sites may be missing{because}.",
                 self.insufficient(total)
@@ -198,7 +198,7 @@ impl Explanation<'_> {
             .or(payer.map(|payer| payer.account))
             .map_or_else(|| "The account".into(), |account| account.to_string());
         let last_day = payer.and_then(ReceiptAccount::valid_through);
-        let last_day = last_day.map(|day| format!(" It was valid through {day}.")).unwrap_or_default();
+        let last_day = last_day.map_or_default(|day| format!(" It was valid through {day}."));
         format!("{account} has expired.{last_day} {EXTEND_ADVICE}")
     }
 

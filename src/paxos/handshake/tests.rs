@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use super::*;
 use std::sync::Arc;
 
@@ -158,7 +160,7 @@ fn a_mismatching_peer_is_refused_once_with_the_reason() {
         let mut a = link("A", "B", 1);
         let _ = a.on_connection(true);
         let effects = a.receive(Message::from(hello.clone()));
-        assert!(matches!(effects[..], [Effect::Act(LinkAction::Refused(_))]), "{effects:?}");
+        assert_matches!(effects[..], [Effect::Act(LinkAction::Refused(_))], "{effects:?}");
         assert_eq!(a.receive(Message::from(hello)), [], "two that refuse each other do not shout for ever");
         assert!(!a.is_up());
     }
@@ -170,7 +172,7 @@ fn r11_a_peer_with_another_store_is_refused_and_told_what_is_known() {
         Link { known: KnownOfYou { incarnation: Some(Incarnation(7)), ..Default::default() }, ..link("A", "B", 1) };
     let _ = a.on_connection(true);
     let effects = a.receive(Message::from(hello_of(&link("B", "A", 1).on_connection(true))));
-    assert!(matches!(effects[0], Effect::Act(LinkAction::Refused(LinkRefusal::Incarnation { .. }))));
+    assert_matches!(effects[0], Effect::Act(LinkAction::Refused(LinkRefusal::Incarnation { .. })));
     assert_eq!(hello_of(&a.on_heartbeat()).known.incarnation, Some(Incarnation(7)));
 }
 
@@ -207,7 +209,7 @@ fn a_message_with_an_impossible_ballot_is_refused() {
             let mut a = up();
             for wrong in [ballot(ROUND_MAX + 1, owner), ballot(1, other), ballot(1, "C"), ballot(1, "Z")] {
                 let effects = a.receive(message(wrong));
-                assert!(matches!(effects[..], [Effect::Act(LinkAction::Refused(_))]), "{effects:?}");
+                assert_matches!(effects[..], [Effect::Act(LinkAction::Refused(_))], "{effects:?}");
             }
             assert_eq!(a, up(), "nothing was learnt from them");
             let right = message(ballot(ROUND_MAX, owner));
@@ -215,11 +217,11 @@ fn a_message_with_an_impossible_ballot_is_refused() {
         }
     }
     for wrong in [ballot(ROUND_MAX + 1, "A"), ballot(1, "Z")] {
-        assert!(matches!(up().receive(accepted(wrong))[..], [Effect::Act(LinkAction::Refused(_))]));
+        assert_matches!(up().receive(accepted(wrong))[..], [Effect::Act(LinkAction::Refused(_))]);
     }
     let outbid_by = |promised| up().receive(nack(ballot(1, "A"), Some(promised)));
     for wrong in [ballot(ROUND_MAX + 1, "C"), ballot(1, "Z")] {
-        assert!(matches!(outbid_by(wrong)[..], [Effect::Act(LinkAction::Refused(_))]));
+        assert_matches!(outbid_by(wrong)[..], [Effect::Act(LinkAction::Refused(_))]);
     }
 }
 
@@ -356,7 +358,7 @@ fn r11_a_new_connection_is_judged_before_anything_is_changed() {
     assert_eq!(b.judge(&hello(6)), Ok(()), "a restart");
     assert_eq!(b.judge(&hello(4)), Err(LinkRefusal::Epoch { peer: node("A"), found: 4, known: 5 }));
     let lost = Hello { incarnation: Incarnation(99), ..hello(9) };
-    assert!(matches!(b.judge(&lost), Err(LinkRefusal::Incarnation { .. })));
+    assert_matches!(b.judge(&lost), Err(LinkRefusal::Incarnation { .. }));
     let astray = Hello { to: node("C"), ..hello(6) };
     let (peer, wanted, own) = (node("A"), node("C"), node("B"));
     assert_eq!(b.judge(&astray), Err(LinkRefusal::Receiver { peer, wanted, own }));
@@ -436,7 +438,7 @@ fn r16_a_peer_must_have_the_store_in_the_chain_and_its_old_store_is_forgotten() 
     let known = KnownOfYou { incarnation: Some(Incarnation(71)), ..KnownOfYou::default() };
     assert_eq!((a.hello().known, a.hello().members), (known, Height(5)));
     let old = hello_of(&link("B", "A", 2).on_connection(true));
-    assert!(matches!(a.judge(&old), Err(LinkRefusal::Incarnation { .. })));
+    assert_matches!(a.judge(&old), Err(LinkRefusal::Incarnation { .. }));
     assert_eq!(a.judge(&Hello { incarnation: Incarnation(71), ..old }), Ok(()), "its epochs begin anew");
 }
 
@@ -460,7 +462,7 @@ fn r16_a_store_that_nobody_has_met_waits_for_a_block_once_the_nodes_have_changed
     let baby = Hello { votes: false, ..voter.clone() };
     assert_eq!(a.judge(&baby), Ok(()));
     let _ = a.on_replaced(&Replacement::new(node("C"), Incarnation(70), 1.into(), [].into()), Height(4));
-    assert!(matches!(a.judge(&baby), Err(LinkRefusal::Incarnation { .. })));
+    assert_matches!(a.judge(&baby), Err(LinkRefusal::Incarnation { .. }));
     assert_eq!(a.judge(&voter), Ok(()), "it was admitted before the change");
     let _ = a.on_replaced(&Replacement::new(node("B"), baby.incarnation, 1.into(), [].into()), Height(5));
     assert_eq!(a.judge(&baby), Ok(()));

@@ -147,6 +147,8 @@ pub(crate) fn gather_meanwhile(shop: NodeId, giver: Option<NodeId>) -> RoleMessa
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::node::testing::{bank, node};
 
@@ -159,7 +161,7 @@ mod tests {
         assert_eq!(receive("C", ShopMessage::Routine {}), []);
         assert_eq!(receive("stranger", ShopMessage::Routine {}), []);
         let settle = Settle { number: Serial { epoch, count: 1 }, only: Some(BTreeSet::new()) };
-        assert!(matches!(receive("B", ShopMessage::Settle(settle))[..], [RoleStep::Send(RoleMessage::Gather { .. })]));
+        assert_matches!(receive("B", ShopMessage::Settle(settle))[..], [RoleStep::Send(RoleMessage::Gather { .. })]);
         let gather = RoleMessage::Gather { ticket: BEAT_TICKET, shop: node("A"), givers: [node("C")].into() };
         assert_eq!(voter.on_beat(), [RoleStep::Send(gather)]);
         assert_eq!(voter.handle(ToLiaison::CollectedFor(BEAT_TICKET, Height(1), None)), []);

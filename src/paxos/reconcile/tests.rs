@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use super::*;
 use crate::ledger::{Action, Operation, Run};
 use crate::types::{Amount, Seq};
@@ -347,5 +349,5 @@ fn r16_a_peer_with_an_older_list_of_nodes_stops_no_node() {
     let effects = baby.on_hello_after(node("C"), Some(Incarnation(9)), Height(4), Height(0));
     assert!(!effects.iter().any(|effect| matches!(effect, Effect::Halt(_))), "{effects:?}");
     let effects = baby.on_hello_after(node("C"), Some(Incarnation(9)), Height(7), Height(7));
-    assert!(matches!(effects[..], [Effect::Halt(HaltReason::LostDisk { .. })]), "it was replaced again: {effects:?}");
+    assert_matches!(effects[..], [Effect::Halt(HaltReason::LostDisk { .. })], "it was replaced again: {effects:?}");
 }

@@ -22,7 +22,7 @@ impl Service {
             return Err(failure(FailureCode::BadCall, message));
         }
         let Status { state, peers_up, levels, .. } = self.board_status().await?;
-        let voters = levels.map(|levels| levels.voters).unwrap_or_default();
+        let voters = levels.map_or_default(|levels| levels.voters);
         let (condition, found) = match state {
             State::Stopped => (Condition::Stopped, Vec::new()),
             State::Baby | State::Zombie => (Condition::Starting, Vec::new()),

@@ -1,3 +1,4 @@
+use std::assert_matches;
 use std::sync::Arc;
 
 use super::*;
@@ -66,9 +67,9 @@ fn r13_every_flipped_bit_and_every_lost_tail_of_a_record_is_found() {
             let mut damaged = bytes.clone();
             damaged[index] ^= 1 << bit;
             let error = decode::<Head>(field::HEAD, Kind::Head, &damaged).unwrap_err();
-            assert!(matches!(&error, StoreError::Corrupt { key, .. } if key == "head"), "{index}: {error}");
+            assert_matches!(&error, StoreError::Corrupt { key, .. } if key == "head", "{index}: {error}");
         }
-        assert!(matches!(decode::<Head>(field::HEAD, Kind::Head, &bytes[..index]), Err(StoreError::Corrupt { .. })));
+        assert_matches!(decode::<Head>(field::HEAD, Kind::Head, &bytes[..index]), Err(StoreError::Corrupt { .. }));
     }
 }
 
@@ -76,9 +77,9 @@ fn r13_every_flipped_bit_and_every_lost_tail_of_a_record_is_found() {
 fn r13_an_intact_record_under_another_key_is_detected() {
     let batch = LogBatch { first: Seq(1), operations: vec![operation(1)], extras: Extras::default() };
     let bytes = encode("log/1", Kind::Log, &batch);
-    assert!(matches!(decode::<LogBatch>("log/2", Kind::Log, &bytes), Err(StoreError::Corrupt { .. })));
+    assert_matches!(decode::<LogBatch>("log/2", Kind::Log, &bytes), Err(StoreError::Corrupt { .. }));
     let peer = encode("slot", Kind::Peer, &Peer { incarnation: Incarnation(1), newest: 5 });
-    assert!(matches!(decode::<Slot>("slot", Kind::Slot, &peer), Err(StoreError::Corrupt { .. })));
+    assert_matches!(decode::<Slot>("slot", Kind::Slot, &peer), Err(StoreError::Corrupt { .. }));
 }
 
 #[test]
@@ -89,7 +90,7 @@ fn a_newer_format_is_reported_as_newer_and_format_0_as_damage() {
     let newer = StoreError::NewerFormat { key: "head".to_owned(), found: LEVEL_NEWEST + 1, supported: LEVEL_NEWEST };
     assert_eq!(decode::<Head>(field::HEAD, Kind::Head, &bytes), Err(newer));
     let bytes = encode_as(field::HEAD, 0, Kind::Head, |bytes| codec::encode_into(bytes, &head()));
-    assert!(matches!(decode::<Head>(field::HEAD, Kind::Head, &bytes), Err(StoreError::Corrupt { .. })));
+    assert_matches!(decode::<Head>(field::HEAD, Kind::Head, &bytes), Err(StoreError::Corrupt { .. }));
 }
 
 /// Corrects the checksum, so that a test reaches the decoder behind it.

@@ -167,7 +167,7 @@ impl BlocksFile {
             rest = remaining;
             at = page_end;
         }
-        if has_read_a_page { Ok(()) } else { Err(error.into()) }
+        has_read_a_page.ok_or_else(|| error.into())
     }
 
     fn write_at(&self, at: u64, bytes: &[u8]) -> io::Result<()> {

@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use super::*;
 
 fn unit(text: &str) -> Unit {
@@ -154,7 +156,7 @@ fn sums_are_read_as_databases_and_programs_write_them() {
         assert!(Unit::may_read(text), "{text:?}");
     }
     for text in ["12.3399", "12.3400001", "33.333333333333336", "7.1250", "0.0049999999999999"] {
-        assert!(matches!(unit("USD").read(text), Err(SumError::TooPrecise { .. })), "{text:?}");
+        assert_matches!(unit("USD").read(text), Err(SumError::TooPrecise { .. }), "{text:?}");
     }
 }
 

@@ -74,7 +74,7 @@ impl Credentials {
             for_peers: Arc::new(tls::accepting(&identity, true).map_err(wrong)?),
             for_clients: Arc::new(tls::accepting(&identity, false).map_err(wrong)?),
             identity,
-            withdrawn: rights.as_ref().map(|rights| rights.withdrawn.clone()).unwrap_or_default(),
+            withdrawn: rights.as_ref().map_or_default(|rights| rights.withdrawn.clone()),
             rights,
             trouble: None,
             warnings: BTreeSet::new(),
@@ -101,7 +101,7 @@ impl Credentials {
 
     /// Returns the limits of the limited sites. There are none without valid rights.
     pub(crate) fn site_limits(&self) -> BTreeMap<NodeId, SiteLimits> {
-        self.rights().map(|rights| rights.sites.clone()).unwrap_or_default()
+        self.rights().map_or_default(|rights| rights.sites.clone())
     }
 
     /// Returns true if the access file has a section for a site that is no founder. Such a site joins a ledger that

@@ -27,7 +27,7 @@ impl FloatSources {
     /// Returns the floats that the access file sets for a node now.
     pub(crate) fn set_for(&self, node: NodeId) -> Vec<Float> {
         let Some(credentials) = self.access.as_ref().map(Access::now) else { return Vec::new() };
-        credentials.settings_of(node).map(|settings| settings.floats.clone()).unwrap_or_default()
+        credentials.settings_of(node).map_or_default(|settings| settings.floats.clone())
     }
 
     /// Returns the floats that are in force at this node, whose name is `me`.

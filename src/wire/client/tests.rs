@@ -1,3 +1,4 @@
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 use super::*;
@@ -82,7 +83,7 @@ fn unknown_values_of_a_later_version_decode() {
     assert_eq!(codec::decode::<State>(&text("leaving")).unwrap(), State::Zombie);
     let later = BTreeMap::from([("refused", BTreeMap::from([("code", "frozen")]))]);
     let verdict = codec::decode::<crate::ledger::Verdict>(&bytes(&|bytes| codec::encode_into(bytes, &later))).unwrap();
-    assert!(matches!(verdict, crate::ledger::Verdict::Refused(_)));
+    assert_matches!(verdict, crate::ledger::Verdict::Refused(_));
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Tests of the answers about other people's money, and of clients that misuse the ids of others.
 
+use std::assert_matches;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -73,7 +74,7 @@ async fn cancelling_an_id_for_another_account_does_not_hide_its_approval() {
 async fn an_id_with_two_outcomes_has_none_until_the_payer_is_named() {
     let known = bank().await;
     let id = pay(&known, 5).await;
-    assert!(matches!(misuse(&known.client_with(&token("clerk")), id, 1_000_000).await, Outcome::Refused(_)));
+    assert_matches!(misuse(&known.client_with(&token("clerk")), id, 1_000_000).await, Outcome::Refused(_));
     let (status, outcome) = run_json(&known, "auditor", &format!("outcome {id}"), "").await;
     assert_eq!((status, &outcome["reason"]["code"]), (4, &json!("several")), "{outcome}");
     for (from, expected) in [("A", "approved"), ("B", "refused")] {

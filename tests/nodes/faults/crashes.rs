@@ -1,5 +1,7 @@
 //! Tests of nodes that are killed and restarted.
 
+use std::assert_matches;
+
 use paxos_banking::client::{Order, Outcome};
 use paxos_banking::ledger::Wait;
 use paxos_banking::types::{Amount, Height};
@@ -55,7 +57,7 @@ pub async fn pay_and_settle(bank: &Bank, count: usize) {
     // The largest batches need many seconds of processor time.
     for receipt in client.send(&Order::batch(payments).within(5 * PATIENCE)).await.unwrap() {
         let outcome = receipt.unwrap().outcome;
-        assert!(matches!(outcome, Outcome::Approved(_)), "{outcome:?}");
+        assert_matches!(outcome, Outcome::Approved(_));
     }
     client.settle(None, PATIENCE).await.unwrap();
 }

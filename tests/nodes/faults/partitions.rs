@@ -1,5 +1,6 @@
 //! Tests of a minority that is cut off.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use paxos_banking::client::{Outcome, ReadLevel, Refusal};
@@ -36,7 +37,7 @@ async fn a_minority_that_is_cut_off_approves_alone_settles_nothing_and_catches_u
         // This is more than C has. It must not refuse the payment before it has reached a majority.
         let short = Request { id: client.new_id(), amount: Amount::new(99), wait: Wait::Local, ..request };
         let outcome = client.transfer(short, Duration::from_millis(700)).await.unwrap();
-        assert!(matches!(outcome, Outcome::Unknown(_)), "{outcome:?}");
+        assert_matches!(outcome, Outcome::Unknown(_));
         let alone = bank.until("C", |_| true).await;
         assert_eq!(alone.height, before, "it settles nothing");
         assert!(alone.reason.unwrap().contains("no majority"), "and says so");
@@ -47,7 +48,7 @@ async fn a_minority_that_is_cut_off_approves_alone_settles_nothing_and_catches_u
         bank.set_around("C", Way::Open);
         bank.all_ready().await;
         let outcome = client.transfer(short, PATIENCE).await.unwrap();
-        assert!(matches!(outcome, Outcome::Refused(_)), "the same id has its outcome now: {outcome:?}");
+        assert_matches!(outcome, Outcome::Refused(_), "the same id has its outcome now: {outcome:?}");
         let outcome = client.transfer(request, PATIENCE).await.unwrap();
         let Outcome::Approved(settled) = outcome else { panic!("{outcome:?}") };
         assert_eq!(settled.seq, unsettled.seq, "and the other is settled");

@@ -1,6 +1,7 @@
 //! Tests of changes around running processes: logs that nobody reads, files that are deleted or moved, closed
 //! terminals, and limits.
 
+use std::assert_matches;
 use std::fs;
 use std::net::{SocketAddr, TcpListener, TcpStream, ToSocketAddrs};
 use std::process::{Command, Stdio};
@@ -33,7 +34,7 @@ async fn a_node_whose_log_nobody_reads_answers_and_ends_in_order() {
     let payments = (0..5_000).map(|_| Order::pay(account("A"), account("nobody@A"), Amount::new(1)));
     for receipt in client.send(&Order::batch(payments).within(PATIENCE)).await.unwrap() {
         let outcome = receipt.unwrap().outcome;
-        assert!(matches!(outcome, Outcome::Refused(_)), "{outcome:?}");
+        assert_matches!(outcome, Outcome::Refused(_));
     }
     let kill = format!("kill {}", process.id().unwrap());
     assert!(Command::new("sh").args(["-c", &kill]).status().unwrap().success());

@@ -1,5 +1,6 @@
 //! Tests of the HTTP interface with curl, as programs in other languages use it.
 
+use std::assert_matches;
 use std::process::{Output, Stdio};
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -213,7 +214,7 @@ async fn pay(client: &Client, from: &str, amount: u64) -> TransferId {
     let (from, to, amount) = (account(from), account("C"), Amount::new(amount));
     let request = Request { id: client.new_id_for(from), from, to, amount, wait: Wait::Local };
     let outcome = send_request(client, request, PATIENCE).await.unwrap();
-    assert!(matches!(outcome, Outcome::Approved(_)), "{outcome:?}");
+    assert_matches!(outcome, Outcome::Approved(_));
     request.id
 }
 

@@ -1,5 +1,6 @@
 //! Tests of `paxbank demo`, a bank in one process. Other processes can use it, and it leaves no files behind.
 
+use std::assert_matches;
 use std::ops::RangeInclusive;
 use std::path::Path;
 use std::process::{Output, Stdio};
@@ -170,7 +171,7 @@ async fn a_retail_demo_has_two_weeks_of_samples_and_never_adds_them_again() {
     let payments = first[1]["payments"].as_array().unwrap();
     let ages = || payments.iter().map(|payment| (now_ms - payment["time_ms"].as_u64().unwrap()) / DAY_MS);
     assert_eq!((&first[0]["offset_ms"], ages().min()), (&json!(0), Some(0)));
-    assert!(matches!(ages().max(), Some(12 | 13)));
+    assert_matches!(ages().max(), Some(12 | 13));
 
     let sales = payments.iter().filter(|payment| payment["to"].as_str().unwrap().starts_with("sales@"));
     let listed: Vec<_> = sales.map(|sale| sale["time_ms"].as_u64().unwrap()).collect();

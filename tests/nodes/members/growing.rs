@@ -3,6 +3,7 @@
 //!
 //! An heir is the node that takes over the accounts of a node that leaves.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::process::Output;
 use std::sync::Arc;
@@ -180,7 +181,7 @@ async fn a_bank_of_one_node_grows_to_four_while_customers_pay_and_processes_are_
             let (from, to, amount) = (account(from), account(to), Amount::new(1));
             let request = Request { id: client.new_id(), from, to, amount, wait: Wait::Settled };
             let outcome = send_request(&client, request, PATIENCE).await.unwrap();
-            assert!(matches!(outcome, Outcome::Approved(_)), "{outcome:?}");
+            assert_matches!(outcome, Outcome::Approved(_));
         }
     }
     let settled = bank.settled_at("D").await;

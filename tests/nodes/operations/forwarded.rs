@@ -1,5 +1,7 @@
 //! Tests of a node that forwards connections. `tests/campaigns/kubernetes` runs the command in a network that needs this.
 
+use std::assert_matches;
+
 use paxos_banking::ledger::{Answer, Wait};
 use paxos_banking::types::Amount;
 use paxos_banking::wire::client::{Call, CallBody, FailureCode, Reply, ReplyBody, Status, Transfer};
@@ -57,7 +59,7 @@ async fn a_client_that_has_closed_its_sending_side_gets_its_outcome() {
     let reply = read_value::<Reply>(&mut stream, &limits).await.unwrap().told;
     let ReplyBody::Outcomes(mut outcomes) = reply else { panic!("{reply:?}") };
     let answer = outcomes.remove(0).answer(node("A"));
-    assert!(matches!(answer, Some(Answer::Approved(_))), "{answer:?}");
+    assert_matches!(answer, Some(Answer::Approved(_)));
 }
 
 #[tokio::test]
@@ -70,5 +72,5 @@ async fn a_node_forwards_nothing_for_an_unknown_client() {
     secured.until(&secured.client("admin"), |report| report.nodes.values().all(is_linked)).await;
     let mut stream = TcpStream::connect(secured.bank.client_address("A")).await.unwrap();
     let reply = hello::<Reply>(&mut stream, Some("B")).await.told;
-    assert!(matches!(&reply, ReplyBody::Failed(failure) if failure.code == FailureCode::Version), "{reply:?}");
+    assert_matches!(&reply, ReplyBody::Failed(failure) if failure.code == FailureCode::Version);
 }

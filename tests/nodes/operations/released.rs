@@ -17,6 +17,7 @@
 //! `level-N.tar.xz` has the stores of three nodes at each format level, from a release that read no higher one.
 //! `tests/campaigns/upgrades/stopped.py` wrote them.
 
+use std::assert_matches;
 use std::path::Path;
 use std::process::Command;
 
@@ -79,7 +80,7 @@ async fn assert_intact(store: &[&str]) {
     assert_balances(&client, [("A", 880), ("bob@A", 344), ("dora@A", 26)]).await;
     let new = Transfer(client.new_id(), account("dora@A"), account("bob@A"), Amount::new(26));
     let outcome = client.submit_transfers(&[new], Wait::Settled, PATIENCE).await.remove(0).unwrap();
-    assert!(matches!(outcome, Outcome::Approved(_)), "{outcome:?}");
+    assert_matches!(outcome, Outcome::Approved(_));
     node.kill().await;
     let (node, client) = start(store).await;
     assert_balances(&client, [("A", 880), ("bob@A", 370), ("dora@A", 0)]).await;
@@ -113,7 +114,7 @@ async fn assert_continued(directory: &Path, source: &[&str]) {
     let again =
         Transfer("01ARZ3NDEKTSV4RRFFQ69G5FA9".parse().unwrap(), account("A"), account("dora@A"), Amount::new(20));
     let outcome = client.submit_transfers(&[again], Wait::Settled, PATIENCE).await.remove(0).unwrap();
-    assert!(matches!(outcome, Outcome::Approved(_)), "{outcome:?}");
+    assert_matches!(outcome, Outcome::Approved(_));
     assert_balances(&client, [("A", 880), ("bob@A", 344), ("dora@A", 26)]).await;
 }
 

@@ -1,5 +1,7 @@
 //! Sends the same orders through Rust, both HTTP routes and the command line, and requires equal results.
 
+use std::assert_matches;
+
 use futures_util::future::join_all;
 use paxos_banking::client::{Order, OrderError, OrderResult, Outcome, Receipt};
 use paxos_banking::types::{Amount, TransferId};
@@ -39,7 +41,7 @@ impl FrontEnd {
     /// Sends a sale, and returns its result in words.
     async fn send(self, bank: &Bank, sale: Sale) -> String {
         let Sale { from, amount, gives_up, .. } = sale;
-        let reference = sale.reference.map(|text| format!("{text}-{self:?}")).unwrap_or_default();
+        let reference = sale.reference.map_or_default(|text| format!("{text}-{self:?}"));
         let id = sale.id.map(|id| TransferId::from(u128::from(id) + self as u128));
 
         let order = Order::pay(account(from), account("B"), Amount::new(amount)).reference(&reference);
@@ -145,7 +147,7 @@ async fn a_retried_batch_waits_only_once_for_a_hung_payee() {
     let batch = Order::batch((1..400).map(pay).chain([pay(400).settled()]));
     for result in bank.client().send(&batch).await.unwrap() {
         let outcome = result.unwrap().outcome;
-        assert!(matches!(outcome, Outcome::Approved(approval) if approval.height.is_some()), "one leg asks for that");
+        assert_matches!(outcome, Outcome::Approved(approval) if approval.height.is_some(), "one leg asks for that");
     }
     ends(&bank, 0, "refund 400 --reference void").await;
     bank.settled().await;

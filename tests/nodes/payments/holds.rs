@@ -2,6 +2,8 @@
 //!
 //! A hold reserves money for a later payment. A site is a node that can spend a share of another node's account.
 
+use std::assert_matches;
+
 use futures_util::future::join;
 use paxos_banking::client::{Details, Order, Outcome, Transfer};
 use paxos_banking::ledger::Wait;
@@ -223,7 +225,7 @@ async fn the_first_hold_and_the_first_note_of_a_bank_may_come_together() {
         let hold = payment(10).until(client.new_id().unix_ms() + 60_000);
         let (hold, note) = join(client.send(&hold), client.send(&payment(5).note("for the room"))).await;
         for reply in [hold, note] {
-            assert!(matches!(reply.as_ref().unwrap().outcome, Outcome::Approved(_)), "{reply:?}");
+            assert_matches!(reply.as_ref().unwrap().outcome, Outcome::Approved(_), "{reply:?}");
         }
         bank.all_ready().await;
         assert_eq!(spendable(&bank, "A").await, 85);

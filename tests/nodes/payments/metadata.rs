@@ -1,5 +1,6 @@
 //! Tests of metadata on payments: what is stored, who shows it, what is rejected, and the totals (R21).
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 
 use paxos_banking::client::{Metadata, Order, PaymentsQuery};
@@ -188,7 +189,7 @@ async fn r21_a_request_that_cannot_keep_its_metadata_pays_nothing() {
         balance: false,
     };
     let reply = raw_client::Client::greeted(bank.client_address("A")).await.ask(call).await;
-    assert!(matches!(&reply, ReplyBody::Failed(failure) if failure.message.contains("metadata")), "{reply:?}");
+    assert_matches!(&reply, ReplyBody::Failed(failure) if failure.message.contains("metadata"));
 
     let empty = json!({ "from": "A", "to": "B", "amount": 7, "metadata": { "a": " ", "b": null } });
     assert_eq!(http.post("/v1/transfers", &empty).await.0, 200);

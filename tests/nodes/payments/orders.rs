@@ -1,5 +1,7 @@
 //! Tests of the options of an order in combination: in holds, batches, groups and files, at a site that is cut off.
 
+use std::assert_matches;
+
 use paxos_banking::client::{Order, Outcome};
 use paxos_banking::types::{AccountList, Amount};
 use serde_json::{Value, json};
@@ -92,7 +94,7 @@ async fn a5_gift_cards_and_lists_borrow_what_they_have_elsewhere_within_the_limi
     let cards: AccountList = "ann@A,bob@B".parse().unwrap();
 
     let too_much = client.send(&at_shop(Order::pay(cards.clone(), shop, Amount::new(36)), "R-1")).await.unwrap();
-    assert!(matches!(too_much.outcome, Outcome::Refused(_)), "ann has 15, and bob may borrow 20: {too_much:?}");
+    assert_matches!(too_much.outcome, Outcome::Refused(_), "ann has 15, and bob may borrow 20: {too_much:?}");
     let list = at_shop(Order::pay(cards, shop, Amount::new(22)), "R-1");
     let gift = at_shop(Order::pay(account("bob@B"), shop, Amount::new(40)).up_to(), "R-2");
     for _ in 0..2 {

@@ -1,5 +1,6 @@
 //! Tests of payments with references and notes, through kills and restarts, and of the format level that they need.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use paxos_banking::client::{ClientError, DetailsError, Order, OrderError, Outcome};
@@ -36,11 +37,11 @@ async fn a_reference_is_paid_once_also_after_all_nodes_were_killed() {
         let again = Order::batch((0..50).map(|number| payment(number, 1))).settled().within(PATIENCE);
         for (receipt, first) in client.send(&again).await.unwrap().into_iter().zip(&ids) {
             let receipt = receipt.unwrap();
-            assert!(matches!(receipt.outcome, Outcome::Approved(_)), "{round}: {receipt:?}");
+            assert_matches!(receipt.outcome, Outcome::Approved(_), "{round}: {receipt:?}");
             assert_eq!(receipt.paid_before, Some(*first));
         }
         let other = client.send(&payment(7, 2).within(PATIENCE)).await;
-        assert!(matches!(other, Err(OrderError::Client(ClientError::Conflict(_)))), "{other:?}");
+        assert_matches!(other, Err(OrderError::Client(ClientError::Conflict(_))));
         bank.settled().await;
     }
     let (_, reply) = bank.json(&["balance", "B", "--read", "settled"]).await;
@@ -246,7 +247,7 @@ async fn an_invisible_reference_is_rejected_by_every_interface() {
         client.send(&Order::batch([pay()]).reference(INVISIBLE)).await.err(),
         client.send(&Order::open(account("x@A")).reference(INVISIBLE)).await.err(),
     ] {
-        assert!(matches!(error, Some(OrderError::Details(DetailsError::Control("reference")))), "{error:?}");
+        assert_matches!(error, Some(OrderError::Details(DetailsError::Control("reference"))));
     }
 
     // An empty cell is no reference, and its row is the only one that is paid.

@@ -2,6 +2,7 @@
 //!
 //! A site is a node that can spend a share of another node's account. `card@A` has 40 at A, and 30 at each of B and C.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use paxos_banking::client::{Details, Order, Outcome, Transfer};
@@ -184,7 +185,7 @@ async fn s10_a_hold_and_its_end_stay_with_the_site_that_made_them() {
     // A retry that comes too late is not refused by the home.
     let late = Order::charge(holds[0], account("card@A"), account("B"), Amount::new(4));
     let late = client.send(&late.id(id(&charged).parse().unwrap()).within(Duration::ZERO)).await.unwrap();
-    assert!(matches!(late.outcome, Outcome::Approved(approval) if approval.origin == node("C")), "{late:?}");
+    assert_matches!(late.outcome, Outcome::Approved(approval) if approval.origin == node("C"), "{late:?}");
 
     bank.client_way("C").set(Way::Cut);
     is_unknown(&bank, &charge, "C").await;
@@ -237,7 +238,7 @@ async fn l9_a_repeated_freeze_does_not_freeze_a_card_that_was_reopened() {
     assert_eq!(entry(&ends(&bank, 0, &format!("freeze card@A --id {own}")).await), entry(&at_site));
     let freeze = Order::set_state(account("card@A"), AccountState::Frozen).id(own).within(PATIENCE);
     let receipt = bank.client().send(&freeze).await;
-    assert!(matches!(receipt.unwrap().outcome, Outcome::Approved(approval) if approval.origin == node("B")));
+    assert_matches!(receipt.unwrap().outcome, Outcome::Approved(approval) if approval.origin == node("B"));
     bank.settled().await;
     ends(&bank, 0, "transfer card@A B 1").await;
 }

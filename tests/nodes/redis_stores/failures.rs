@@ -1,5 +1,6 @@
 //! Tests of nodes whose Redis fails.
 
+use std::assert_matches;
 use std::time::Duration;
 
 use paxos_banking::client::{Outcome, Status};
@@ -40,13 +41,13 @@ async fn a_node_approves_nothing_while_its_redis_is_down() {
         wait: Wait::Local,
     };
     let outcome = client.transfer(request, Duration::from_secs(1)).await.unwrap();
-    assert!(matches!(outcome, Outcome::Unknown(_)), "{outcome:?}");
+    assert_matches!(outcome, Outcome::Unknown(_));
     let failing = bank.until("A", |status| status.reason.is_some()).await;
     assert!(failing.reason.unwrap().contains(&bank.redis["A"].address_tcp()), "its status tells");
     bank.redis["A"].restart();
     bank.until("A", |status| status.reason.is_none()).await;
     let outcome = client.transfer(request, PATIENCE).await.unwrap();
-    assert!(matches!(outcome, Outcome::Approved(_)), "{outcome:?}");
+    assert_matches!(outcome, Outcome::Approved(_));
     bank.settled().await;
     let entries: usize = bank.chain("B").await.iter().map(|block| block.entry_count()).sum();
     assert_eq!(entries, 1);
@@ -96,7 +97,7 @@ async fn a_second_signal_ends_a_node_at_once_whatever_its_redis_does() {
     assert!(began.elapsed() < Duration::from_secs(2), "it waited for its store: {:?}\n{log}", began.elapsed());
     bank.redis["A"].cont();
     bank.run("A").await;
-    assert!(matches!(waiting.await.unwrap(), Ok(Outcome::Approved(_))), "the same id, after the restart");
+    assert_matches!(waiting.await.unwrap(), Ok(Outcome::Approved(_)), "the same id, after the restart");
 }
 
 #[tokio::test]

@@ -1,5 +1,6 @@
 //! Tests of a site with two machines, with the settings and commands of `docs/operations/two-machines.md`.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -131,7 +132,7 @@ async fn the_old_machine_approves_nothing_after_a_takeover_while_both_run() {
     let (from, to, amount) = (account("A"), account("B"), Amount::new(5));
     let request = Request { id: at_old.new_id(), from, to, amount, wait: Wait::Local };
     let outcome = at_old.transfer(request, Duration::from_secs(3)).await.unwrap();
-    assert!(matches!(outcome, Outcome::Unknown(_)), "{outcome:?}");
+    assert_matches!(outcome, Outcome::Unknown(_));
 
     // The tills connect again, and reach the spare.
     bank.client_way("A").set(Way::Cut);
@@ -174,7 +175,7 @@ fn a_hanging_replica_confirms_nothing_even_on_a_new_connection() {
     let fields = BTreeMap::from([(field::HEAD.to_owned(), Some(b"head".to_vec()))]);
     let write = Write { epoch, number: 1, head_before: None, appends: Vec::new(), trims: Vec::new(), fields };
     let assert_missing = |result: Result<_, _>| {
-        assert!(matches!(&result, Err(StoreError::Unknown(what)) if what.contains(MISSING)), "{result:?}");
+        assert_matches!(&result, Err(StoreError::Unknown(what)) if what.contains(MISSING));
     };
 
     spare.stop();

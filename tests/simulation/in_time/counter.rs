@@ -214,7 +214,7 @@ impl Visit {
 
 impl fmt::Display for Visit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{} {}", self.path, self.body.as_ref().map(Value::to_string).unwrap_or_default())
+        write!(f, "{} {}", self.path, self.body.as_ref().map_or_default(Value::to_string))
     }
 }
 

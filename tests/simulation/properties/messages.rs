@@ -229,8 +229,7 @@ fn r6_a_majority_has_answered_the_last_collection(record: &mut Record, outgoing:
                 Some(last) if last.asked == asked => drop(last.asked_of.insert(*to)),
                 last => {
                     let same_round = last.filter(|last| (last.asked.0, last.asked.1) == (asked.0, asked.1));
-                    let promised_in_round =
-                        same_round.as_ref().map(|last| last.promised_in_round.clone()).unwrap_or_default();
+                    let promised_in_round = same_round.as_ref().map_or_default(|last| last.promised_in_round.clone());
                     let promised_before = same_round.map(|last| std::mem::take(&mut last.promised));
                     let (asked_of, promised) = ([*to].into(), BTreeSet::new());
                     let collection = Collection { asked, asked_of, promised, promised_before, promised_in_round };

@@ -8,6 +8,7 @@ mod packs;
 #[cfg(feature = "cli")]
 mod renewals;
 
+use std::assert_matches;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -81,7 +82,7 @@ impl ChainOfShops {
         let account = at(&format!("card-{kind}-{}", self.opened), home);
         let opening = Opening { id: self.bank.new_id(), account, wait: Wait::Settled };
         let answer = self.shops.0.node(home).unwrap().open(opening).await.unwrap();
-        assert!(matches!(answer, Answer::Approved(_)), "{opening:?}: {answer:?}");
+        assert_matches!(answer, Answer::Approved(_), "{opening:?}: {answer:?}");
         settle_all(&self.shops.0).await;
         if amount > 0 {
             assert!(self.pays(at("pool", sites()[1]), account, amount).await);

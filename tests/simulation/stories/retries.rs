@@ -4,6 +4,7 @@
 
 mod stalls;
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::rc::Rc;
 use std::time::Duration;
@@ -398,7 +399,7 @@ async fn give_up_at_a_home_with_a_slow_clock(scene: &mut Scene<'_>) {
     });
     let receipts = bank.send(&Order::group(legs)).await.unwrap();
 
-    assert!(matches!(receipts[0].as_ref().unwrap().outcome, Outcome::Refused(_)), "{receipts:?}");
+    assert_matches!(receipts[0].as_ref().unwrap().outcome, Outcome::Refused(_), "{receipts:?}");
 }
 
 #[test]

@@ -1,6 +1,7 @@
 //! Fixed schedules in which the client finds too little: the fact that it needs is unsettled at another site, or that
 //! site is silent. No site settles by itself here.
 
+use std::assert_matches;
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -157,7 +158,7 @@ fn no_refusal_counts_while_a_stand_in_is_silent() {
         world.kill(sites()[1]).await;
         context.update_accesses(world);
         let receipt = client(world).send(&order).await.unwrap();
-        assert!(matches!(receipt.outcome, Outcome::Unknown(_)), "{receipt:?}");
+        assert_matches!(receipt.outcome, Outcome::Unknown(_), "{receipt:?}");
     });
 }
 

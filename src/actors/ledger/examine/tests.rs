@@ -1,3 +1,4 @@
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -79,8 +80,9 @@ async fn a_block_without_which_a_proposer_gets_no_answer_is_not_put_off() {
     ledger.tell(Examine::Prepare(node("C"), prepare(ballot(1, "C"), 2)));
     ledger.tell(Apply(blocks[0].clone(), Urgency::Later));
     let sent = recorder.take().await;
-    assert!(
-        matches!(&sent[..], [Sent::Message(RoleMessage::Examined(_)), Sent::Message(Chosen(..)), Sent::Persist(_)]),
+    assert_matches!(
+        &sent[..],
+        [Sent::Message(RoleMessage::Examined(_)), Sent::Message(Chosen(..)), Sent::Persist(_)],
         "{sent:?}"
     );
     // No acceptor waits for a height above the next one.
@@ -115,8 +117,9 @@ async fn r3_a_vote_tells_nothing_of_the_log_and_does_not_wait_for_it() {
     ledger.send(submit(&recorder, &[(1, "B", 60)])).await.unwrap();
     ledger.tell(Examine::Accept(node("B"), Accept { ballot: ballot(1, "B"), block: chain(1).remove(0) }));
     let sent = recorder.take().await;
-    assert!(
-        matches!(&sent[..], [Sent::Persist(_), Sent::Message(RoleMessage::Examined(Examined::Accept(..)))]),
+    assert_matches!(
+        &sent[..],
+        [Sent::Persist(_), Sent::Message(RoleMessage::Examined(Examined::Accept(..)))],
         "{sent:?}"
     );
 }
@@ -173,7 +176,7 @@ async fn s6_a_move_joins_the_own_collection_once_it_is_durable() {
         Witness(node("B"), KnownOfYou { lacks, ..KnownOfYou::default() })
     };
     ledger.tell(pull(25));
-    assert!(matches!(&recorder.take().await[..], [Sent::Persist(_)]));
+    assert_matches!(&recorder.take().await[..], [Sent::Persist(_)]);
     recorder.confirm_write();
     let sent = recorder.take().await;
     let [Sent::Message(RoleMessage::Examined(Examined::Prepare(_, prepare, view)))] = &sent[..] else {
@@ -183,7 +186,7 @@ async fn s6_a_move_joins_the_own_collection_once_it_is_durable() {
     // An answer after the end of the collection would make the acceptor report the round as open.
     ledger.tell(collection_done(0, None));
     ledger.tell(pull(30));
-    assert!(matches!(&recorder.take().await[..], [Sent::Persist(_)]));
+    assert_matches!(&recorder.take().await[..], [Sent::Persist(_)]);
     recorder.confirm_write();
     recorder.expect_nothing().await;
 }

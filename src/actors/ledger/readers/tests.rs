@@ -1,3 +1,4 @@
+use std::assert_matches;
 use std::collections::BTreeSet;
 
 use tokio::sync::oneshot::error::TryRecvError;
@@ -32,7 +33,7 @@ async fn r3_readers_hear_of_nothing_that_is_not_durable() {
     let state = AccountState::Open;
     assert_eq!(view.try_recv(), Ok(AccountView { height: Height(0), settled, spendable, state }));
     assert_eq!(log_page.try_recv().unwrap().0.len(), 1);
-    assert!(matches!(trace.try_recv().unwrap()[0].verdict, Verdict::Approved(_)));
+    assert_matches!(trace.try_recv().unwrap()[0].verdict, Verdict::Approved(_));
 }
 
 #[actix_rt::test]

@@ -1,3 +1,4 @@
+use std::assert_matches;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -138,8 +139,9 @@ async fn a_peer_is_heard_between_two_turns_of_a_large_batch() {
     assert_eq!(writes(&recorder.take().await), [TURN, LONG_TURN, 10]);
     recorder.confirm_write();
     let sent = recorder.take().await;
-    assert!(
-        matches!(sent[..], [_, Sent::Message(RoleMessage::Examined(Examined::Prepare(..)))]),
+    assert_matches!(
+        sent[..],
+        [_, Sent::Message(RoleMessage::Examined(Examined::Prepare(..)))],
         "it waited for one turn only: {sent:?}"
     );
     assert_eq!(answers(&sent), [(TURN, 10)]);
@@ -248,12 +250,12 @@ async fn a_payment_with_details_and_a_deadline_is_rejected_while_the_store_stall
         SubmitOrder { tag: 10 * u64::try_from(id).unwrap(), order, reply_to: recorder.recipient() }
     };
     ledger.do_send(described(1, Deadline(60_000)));
-    assert!(matches!(&recorder.take().await[..], [Sent::Persist(_)]));
+    assert_matches!(&recorder.take().await[..], [Sent::Persist(_)]);
     recorder.advance(STALLED).await;
     ledger.do_send(described(2, Deadline(60_000)));
     recorder.expect([Answers::from([(20, Answer::NotReady)]).into()]).await;
     ledger.do_send(described(3, Deadline::NEVER));
-    assert!(matches!(&recorder.take().await[..], [Sent::Persist(_)]));
+    assert_matches!(&recorder.take().await[..], [Sent::Persist(_)]);
 }
 
 #[actix_rt::test]

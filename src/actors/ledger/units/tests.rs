@@ -1,3 +1,4 @@
+use std::assert_matches;
 use std::sync::Arc;
 
 use super::super::tests::{approved, ledger_of};
@@ -68,7 +69,7 @@ async fn u5_an_order_that_was_checked_before_its_unit_arrived_is_left_undecided(
     ledger.do_send(checked(&recorder, 40, Order::Transfers(vec![money], Deadline::NEVER), 0));
     ledger.do_send(checked(&recorder, 50, Order::Transfers(vec![seats], Deadline::NEVER), 1));
     let answers = answers(&recorder).await;
-    assert!(matches!(answers[..], [(40, Answer::Approved(_)), (50, Answer::Approved(_))]), "{answers:?}");
+    assert_matches!(answers[..], [(40, Answer::Approved(_)), (50, Answer::Approved(_))], "{answers:?}");
 }
 
 #[actix_rt::test]
@@ -77,7 +78,7 @@ async fn u5_a_transfer_that_waits_for_its_turn_while_its_unit_arrives_is_left_un
     let ledger = ledger_of(&recorder, &genesis(), None);
     let opening = Opening { id: 1.into(), account: "pts-shop@A".parse().unwrap(), wait: Wait::Local };
     ledger.do_send(checked(&recorder, 10, Order::open(opening), 1));
-    assert!(matches!(answers(&recorder).await[..], [(10, Answer::Approved(_))]));
+    assert_matches!(answers(&recorder).await[..], [(10, Answer::Approved(_))]);
 
     // A small call waits until the mailbox is empty, so the block overtakes it.
     let requests = vec![request(2, "pts-shop@A", "pts-bob@B"), request(3, "A", "B")];
@@ -86,7 +87,7 @@ async fn u5_a_transfer_that_waits_for_its_turn_while_its_unit_arrives_is_left_un
     let block = Block::of_change(Height(1), bank.tip(), bank.state(), points).unwrap();
     ledger.tell(Apply(Arc::new(block), Urgency::Now));
     let answers = answers(&recorder).await;
-    assert!(matches!(answers[..], [(20, Answer::Busy), (21, Answer::Approved(_))]), "{answers:?}");
+    assert_matches!(answers[..], [(20, Answer::Busy), (21, Answer::Approved(_))], "{answers:?}");
 }
 
 fn single_leg(id: u128, from: &str, to: &str) -> Order {
@@ -101,10 +102,8 @@ async fn sales_that_wait_together_share_a_record_and_no_later_order_overtakes_th
         ledger.do_send(checked(&recorder, tag, single_leg(tag.into(), "A", "B"), 1));
     }
     let sent = recorder.take().await;
-    assert!(
-        matches!(&sent[..], [Sent::Persist(records)] if records.len() == 1),
-        "no answer before the write: {sent:?}"
-    );
+    assert_matches!(&sent[..], [Sent::Persist(records)] if records.len() == 1,
+        "no answer before the write: {sent:?}");
     recorder.confirm_all_writes();
     assert_eq!(answers(&recorder).await, [(10, approved(1)), (20, approved(2)), (30, approved(3))]);
 

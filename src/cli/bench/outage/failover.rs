@@ -329,7 +329,7 @@ impl Rows<'_> {
             grouped(covered),
             100.0 * served,
             time(p50),
-            ratio.map(|ratio| format!(" ({ratio:.2} times the ordinary)")).unwrap_or_default(),
+            ratio.map_or_default(|ratio| format!(" ({ratio:.2} times the ordinary)")),
             time(p99),
         );
         let json = json!({

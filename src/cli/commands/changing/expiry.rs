@@ -191,7 +191,7 @@ fn newly_dated_site_account(rule: &ExpiryRule, old_rules: &[ExpiryRule]) -> Opti
 fn confirm_resets(resets: &RuleResets<'_>, consent: Consent) -> Result<(), CommandFailure> {
     let old = resets.old;
     let flag = |setting: &RuleSetting| match setting {
-        RuleSetting::After => old.after.map(|term| option("after", term)).unwrap_or_default(),
+        RuleSetting::After => old.after.map_or_default(|term| option("after", term)),
         RuleSetting::Zone => option("zone", &old.zone),
         RuleSetting::Renew => "--renew".to_owned(),
         RuleSetting::Packs => "--packs".to_owned(),

@@ -145,7 +145,7 @@ pub(super) async fn end_of(
 ) -> Result<(End, String), CommandFailure> {
     let Some(moment) = moment else { return Ok((End::Never, "never expires".to_owned())) };
     let rules = client.expiry_rules(within).await.map_err(nothing_sent)?;
-    let zone = zone.or(&rule_of(&rules, account).map(|rule| rule.zone.clone()).unwrap_or_default());
+    let zone = zone.or(&rule_of(&rules, account).map_or_default(|rule| rule.zone.clone()));
     let end_ms = zone.end(moment);
     Ok((End::At(end_ms), format!("expires {}", zone.end_text(end_ms))))
 }
@@ -179,7 +179,7 @@ impl SetRefill {
         let mut refill = Refill::new(source, total.read(&client, account, left(), pending::<()>()).await?, every);
         // This read waits for hung sites, and must leave time for the order.
         let old = client.refill_of(account, left() / 2).await.map_err(nothing_sent)?;
-        let zone = self.zone.or(&old.as_ref().map(|old| old.zone.clone()).unwrap_or_default());
+        let zone = self.zone.or(&old.as_ref().map_or_default(|old| old.zone.clone()));
         refill.zone = zone.bank_name()?;
         refill.start_ms = self.start.as_ref().map(|start| zone.of(start).0);
         refill.wanted_next_ms = self.next.as_ref().map(|next| zone.of(next).0);

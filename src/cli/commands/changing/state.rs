@@ -202,7 +202,7 @@ impl StateArgs {
         let mut signals = Signals::new()?;
         let (id, result) = send_change(client, &order, Typed::CommandLine, signals.next()).await?;
 
-        let reach = result.as_ref().map(|receipt| OutcomeJson::of(id, receipt, account).reach).unwrap_or_default();
+        let reach = result.as_ref().map_or_default(|receipt| OutcomeJson::of(id, receipt, account).reach);
         if let (Err(error @ ClientError::Conflict(_)), Some(reference), None) = (&result, &reference, change.id) {
             let message = format!(
                 "The reference {} was already used by {account} for a different change. Nothing was changed.",

@@ -194,7 +194,7 @@ async fn extend(client: &Client, chain: &mut Chain, node: NodeId, within: Durati
             }
         }
     }
-    if chain.is_conserved() { Ok(()) } else { Err(not_conserved(chain.height())) }
+    chain.is_conserved().ok_or_else(|| not_conserved(chain.height()))
 }
 
 /// Numbers of the checked calls, for the report.

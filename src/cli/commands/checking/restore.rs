@@ -397,7 +397,7 @@ fn toml(remarks: &[String], restored: &Restored, genesis: &Genesis) -> String {
         old_names.insert(parked, old);
     }
     for (account, amount) in genesis.opening() {
-        let comment = old_names.get(account).map(|old| format!(" # {old}")).unwrap_or_default();
+        let comment = old_names.get(account).map_or_default(|old| format!(" # {old}"));
         let _ = writeln!(text, "\"{account}\" = {}{comment}", genesis.units().of(*account).digits(*amount));
     }
     text

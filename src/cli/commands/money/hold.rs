@@ -127,7 +127,7 @@ impl HoldMoney {
 
         let Self { id, at: site, instead_of, .. } = self;
         let manner = Manner { pays_part: self.up_to, is_alone: self.alone };
-        let details = until_ms.map(|until_ms| Details::default().held_until(until_ms)).unwrap_or_default();
+        let details = until_ms.map_or_default(|until_ms| Details::default().held_until(until_ms));
         let hold = OneLeg::new(self.from.0, self.to.0.into(), Amount::new(u64::MAX));
         let mut hold = OneLeg { id, site, manner, details, kind: LegKind::hold(instead_of), ..hold };
 
@@ -229,7 +229,7 @@ pub(in crate::cli) struct ShowHolds {
 
 /// Formats a hold for people.
 pub(in crate::cli::commands) fn line(Hold { id, from, to, amount, until_ms, note, .. }: &Hold, zone: &Zone) -> String {
-    let note = note.as_deref().map(|note| format!(" ({})", printable(note))).unwrap_or_default();
+    let note = note.as_deref().map_or_default(|note| format!(" ({})", printable(note)));
     let until = format!("{} ({})", zone.text(*until_ms), zone.name());
     format!(
         "{} holds {} for {} until {until}{note}  id {id}",

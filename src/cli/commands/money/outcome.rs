@@ -84,7 +84,7 @@ fn line(outcome: &json::OutcomeJson) -> String {
         true => request_text(outcome) + "  ",
         false => String::new(),
     };
-    let time = outcome.time_ms.map(|time_ms| format!(" on {} UTC", Zone::UTC.text(time_ms))).unwrap_or_default();
+    let time = outcome.time_ms.map_or_default(|time_ms| format!(" on {} UTC", Zone::UTC.text(time_ms)));
     let facts = [rest_text(outcome), refunded_text(outcome), held_text(outcome)].concat();
     format!("{request}{}{time}{facts}", outcome_text(outcome))
 }

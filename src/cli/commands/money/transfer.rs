@@ -335,7 +335,7 @@ pub(in crate::cli::commands) async fn ask<T>(
 
 /// Describes a leg for people.
 fn describe(leg: &CheckedLeg, action: Action) -> String {
-    let replaced = leg.kind.replaced_hold().map(|old| format!(" instead of {old}")).unwrap_or_default();
+    let replaced = leg.kind.replaced_hold().map_or_default(|old| format!(" instead of {old}"));
     // A retry keeps the metadata of the first attempt, so this request cannot tell what is stored.
     let details = Details { metadata: Metadata::default(), ..leg.details.clone() };
     request_text_of(leg, &action) + &details_text(Some(&details)) + &replaced
@@ -470,7 +470,7 @@ fn finished_for(
         Outcome::Unknown(_) => (4, Some(again)),
     };
 
-    let advice = advice.map(|advice| format!("\n{advice}")).unwrap_or_default();
+    let advice = advice.map_or_default(|advice| format!("\n{advice}"));
     let human = format!("{what}  {text}\nid {}{}{advice}", outcome.id, receipt_lines(&outcome));
     Ok(Finished { report: Some(Report { human, json: json::value(&outcome) }), status })
 }

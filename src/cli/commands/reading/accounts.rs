@@ -102,7 +102,7 @@ impl ListAccounts {
             let levels = client.ready_levels(self.deadline.deadline).await;
             let levels = if csv.is_some() { levels? } else { levels.unwrap_or_default() };
 
-            let (rules, has_packs) = levels.map(|levels| (levels.expiry_rules, levels.has_packs)).unwrap_or_default();
+            let (rules, has_packs) = levels.map_or_default(|levels| (levels.expiry_rules, levels.has_packs));
             self.warn_of_other_zone(&rules, prefix);
             expiry = Some(ExpiryColumns { before_ms, zone: self.zone.rules().clone(), has_packs });
         }

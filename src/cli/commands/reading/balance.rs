@@ -208,7 +208,7 @@ fn total_text(balance: &WholeBalance, read: ReadLevel, form: &json::BalanceJson)
     }
     if has_sites {
         let amounts = sites().map(|site| {
-            let as_of = site.as_of.map(|height| format!(" as of block {height}")).unwrap_or_default();
+            let as_of = site.as_of.map_or_default(|height| format!(" as of block {height}"));
             format!("{} at {}{as_of}", unit.show(site.amount), site.site)
         });
         text.push_str(&format!(": {}", amounts.collect::<Vec<_>>().join(", ")));

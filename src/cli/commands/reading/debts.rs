@@ -79,7 +79,7 @@ fn summary(FromNode { node, told }: &FromNode<DebtsPage>) -> String {
         1 => format!("{} by 1 account", unit.show(told.owed)),
         debtors => format!("{} by {debtors} accounts", unit.show(told.owed)),
     };
-    let limit = told.limit.map(|limit| format!("; limit {}", unit.show(limit))).unwrap_or_default();
+    let limit = told.limit.map_or_default(|limit| format!("; limit {}", unit.show(limit)));
     let as_of = if told.is_current { String::new() } else { format!("; as of block {}", told.height) };
     format!("{}  is owed {owed}; has {} left{limit}{as_of} (from node {node})", told.float, unit.show(told.balance))
 }

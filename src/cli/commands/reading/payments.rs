@@ -206,7 +206,7 @@ impl RowForm for PaymentRows<'_> {
         let ListedPayment { id, from, at, to, amount, time_ms, details, refunded, is_unsettled, .. } = payment;
         let time = self.zone.text(*time_ms);
         let what = transfer_text(*from, *to, *amount);
-        let site = at.map(|site| format!(" at {site}")).unwrap_or_default();
+        let site = at.map_or_default(|site| format!(" at {site}"));
         let details = details_text(Some(details));
         let refunds = refunds_text(*refunded, Unit::of(*from));
         format!("{time}  {what}{site}{details}{refunds}  id {id}{}", if *is_unsettled { "  unsettled" } else { "" })

@@ -137,7 +137,7 @@ impl ShowStatement {
             return Vec::new();
         }
         let page = client.hold_page_from(head.node, self.account, None, HOLDS_TOLD_MAX, self.deadline.deadline).await;
-        let mut holds = page.map(|page| page.told.holds).unwrap_or_default();
+        let mut holds = page.map_or_default(|page| page.told.holds);
         holds.retain(|hold| hold.from.whole() == self.account.whole());
         holds
     }
@@ -214,7 +214,7 @@ fn line(entry: &StatementEntry, balance: RunningBalance, unit: Unit, zone: &Zone
         None => "(opening)".to_owned(),
     };
     let other = entry.site.map_or_else(|| other.clone(), |site| format!("{other} at {site}"));
-    let id = id.map(|id| id.to_string()).unwrap_or_default();
+    let id = id.map_or_default(|id| id.to_string());
     let details = details_text(details.as_ref());
     let mark = if entry.is_unsettled { "  unsettled" } else { "" };
     let line = format!("{time:<19}  {credit:>12}  {debit:>12}  {balance:>12}  {other:<20}  {id}{details}{mark}");

@@ -1,5 +1,7 @@
 //! Tests of all forms of commands, and of the error messages.
 
+use std::assert_matches;
+
 use super::super::{Command, Grammar};
 use super::{parse, parse_each};
 use crate::cli::shell::help;
@@ -78,7 +80,7 @@ fn a_line_can_contain_several_commands_or_none() {
     }
     assert!(error_of("balance A; balanc B").contains("Did you mean balance?"));
     let each = parse_each("settle; balanc B; exit", Grammar::Bank);
-    assert!(matches!(&each[..], [Ok(Command::Settle), Err(_), Ok(Command::Quit)]), "{each:?}");
+    assert_matches!(&each[..], [Ok(Command::Settle), Err(_), Ok(Command::Quit)], "{each:?}");
 }
 
 #[test]

@@ -142,7 +142,7 @@ impl OdsContent {
             typ: SheetType::WorkSheet,
             visible: if is_hidden { SheetVisible::Hidden } else { SheetVisible::Visible },
         });
-        self.sheets.push(self.sheets.last().map(Sheet::next_of_file).unwrap_or_default());
+        self.sheets.push(self.sheets.last().map_or_default(Sheet::next_of_file));
         self.rows = 0..0;
         self.columns = 0..0;
     }

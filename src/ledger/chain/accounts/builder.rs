@@ -31,7 +31,7 @@ impl<V> AccountsBuilder<V> {
         // Sorting copies of the names reads the memory in order.
         let mut sorted: Vec<_> = by_place.iter().copied().zip((0..).map(Place::new)).collect();
         sorted.sort_by(|(one, _), (other, _)| packer.compare(one, other));
-        if sorted.windows(2).any(|pair| packer.compare(&pair[0].0, &pair[1].0).is_eq()) {
+        if sorted.array_windows().any(|[first, second]| packer.compare(&first.0, &second.0).is_eq()) {
             return None;
         }
         let order = sorted.iter().map(|(_, place)| *place).collect();

@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use super::*;
 use crate::ledger::entries::entry::{Operation, Run};
 
@@ -47,16 +49,16 @@ fn r5_every_fault_of_an_entry_is_found_and_named() {
 #[test]
 fn r5_a_run_starts_at_the_watermark_and_a_block_at_the_tip() {
     let some = || vec![operation("A", "B", 1)];
-    assert!(matches!(check(vec![run("A", 2, some())]), Err(BlockFault::Gap { next: Seq(1), .. })));
-    assert!(matches!(check(vec![run("Z", 1, some())]), Err(BlockFault::UnknownOrigin { .. })));
+    assert_matches!(check(vec![run("A", 2, some())]), Err(BlockFault::Gap { next: Seq(1), .. }));
+    assert_matches!(check(vec![run("Z", 1, some())]), Err(BlockFault::UnknownOrigin { .. }));
     let bank = bank();
     let runs = || vec![run("A", 1, some())];
     let block = Block::new(Height(2), bank.tip(), bank.state(), runs()).unwrap();
-    assert!(matches!(bank.check(&block), Err(BlockFault::Height { .. })));
+    assert_matches!(bank.check(&block), Err(BlockFault::Height { .. }));
     let block = Block::new(Height(1), Hash::ZERO, bank.state(), runs()).unwrap();
-    assert!(matches!(bank.check(&block), Err(BlockFault::Parent { .. })));
+    assert_matches!(bank.check(&block), Err(BlockFault::Parent { .. }));
     let block = Block::new(Height(1), bank.tip(), Hash::ZERO, runs()).unwrap();
-    assert!(matches!(bank.check(&block), Err(BlockFault::State { .. })));
+    assert_matches!(bank.check(&block), Err(BlockFault::State { .. }));
 }
 
 #[test]

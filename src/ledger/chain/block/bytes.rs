@@ -197,6 +197,8 @@ impl<'de> Visitor<'de> for BlockVisitor {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::super::tests::{block, run};
     use super::*;
     use crate::ledger::{Action, Operation};
@@ -207,7 +209,7 @@ mod tests {
         let honest = block(vec![run("A", 5)]).unwrap();
         let bytes = Block { runs: vec![run("A", 6)], ..honest }.bytes().to_vec();
         let error = Block::from_bytes(&bytes).unwrap_err();
-        assert!(matches!(error, BlockBytesError::Block(BlockError::Hash { .. })), "{error}");
+        assert_matches!(error, BlockBytesError::Block(BlockError::Hash { .. }), "{error}");
         let error = codec::decode::<Block>(&bytes).unwrap_err();
         assert!(error.to_string().contains("carries the hash"), "{error}");
     }
@@ -288,7 +290,7 @@ mod tests {
         let (bytes, max) = (long.bytes().len(), long.bytes_bound());
         assert_eq!(Block::from_bytes(&widened(&long, max - bytes)).unwrap(), long, "there is room for {max}");
         let found = Block::from_bytes(&widened(&long, max - bytes + 1));
-        assert!(matches!(found, Err(BlockBytesError::TooLong { bytes, .. }) if bytes == max + 1), "{found:?}");
+        assert_matches!(found, Err(BlockBytesError::TooLong { bytes, .. }) if bytes == max + 1);
         assert_eq!(Block::from_bytes(long.bytes()).unwrap(), long);
     }
 }

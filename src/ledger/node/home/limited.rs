@@ -269,14 +269,14 @@ impl LimitedSites {
     /// Returns the use of a site's limits, and its waiting entries, for the status.
     pub(super) fn site_allowance(&self, local: &LocalBank, site: NodeId) -> SiteAllowance {
         let budget = self.budgets.get(&site);
-        let last = self.backlogs.get(&site).map(|backlog| backlog.last_seq).unwrap_or_default();
+        let last = self.backlogs.get(&site).map_or_default(|backlog| backlog.last_seq);
         let waiting = last.0.saturating_sub(local.bank.watermark(site).0);
         let reason = self.cut_logs.get(&site).map(|cut| cut.obstacle.to_string());
         SiteAllowance {
             waiting,
             reason,
             low_cash: budget.and_then(|budget| budget.low_cash(local, site)),
-            ..budget.map(|budget| budget.allowance(local.bank.units())).unwrap_or_default()
+            ..budget.map_or_default(|budget| budget.allowance(local.bank.units()))
         }
     }
 }

@@ -280,7 +280,7 @@ impl Home {
         requests().try_for_each(|request| self.check_home(request))?;
         let fits_group = || self.local.has_terms() && requests().count() <= TOGETHER_MAX;
         let has_room = legs.iter().all(|leg| leg.level() <= self.local.level()) && (legs.len() == 1 || fits_group());
-        if has_room { Ok(()) } else { Err(Answer::NotReady) }
+        has_room.ok_or(Answer::NotReady)
     }
 
     /// Checks that this home can decide a request now.

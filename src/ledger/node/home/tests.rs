@@ -1,6 +1,7 @@
 mod names;
 pub(super) mod sites;
 
+use std::assert_matches;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
@@ -136,10 +137,10 @@ fn a_request_without_funds_is_pending_until_a_block_brings_the_money() {
     assert_eq!(submit(&mut home, request(1, "C", 130)), [Effect::Act(HomeAction::Settle(Some(1)))]);
     let block = block(&home, Some(from_b(9, "A", 30)));
     let effects = home.apply(&block);
-    assert!(matches!(effects[0], Effect::Act(HomeAction::Chosen { height: Height(1), .. })));
+    assert_matches!(effects[0], Effect::Act(HomeAction::Chosen { height: Height(1), .. }));
     assert_eq!(effects[1], Effect::Persist(Record::Block(block.clone())));
-    assert!(matches!(effects[2], Effect::Persist(Record::Log { first: Seq(1), .. })));
-    assert!(matches!(effects[3], Effect::Act(HomeAction::Applied { .. })));
+    assert_matches!(effects[2], Effect::Persist(Record::Log { first: Seq(1), .. }));
+    assert_matches!(effects[3], Effect::Act(HomeAction::Applied { .. }));
     assert_eq!(effects[4], reply(0, approved(1, None)));
     assert_eq!(home.parked_len(), 0);
 }
@@ -157,7 +158,7 @@ fn r9_only_a_collection_that_began_after_the_request_and_left_nothing_out_refuse
         Refusal::InsufficientFunds { spendable: Amount::new(100), not_heard: not_heard.clone() },
         Height(0),
     );
-    assert!(matches!(effects[0], Effect::Persist(Record::Refused { number: 1, .. })));
+    assert_matches!(effects[0], Effect::Persist(Record::Refused { number: 1, .. }));
     let Effect::Act(HomeAction::Reply(1, answers)) = &effects[1] else { panic!("{effects:?}") };
     assert_eq!(answers.iter().collect::<Vec<_>>(), [(0, Answer::Refused(grounds))]);
     assert_eq!(answers.split_of(0).unwrap().slow, not_heard, "C is connected, so it is only slow");
@@ -175,7 +176,7 @@ fn r10_a_retry_joins_the_pending_request_and_is_answered_with_it() {
     let Some(Effect::Act(HomeAction::Reply(1, answers))) = effects.last() else { panic!("{effects:?}") };
     assert_eq!(answers.iter().map(|(index, _)| index).collect::<Vec<_>>(), [0, 1]);
     let again = submit(&mut home, request(1, "C", 130));
-    assert!(matches!(answer(&again).unwrap().refusal(), Some(Refusal::InsufficientFunds { .. })));
+    assert_matches!(answer(&again).unwrap().refusal(), Some(Refusal::InsufficientFunds { .. }));
     assert_eq!(again.len(), 1, "nothing is written for an answer that is remembered");
 }
 
@@ -217,8 +218,8 @@ fn malformed_requests_are_refused_even_before_the_home_is_ready() {
 fn an_unknown_account_is_refused_durably() {
     let mut home = home();
     let effects = submit(&mut home, request(1, "nobody@A", 5));
-    assert!(matches!(effects[0], Effect::Persist(Record::Refused { .. })));
-    assert!(matches!(answer(&effects).unwrap().refusal(), Some(Refusal::UnknownAccount { .. })));
+    assert_matches!(effects[0], Effect::Persist(Record::Refused { .. }));
+    assert_matches!(answer(&effects).unwrap().refusal(), Some(Refusal::UnknownAccount { .. }));
 }
 
 #[test]
@@ -243,7 +244,7 @@ fn r5_a_chosen_block_that_does_not_follow_halts() {
     let runs = vec![Run { origin: node("B"), first: Seq(1), operations: vec![from_b(1, "A", 1)] }];
     let foreign = Arc::new(Block::new(Height(1), Hash::ZERO, bank.state(), runs).unwrap());
     let effects = home.apply(&foreign);
-    assert!(matches!(effects[..], [Effect::Halt(HaltReason::Diverged(_))]));
+    assert_matches!(effects[..], [Effect::Halt(HaltReason::Diverged(_))]);
     assert_eq!(submit(&mut home, request(1, "B", 1)), [], "a halted ledger says nothing");
 }
 
@@ -352,7 +353,7 @@ fn r5_checking_a_proposed_block_changes_no_state() {
     let good = block(&home, Some(from_b(1, "A", 100)));
     let overdraft = block(&home, Some(from_b(1, "A", 101)));
     assert_eq!(home.check(&good), Ok(()));
-    assert!(matches!(home.check(&overdraft), Err(BlockFault::Entry { fault: EntryFault::Overdraft, .. })));
+    assert_matches!(home.check(&overdraft), Err(BlockFault::Entry { fault: EntryFault::Overdraft, .. }));
     assert_eq!(home.check(&good), Ok(()));
     assert_eq!(home, before, "that one was found to pass is no part of the state");
 }

@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use super::*;
 use crate::ledger::refusal::Refusal;
 use crate::ledger::{Action, Grounds, Request, Wait};
@@ -66,7 +68,7 @@ fn r10_a_refusal_that_was_forgotten_is_not_remembered_again_by_a_restart() {
     memory.raise_horizon(Some(account("A")), 5.into());
     memory.load_record(1, &[refusal(5, "A"), refusal(6, "A")], |_| true);
     assert_eq!(look_up(&memory, Some(account("A")), &request(5, "A", 1)), Lookup::Expired);
-    assert!(matches!(look_up(&memory, Some(account("A")), &request(6, "A", 1)), Lookup::Decided(_)));
+    assert_matches!(look_up(&memory, Some(account("A")), &request(6, "A", 1)), Lookup::Decided(_));
 }
 
 #[test]
@@ -119,7 +121,7 @@ fn one_old_refusal_does_not_keep_a_long_tail_of_records() {
     }
     assert!(longest <= 70, "{longest} records for {} refusals", memory.len());
     let kept = request(u128::MAX, "quiet@A", 1);
-    assert!(matches!(look_up(&memory, Some(kept.from), &kept), Lookup::Decided(_)));
+    assert_matches!(look_up(&memory, Some(kept.from), &kept), Lookup::Decided(_));
 }
 
 #[test]
@@ -146,7 +148,7 @@ fn r10_outcomes_move_from_the_shared_shelf_when_their_account_is_opened() {
         Lookup::Decided(Outcome::Approved(Seq(1)))
     );
     let refused = look_up(&memory, Some(opened), &request(3, "new@A", 1));
-    assert!(matches!(refused, Lookup::Decided(Outcome::Refused(_, 1))));
+    assert_matches!(refused, Lookup::Decided(Outcome::Refused(_, 1)));
     assert_eq!(look_up(&memory, None, &request(4, "ghost@A", 1)), Lookup::Expired);
     assert_eq!(memory.records.keys().next(), Some(&1), "the record of the refusal that moved is live");
 }

@@ -134,7 +134,7 @@ impl EntryLine {
             return Err("an entry has `successor` or `paid_to`, and not both".to_owned());
         }
         let schedule = self.schedule.clone();
-        let metadata = self.metadata.clone().map(|json| json.0).unwrap_or_default();
+        let metadata = self.metadata.clone().map_or_default(|json| json.0);
         let details = Details {
             order_key,
             successor,

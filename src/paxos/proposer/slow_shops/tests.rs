@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use super::super::tests::{ballot, block, built, node, prepare, promise, sent};
 use super::*;
 use crate::ledger::{Composition, LogOffer, Logs, Ticket, Value, Voters};
@@ -24,7 +26,7 @@ fn voter() -> Proposer {
 fn finish_without_block(voter: &mut Proposer) -> Actions {
     let collection = voter.last_collection;
     let actions = voter.on_promise(node("A"), promise(prepare(1, 1, collection.0)));
-    assert!(matches!(actions[..], [ProposerAction::Compose(..)]), "{actions:?}");
+    assert_matches!(actions[..], [ProposerAction::Compose(..)], "{actions:?}");
     voter.on_composed(collection, Composition { value: Value::Nothing, ..built(&block(1, 1)) })
 }
 

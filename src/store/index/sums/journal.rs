@@ -134,8 +134,7 @@ impl ChainIndex {
             _ => return Ok(None),
         };
 
-        let Details { reference, note, refund_of, metadata, .. } =
-            details.map(|(_, details)| details).unwrap_or_default();
+        let Details { reference, note, refund_of, metadata, .. } = details.map_or_default(|(_, details)| details);
         let movement = Movement { time_ms, id, kind, from, to, amount, reference, note, refund_of };
         Ok((amount > Amount::ZERO && from != Some(to)).then_some((movement, metadata)))
     }

@@ -1,5 +1,6 @@
 //! Compares reports, turnover and journals with the blocks of their chain.
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::ops::{ControlFlow, Range};
 use std::sync::Arc;
@@ -361,5 +362,5 @@ fn a_scan_fails_if_the_index_is_built_again_between_its_turns() {
     let scan = scan.take_turn(&mut index).unwrap().continue_value().unwrap();
     index.reset().unwrap();
     chain.add_missing_blocks(&mut index);
-    assert!(matches!(finish(scan, &mut index).0, ReplyBody::Failed(_)));
+    assert_matches!(finish(scan, &mut index).0, ReplyBody::Failed(_));
 }

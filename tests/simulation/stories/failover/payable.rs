@@ -1,5 +1,7 @@
 //! The amount that a refusal offers is the amount that its site approves, while nothing else happens (A12, A14).
 
+use std::assert_matches;
+
 use paxos_banking::client::OrderResult;
 use paxos_banking::types::AccountList;
 
@@ -61,7 +63,7 @@ impl Regions {
     /// Returns the `payable` of an order, which must be refused.
     async fn payable_of(&self, order: Order) -> u64 {
         let receipt = self.bank.send(&order).await.unwrap();
-        assert!(matches!(receipt.result(), OrderResult::Refused(_)), "A14: {order:?} exceeds payable: {receipt:?}");
+        assert_matches!(receipt.result(), OrderResult::Refused(_), "A14: {order:?} exceeds payable: {receipt:?}");
         receipt.payable.unwrap_or_else(|| panic!("A14: {order:?} has no payable: {receipt:?}")).units()
     }
 

@@ -1,5 +1,7 @@
 //! Scripted outages with exact results. The customers' home is A, and they borrow at B and C.
 
+use std::assert_matches;
+
 use paxos_banking::client::Outcome;
 use paxos_banking::ledger::{DebtMark, Obstacle};
 use paxos_banking::types::{AccountList, TransferId};
@@ -41,7 +43,7 @@ impl Regions {
     /// Returns the obstacle of an order, which must be refused.
     async fn refuse(&self, order: Order) -> Option<Obstacle> {
         let receipt = self.bank.send(&order).await.unwrap();
-        assert!(matches!(receipt.outcome, Outcome::Refused(_)), "{order:?}: {receipt:?}");
+        assert_matches!(receipt.outcome, Outcome::Refused(_), "{order:?}: {receipt:?}");
         receipt.obstacle
     }
 

@@ -86,7 +86,7 @@ impl Clerk {
         let output = Box::pin(run_file(&text, &flags, connect, interruption)).await;
 
         let output = output.inspect_err(|failure| assert_ne!(failure.code, "usage", "{}", failure.message));
-        let results = output.map(|output| output.lines).unwrap_or_default();
+        let results = output.map_or_default(|output| output.lines);
         self.tries.push(Try { run, rows: rows.into(), is_edited, results });
     }
 

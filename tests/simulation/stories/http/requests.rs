@@ -117,7 +117,7 @@ impl Request {
     }
 
     pub fn path(&self) -> String {
-        self.route.replace("{id}", &self.rows[0].hold.map(|hold| hold.to_string()).unwrap_or_default())
+        self.route.replace("{id}", &self.rows[0].hold.map_or_default(|hold| hold.to_string()))
     }
 
     pub fn headers(&self) -> Vec<(&'static str, String)> {

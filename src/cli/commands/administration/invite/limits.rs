@@ -86,7 +86,7 @@ impl LimitFlags {
         if before.is_none() && self.daily.is_empty() {
             return Ok(units.iter().filter_map(|unit| written(unit, DAILY)).collect());
         }
-        let mut daily = before.map(|before| texts(&before.daily)).unwrap_or_default();
+        let mut daily = before.map_or_default(|before| texts(&before.daily));
         for text in &self.daily {
             let read = units.iter().find_map(|unit| Some((unit, written(unit, text)?)));
             let wrong = || format!("--daily {text} is not an amount in a unit of this bank (paxbank unit)");

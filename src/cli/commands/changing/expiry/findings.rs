@@ -172,7 +172,7 @@ impl<'a> Search<'a> {
     /// Returns a `WrongTerm` with the corrected expiry date, followed by the sweeps that can then be refunded.
     async fn wrong_term(&self, account: AccountId, expires_ms: Option<u64>) -> Result<Vec<Harm>, ClientError> {
         let rule = rule_of(self.rules, account);
-        let zone = rule.map(|rule| rule.zone.clone()).unwrap_or_default();
+        let zone = rule.map_or_default(|rule| rule.zone.clone());
 
         // The term starts again today, but a repair never makes an account expire sooner.
         let end_from_today = rule.and_then(|rule| rule.end_of_new(self.bank_ms));

@@ -210,7 +210,7 @@ impl TableOpener {
     ) -> Result<(), CommandFailure> {
         let account = card.account;
         let Some(schedule) = self.schedules.get(&account) else { return Ok(()) };
-        let Differences { refill: differs, .. } = present.map(|present| schedule.compare(present)).unwrap_or_default();
+        let Differences { refill: differs, .. } = present.map_or_default(|present| schedule.compare(present));
         let has_refill = present.is_some_and(|present| present.refill.is_some());
 
         // A table has no column for `up_to`, so the account keeps that setting.
@@ -258,6 +258,6 @@ impl TableOpener {
 /// Returns the terms of a refill, with its next date if that is known, because an update may change only the date.
 fn refill_terms(refill: &Refill, zone: &Zone) -> String {
     let next_ms = refill.wanted_next_ms.or(Some(refill.next_ms)).filter(|next_ms| *next_ms > 0);
-    let next = next_ms.map(|next_ms| format!(", next at {}", zone.text(next_ms))).unwrap_or_default();
+    let next = next_ms.map_or_default(|next_ms| format!(", next at {}", zone.text(next_ms)));
     refill_text(refill) + &next
 }

@@ -90,7 +90,7 @@ impl TableOpener {
 
         let does_harm = async |card: &Card<'_>| {
             let Ok(present) = self.present(card.account, ReadLevel::Local).await else { return false };
-            let differences = self.schedules.get(&card.account).map(|row| row.compare(&present)).unwrap_or_default();
+            let differences = self.schedules.get(&card.account).map_or_default(|row| row.compare(&present));
             self.describe_update(&present, differences).is_some_and(|update| is_harmful(&update))
         };
         first_where(rows, does_harm).await

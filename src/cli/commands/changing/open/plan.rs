@@ -98,7 +98,7 @@ pub(super) fn preview(
     lines.extend(first_rows(table, schedules, effects));
     let totals: Vec<_> = table.totals.values().map(|(unit, total)| unit.show(*total).to_string()).collect();
     let count = table.accounts().len();
-    let from = payer.map(|payer| format!(", from {payer}")).unwrap_or_default();
+    let from = payer.map_or_default(|payer| format!(", from {payer}"));
     let accounts = if count == 1 { "account" } else { "accounts" };
     lines.push(format!("\n{count} {accounts} with {} in all{from}. Nothing was sent.", totals.join(" and ")));
     lines.extend(outlook.lines());

@@ -113,7 +113,7 @@ fn report_harm(found: &[Finding], findings: &mut CheckResults) {
 
     for (kind, accounts) in by_kind {
         let at_least = if found.len() >= SWEEPS_MAX { "at least " } else { "" };
-        let example = accounts.first().map(|account| format!(", such as {account}")).unwrap_or_default();
+        let example = accounts.first().map_or_default(|account| format!(", such as {account}"));
         let message = format!("{kind}: {at_least}{}{example}", accounts.len());
         findings.warning(Fault::MistimedAccounts, "bank", message, REPAIR_ADVICE);
     }

@@ -130,7 +130,7 @@ fn check_shops(report: &StatusReport, named: &BTreeSet<NodeId>, findings: &mut C
 /// Names a site without a vote that is off (V8).
 fn check_site_off(site: NodeId, report: &StatusReport, findings: &mut CheckResults) {
     let last = report.last_heard(site);
-    let last_report = report.report_text(site).map(|text| format!("; {text}")).unwrap_or_default();
+    let last_report = report.report_text(site).map_or_default(|text| format!("; {text}"));
     let message = format!("site {site} is offline: {}{last_report}", LastHeard::text(last));
     match last.is_some_and(|last| last.is_closed) {
         true => findings.ok("bank", message),
@@ -170,7 +170,7 @@ async fn check_sites_of_lost_bank(
         return named;
     }
 
-    for site in client.members(STATUS_WITHIN).await.map(|members| members.told).unwrap_or_default() {
+    for site in client.members(STATUS_WITHIN).await.map_or_default(|members| members.told) {
         let replace = paxbank("members replace").arg(site.node);
         if site.peer.returns && site.heir.is_none() {
             let message =
@@ -251,7 +251,7 @@ fn check_node(status: &Status, off: &BTreeSet<NodeId>, findings: &mut CheckResul
             findings.warning(Fault::NodeNotReady, subject, message, advice);
         }
         State::Zombie => {
-            let why = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
+            let why = reason.map_or_default(|reason| format!(": {reason}"));
             let message = format!("is catching up from height {height}, {}{why}", blocks_behind(*behind));
             findings.warning(
                 Fault::NodeNotReady,
@@ -372,7 +372,7 @@ fn check_clocks(report: &StatusReport, findings: &mut CheckResults) {
     }
 
     // If this machine's clock is wrong, the nodes that contradict it are right.
-    let correct_nodes = local_error.map(|wrong| wrong.nodes).unwrap_or_default();
+    let correct_nodes = local_error.map_or_default(|wrong| wrong.nodes);
     for (node, clock) in report.clocks.iter().filter(|(node, _)| !correct_nodes.contains(node)) {
         if clock.apart_ms() > SKEW_MAX_MS {
             let side = if clock.least_ms > 0 { "ahead of" } else { "behind" };

@@ -28,7 +28,7 @@ pub(super) fn report(file: &Path, chain: &ContinuedChain, steps: Vec<String>) ->
     let cluster = bank.tip();
     let height = bank.height();
     let entries = bank.entries();
-    let time = fork_time_ms.map(|time_ms| format!(" of {}", json::time(time_ms))).unwrap_or_default();
+    let time = fork_time_ms.map_or_default(|time_ms| format!(" of {}", json::time(time_ms)));
     let mut lines = vec![
         format!("{shown}: bank {cluster}, {height} blocks with {entries} entries, {} in all", bank.totals()),
         format!("It continues the bank {earlier} after its block {fork}{time}. That block is the fork."),

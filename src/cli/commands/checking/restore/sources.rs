@@ -89,7 +89,7 @@ impl ChainSources {
             return Err(different_banks(first, other));
         }
         let stores: Vec<_> = sources.iter().filter(|source| matches!(source, ChainSource::Store(_))).collect();
-        if let Some(pair) = stores.windows(2).find(|pair| pair[0].cluster() != pair[1].cluster()) {
+        if let Some(pair) = stores.array_windows().find(|[first, second]| first.cluster() != second.cluster()) {
             return Err(different_banks(pair[0], pair[1]));
         }
         Ok(Self(sources))

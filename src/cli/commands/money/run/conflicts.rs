@@ -285,7 +285,7 @@ impl Homes {
         format!(
             "the reference {reference} was paid as {what}, with the id {id}{later}. Restore the paid rows and move new \
              ones to the end, or pay only the missing rows under a new name{}",
-            refund.map(|advice| format!(". If the amount was too high, {advice}")).unwrap_or_default()
+            refund.map_or_default(|advice| format!(". If the amount was too high, {advice}"))
         )
     }
 

@@ -22,7 +22,7 @@ pub(super) fn check_unique(lines: &mut TransferLines, shown: &str) -> Result<(),
         return Ok(());
     };
 
-    let reference = second.details.reference.as_deref().map(printable).unwrap_or_default();
+    let reference = second.details.reference.as_deref().map_or_default(printable);
     let advice = match first.series.zip(second.series) {
         None => "Delete one of the two lines, or give each its own reference.".to_owned(),
         Some((one, other)) => {

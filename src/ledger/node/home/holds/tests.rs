@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use super::super::tests::{answer, node, start, ticket};
 use super::*;
 use crate::ledger::node::home::{Home, HomeLimits, HomeStart};
@@ -106,9 +108,9 @@ fn r15_refunds_that_are_made_together_are_never_more_than_the_payment() {
         refund
     };
     let too_much = together(&mut home, &[refund(7, 20), refund(8, 11)]);
-    assert!(matches!(too_much, Some(Answer::Refused(_))), "{too_much:?}");
+    assert_matches!(too_much, Some(Answer::Refused(_)));
     let all = together(&mut home, &[refund(9, 20), refund(10, 10)]);
-    assert!(matches!(all, Some(Answer::Approved(_))), "{all:?}");
+    assert_matches!(all, Some(Answer::Approved(_)));
 }
 
 #[test]
@@ -121,7 +123,7 @@ fn r10_the_id_of_a_payment_charges_no_hold() {
     assert_eq!(ask(pay(7, 4, Details::default().out_of(8.into()))), Some(Answer::Conflict));
     for _ in 0..2 {
         let charged = ask(pay(9, 4, Details::default().out_of(8.into())));
-        assert!(matches!(charged, Some(Answer::Approved(_))), "{charged:?}");
+        assert_matches!(charged, Some(Answer::Approved(_)));
     }
     assert_eq!(home.spendable(account("x@A")), Some(Amount::new(21)));
 }
@@ -172,7 +174,7 @@ fn l8_opening_a_remote_part_keeps_the_state_that_the_heir_gave_its_account() {
     let (alice, remote_part) = (account("alice@C"), account("alice..C@A"));
     let set = |home: &mut Home, id: u128, state| {
         let response = answer(&home.set(ticket(0), (id.into(), alice, state), Wait::Local));
-        assert!(matches!(response, Some(Answer::Approved(_))), "{response:?}");
+        assert_matches!(response, Some(Answer::Approved(_)));
     };
     // Tries all combinations of steps after which the node restarts.
     for (steps_with_restart, state) in

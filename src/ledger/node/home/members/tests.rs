@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use super::super::tests::{answer, approved, block, from_b, home, node, request, start, submit, ticket};
 use super::*;
 use crate::ledger::chain::members::SEQS_LEFT_OUT;
@@ -97,7 +99,7 @@ fn r16_the_lost_store_stops_at_the_block_that_replaces_it() {
     let chain = chain();
     let _ = (home.apply(&chain[0]), home.apply(&chain[1]));
     let effects = home.apply(&chain[2]);
-    assert!(matches!(effects[..], [Effect::Halt(HaltReason::LostDisk { known: NEW, own: OLD, .. })]), "{effects:?}");
+    assert_matches!(effects[..], [Effect::Halt(HaltReason::LostDisk { known: NEW, own: OLD, .. })], "{effects:?}");
     assert_eq!(home.submit([(ticket(0), request(8, "B", 1))]), [], "not one approval more");
 }
 
@@ -162,7 +164,7 @@ fn e1_a_rule_that_another_node_has_replaced_is_not_proposed_again() {
     let _ = home.collection_done(asked, Some(&[].into()));
     let _ = home.apply(&change(&home, Change::Expiry(second)));
     let value = home.compose(&collected()).value;
-    assert!(matches!(value, Value::Nothing), "{value:?}");
+    assert_matches!(value, Value::Nothing);
 }
 
 fn horizon(block: &Block) -> TransferId {
@@ -261,7 +263,7 @@ fn r18_an_heir_serves_after_a_restart_and_treats_earlier_ids_as_expired() {
     assert_eq!(answer(&home.cancel(ticket(0), theirs, 6.into())), Some(Answer::Expired), "C may have settled it");
     assert_eq!(answer(&submit(&mut home, pay(6))), Some(Answer::Expired));
     assert_eq!(answer(&submit(&mut home, pay(8))), Some(approved(1, None)));
-    assert!(matches!(answer(&home.cancel(ticket(0), theirs, 9.into())), Some(Answer::Refused(_))));
+    assert_matches!(answer(&home.cancel(ticket(0), theirs, 9.into())), Some(Answer::Refused(_)));
 }
 
 #[test]
@@ -296,7 +298,7 @@ fn r18_a_leaving_home_approves_nothing_new_and_settles_its_log_first() {
     assert_eq!(answer(&effects), Some(Answer::NotReady), "what waits for money is turned away");
     assert_eq!(answer(&submit(&mut home, request(3, "B", 1))), Some(Answer::NotReady));
     assert_eq!(answer(&submit(&mut home, request(1, "B", 10))), Some(approved(1, None)), "R10");
-    assert!(matches!(home.compose(&collected()).value, Value::Nothing), "its own log comes first");
+    assert_matches!(home.compose(&collected()).value, Value::Nothing, "its own log comes first");
     let _ = home.apply(&block(&home, None));
     let last = proposed(&mut home);
     home.check(&last).unwrap();

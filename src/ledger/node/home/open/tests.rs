@@ -1,5 +1,6 @@
 mod new_accounts;
 
+use std::assert_matches;
 use std::collections::BTreeMap;
 use std::collections::BTreeSet;
 
@@ -105,7 +106,7 @@ impl StoredHome {
     fn refuse_unknown_accounts(&mut self, ids: std::ops::Range<u128>) {
         for id in ids {
             let refused = self.transfer(id, &format!("ghost{id}@A"), "B", 1);
-            assert!(matches!(refused.refusal(), Some(Refusal::UnknownAccount { .. })), "{refused:?}");
+            assert_matches!(refused.refusal(), Some(Refusal::UnknownAccount { .. }), "{refused:?}");
         }
     }
 }
@@ -150,7 +151,7 @@ fn s1_names_with_two_dots_are_only_for_remote_parts() {
         assert_eq!(traces(&home, id)[0].refusal(), Some(refusal), "{name}");
     }
     for (id, name) in [(20, "alice..B@A"), (21, "dora@A")] {
-        assert!(matches!(answer(&open(&mut home, opening(id, name))), Some(Answer::Approved(_))), "{name}");
+        assert_matches!(answer(&open(&mut home, opening(id, name))), Some(Answer::Approved(_)), "{name}");
     }
 }
 
@@ -335,7 +336,7 @@ fn r10_an_opening_that_its_account_has_forgotten_is_expired() {
     stored.transfer(2, "A", "new@A", 50);
     stored.settle();
     for id in 10..40 {
-        assert!(matches!(stored.transfer(id, "new@A", "B", 1), Answer::Approved(_)));
+        assert_matches!(stored.transfer(id, "new@A", "B", 1), Answer::Approved(_));
         stored.settle();
     }
     for _ in 0..2 {
@@ -403,5 +404,5 @@ fn an_opening_is_traced_as_an_opening() {
     assert_eq!(by_account[&account("A")].opens(), None);
     let refused = &traces(&home, 2)[0];
     assert_eq!(refused.opens(), Some(account("A")));
-    assert!(matches!(refused.refusal(), Some(Refusal::AccountExists { .. })));
+    assert_matches!(refused.refusal(), Some(Refusal::AccountExists { .. }));
 }

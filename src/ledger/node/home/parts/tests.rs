@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use super::super::tests::{answer, block, node, start, ticket};
 use super::*;
 use crate::ledger::node::effect::Effect;
@@ -280,7 +282,7 @@ fn s7_a_payment_is_refused_after_a_limited_number_of_requests_for_funds() {
     drop(pay(&mut home, 1, "alice@A", 70));
     for _ in 0..7 {
         let effects = home.collection_done(1, Some(&BTreeSet::new()));
-        assert!(matches!(effects[..], [Effect::Act(HomeAction::Pull(..)), Effect::Act(HomeAction::Settle(_))]));
+        assert_matches!(effects[..], [Effect::Act(HomeAction::Pull(..)), Effect::Act(HomeAction::Settle(_))]);
     }
     let effects = home.collection_done(1, Some(&BTreeSet::new()));
     let (height, spendable, not_heard) = (home.bank().height(), Amount::new(40), [node("B")].into());
@@ -363,7 +365,7 @@ fn a_drained_site_is_not_ready_for_a_retry_that_arrives_after_its_deadline() {
     let effects = home.submit_described((0..).map(ticket).zip(&group));
     assert_eq!(answer(&effects), Some(Answer::NotReady));
     let only_here = home.submit_described([(ticket(0), &late(5, "bob@A", 0))]);
-    assert!(matches!(answer(&only_here), Some(Answer::Refused(_))), "{only_here:?}");
+    assert_matches!(answer(&only_here), Some(Answer::Refused(_)), "{only_here:?}");
 }
 
 #[test]

@@ -237,7 +237,7 @@ impl Home {
         let Earlier::PaidBefore(Used { from, .. }) = earlier else { return facts };
         let (paid, split) = facts.map_or((None, None), |facts| (facts.paid, facts.split));
         let used_by = Some(*from).filter(|part| !self.local.is_home_of(*part));
-        Facts::new(paid, Split { used_by, ..split.map(|split| *split).unwrap_or_default() })
+        Facts::new(paid, Split { used_by, ..split.map_or_default(|split| *split) })
     }
 
     /// Answers a request that is decided, or that this home cannot decide.

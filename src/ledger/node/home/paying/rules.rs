@@ -131,7 +131,7 @@ impl Judge<'_> {
         }
 
         let hold = details.and_then(|details| self.local.open_hold((request.from, details.from_hold?)));
-        let held = hold.map(|hold| hold.amount).unwrap_or_default();
+        let held = hold.map_or_default(|hold| hold.amount);
         match accounts {
             TransferAccounts { from: Some(from), to: Some(_) }
                 if sum([self.local.book.spendable(from), held]) >= request.amount
@@ -210,7 +210,7 @@ impl Judge<'_> {
         }
 
         // A full log comes last, because a refusal needs no room in it.
-        if self.local.has_room() { Ok(()) } else { Err(Objection::NotNow(Answer::Busy)) }
+        self.local.has_room().ok_or(Objection::NotNow(Answer::Busy))
     }
 
     /// Returns true if one of the next blocks may open an account.

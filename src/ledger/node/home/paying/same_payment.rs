@@ -72,7 +72,7 @@ impl Comparison<'_> {
     fn compare(&self, leg: &Leg, uses: &[Used]) -> Result<Recognized, Answer> {
         let first = uses[0];
         let Described { request, details, .. } = &leg.payment;
-        let refunds = first.refund_of.map(|_| self.ids.refund_entries(first.id, first.from)).unwrap_or_default();
+        let refunds = first.refund_of.map_or_default(|_| self.ids.refund_entries(first.id, first.from));
         // If the home has forgotten a refund to several payers, the index gives only its first entry. The client looks
         // up the others.
         let may_lack_entries = leg.is_split_refund() && refunds.is_empty();

@@ -1,5 +1,7 @@
 //! The bytes of every refusal. Stores and other releases depend on them.
 
+use std::assert_matches;
+
 use serde::de::DeserializeOwned;
 
 use super::*;
@@ -133,5 +135,5 @@ fn an_unknown_reason_of_a_later_release_is_read_as_a_refusal() {
 #[test]
 fn an_unknown_cause_is_safe_to_print() {
     let grounds: Grounds = codec::decode(&with_cause(FUNDS.to_vec(), "over\u{1b}limit")).unwrap();
-    assert!(matches!(grounds.refusal(), Refusal::Other { code } if !code.contains('\u{1b}')), "{grounds:?}");
+    assert_matches!(grounds.refusal(), Refusal::Other { code } if !code.contains('\u{1b}'), "{grounds:?}");
 }

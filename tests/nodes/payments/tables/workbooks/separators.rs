@@ -1,5 +1,7 @@
 //! Tests the separators and signs that older systems write.
 
+use std::assert_matches;
+
 use super::{OPEN, RUN, bank};
 
 #[tokio::test]
@@ -13,10 +15,8 @@ async fn vertical_bars_and_plus_signs_are_read() {
         "card;balance\ngift-1;+52,28\nTotal;+52,28",
     ] {
         let answer = desk.read(OPEN, file).await;
-        assert!(
-            matches!(answer.rows(), [row] if row["account"] == "gift-1@A" && row["balance"] == 5_228),
-            "{answer:?}"
-        );
+        assert_matches!(answer.rows(), [row] if row["account"] == "gift-1@A" && row["balance"] == 5_228,
+            "{answer:?}");
     }
     desk.assert_refuses_text(OPEN, "card,balance,note\ngift-1,+52,28", "this may be +52 with the note").await;
 

@@ -222,6 +222,8 @@ fn net_amount(payment: &ListedPayment) -> Amount {
 
 #[cfg(test)]
 mod tests {
+    use std::assert_matches;
+
     use super::*;
     use crate::ledger::DueMark;
 
@@ -303,7 +305,7 @@ mod tests {
     fn p13_a_load_of_the_amount_of_one_of_several_sweeps_stops_the_repair() {
         let mut payments = payments_of(&[(RELOADED, 500, 0), (SWEPT, 300, 0), (SWEPT, 200, 0), (RELOADED, 300, 0)]);
         payments[3].details.reference = Some("sorry-1".into());
-        assert!(matches!(harms(&payments)[..], [Harm::DoubtfulPack { .. }, Harm::DoubtfulPack { .. }]));
+        assert_matches!(harms(&payments)[..], [Harm::DoubtfulPack { .. }, Harm::DoubtfulPack { .. }]);
     }
 
     #[test]

@@ -1,3 +1,4 @@
+use std::assert_matches;
 use std::sync::Arc;
 
 use super::*;
@@ -95,7 +96,7 @@ fn r10_an_id_that_ended_a_hold_ends_no_other_one_after_a_restart() {
     for (number, mut home) in homes.into_iter().chain([home]).enumerate() {
         for (again, other) in [(charge(1), charge(3)), (release(2), release(4))] {
             let again = ask(&mut home, &again);
-            assert!(matches!(again, Some(Answer::Approved(_))), "home {number}: {again:?}");
+            assert_matches!(again, Some(Answer::Approved(_)), "home {number}: {again:?}");
             assert_eq!(ask(&mut home, &other), Some(Answer::Conflict), "home {number}");
         }
         let both = answer(&ask_together(&mut home, vec![charge(3), release(4)]));
@@ -108,7 +109,7 @@ fn r10_the_id_of_a_refused_charge_conflicts_with_a_charge_of_another_hold() {
     let mut home = home();
     ask(&mut home, &pay(1, 7, Details::default().held_until(1_000_000)));
     for _ in 0..2 {
-        assert!(matches!(ask(&mut home, &pay(11, 8, out_of(1))), Some(Answer::Refused(_))));
+        assert_matches!(ask(&mut home, &pay(11, 8, out_of(1))), Some(Answer::Refused(_)));
     }
     assert_eq!(ask(&mut home, &pay(11, 8, out_of(2))), Some(Answer::Conflict));
 }
@@ -127,7 +128,7 @@ fn r10_a_hold_and_its_end_are_answered_as_before_when_their_time_is_over() {
     assert_eq!(home.spendable(account("x@A")), Some(Amount::new(100)), "both holds have ended");
     assert_eq!([&hold, &release, &other].map(|request| ask(&mut home, request)), first);
     let late = ask(&mut home, &pay(4, 7, Details::default().held_until(1_100_000)));
-    assert!(matches!(late, Some(Answer::Refused(_))), "{late:?}");
+    assert_matches!(late, Some(Answer::Refused(_)));
 }
 
 #[test]
@@ -141,7 +142,7 @@ fn l2_a_hold_that_waits_for_money_is_not_made_after_its_end() {
     let run = Run { origin: node("B"), first: Seq(1), operations: vec![Operation { id: 9.into(), action }] };
     let (height, tip, state) = (home.bank().height().next(), home.bank().tip(), home.bank().state());
     let effects = home.apply(&Arc::new(Block::new(height, tip, state, vec![run]).unwrap()));
-    assert!(matches!(answer(&effects), Some(Answer::Refused(_))), "{effects:?}");
+    assert_matches!(answer(&effects), Some(Answer::Refused(_)), "{effects:?}");
     assert_eq!(traces(&home, 1)[0].refusal(), Some(Refusal::TooLate));
     assert_eq!(home.spendable(account("x@A")), Some(Amount::new(150)));
 }

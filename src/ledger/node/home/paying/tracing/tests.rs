@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use super::*;
 use crate::ledger::node::home::tests::sites::{Sites, account, payment};
 use crate::ledger::node::home::tests::{block, home, node, request, start, submit, ticket, traces};
@@ -19,7 +21,7 @@ fn an_id_is_traced_wherever_it_was_used() {
     }
     assert_eq!(verdicts(8), [Verdict::Pending]);
     let [Verdict::Refused(grounds)] = &verdicts(9)[..] else { panic!("not refused") };
-    assert!(matches!(grounds.refusal(), Refusal::UnknownAccount { .. }));
+    assert_matches!(grounds.refusal(), Refusal::UnknownAccount { .. });
     assert_eq!(verdicts(10), []);
 }
 
@@ -52,7 +54,7 @@ fn outcomes_that_change_during_a_search_in_several_steps_are_found_once() {
     let known: Vec<_> = found.iter().map(|trace| trace.from).collect();
     assert_eq!(known, ["A".parse().unwrap(), customer(TRACED_AT_ONCE), new]);
     let refused = found.remove(0).refusal();
-    assert!(matches!(refused, Some(Refusal::InsufficientFunds { .. })), "{refused:?}");
+    assert_matches!(refused, Some(Refusal::InsufficientFunds { .. }));
     let height = |found: &Found| match &found.verdict {
         Verdict::Approved(approval) => approval.height,
         verdict => panic!("{verdict:?}"),

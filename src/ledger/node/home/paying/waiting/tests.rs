@@ -6,6 +6,8 @@
 mod due;
 mod units;
 
+use std::assert_matches;
+
 use super::*;
 use crate::ledger::node::home::HomeLimits;
 use crate::ledger::node::home::tests::{
@@ -118,7 +120,7 @@ fn facts_of_refusal(mut home: Home, request: Request, not_heard: &[&str]) -> Spl
     let not_heard: BTreeSet<_> = not_heard.iter().copied().map(node).collect();
     let mut effects = submit(&mut home, request);
     effects.extend(home.collection_done(1, Some(&not_heard)));
-    assert!(matches!(answer(&effects), Some(Answer::Refused(_))), "{effects:?}");
+    assert_matches!(answer(&effects), Some(Answer::Refused(_)), "{effects:?}");
 
     let facts = effects.iter().find_map(|effect| match effect {
         Effect::Act(HomeAction::Reply(_, answers)) => answers.split().cloned(),

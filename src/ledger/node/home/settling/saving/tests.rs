@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use super::*;
 use crate::ledger::node::effect::Effect;
 use crate::ledger::node::home::tests::{block, from_b, home_with, node, request, start, submit};
@@ -31,7 +33,7 @@ fn a_checkpoint_is_written_after_the_block_that_makes_it_due() {
         let next = block(&home, None);
         let effects = home.apply(&next);
         if let Some((place, found)) = checkpoint(&effects) {
-            assert!(matches!(&effects[place - 1], Effect::Persist(Record::Block(block)) if block.height().0 == height));
+            assert_matches!(&effects[place - 1], Effect::Persist(Record::Block(block)) if block.height().0 == height);
             assert_eq!((found.at.height, found.at.tip), (home.bank().height(), home.bank().tip()));
             due.push((height, found.at.tail.0));
         }

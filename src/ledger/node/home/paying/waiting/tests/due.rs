@@ -1,3 +1,5 @@
+use std::assert_matches;
+
 use super::*;
 use crate::ledger::node::effect::Record;
 use crate::ledger::node::home::HomeLimits;
@@ -109,7 +111,7 @@ fn a_cancelled_id_is_refused_whatever_it_is_used_for_unless_it_was_approved() {
 fn only_a_home_that_serves_its_account_cancels() {
     let mut home = home();
     let elsewhere = home.cancel(ticket(0), "B".parse().unwrap(), 1.into());
-    assert!(matches!(answer(&elsewhere).unwrap().refusal(), Some(Refusal::NotHome { .. })));
+    assert_matches!(answer(&elsewhere).unwrap().refusal(), Some(Refusal::NotHome { .. }));
     let _ = home.pause();
     assert_eq!(answer(&home.cancel(ticket(0), account(), 1.into())), Some(Answer::NotReady));
 }
@@ -146,7 +148,7 @@ fn r13_a_halted_home_does_not_decide_an_overdue_request_when_it_loses_its_links(
     let mut home = home();
     let _ = submit_until(&mut home, request(1, "C", 130), 100);
     let effects = home.witness(node("B"), Height(9), Seq(9));
-    assert!(matches!(effects[..], [Effect::Halt(_)]), "{effects:?}");
+    assert_matches!(effects[..], [Effect::Halt(_)], "{effects:?}");
 
     home.set_now(Deadline(100));
     for peer in ["B", "C"] {
