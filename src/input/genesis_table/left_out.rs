@@ -115,6 +115,12 @@ impl LeftOutColumns {
         Ok(())
     }
 
+    /// Returns the titles of the columns that say whether a card is alive.
+    pub(super) fn state_titles(&self) -> impl Iterator<Item = &str> {
+        let is_judged = |column: &&LeftOutColumn| column.states.as_ref().is_some_and(|states| !states.has_regions());
+        self.columns.iter().filter(is_judged).map(|column| column.title.as_str())
+    }
+
     /// Returns the gravest cell of each line whose card is not known to be alive.
     pub(super) fn states_by_line(&self, now_ms: u64) -> BTreeMap<u64, StateCell> {
         let now = timestamp(now_ms);

@@ -420,6 +420,9 @@ impl<'a> TableReader<'a> {
             return Err(TableError { line, what });
         }
         self.table.left_out.check_qualifiers()?;
+        for title in self.table.left_out.state_titles() {
+            self.table.columns.read_as(title, "state");
+        }
 
         // Report the first mistake in this order.
         let units: Vec<_> = self.table.totals.values().map(|(unit, _)| *unit).collect();

@@ -144,10 +144,15 @@ impl StateColumn {
         matches!(self.kind, TitleKind::Marker(_))
     }
 
+    /// Returns true if the column is titled `State`, but has regions instead of the states of cards.
+    pub(super) fn has_regions(&self) -> bool {
+        let is_known_word = |value: &String| value.chars().count() > 2 && state_in(value, Verdict::Good).is_some();
+        self.kind == TitleKind::StatusOrRegion && !self.lines_by_value.keys().any(is_known_word)
+    }
+
     /// Returns the values that are not good, each with its verdict and its lines.
     pub(super) fn findings(&self, today: Date) -> Vec<(&str, Verdict, &[u64])> {
-        let is_known_word = |value: &String| value.chars().count() > 2 && state_in(value, Verdict::Good).is_some();
-        if self.kind == TitleKind::StatusOrRegion && !self.lines_by_value.keys().any(is_known_word) {
+        if self.has_regions() {
             return Vec::new();
         }
 

@@ -32,6 +32,13 @@ impl ColumnUses {
         }
     }
 
+    /// Notes that an unknown column is read after all.
+    pub(crate) fn read_as(&mut self, title: &str, column: &str) {
+        for (_, name) in self.0.iter_mut().filter(|(other, _)| other == title) {
+            name.get_or_insert_with(|| column.to_owned());
+        }
+    }
+
     /// Returns the first title that is read as this column.
     pub(crate) fn title_of(&self, column: &str) -> Option<&str> {
         self.0.iter().find(|(_, name)| name.as_deref() == Some(column)).map(|(title, _)| title.as_str())
