@@ -222,11 +222,6 @@ fn shops() -> Scope {
 
 /// Explores all states of a scope, and checks their number.
 fn explore(name: &str, scope: Scope, states: usize) {
-    assert_eq!(count_states(name, scope), states, "{name}: the core, or the model, does something else than before");
-}
-
-/// Explores all states of a scope, and returns their number.
-fn count_states(name: &str, scope: Scope) -> usize {
     let model = Model::new(scope);
     let seen = model.seen();
     let checker = model.checker().threads(2).spawn_bfs().join();
@@ -237,7 +232,7 @@ fn count_states(name: &str, scope: Scope) -> usize {
     checker.assert_properties();
     assert!(checker.is_done(), "{name}: it ended too early");
     assert_eq!(expanded, unique, "{name}: states were found and not looked at");
-    unique
+    assert_eq!(unique, states, "{name}: the core, or the model, does something else than before");
 }
 
 fn large() -> bool {
@@ -263,7 +258,7 @@ fn proposers_that_try_again_settle_one_block() {
 
 #[test]
 fn one_proposer_settles_two_heights_across_a_crash() {
-    explore("two heights", two_heights(), 256_820);
+    explore("two heights", two_heights(), 227_700);
     if large() {
         explore("two heights, anybody crashes", Scope { crashing: ALL, ..two_heights() }, 851_252);
     }
@@ -288,12 +283,12 @@ fn nothing_is_sent_between_a_write_and_its_flush() {
 
 #[test]
 fn each_of_three_voters_learns_of_a_block_from_two_votes() {
-    count_states("shared votes", shared_votes());
+    explore("shared votes", shared_votes(), 11_083);
 }
 
 #[test]
 fn a_collection_under_a_kept_ballot_overtakes_the_write_of_the_entry_it_is_for() {
-    explore("slow log", slow_log(), 161_160);
+    explore("slow log", slow_log(), 160_913);
 }
 
 #[test]
@@ -303,9 +298,9 @@ fn a_home_settles_alone_while_its_entry_is_written() {
 
 #[test]
 fn a_home_that_settles_alone_has_a_rival() {
-    explore("alone, with a rival", alone_with_a_rival(), 11_934);
+    explore("alone, with a rival", alone_with_a_rival(), 12_292);
     let asks = &[("A", Ask::Settled("C", 5)), ("B", Ask::Transfer("C", 1)), ("B", Ask::Settle)];
-    explore("alone, with a rival that has an entry", Scope { asks, ..alone_with_a_rival() }, 46_069);
+    explore("alone, with a rival that has an entry", Scope { asks, ..alone_with_a_rival() }, 47_141);
 }
 
 #[test]
@@ -318,12 +313,12 @@ fn a_home_without_the_ballot_offers_its_log_to_the_one_that_has_it() {
 
 #[test]
 fn an_answer_for_the_next_height_overtakes_the_write_of_the_block_below() {
-    explore("slow blocks", slow_blocks(), 266_786);
+    explore("slow blocks", slow_blocks(), 225_162);
 }
 
 #[test]
 fn a_kept_ballot_settles_what_is_approved_between_its_rounds() {
-    explore("kept ballot", kept_ballot(), 39_224);
+    explore("kept ballot", kept_ballot(), 35_296);
     if large() {
         let asks = &[("A", Ask::Settle), ("A", Ask::Settle), ("B", Ask::Transfer("C", 20)), ("B", Ask::Settle)];
         explore("kept ballot, with a rival", Scope { asks, ..kept_ballot() }, 345_627);
@@ -332,7 +327,7 @@ fn a_kept_ballot_settles_what_is_approved_between_its_rounds() {
 
 #[test]
 fn a_proposer_without_a_vote_changes_the_voters() {
-    explore("other voters", Scope { rounds: 2, ..other_voters() }, 83_983);
+    explore("other voters", Scope { rounds: 2, ..other_voters() }, 83_551);
     // A further round lets the old voter propose after the change. Fewer messages keep that search small.
     let loses = |message: &Message| {
         let brings_block = matches!(message, Message::Commit(commit) if commit.block.is_some());

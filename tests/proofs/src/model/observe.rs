@@ -6,7 +6,7 @@ use paxos_banking::client::Refusal;
 use paxos_banking::effect::Slot;
 use paxos_banking::ledger::{Action, Answer, Genesis, LogOffer, Run};
 use paxos_banking::paxos::{Message, NackKind, Promise, ProposerTimer};
-use paxos_banking::types::{AccountId, Amount, Ballot, Hash, Height, NodeId, Seq};
+use paxos_banking::types::{AccountId, Amount, Ballot, CollectionNumber, Hash, Height, NodeId, Seq};
 
 use super::{Flaw, Frame, Sent};
 use crate::node::{Event, Node, Timer};
@@ -193,7 +193,10 @@ impl Local {
                 promised >= Some(accept.ballot) && own.all(|entry| self.holds_entry(entry.seq))
             }
             Message::Promise(promise) => {
-                promised >= Some(promise.ballot) && self.reports_highest_vote(promise) && self.holds_log(&promise.log)
+                // An offer has no vote, because its proposer counts it towards no majority (R6).
+                let is_offer = promise.collection == CollectionNumber::UNASKED;
+                let has_due_vote = is_offer || self.reports_highest_vote(promise);
+                promised >= Some(promise.ballot) && has_due_vote && self.holds_log(&promise.log)
             }
             Message::Accepted(accepted) => {
                 let (height, ballot, hash) = (accepted.height, accepted.ballot, accepted.hash);
