@@ -54,7 +54,9 @@ async fn assert_balances(client: &Client, balances: [(&str, u64); 3]) {
         assert_eq!(balance.settled, Amount::new(units), "{name}");
         // The index is built from the existing blocks.
         let past = client.balance_at(account(name), u64::MAX, PATIENCE).await.unwrap().told;
-        assert_eq!((past.settled, past.height), (balance.settled, balance.height), "{name}");
+        assert_eq!(past.settled, balance.settled, "{name}");
+        // A node that has just started may have settled another block since the first read.
+        assert!(past.height >= balance.height, "{name}: {} is below {}", past.height, balance.height);
     }
 }
 
