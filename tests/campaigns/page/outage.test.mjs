@@ -30,9 +30,13 @@ test('three voters, of which two are killed', async (test) => {
     const hasPeers = (count) => until(async () => (await get(hq.at, '/page/site.json')).status.peers_up.length === count);
 
     await test.test('a node that is killed during a replay still votes in it', async () => {
+        const pay = (amount) => post(hq.at, '/v1/transfers?wait=settled', { from: 'card-1001@hq', to: 'sales@hq', amount });
         await press(page, 'Pause');
-        await post(hq.at, '/v1/transfers?wait=settled', { from: 'card-1001@hq', to: 'sales@hq', amount: 100 });
-        const { height } = await post(hq.at, '/v1/transfers?wait=settled', { from: 'card-1001@hq', to: 'sales@hq', amount: 100 });
+
+        // Any node may lead after the start. A refusal needs a collection, for which hq takes the ballot.
+        assert.equal((await pay(100_000)).reason.code, 'insufficient_funds');
+        await pay(100);
+        const { height } = await pay(100);
         const vote = new RegExp(`block ${height} was made.*north and south vote for the block`);
         await until(async () => {
             if (vote.test(await page.locator('.talk').textContent())) return true;
