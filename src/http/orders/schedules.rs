@@ -255,6 +255,7 @@ pub(in crate::http) struct NewRefill {
     /// begins there [default: at once for a new refill, and else the next period].
     next_ms: Option<u64>,
     /// If the payer has insufficient funds, pay as much as it has [default: as in the present refill, or false].
+    #[schema(nullable = false)]
     up_to: Option<bool>,
     /// Instead of `total`, `from` and `every`: stops the refills.
     #[serde(default)]
