@@ -10,7 +10,11 @@ const LIMITS: &str = "docs/reference/limits.md";
 const BUILD_TIMES: Passage = (MEASUREMENTS, "Build | Processor time |");
 
 /// Each passage that repeats figures, with its sources.
-const REPEATED: [(Passage, &[Passage]); 10] = [
+const REPEATED: [(Passage, &[Passage]); 14] = [
+    ((README, "| A local card |"), &[(PERFORMANCE, "| A local card |")]),
+    ((README, "| A visitor's first sale |"), &[(PERFORMANCE, "| A visitor's first sale |")]),
+    ((README, "| Her second sale |"), &[(PERFORMANCE, "| Her second sale |")]),
+    ((README, "| A local card, settled |"), &[(PERFORMANCE, "| A local card, settled |")]),
     ((README, "| 1 caller |"), &[(PERFORMANCE, "| 1 caller |")]),
     ((README, "| 16 callers |"), &[(PERFORMANCE, "| 16 callers |")]),
     ((README, "| 64 callers |"), &[(PERFORMANCE, "| 64 callers |")]),
