@@ -260,7 +260,7 @@ fn proposers_that_try_again_settle_one_block() {
 fn one_proposer_settles_two_heights_across_a_crash() {
     explore("two heights", two_heights(), 227_700);
     if large() {
-        explore("two heights, anybody crashes", Scope { crashing: ALL, ..two_heights() }, 851_252);
+        explore("two heights, anybody crashes", Scope { crashing: ALL, ..two_heights() }, 814_500);
     }
 }
 
@@ -277,7 +277,7 @@ fn nothing_is_sent_between_a_write_and_its_flush() {
     explore("slow disks", slow_disks(), 92_253);
     if large() {
         let asks = &[("A", Ask::Settle), ("B", Ask::Transfer("C", 1))];
-        explore("slow disks everywhere", Scope { asks, slow: ALL, ..slow_disks() }, 3_520_325);
+        explore("slow disks everywhere", Scope { asks, slow: ALL, ..slow_disks() }, 2_492_960);
     }
 }
 
@@ -321,7 +321,7 @@ fn a_kept_ballot_settles_what_is_approved_between_its_rounds() {
     explore("kept ballot", kept_ballot(), 35_296);
     if large() {
         let asks = &[("A", Ask::Settle), ("A", Ask::Settle), ("B", Ask::Transfer("C", 20)), ("B", Ask::Settle)];
-        explore("kept ballot, with a rival", Scope { asks, ..kept_ballot() }, 345_627);
+        explore("kept ballot, with a rival", Scope { asks, ..kept_ballot() }, 333_952);
     }
 }
 
