@@ -106,6 +106,7 @@ impl Handler<ToAcceptor> for AcceptorActor {
 
             // Requests that the Ledger has examined, and events such as a new block.
             message => {
+                self.core.set_waits_for_commit(!self.distances.has_far_peer());
                 let effects = self.core.handle(message);
                 self.enqueue(effects, ctx);
             }

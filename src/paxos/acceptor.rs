@@ -82,6 +82,8 @@ pub struct Acceptor {
     is_shop: bool,
     /// The voters of the bank, once they are set.
     voters: Option<Voters>,
+    /// True if all peers are near, so that this node's learner can as well wait for COMMIT.
+    waits_for_commit: bool,
     /// True at a limited site. No proposer hears its NACK, so it sends its log whatever it has promised (T2).
     is_limited: bool,
     /// The greatest height that the ledger has reported. Its block may not be durable yet. A vote above it is written
@@ -112,6 +114,7 @@ impl Acceptor {
             is_admitted,
             is_shop: false,
             voters: None,
+            waits_for_commit: false,
             is_limited: false,
             height,
             promise,
@@ -144,6 +147,10 @@ impl Acceptor {
     /// chosen because of it (V3).
     fn watch(&self, ballot: Ballot, height: Height) -> Option<Effect<AcceptorAction>> {
         (!self.is_shop).then(|| act(AcceptorAction::Watch(ballot, height)))
+    }
+
+    pub(crate) fn set_waits_for_commit(&mut self, waits: bool) {
+        self.waits_for_commit = waits;
     }
 
     /// Lets the acceptor vote, because the node was admitted (R11).
@@ -319,7 +326,7 @@ impl Acceptor {
 
         // Among three voters, this node's own learner needs only the proposer's vote besides this one (R3).
         let is_deciding_pair = self.voters.is_some_and(|voters| voters.are_deciding_pair(self.me, ballot.node));
-        if is_deciding_pair && block.change().is_none() && !receivers.contains(&self.me) {
+        if is_deciding_pair && !self.waits_for_commit && block.change().is_none() && !receivers.contains(&self.me) {
             receivers.push(self.me);
         }
 

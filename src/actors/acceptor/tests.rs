@@ -47,11 +47,6 @@ fn accepted(ballot: Ballot, block: &Block) -> Message {
     Message::Accepted(Accepted { ballot, height: block.height(), hash: block.hash() })
 }
 
-/// Returns the vote of A for the proposer B, and for its own learner.
-fn votes(ballot: Ballot, block: &Block) -> [Sent; 2] {
-    ["B", "A"].map(|node| to(node, accepted(ballot, block)))
-}
-
 #[actix_rt::test]
 async fn prepare_and_accept_go_through_the_ledger_first() {
     let recorder = Recorder::new(tokio::time::pause);
@@ -88,8 +83,8 @@ async fn r3_no_accepted_leaves_before_it_is_durable() {
     recorder.advance(HOURS).await;
     recorder.expect_nothing().await;
     recorder.confirm_write();
-    let [to_proposer, to_own_learner] = votes(ballot, &block);
-    recorder.expect([Overtaken(ballot, Some(Height(1))).into(), to_proposer, to_own_learner]).await;
+    let said = [Overtaken(ballot, Some(Height(1))).into(), to("B", accepted(ballot, &block))];
+    recorder.expect(said).await;
 }
 
 #[actix_rt::test]
@@ -168,7 +163,7 @@ async fn r6_a_repeated_accept_is_answered_again_and_another_block_under_its_ball
     recorder.confirm_write();
     recorder.take().await;
     acceptor.tell(accepting(ballot, &first));
-    recorder.expect(votes(ballot, &first)).await;
+    recorder.expect([to("B", accepted(ballot, &first))]).await;
     let other = block(&bank(&[]), "C", vec![transfer(1, "C", "A", 7)]);
     acceptor.tell(accepting(ballot, &other));
     recorder.expect_nothing().await;
@@ -274,7 +269,7 @@ async fn r1_a_vote_above_an_unwritten_block_does_not_conflict_with_a_report_of_t
     acceptor.tell(Applied(blocks[0].clone()));
     recorder.expect_nothing().await;
     recorder.confirm_write();
-    recorder.expect(votes(ballot, &blocks[1])).await;
+    recorder.expect([to("B", accepted(ballot, &blocks[1]))]).await;
 }
 
 #[actix_rt::test]

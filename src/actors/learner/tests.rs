@@ -31,10 +31,10 @@ async fn a_block_is_applied_once_when_a_majority_has_voted_under_one_ballot() {
     let (learner, block) = (learner(&recorder), chain(1).remove(0));
     learner.tell(Proposed(ballot(2, "A"), block.clone()));
     learner.receive("B", vote(ballot(1, "A"), &block));
-    learner.receive("C", vote(ballot(2, "A"), &block));
-    learner.receive("C", vote(ballot(2, "A"), &block));
-    recorder.expect_nothing().await;
     learner.receive("A", vote(ballot(2, "A"), &block));
+    learner.receive("A", vote(ballot(2, "A"), &block));
+    recorder.expect_nothing().await;
+    learner.receive("C", vote(ballot(2, "A"), &block));
     recorder.expect(chosen(&block)).await;
     learner.receive("B", vote(ballot(2, "A"), &block));
     recorder.expect_nothing().await;
@@ -46,7 +46,6 @@ async fn r3_commit_is_sent_after_a_majority_and_non_voters_get_the_applied_block
     let (learner, block) = (learner(&recorder), chain(1).remove(0));
     learner.tell(Proposed(ballot(1, "A"), block.clone()));
     learner.receive("A", vote(ballot(1, "A"), &block));
-    recorder.expect([to("C", Message::Accepted(vote(ballot(1, "A"), &block)))]).await;
     learner.receive("B", vote(ballot(1, "A"), &block));
     recorder.expect(chosen(&block)).await;
     learner.tell(Applied(block.clone()));

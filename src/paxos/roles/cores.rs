@@ -99,6 +99,7 @@ impl Learner {
                 Vec::new()
             }
             ToLearner::Applied(block) => self.on_applied(&block),
+            ToLearner::Distance(_) => Vec::new(),
         }
     }
 }

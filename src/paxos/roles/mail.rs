@@ -63,6 +63,7 @@ pub enum ToLearner {
     CompareTip(NodeId, Height, Hash),
     SiteAdded(NodeId),
     Applied(Arc<Block>),
+    Distance(Distance),
 }
 
 /// A message for the Proposer.
