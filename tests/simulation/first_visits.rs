@@ -277,7 +277,7 @@ fn d10_a_card_of_a_slow_shop_waits_for_one_round_trip_of_that_shop() {
     });
 }
 
-/// One place for the till and for the card, and the moment at which something happens.
+/// The sites of the till and of the card, and the moment at which something happens.
 struct Scene {
     sites: Sites,
     asker: &'static str,

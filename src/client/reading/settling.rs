@@ -18,13 +18,13 @@ pub(crate) struct PriorSettlement {
     height: Height,
     /// The sites that may have had unsettled entries of the period before the settlement.
     unsettled: BTreeSet<NodeId>,
-    /// Those of them whose logs were not collected.
+    /// The sites among them whose logs were not collected.
     missed: BTreeSet<NodeId>,
     /// True if the node could not collect any log, although some may be needed.
     was_skipped: bool,
     /// The shops that have stopped with everything settled (V10).
     closed: BTreeSet<NodeId>,
-    /// Those of them that the caller knows to have stayed closed.
+    /// The sites among them that the caller knows to have stayed closed.
     accepted: BTreeSet<NodeId>,
 }
 

@@ -26,7 +26,7 @@ pub(crate) struct SplitCard {
     pub(crate) rivals: Vec<Rival>,
 }
 
-/// One of the new cards of a [`SplitCard`].
+/// A new card of a [`SplitCard`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Rival {
     /// The card that the site has named, or its last successor.

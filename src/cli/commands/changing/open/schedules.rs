@@ -38,7 +38,7 @@ pub(super) struct RowSchedule {
     pub(super) names_refill: bool,
     /// The refill in the row. Its `wanted_next_ms` is set only if that time is still to come.
     pub(super) refill: Option<Refill>,
-    /// The same refill from its next period on, if the row's balance is what is left of the current one.
+    /// The refill from its next period on, if the row's balance is what is left of the current one.
     continued_refill: Option<Refill>,
     /// True if the row has the period of a refill, but the table has no column for its total.
     pub(super) lacks_refill_column: bool,

@@ -40,7 +40,7 @@ pub(super) const GROWN_GROUP: &str = "this group differs from the payments that 
 
 /// A payment that was found by its reference.
 pub(super) struct EarlierPayment {
-    /// One entry for each account that has paid. There is at least one.
+    /// Entries of the accounts that have paid, one for each. Never empty.
     entries: Vec<Referred>,
     /// The site that has reported the payment.
     reported_by: NodeId,
