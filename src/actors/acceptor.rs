@@ -102,11 +102,13 @@ impl Handler<ToAcceptor> for AcceptorActor {
     fn handle(&mut self, message: ToAcceptor, ctx: &mut Context<Self>) {
         match message {
             ToAcceptor::Request(request) => self.ask_ledger_to_examine(request),
-            ToAcceptor::Distance(distance) => self.distances.learn(distance),
+            ToAcceptor::Distance(distance) => {
+                self.distances.learn(distance);
+                self.core.on_distance(distance);
+            }
 
             // Requests that the Ledger has examined, and events such as a new block.
             message => {
-                self.core.set_waits_for_commit(!self.distances.has_far_peer());
                 let effects = self.core.handle(message);
                 self.enqueue(effects, ctx);
             }

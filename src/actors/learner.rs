@@ -18,22 +18,20 @@ use actix::{Actor, ActorContext, Context, Handler};
 use tracing::debug;
 
 use super::message::{ROLE_MAILBOX, Stop};
-use super::shared::distance::Distances;
 use super::shared::neighbours::Neighbours;
 use crate::paxos::roles::ToLearner;
-use crate::paxos::{Learner, LearnerAction, Message};
+use crate::paxos::{Learner, LearnerAction};
 
 /// The actor that learns which blocks are chosen.
 pub struct LearnerActor {
     core: Learner,
     /// The other actors of this node. Messages for peers go through them, too.
     neighbours: Arc<dyn Neighbours>,
-    distances: Distances,
 }
 
 impl LearnerActor {
     pub(crate) fn new(core: Learner, neighbours: Arc<dyn Neighbours>) -> Self {
-        Self { core, neighbours, distances: Distances::default() }
+        Self { core, neighbours }
     }
 }
 
@@ -49,17 +47,11 @@ impl Handler<ToLearner> for LearnerActor {
     type Result = ();
 
     fn handle(&mut self, message: ToLearner, ctx: &mut Context<Self>) {
-        if let ToLearner::Distance(distance) = message {
-            return self.distances.learn(distance);
-        }
-
         for action in self.core.handle(message) {
             match &action {
                 LearnerAction::Apply(block, _) => debug!(height = %block.height(), hash = %block.hash(), "chosen"),
                 // The chains have diverged. Stop now, so that no further block is passed on while the node halts.
                 LearnerAction::Halt(_) => ctx.stop(),
-                // Between near voters, COMMIT follows at once, so the proposer's vote would save no time (R3).
-                LearnerAction::Send(_, Message::Accepted(_)) if !self.distances.has_far_peer() => continue,
                 LearnerAction::Send(..) | LearnerAction::Gap(_) => {}
             }
 

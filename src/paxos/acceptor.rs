@@ -7,9 +7,10 @@
 
 mod invariants;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::message::{Accept, Accepted, Message, Nack, NackKind, Prepare, Promise};
+use super::roles::Distance;
 use crate::ledger::effect::{Effect, HaltReason, Record, Slot, WaitsFor};
 use crate::ledger::{Block, BlockFault, LogOffer, Voters};
 use crate::types::{Ballot, CollectionNumber, Hash, Height, NodeId};
@@ -82,8 +83,8 @@ pub struct Acceptor {
     is_shop: bool,
     /// The voters of the bank, once they are set.
     voters: Option<Voters>,
-    /// True if all peers are near, so that this node's learner can as well wait for COMMIT.
-    waits_for_commit: bool,
+    /// The far voters whose vote makes a majority with this node's. Near ones can as well wait for COMMIT.
+    far_partners: BTreeSet<NodeId>,
     /// True at a limited site. No proposer hears its NACK, so it sends its log whatever it has promised (T2).
     is_limited: bool,
     /// The greatest height that the ledger has reported. Its block may not be durable yet. A vote above it is written
@@ -114,7 +115,7 @@ impl Acceptor {
             is_admitted,
             is_shop: false,
             voters: None,
-            waits_for_commit: false,
+            far_partners: BTreeSet::new(),
             is_limited: false,
             height,
             promise,
@@ -149,8 +150,14 @@ impl Acceptor {
         (!self.is_shop).then(|| act(AcceptorAction::Watch(ballot, height)))
     }
 
-    pub(crate) fn set_waits_for_commit(&mut self, waits: bool) {
-        self.waits_for_commit = waits;
+    /// Handles a new measurement of a peer's answer time.
+    pub(crate) fn on_distance(&mut self, Distance { peer, answers_within }: Distance) {
+        let is_far = answers_within.is_some_and(|within| !within.is_zero());
+        if is_far && self.voters.is_some_and(|voters| voters.are_deciding_pair(self.me, peer)) {
+            self.far_partners.insert(peer);
+        } else {
+            self.far_partners.remove(&peer);
+        }
     }
 
     /// Lets the acceptor vote, because the node was admitted (R11).
@@ -324,11 +331,15 @@ impl Acceptor {
         let homes = block.runs().iter().map(|run| run.origin).filter(|home| *home != ballot.node && !self.is_shop);
         let mut receivers: Vec<_> = std::iter::once(ballot.node).chain(homes).collect();
 
-        // Among three voters, this node's own learner needs only the proposer's vote besides this one (R3).
-        let is_deciding_pair = self.voters.is_some_and(|voters| voters.are_deciding_pair(self.me, ballot.node));
-        if is_deciding_pair && !self.waits_for_commit && block.change().is_none() && !receivers.contains(&self.me) {
-            receivers.push(self.me);
+        // Among three voters, the learner of each needs only the proposer's vote and its own (R3).
+        let mut counters = Vec::new();
+        if ballot.node == self.me {
+            counters.extend(&self.far_partners);
+        } else if self.far_partners.contains(&ballot.node) {
+            counters.push(self.me);
         }
+        counters.retain(|node| block.change().is_none() && !receivers.contains(node));
+        receivers.extend(counters);
 
         let vote = Accepted { ballot, height: block.height(), hash: block.hash() };
         receivers.into_iter().map(|node| act(AcceptorAction::Send(node, Message::Accepted(vote)))).collect()

@@ -124,31 +124,14 @@ impl Learner {
             return self.count_foreign_vote(from, accepted);
         };
         proposal.voters.insert(from);
-        if proposal.chosen {
+        if proposal.chosen || !self.voters.are_enough(&proposal.voters) {
             return Vec::new();
         }
-
-        let block = proposal.block.clone();
-        if !self.voters.are_enough(&proposal.voters) {
-            return if from == accepted.ballot.node { self.share_own_vote(accepted, &block) } else { Vec::new() };
-        }
-
         proposal.chosen = true;
+        let block = proposal.block.clone();
         let mut actions: Actions = self.peers.iter().map(|peer| send_commit(*peer, &block, None)).collect();
         actions.extend(self.hand_over(block, Urgency::Later));
         actions
-    }
-
-    /// Sends the proposer's durable vote to the voters for which it makes a majority with their own (R3). The acceptor
-    /// has already sent it to those with entries in the block.
-    fn share_own_vote(&self, vote: Accepted, block: &Block) -> Actions {
-        if block.change().is_some() {
-            return Vec::new();
-        }
-
-        let voters = self.peers.iter().copied().filter(|peer| self.voters.are_deciding_pair(vote.ballot.node, *peer));
-        let without_entries = voters.filter(|peer| block.run_of(*peer).is_none());
-        without_entries.map(|peer| LearnerAction::Send(peer, vote.into())).collect()
     }
 
     /// Counts a vote for another proposer's block. Acceptors also send their votes to the nodes whose entries are in
@@ -268,7 +251,7 @@ mod tests {
     use std::assert_matches;
 
     use super::*;
-    use crate::ledger::{Action, Change, LEVEL_NEWEST, Operation, Run};
+    use crate::ledger::{Action, Operation, Run};
     use crate::types::{Amount, Seq};
 
     fn node(name: &str) -> NodeId {
@@ -295,26 +278,6 @@ mod tests {
         Accepted { ballot: ballot(round), height: block.height(), hash: block.hash() }
     }
 
-    fn shared_with_b_and_c(vote: Accepted) -> [LearnerAction; 2] {
-        ["B", "C"].map(|peer| LearnerAction::Send(node(peer), vote.into()))
-    }
-
-    #[test]
-    fn r3_a_proposer_shares_its_vote_only_among_three_voters_and_only_for_entries() {
-        let after_own_vote = |peers: &[&str], block: Arc<Block>| {
-            let voters = Voters::among(peers.len() + 1, None);
-            let mut learner = Learner::new(peers.iter().copied().map(node), voters, Height(0), Hash::ZERO, None);
-            learner.on_proposed(ballot(1), block.clone());
-            learner.on_accepted(node("A"), vote(1, &block))
-        };
-        let entries = block(1, Hash::ZERO);
-        let change = Block::of_change(Height(1), Hash::ZERO, Hash::ZERO, Change::Level(LEVEL_NEWEST)).unwrap();
-
-        assert_eq!(after_own_vote(&["B", "C"], entries.clone()), shared_with_b_and_c(vote(1, &entries)));
-        assert_eq!(after_own_vote(&["B", "C", "D", "E"], entries), []);
-        assert_eq!(after_own_vote(&["B", "C"], change.into()), []);
-    }
-
     #[test]
     fn a_block_is_chosen_by_a_majority_under_one_ballot() {
         let (mut learner, block) = (learner(), block(1, Hash::ZERO));
@@ -333,8 +296,9 @@ mod tests {
         let apply = LearnerAction::Apply(block.clone(), Urgency::Later);
         let mut home = learner.clone();
         learner.on_proposed(ballot(2), block.clone());
-        assert_eq!(learner.on_accepted(node("A"), vote(2, &block)), shared_with_b_and_c(vote(2, &block)));
-        assert_eq!(learner.on_accepted(node("D"), vote(2, &block)), []);
+        for from in ["A", "D"] {
+            assert_eq!(learner.on_accepted(node(from), vote(2, &block)), [], "{from}");
+        }
         assert_eq!(learner.on_accepted(node("B"), vote(2, &block)).last(), Some(&apply));
 
         // A node that counts votes for another proposer's block ignores the vote of D, too.
@@ -372,7 +336,7 @@ mod tests {
         let (mut learner, block) = (learner(), block(1, Hash::ZERO));
         learner.on_proposed(ballot(1), block.clone());
         let commit = |to: &str, with: Option<&Arc<Block>>| send_commit(node(to), &block, with.cloned());
-        assert_eq!(learner.on_accepted(node("A"), vote(1, &block)), shared_with_b_and_c(vote(1, &block)));
+        assert_eq!(learner.on_accepted(node("A"), vote(1, &block)), []);
         let mut with_c = learner.clone();
         let apply = LearnerAction::Apply(block.clone(), Urgency::Later);
         assert_eq!(learner.on_accepted(node("B"), vote(1, &block)), [commit("B", None), commit("C", None), apply]);

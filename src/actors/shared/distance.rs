@@ -45,10 +45,6 @@ impl Distances {
         self.by_peer.get(&peer).copied()
     }
 
-    pub(crate) fn has_far_peer(&self) -> bool {
-        !self.by_peer.is_empty()
-    }
-
     /// Returns the time within which all peers answer.
     pub(crate) fn all_answer_within(&self) -> Duration {
         self.by_peer.values().max().copied().unwrap_or_default()

@@ -1,7 +1,8 @@
 use super::*;
-use crate::ledger::{Action, Block, Operation, Run};
+use crate::ledger::{Action, Block, Change, LEVEL_NEWEST, Operation, Run};
 use crate::types::{Amount, CollectionNumber, Seq};
 use std::sync::Arc;
+use std::time::Duration;
 
 fn node(name: &str) -> NodeId {
     name.parse().unwrap()
@@ -277,17 +278,37 @@ fn v3_a_shop_answers_only_the_proposer_and_does_not_watch_its_vote() {
     }
 }
 
-#[test]
-fn r3_one_of_three_voters_counts_its_own_vote_after_it_is_written() {
-    let vote_among = |nodes| {
-        let mut acceptor = acceptor().among(Voters::among(nodes, None));
-        accept(&mut acceptor, ballot(1, "B"), &block(1, 1), 0)
-    };
-    let vote = Accepted { ballot: ballot(1, "B"), height: Height(1), hash: block(1, 1).hash() };
-    let to_own_learner = act(AcceptorAction::Send(node("A"), vote.into()));
+/// Returns the receivers of A's vote, among this number of voters, if B and C answer within these milliseconds.
+fn receivers_of_vote(voters: usize, distances_ms: [u64; 2], proposer: &str, block: &Arc<Block>) -> Vec<NodeId> {
+    let mut acceptor = acceptor().among(Voters::among(voters, None));
+    for (peer, ms) in ["B", "C"].map(node).into_iter().zip(distances_ms) {
+        acceptor.on_distance(Distance { peer, answers_within: Some(Duration::from_millis(ms)) });
+    }
 
-    let effects = vote_among(3);
-    assert_eq!(effects.first(), Some(&Effect::Persist(Record::Accepted(slot(vote.ballot, block(1, 1))))));
-    assert_eq!(effects.last(), Some(&to_own_learner));
-    assert!(!vote_among(5).contains(&to_own_learner));
+    let effects = accept(&mut acceptor, ballot(1, proposer), block, 0);
+    assert_eq!(effects.first(), Some(&Effect::Persist(Record::Accepted(slot(ballot(1, proposer), block.clone())))));
+
+    let receiver = |effect| match effect {
+        Effect::Act(AcceptorAction::Send(to, Message::Accepted(_))) => Some(to),
+        _ => None,
+    };
+    effects.into_iter().filter_map(receiver).collect()
+}
+
+#[test]
+fn r3_each_of_three_far_voters_gets_its_own_vote_and_that_of_the_proposer() {
+    let of_b = block(1, 1);
+    assert_eq!(receivers_of_vote(3, [80, 80], "A", &of_b), ["A", "B", "C"].map(node));
+    assert_eq!(receivers_of_vote(3, [80, 80], "C", &of_b), ["C", "B", "A"].map(node));
+}
+
+#[test]
+fn r3_a_vote_is_not_shared_between_near_voters_among_five_or_for_a_change() {
+    let of_b = block(1, 1);
+    assert_eq!(receivers_of_vote(3, [80, 0], "A", &of_b), ["A", "B"].map(node));
+    assert_eq!(receivers_of_vote(3, [80, 0], "C", &of_b), ["C", "B"].map(node));
+    assert_eq!(receivers_of_vote(5, [80, 80], "A", &of_b), ["A", "B"].map(node));
+
+    let change = Block::of_change(Height(1), Hash::ZERO, Hash::ZERO, Change::Level(LEVEL_NEWEST)).unwrap();
+    assert_eq!(receivers_of_vote(3, [80, 80], "A", &change.into()), [node("A")]);
 }

@@ -53,7 +53,8 @@ impl Acceptor {
             ToAcceptor::Witness(peer, known) => return self.witness(peer, known.promised, known.accepted),
             ToAcceptor::Idle(idle) => self.on_idle(idle.ballot),
             ToAcceptor::Admitted => self.admit(),
-            ToAcceptor::Request(_) | ToAcceptor::Distance(_) => {}
+            ToAcceptor::Distance(distance) => self.on_distance(distance),
+            ToAcceptor::Request(_) => {}
         }
         Vec::new()
     }
@@ -99,7 +100,6 @@ impl Learner {
                 Vec::new()
             }
             ToLearner::Applied(block) => self.on_applied(&block),
-            ToLearner::Distance(_) => Vec::new(),
         }
     }
 }

@@ -63,7 +63,6 @@ pub enum ToLearner {
     CompareTip(NodeId, Height, Hash),
     SiteAdded(NodeId),
     Applied(Arc<Block>),
-    Distance(Distance),
 }
 
 /// A message for the Proposer.

@@ -154,7 +154,6 @@ fn route_distance(distance: Distance, mut post: impl FnMut(Mail)) {
     post(Ledger(ToLedger::Distance(distance)));
     post(Proposer(ToProposer::Distance(distance)));
     post(Acceptor(ToAcceptor::Distance(distance)));
-    post(Learner(ToLearner::Distance(distance)));
     post(Reconcile(ToReconcile::Distance(distance)));
     post(Liaison(ToLiaison::Distance(distance)));
 }

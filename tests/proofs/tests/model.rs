@@ -283,7 +283,7 @@ fn nothing_is_sent_between_a_write_and_its_flush() {
 
 #[test]
 fn each_of_three_voters_learns_of_a_block_from_two_votes() {
-    explore("shared votes", shared_votes(), 11_083);
+    explore("shared votes", shared_votes(), 18_167);
 }
 
 #[test]
