@@ -92,8 +92,7 @@ fn sequential_payments_get_the_same_answers_as_from_a_single_account() {
         let mut money: Vec<_> = (0..sites).map(|_| (below(4) > 0).then(|| below(50))).collect();
         money[0] = Some(1 + below(50));
         let (mut calm, mut total) = (purse(&money), money.iter().flatten().sum::<u64>());
-        let is_far = seed % 2 == 0;
-        if is_far {
+        if seed % 2 == 0 {
             calm.move_apart();
         }
         for id in 1..=12 {
@@ -109,11 +108,6 @@ fn sequential_payments_get_the_same_answers_as_from_a_single_account() {
             let amount = [total, total + 1, total / 2, total / 4, 3][below(5) as usize].max(1);
             let (before, paid) = (calm.height(), calm.pay_at_site(site, id, amount));
             calm.run_until_idle();
-            if is_far && !calm.answered.contains_key(&paid) {
-                // The giver had nothing until the block that followed the request, so the move is overdue (S13).
-                calm.at(site).pass_next_deadline();
-                calm.run_until_idle();
-            }
             let took = calm.height().0 - before.0;
             assert_eq!(calm.was_approved(paid), amount <= total, "seed {seed}: {amount} of {total} at {site}");
             assert!(took <= SETTLEMENTS_MAX, "seed {seed}: {took} settlements");

@@ -235,10 +235,14 @@ impl Home {
             if let Some(part) = lack.part_to_open() {
                 self.open_for_other_site(&mut step, part);
             }
-            match self.local.bank.balance(lack.to) {
-                Some(_) => self.decide_lack(&mut step, by, *lack),
-                // The asking part may be in a block that this home has not applied yet.
-                None => self.early_lacks.keep(by, *lack, self.clock.now()),
+
+            // The request may have overtaken the block with the asking part, or with the money that `by` has seen here.
+            let is_open = self.local.bank.balance(lack.to).is_some();
+            if !is_open || lack.awaits_move && self.local.spendable(lack.from).unwrap_or_default() == Amount::ZERO {
+                self.early_lacks.keep(by, *lack, self.clock.now());
+            }
+            if is_open {
+                self.decide_lack(&mut step, by, *lack);
             }
         }
 

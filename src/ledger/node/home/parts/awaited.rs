@@ -57,10 +57,10 @@ impl AwaitedMove {
     }
 }
 
-/// Requests of other sites for parts that no block here has opened yet, by their sender (S14).
+/// Requests of other sites that need a block which this home has not applied yet, by their sender (S14).
 ///
-/// An ordinary request follows the opening, and may only have overtaken its block, so it waits for one block. A marked
-/// request is sent together with the opening, so it waits for as long as a till would.
+/// A request that may only have overtaken a block waits for one block. A marked request for a new part is sent together
+/// with the opening, so it waits for as long as a till would.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(in crate::ledger::node::home) struct EarlyLacks(BTreeMap<NodeId, Vec<EarlyLack>>);
 

@@ -234,6 +234,22 @@ fn s14_a_marked_request_outlasts_other_blocks_for_the_budget_of_a_till() {
 }
 
 #[test]
+fn s14_a_marked_request_that_has_overtaken_the_money_is_decided_after_its_block() {
+    with_far_peers(&[("alice@A", 0), (AT_B, 0), ("bob@C", 100)], |sites| {
+        let mut top_up = payment(2, "bob@C", 100, Details::default());
+        top_up.request.to = account("alice@A");
+        drop(sites.running("C").submit_described([(ticket(0), &top_up)]));
+        sites.settle(&["C"]);
+        sites.catch_up("B");
+
+        assert_eq!(requests(&pay_at_b(sites, 1, 10)), ["await A"]);
+        assert_eq!(sites.running("A").pulled(node("B"), &[marked(10)]), []);
+        assert_eq!(requests(&sites.catch_up("A")), ["settle"]);
+        assert_eq!(left_at_a(sites), 50);
+    });
+}
+
+#[test]
 fn s14_the_requests_of_one_site_displace_none_of_another() {
     with_far_peers(&[("alice@A", 100)], |sites| {
         let flood = vec![Lack { to: account("alice..A@C"), ..marked(1) }; LACKS_MAX];
