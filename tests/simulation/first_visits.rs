@@ -28,6 +28,7 @@ use crate::seeds::Seeds;
 use crate::sites::{PATIENCE, Shops, node};
 use crate::world::simulate;
 
+const BROADBAND: Duration = Duration::from_millis(40);
 const ROUND_TRIP: Duration = Duration::from_millis(100);
 const SATELLITE: Duration = Duration::from_millis(600);
 
@@ -75,6 +76,15 @@ impl Sites {
     async fn chain(seed: u64, round_trip: Duration) -> Self {
         let are_voters = |one: &str, other: &str| VOTERS.contains(&one) && VOTERS.contains(&other);
         Self::start(seed, |one, other| if are_voters(one, other) { Duration::ZERO } else { round_trip }).await
+    }
+
+    async fn chain_with_slow_south() -> Self {
+        let round_trip_of = |one: &str, other: &str| match (one, other) {
+            ("south", _) | (_, "south") => SATELLITE,
+            ("north", _) | (_, "north") => BROADBAND,
+            _ => Duration::ZERO,
+        };
+        Self::start(1, round_trip_of).await
     }
 
     async fn give_ballot_to(&self, voter: &str) {
@@ -266,14 +276,32 @@ fn s13_a_proposer_that_hangs_delays_no_first_visit_beyond_its_patience() {
 #[test]
 fn d10_a_card_of_a_slow_shop_waits_for_one_round_trip_of_that_shop() {
     simulate(async {
-        let round_trip_of = |one: &str, other: &str| match (one, other) {
-            ("south", _) | (_, "south") => SATELLITE,
-            ("north", _) | (_, "north") => Duration::from_millis(40),
-            _ => Duration::ZERO,
-        };
-        let mut sites = Sites::start(1, round_trip_of).await;
+        let mut sites = Sites::chain_with_slow_south().await;
         let card = sites.new_card("south").await;
         sites.assert_first_visit("north", &[card], SATELLITE.mul_f64(1.2)).await;
+    });
+}
+
+#[test]
+fn d11_a_refusal_that_waits_for_a_slow_shop_delays_no_first_visit() {
+    simulate(async {
+        let mut sites = Sites::chain_with_slow_south().await;
+        let own_card = sites.new_card("north").await;
+
+        let mut times = BTreeMap::new();
+        for later_ms in [0, 5, 20, 50, 100, 300, 550, 650] {
+            let card = sites.new_card("A").await;
+            let refused = sites.pay("north", own_card, FUNDS + 1);
+            sleep(Duration::from_millis(later_ms)).await;
+
+            let (answer, took) = sites.pay("north", card, 70).await.unwrap();
+            let (refusal, refusal_took) = refused.await.unwrap();
+            assert!(is_approved(answer.as_ref()) && is_short_of_funds(refusal.as_ref()), "{answer:?}, {refusal:?}");
+            times.insert(later_ms, (took, refusal_took));
+        }
+
+        let is_quick = |&(visit, refusal)| visit < BROADBAND.mul_f64(2.5) && refusal < SATELLITE.mul_f64(1.3);
+        assert!(times.values().all(is_quick), "{times:?}");
     });
 }
 
