@@ -66,6 +66,9 @@ pub enum TextFault {
          UTF-16 without a byte order mark)"
     )]
     Misread(String),
+    /// Like [`Self::Misread`], in the encoding that the user has named.
+    #[error("{0}, so --encoding does not fit this file. Name another one, or save the file as \"CSV UTF-8\"")]
+    MisreadAsNamed(String),
     /// The line contains NUL bytes.
     #[error("this contains NUL bytes, so it may be UTF-16 without a byte order mark; save the whole file as UTF-8")]
     Zeros,

@@ -69,8 +69,8 @@ impl DecodingCheck {
         }
 
         let text = text.replace(|character| character == '\0' || is_gap(character), "\u{fffd}");
-        if before_comment(&text).contains(REPLACEMENT) {
-            self.first_damage.get_or_insert_with(|| damaged(line.number(), &text));
+        if self.first_damage.is_none() && before_comment(&text).contains(REPLACEMENT) {
+            self.first_damage = Some(self.damaged(line.number(), &text));
         }
         text
     }
@@ -117,24 +117,33 @@ impl DecodingCheck {
                 continue;
             }
             if text.contains(REPLACEMENT) && (!is_note || self.undecodable_line.is_some()) {
-                return Err(damaged(row.line, &text));
+                return Err(self.damaged(row.line, &text));
             }
             self.first_accent.get_or_insert_with(|| (row.line, excerpt(&text)));
         }
 
         let (Some((line, text)), Some(cause)) = (&self.first_accent, self.undecodable_line) else { return Ok(()) };
         let what = format!("{text:?} may be misread, because line {cause} has bytes that cannot be decoded");
-        Err(TextError { line: *line, fault: TextFault::Misread(what) })
+        Err(self.misread(*line, what))
     }
 
     /// Fails if undecodable bytes may have caused the `mistake` of a row, whose own advice would mislead. In a table
     /// that seems to have no header, they may have hidden it.
     pub(crate) fn check_cause(&self, row: &RowText, mistake: &str, has_header: bool) -> Result<(), TextError> {
         match &self.first_damage {
-            _ if mistake.contains(REPLACEMENT) => Err(damaged(row.line, &row.text)),
+            _ if mistake.contains(REPLACEMENT) => Err(self.damaged(row.line, &row.text)),
             Some(damage) if !has_header => Err(damage.clone()),
             _ => Ok(()),
         }
+    }
+
+    fn damaged(&self, line: u64, text: &str) -> TextError {
+        self.misread(line, format!("{:?} has bytes that cannot be decoded", excerpt(text)))
+    }
+
+    fn misread(&self, line: u64, what: String) -> TextError {
+        let fault = if self.has_named_encoding { TextFault::MisreadAsNamed(what) } else { TextFault::Misread(what) };
+        TextError { line, fault }
     }
 }
 
@@ -149,8 +158,4 @@ fn has_plausible_accent(text: &str) -> bool {
 
 fn before_comment(row: &str) -> &str {
     row.split('#').next().unwrap_or_default()
-}
-
-fn damaged(line: u64, text: &str) -> TextError {
-    TextError { line, fault: TextFault::Misread(format!("{:?} has bytes that cannot be decoded", excerpt(text))) }
 }

@@ -71,7 +71,7 @@ async fn a_byte_that_a_code_page_lacks_shows_that_it_is_the_wrong_one() {
         (&b"customer,balance,city\nBach,25,M\x81nster"[..], 0),
     ] {
         let answer = desk.read("genesis file --nodes A --encoding windows-1252", file).await;
-        assert_eq!((answer.status, answer.said.contains("cannot be decoded")), (status, status == 2), "{answer:?}");
+        assert_eq!((answer.status, answer.said.contains("does not fit")), (status, status == 2), "{answer:?}");
     }
 }
 
