@@ -71,7 +71,9 @@ impl Client {
         // The legs of one order may divide a hold among themselves. The first one then ends it for the other payers.
         let mut by_hold: BTreeMap<_, (usize, BTreeSet<AccountId>)> = BTreeMap::new();
         for (position, leg) in legs.iter().enumerate().filter(|(_, leg)| !leg.knows_hold && leg.fault.is_none()) {
-            if let Some(hold) = leg.details.from_hold.filter(|_| !leg.details.is_refund()) {
+            if let Some(hold) = leg.details.from_hold
+                && !leg.details.is_refund()
+            {
                 let (_, named) = by_hold.entry((hold, leg.to.first())).or_insert((position, BTreeSet::new()));
                 named.extend(leg.from.iter().map(|payer| payer.whole()));
             }

@@ -345,6 +345,7 @@ impl<'a> TableReader<'a> {
         if expires_title.is_none() && self.options.allows_schedules {
             self.dates.add(header, &row.cells);
         }
+
         let cell = |kind| {
             let text = row.cells.get(header.position(kind)?).map_or("", |cell| without_apostrophe(&cell.text));
             Some(text.to_owned())
@@ -353,6 +354,7 @@ impl<'a> TableReader<'a> {
         let total = header.position(GenesisColumnKind::RefillTo).and_then(|at| row.cells.get(at));
         let total = total.filter(|cell| !cell.text.is_empty() && cell.text != NULL_MARK);
         let total = total.map(|cell| self.balances.read(line, Unit::of(account), cell));
+
         let cells = ScheduleCells {
             line,
             account,

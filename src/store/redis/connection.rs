@@ -242,11 +242,10 @@ pub(super) fn connection_error(address: &RedisAddress, error: &RedisError) -> St
             };
             StoreError::Denied { address: address.to_string(), what: format!("{}; {advice}", error_text(error)) }
         }
-        None => match tls::handshake_advice(address, error) {
-            Some(what) => StoreError::Untrusted { address: address.to_string(), what },
-            None => CallKind::Read.failed(address, error),
-        },
-        Some(_) => CallKind::Read.failed(address, error),
+        None if let Some(what) = tls::handshake_advice(address, error) => {
+            StoreError::Untrusted { address: address.to_string(), what }
+        }
+        _ => CallKind::Read.failed(address, error),
     }
 }
 

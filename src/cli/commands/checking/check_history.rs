@@ -235,6 +235,7 @@ impl CheckedCounts {
     fn finished(self, judged: &Judged) -> Finished {
         let Judged { violations, open } = judged;
         let Self { lines, approved, settled, refused, unknown, executed, reads, height, not_heard } = self;
+
         let mut human = format!(
             "{lines} calls checked against {height} blocks: {approved} approved ({settled} of them settled), {refused} refused, \
              {unknown} without an outcome ({executed} of them executed), {reads} balances read"
@@ -243,6 +244,7 @@ impl CheckedCounts {
             human
                 .push_str(&format!("\nlogs not known: {}; {open} answers could not be judged", nodes_text(&not_heard)));
         }
+
         human.push_str(&match violations.len() {
             0 => "\nNothing contradicts the bank.".to_owned(),
             count => format!("\n{count} violations:"),
@@ -256,6 +258,7 @@ impl CheckedCounts {
                 violations.len() - SHOWN_VIOLATIONS_MAX
             ));
         }
+
         let json = json!({
             "calls": lines, "height": height, "approved": approved, "settled": settled, "refused": refused,
             "unknown": unknown, "executed": executed, "reads": reads, "not_heard": not_heard, "not_judged": open,

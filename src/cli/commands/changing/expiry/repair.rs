@@ -249,6 +249,7 @@ impl Finding {
                 return Repair::Left;
             }
         };
+
         match answer {
             Ok(receipt) if matches!(receipt.outcome, Outcome::Approved(_)) => Repair::Done,
             Ok(receipt) => {
