@@ -115,7 +115,11 @@ impl Client {
     }
 
     /// Makes a node collect all logs. Returns the height of its chain, and the sites that did not respond.
-    async fn collect_logs(&self, node: NodeId, within: Duration) -> Result<(Height, BTreeSet<NodeId>), ClientError> {
+    pub(crate) async fn collect_logs(
+        &self,
+        node: NodeId,
+        within: Duration,
+    ) -> Result<(Height, BTreeSet<NodeId>), ClientError> {
         let until = moment_after(Instant::now(), within);
 
         // A fresh read of any account settles without the permission `settle`, which an accountant does not need.

@@ -173,6 +173,31 @@ async fn a_cancellation_is_unknown_while_the_paying_site_rejects_the_client() {
 }
 
 #[tokio::test]
+async fn a_client_that_may_not_settle_pays_out_no_account_with_funds_at_an_offline_site() {
+    let admin = "[client.admin]\nread = ['*@*']\ndebit = ['*@*']\nopen = ['*@*']\nmay = ['settle', 'members']\n";
+    let mut known = SecuredBank::prepared().await;
+    known.write_access(&format!("{admin}[client.shop]\ndebit = ['band@A']\n"));
+    for name in NAMES {
+        known.run(name).await;
+    }
+    known.until(&known.client("admin"), all_ready).await;
+    for line in ["transfer A band@A 80 --open --wait settled", "transfer band@A C 5 --at C --wait settled", "settle"] {
+        let output = known.paxbank("admin", &line.split(' ').collect::<Vec<_>>()).await;
+        assert!(output.status.success(), "{}", text_of(&output));
+    }
+    known.bank.kill("C").await;
+    let lacks_c = |report: &StatusReport| report.nodes.values().flatten().all(|status| status.peers_up.len() == 1);
+    known.until(&known.client("admin"), lacks_c).await;
+
+    let file = known.file("out.csv");
+    std::fs::write(&file, "from,to\nband@A,A\n").unwrap();
+    let output = known.paxbank("shop", &["run", &file, "--all", "--reference", "end"]).await;
+    let text = text_of(&output);
+    assert_eq!(output.status.code(), Some(3), "{text}");
+    assert!(text.contains("has funds at C, which is unreachable"), "{text}");
+}
+
+#[tokio::test]
 async fn s3_a_share_that_is_excepted_is_in_no_answer_about_its_account() {
     let access = "[client.admin]\ndebit = ['*@*']\n\n[client.shop]\nexcept = ['alice..A@B']\nread = ['alice@A']\n";
     let known = bank_with_shares(access).await;

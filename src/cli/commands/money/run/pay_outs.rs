@@ -53,9 +53,17 @@ impl Homes {
     /// Returns the sites from which a site cannot fetch money now.
     async fn unreachable_from(&self, site: NodeId) -> BTreeSet<NodeId> {
         let site = serving_site(&self.client, site);
-        match self.client.settle(Some(site), self.within).await {
-            Ok(settled) => settled.told.1,
-            // Sending the line reports a site that is down. A client that may not settle learns of the rest afterwards.
+        let settled = match self.client.settle(Some(site), self.within).await {
+            // A client that may not settle can still read its payers, and a fresh read settles too.
+            Err(error) if error.has_code(FailureCode::BadCall) => {
+                Box::pin(self.client.collect_logs(site, self.within)).await
+            }
+            settled => settled.map(|settled| settled.told),
+        };
+
+        match settled {
+            Ok((_, unreachable)) => unreachable,
+            // Sending the line reports a site that is down, or that rejects the client.
             Err(error) if matches!(error, ClientError::NoNode(_)) || error.has_code(FailureCode::BadCall) => {
                 BTreeSet::new()
             }
@@ -85,7 +93,8 @@ impl Homes {
             let End::Decided(receipt) = slice.result(index).clone() else { return };
             if receipt.was_paid_before() {
                 let reads = join_all(slice.lines[index].payers().map(|payer| self.available(payer))).await;
-                slice.end(index, End::Decided(Box::new(Receipt { balance: money_left(&reads), ..*receipt })));
+                let balance = Some(money_left(&reads));
+                slice.end(index, End::Decided(Box::new(Receipt { balance, ..*receipt })));
             }
         };
         iter(lines.iter().copied()).for_each_concurrent(LOOKUPS_IN_FLIGHT, add_balance).await;
@@ -96,13 +105,7 @@ impl Homes {
     }
 }
 
-/// Adds up the balances of a line's payers. The sum is incomplete if a retry may read more of them. Returns `None` if
-/// no money was found, but this client may not read all payers.
-pub(super) fn money_left(reads: &[Result<Amount, ClientError>]) -> Option<PayerBalance> {
-    let is_denied = |read: &Result<Amount, ClientError>| matches!(read, Err(ClientError::Failed(_)));
-    let amount = sum(reads.iter().flatten().copied());
-    let is_incomplete = reads.iter().any(|read| read.is_err() && !is_denied(read));
-
-    let is_hidden = amount == Amount::ZERO && !is_incomplete && reads.iter().any(is_denied);
-    (!is_hidden).then(|| PayerBalance::new(amount, is_incomplete))
+/// Adds up the balances of a line's payers. The sum is incomplete if any of them could not be read.
+pub(super) fn money_left(reads: &[Result<Amount, ClientError>]) -> PayerBalance {
+    PayerBalance::new(sum(reads.iter().flatten().copied()), reads.iter().any(Result::is_err))
 }

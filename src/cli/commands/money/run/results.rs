@@ -110,11 +110,10 @@ impl Results {
             self.bar.suspend(|| remark(format_args!("{} still has {amount}", from.whole())));
         }
 
-        let is_unread = receipt.balance.is_some_and(|left| left.is_incomplete);
-        // A client that may not read the payers only gets a warning, because no retry would tell it more.
-        let is_hidden = receipt.was_paid_before() && receipt.balance.is_none();
+        // An earlier pay-out has no balance if the run was interrupted before it could read one.
+        let is_unread = receipt.balance.map_or(receipt.was_paid_before(), |left| left.is_incomplete);
         let has_money_left = left.is_some() || !receipt.out_of_reach.is_empty();
-        self.not_emptied += u64::from(has_money_left || is_unread || is_hidden);
+        self.not_emptied += u64::from(has_money_left || is_unread);
         self.paid_in_part += u64::from(has_money_left);
         self.unread += u64::from(is_unread && !has_money_left);
     }
@@ -282,7 +281,7 @@ mod tests {
         let account = AccountId::new("band", "A".parse().unwrap()).unwrap();
         let approval = Approval { origin: account.home(), seq: Seq(1), height: None };
         let mut receipt = Receipt::new(Outcome::Approved(approval), Some(1.into()));
-        receipt.balance = money_left(reads);
+        receipt.balance = (!reads.is_empty()).then(|| money_left(reads));
 
         let mut results = Results::new(Output::Human, ProgressBar::hidden(), None);
         results.note_money_left(Transfer(2.into(), account, account, Amount::ZERO), &receipt);
@@ -291,14 +290,15 @@ mod tests {
     }
 
     #[test]
-    fn a_repeated_pay_out_succeeds_only_if_its_payers_are_empty_or_may_not_be_read() {
+    fn a_repeated_pay_out_succeeds_only_if_its_payers_are_known_to_be_empty() {
         let cause = || NodeError::Nobody { failed: Vec::new() }.into();
         let late = || Err(ClientError::Late(cause()));
         let denied = || Err(ClientError::Failed(cause()));
         let has = |units| Ok(Amount::new(units));
 
         assert_eq!(verdict(&[has(0), has(0)]), (0, false));
-        assert_eq!(verdict(&[has(0), denied()]), (0, true));
+        assert_eq!(verdict(&[]), (3, true));
+        assert_eq!(verdict(&[has(0), denied()]), (3, true));
         assert_eq!(verdict(&[has(0), late()]), (3, true));
         assert_eq!(verdict(&[denied(), late()]), (3, true));
         assert_eq!(verdict(&[has(48), denied()]), (1, true));
