@@ -86,7 +86,7 @@ impl MakeGenesis {
         let (input, options) = opened(&self.file, &TableOptions { drops_notes: true, ..self.table.clone() })?;
         let table = GenesisTable::read_with_options(input, &nodes, self.home, &options);
         let mut table = table.map_err(|error| CommandFailure::usage(format!("{name}, {error}")))?;
-        table.withhold_inactive(system_clock_ms(), |_| false);
+        table.withhold_inactive(system_clock_ms(), None, |_| false);
         let genesis = table.genesis(&nodes).map_err(|error| CommandFailure::usage(format!("--nodes: {error}")))?;
 
         report_reading(&table, "the file has each old name in a comment");

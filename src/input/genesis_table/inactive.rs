@@ -5,6 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde_json::{Value, json};
 
 use super::{GenesisTable, ignore_flag};
+use crate::input::table::DateOrder;
 use crate::output::render::{set_amount, set_unit};
 use crate::types::text::brief;
 use crate::types::{AccountId, Amount, Unit, sum};
@@ -35,8 +36,13 @@ pub(crate) struct InactiveRows(Vec<InactiveRow>);
 
 impl GenesisTable {
     /// Judges the rows that have a balance or a refill, and sets the balances of the inactive ones to 0.
-    pub(crate) fn withhold_inactive(&mut self, now_ms: u64, has_refill: impl Fn(AccountId) -> bool) {
-        let mut by_line = self.left_out.states_by_line(now_ms);
+    pub(crate) fn withhold_inactive(
+        &mut self,
+        now_ms: u64,
+        order: Option<DateOrder>,
+        has_refill: impl Fn(AccountId) -> bool,
+    ) {
+        let mut by_line = self.left_out.states_by_line(now_ms, order);
         if by_line.is_empty() {
             return;
         }

@@ -15,7 +15,7 @@ use super::inactive::StateCell;
 use super::qualifiers::QualifierColumn;
 use super::rows::without_apostrophe;
 use super::states::{StateColumn, Verdict};
-use crate::input::table::{Cell, Header, TableOptions, days_in, is_damaged_date, is_never};
+use crate::input::table::{Cell, DateOrder, Header, TableOptions, days_in, is_damaged_date, is_never};
 use crate::types::shell::option;
 use crate::types::text::brief;
 use crate::types::time::timestamp;
@@ -122,13 +122,13 @@ impl LeftOutColumns {
     }
 
     /// Returns the gravest cell of each line whose card is not known to be alive.
-    pub(super) fn states_by_line(&self, now_ms: u64) -> BTreeMap<u64, StateCell> {
+    pub(super) fn states_by_line(&self, now_ms: u64, order: Option<DateOrder>) -> BTreeMap<u64, StateCell> {
         let now = timestamp(now_ms);
         let today = TimeZone::UTC.to_datetime(now.checked_add(EASTMOST).unwrap_or(now)).date();
 
         let mut by_line = BTreeMap::new();
         for LeftOutColumn { title, states, .. } in &self.columns {
-            for (value, verdict, lines) in states.iter().flat_map(|states| states.findings(today)) {
+            for (value, verdict, lines) in states.iter().flat_map(|states| states.findings(today, order)) {
                 let is_dead = verdict == Verdict::Dead;
                 for line in lines {
                     if by_line.get(line).is_none_or(|earlier: &StateCell| is_dead && !earlier.is_dead) {

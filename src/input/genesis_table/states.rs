@@ -10,17 +10,23 @@ use std::collections::BTreeMap;
 use jiff::civil::Date;
 
 use super::words::{WordList, words_of};
-use crate::input::table::is_between_1970_and;
+use crate::input::table::{DateOrder, is_between_1970_and};
 
 /// Words for a card, which may stand beside a title or begin a compound.
 const CARDS: WordList = WordList(
     "card giftcard gift voucher coupon certificate account karte karten geschenkkarte geschenkkarten gutschein \
      gutscheins konto kontos carte cadeau bon compte tarjeta regalo vale cupon cuenta carta buono conto kaart \
-     cadeaukaart cadeaubon rekening",
+     cadeaukaart cadeaubon rekening geschenkgutschein wertgutschein cheque tessera waardebon tegoedbon",
 );
 
+/// Words that are part of a word for a card, as in `bon d'achat`, but mean a purchase without one.
+const PURCHASES: WordList = WordList("achat compra acquisto");
+
 /// Words in a title that do not change its meaning, as in `is_active` and `Estado de la tarjeta`.
-const FILLERS: WordList = WordList("is has current flag of the ist der des est de du la del della di van");
+const FILLERS: WordList = WordList(
+    "is has current flag of the s ist der des aktueller est de du la d l actuel del actual della dell di attuale van \
+     het huidige",
+);
 
 const STATUS_TITLES: WordList = WordList("status statut estatus zustand toestand");
 
@@ -31,8 +37,13 @@ const REGION_TITLES: WordList = WordList("state staat etat estado stato");
 const TIMES: WordList = WordList("at on date time since last utc am datum seit le el fecha en il data op");
 
 /// Events that end a card. They are titles only together with one of [`TIMES`], or as a compound.
-const ENDINGS: WordList = WordList("cancellation deactivation sperrdatum stornodatum");
-const REDEMPTIONS: WordList = WordList("redemption einlosedatum");
+const ENDINGS: WordList = WordList(
+    "cancellation deactivation sperrdatum stornodatum sperrung stornierung deaktivierung blocage annulation \
+     desactivation bloqueo cancelacion anulacion desactivacion blocco annullamento disattivazione blokkeerdatum \
+     annuleringsdatum",
+);
+const REDEMPTIONS: WordList =
+    WordList("redemption einlosedatum einlosung utilisation canje riscatto utilizzo inwisseldatum");
 
 /// Good values that are also the titles of flags.
 const ACTIVE: WordList = WordList(
@@ -89,7 +100,8 @@ const NO_LETTERS: WordList = WordList("f n");
 
 /// Parts of the titles of amounts, in the order in which they decide: `Initial balance` is a face value, and
 /// `Remaining amount` is none.
-const ORIGINAL: WordList = WordList("opening initial original issued face nominal start anfang begin inicial inizial");
+const ORIGINAL: WordList =
+    WordList("opening initial origin issued face nominal start anfang ursprung begin oorspronkelijk inicial inizial");
 const REMAINING: WordList = WordList(
     "balance remain current available left outstanding unused unspent unredeemed saldo guthaben rest solde disponib \
      residu tegoed",
@@ -151,19 +163,19 @@ impl StateColumn {
     }
 
     /// Returns the values that are not good, each with its verdict and its lines.
-    pub(super) fn findings(&self, today: Date) -> Vec<(&str, Verdict, &[u64])> {
+    pub(super) fn findings(&self, today: Date, order: Option<DateOrder>) -> Vec<(&str, Verdict, &[u64])> {
         if self.has_regions() {
             return Vec::new();
         }
 
         let values = self.lines_by_value.iter();
-        let judged = values.map(|(value, lines)| (value.as_str(), self.judge(value, today), lines.as_slice()));
+        let judged = values.map(|(value, lines)| (value.as_str(), self.judge(value, today, order), lines.as_slice()));
         judged.filter(|(_, verdict, _)| *verdict != Verdict::Good).collect()
     }
 
-    fn judge(&self, value: &str, today: Date) -> Verdict {
+    fn judge(&self, value: &str, today: Date, order: Option<DateOrder>) -> Verdict {
         match self.kind {
-            TitleKind::Marker(verdict) if flag_in(value) == Some(true) || is_between_1970_and(today, value) => verdict,
+            TitleKind::Marker(verdict) if is_mark(value) || is_between_1970_and(today, value, order) => verdict,
             TitleKind::Marker(_) => Verdict::Good,
             TitleKind::Flag if let Some(is_set) = flag_in(value) => {
                 if is_set {
@@ -186,8 +198,18 @@ fn verdict_on_spent(balance_title: &str) -> Verdict {
 
 fn kind_of(title: &str, spent: Verdict) -> Option<TitleKind> {
     let mut words = words_of(title);
+    // The title of a flag may end with its two values: `Active (Y/N)`.
+    if let [.., one, other] = &words[..]
+        && flag_in(one).zip(flag_in(other)).is_some_and(|(one, other)| one != other)
+    {
+        words.truncate(words.len() - 2);
+    }
+
     FILLERS.remove_from(&mut words);
     let names_card = CARDS.remove_from(&mut words);
+    if names_card {
+        PURCHASES.remove_from(&mut words);
+    }
     DEGREES.remove_from(&mut words);
     let names_time = TIMES.remove_from(&mut words);
 
@@ -239,6 +261,14 @@ fn without_reason(value: &str) -> &str {
     state.split(" - ").next().unwrap_or_default()
 }
 
+/// Returns true for a yes in a marker column. It may have a reason, be a tick, or repeat the state: `Blocked: blocked`.
+fn is_mark(value: &str) -> bool {
+    let word = words_of(without_reason(value)).concat();
+    flag_in(value) == Some(true)
+        || value.starts_with(['✓', '✔'])
+        || [YES, DEAD, SPENT].iter().any(|list| list.has(&word))
+}
+
 /// Reads a yes or a no.
 fn answer_in(value: &str) -> Option<bool> {
     match (value, words_of(value).concat()) {
@@ -272,7 +302,7 @@ mod tests {
             column.add(line, cell);
         }
 
-        for (_, verdict, lines) in column.findings(jiff::civil::date(2027, 1, 8)) {
+        for (_, verdict, lines) in column.findings(jiff::civil::date(2027, 1, 8), None) {
             for line in lines {
                 verdicts[usize::try_from(*line).unwrap()] = verdict;
             }
@@ -299,6 +329,21 @@ mod tests {
         {
             assert_all("Amount", title, "Frozen|cancelled|no|yes|2020-01-31", Good);
         }
+    }
+
+    #[test]
+    fn a_title_may_have_articles_and_the_values_of_its_flag() {
+        let titles = "Stato dell'account|Status van het account|Statut du bon d'achat|Statut du chèque cadeau|\
+                      Waardebon status|Geschenkgutschein Status|Estado actual|Active (Y/N)|Aktiv (ja/nein)|Valid 0/1";
+        for title in titles.split('|') {
+            assert_eq!(verdicts("Balance", title, "yes|no"), [Good, Dead], "{title}");
+        }
+        for title in ["Blocked (Y/N)", "Fecha de bloqueo", "Date d'utilisation", "Data di blocco", "Blokkeerdatum"] {
+            assert_eq!(verdicts("Amount", title, "|yes|2025-03-01"), [Good, Dead, Dead], "{title}");
+        }
+        assert_all("Balance", "Statut d'achat", "Terminé|no", Good);
+        assert_all("Ursprungsguthaben", "Status", "eingelöst", Dead);
+        assert_all("Solde d'origine", "Statut", "utilisé", Dead);
     }
 
     #[test]
@@ -331,6 +376,24 @@ mod tests {
             assert_all("Amount", title, marks, Dead);
             assert_all("Amount", title, "|false|0|NULL|\\N|1970-01-01|0000-00-00|0001-01-01|2099-01-31|12.50", Good);
         }
+    }
+
+    #[test]
+    fn a_mark_may_be_a_tick_or_a_state_and_may_have_a_reason() {
+        assert_all("Balance", "Blocked", "✓|blocked|gesperrt|Yes - fraud|yes (2025-01-01)", Dead);
+        assert_all("Balance", "Blocked", "not blocked|No (checked)|active|1,50|-", Good);
+    }
+
+    #[test]
+    fn a_stated_order_decides_whether_a_mark_is_in_the_past() {
+        let mut column = StateColumn::new("Cancelled at", "Balance").unwrap();
+        for (line, cell) in (0..).zip(["01/06/2027", "15.03.28", "06/01/2027", "12/31/2025"]) {
+            column.add(line, cell);
+        }
+
+        let findings = column.findings(jiff::civil::date(2027, 1, 8), Some(DateOrder::DayFirst));
+        let marked: Vec<_> = findings.into_iter().map(|(value, ..)| value).collect();
+        assert_eq!(marked, ["06/01/2027", "12/31/2025"]);
     }
 
     #[test]

@@ -165,7 +165,8 @@ pub(crate) fn days_in(text: &str) -> [Option<Date>; 3] {
 }
 
 /// Returns true if a cell may be a day after 1970 that is not later than `last`. Some systems write 1970 for none.
-pub(crate) fn is_between_1970_and(last: Date, text: &str) -> bool {
+/// A `stated` order decides each date that fits it.
+pub(crate) fn is_between_1970_and(last: Date, text: &str, stated: Option<DateOrder>) -> bool {
     let is_between = |day: DayNumbers| {
         let year = if THAI_YEARS.contains(&day.year) { day.year - 543 } else { day.year };
         year > 1970 && DayNumbers { year, ..day }.date().is_some_and(|day| day <= last)
@@ -174,9 +175,14 @@ pub(crate) fn is_between_1970_and(last: Date, text: &str) -> bool {
     // An amount such as 12.2020 or 150100 is no date here.
     let unix_time = unix_time(text).map(|time| time.to_string());
     let Some(date) = DateText::split(unix_time.as_deref().unwrap_or(text)) else { return false };
-    !date.is_month()
-        && !needs_stated_order(text)
-        && ORDERS.iter().filter_map(|order| date.day(*order, true)).any(is_between)
+    if date.is_month() || needs_stated_order(text) {
+        return false;
+    }
+
+    match stated.and_then(|order| date.day(order, true)).filter(|day| day.date().is_some()) {
+        Some(day) => is_between(day),
+        None => ORDERS.iter().filter_map(|order| date.day(*order, true)).any(is_between),
+    }
 }
 
 /// Returns true if a cell has the shape of a date, and bytes that could not be decoded.

@@ -160,7 +160,7 @@ impl ScheduleReader<'_> {
 
     fn withhold_inactive(&self, table: &mut GenesisTable, schedules: &mut Schedules) {
         let has_refill = |account| schedules.get(&account).is_some_and(|row| row.refill.is_some() && !row.has_expired);
-        table.withhold_inactive(self.now_ms, has_refill);
+        table.withhold_inactive(self.now_ms, self.date_order, has_refill);
 
         // Such a row neither starts a refill nor stops one.
         for account in table.inactive.accounts() {
