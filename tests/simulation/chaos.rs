@@ -163,6 +163,7 @@ pub async fn repair(nemesis: &mut Nemesis<'_>) -> bool {
             if has_stopped_replacement(nemesis.world) {
                 nemesis.restart_halted().await;
             }
+            nemesis.let_all_pass_last_change().await;
         }
         nemesis.world.wait_until_ready(Duration::from_secs(30)).await;
     }

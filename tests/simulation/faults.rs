@@ -561,15 +561,30 @@ impl<'a> Nemesis<'a> {
             self.wait(Duration::from_millis(500)).await;
             let bank = self.world.record.borrow().chain.tip().clone();
             let belongs = |name: &&str| bank.watermarks().contains_key(&name.parse::<NodeId>().unwrap());
-            let changed = bank.members().changed();
-            let knows = |node: &NodeId| self.world.with_observed(*node, |seen| seen.height >= changed).unwrap_or(true);
             let has_left = bank.members().heirs().is_empty() != self.plan.leaves;
-            let is_done = has_left && self.plan.late.iter().all(belongs) && self.world.alive().iter().all(knows);
+            let is_done = has_left && self.plan.late.iter().all(belongs) && self.all_know_last_change();
             if is_done {
                 return self.wait(Duration::from_secs(1)).await;
             }
         }
         self.world.fail("liveness: after healing not all nodes can be added");
+    }
+
+    /// Restarts the nodes that are catching up at each change of the bank, until they have passed the last one.
+    pub async fn let_all_pass_last_change(&mut self) {
+        for _ in 0..60 {
+            if self.all_know_last_change() {
+                return;
+            }
+            self.wait(Duration::from_millis(500)).await;
+        }
+        self.world.fail("liveness: after healing not all nodes reach the last change of the bank");
+    }
+
+    fn all_know_last_change(&self) -> bool {
+        let changed = self.world.record.borrow().chain.tip().members().changed();
+        let knows = |node: &NodeId| self.world.with_observed(*node, |seen| seen.height >= changed).unwrap_or(true);
+        self.world.alive().iter().all(knows)
     }
 
     /// Starts a node on its old store, which was taken for lost, after a new store has replaced it.
