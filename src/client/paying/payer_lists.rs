@@ -66,7 +66,8 @@ impl Client {
     }
 
     /// Adds the payers that a charge or a release leaves out, so that it ends its whole hold (Q4). They come last, and so
-    /// pay only what the named ones have not held. Returns all other legs unchanged.
+    /// pay only what the named ones have not held. A leg gets a fault if a silent site may have its hold, because that
+    /// site could still decide the leg as it is. Returns all other legs unchanged.
     pub(super) async fn with_payers_of_holds<'a>(&self, legs: &'a [OneLeg], within: Duration) -> Cow<'a, [OneLeg]> {
         // The legs of one order may divide a hold among themselves. The first one then ends it for the other payers.
         let mut by_hold: BTreeMap<_, (usize, BTreeSet<AccountId>)> = BTreeMap::new();
@@ -91,18 +92,28 @@ impl Client {
                 let within = LOOKUP_WITHIN.min(until.saturating_duration_since(Instant::now()) / 2);
                 let holders = match self.take_recent_payers(hold, leg) {
                     Some(payers) => payers,
-                    None => Box::pin(self.payers_if_lacking(hold, leg, within)).await.ok()??,
+                    None => match Box::pin(self.payers_if_lacking(hold, leg, within)).await {
+                        // A search without time shows no silence, and a late retry must still get its first answer.
+                        Err(error @ (ClientError::Late(_) | ClientError::NoNode(_))) if !within.is_zero() => {
+                            return Some((position, Err(error)));
+                        }
+                        result => result.ok()??,
+                    },
                 };
                 let mut others = holders.iter().filter(|holder| !named.contains(&holder.whole())).peekable();
                 others.peek()?;
-                Some((position, AccountList::new(leg.from.iter().chain(others)).ok()?))
+                Some((position, Ok(AccountList::new(leg.from.iter().chain(others)).ok()?)))
             });
         }
         let completed: Vec<_> = iter(searches).buffer_unordered(SEARCHES_MAX).collect().await;
 
         let mut legs = Cow::Borrowed(legs);
         for (position, payers) in completed.into_iter().flatten() {
-            legs.to_mut()[position].from = payers;
+            let leg = &mut legs.to_mut()[position];
+            match payers {
+                Ok(payers) => leg.from = payers,
+                Err(error) => leg.record_fault(Err(error.into())),
+            }
         }
         legs
     }

@@ -1,12 +1,15 @@
 //! Tests that all ways of asking tell the same about a payment with several payers (L15, L16), and about its refunds.
 
-use futures_util::future::join_all;
+use std::time::Duration;
+
+use futures_util::future::{join, join_all};
 use paxos_banking::client::{ClientError, Order, Outcome};
 use paxos_banking::types::{AccountList, Amount, TransferId};
 use serde_json::{Value, json};
+use tokio::time::sleep;
 
 use crate::common::bank::{Bank, NAMES, Stores, account};
-use crate::common::commands::ends;
+use crate::common::commands::{ends, run_json};
 use crate::common::process::PATIENCE;
 use crate::common::proxy::Way;
 use crate::http::requests::Http;
@@ -256,6 +259,25 @@ async fn l15_a_hold_over_a_list_is_found_and_released_through_any_of_its_account
     let hold = id(&ends(&bank, 0, &format!("hold {LIST} shop@B 50")).await);
     ends(&bank, 0, &format!("transfer {LIST} shop@B 40 --from-hold {hold} --wait settled")).await;
     assert_eq!(state(hold).await, json!([50, "charged", 40]));
+}
+
+#[tokio::test]
+async fn q4_a_charge_that_lists_one_payer_ends_the_whole_hold_although_its_site_stalls() {
+    let (bank, _) = shop().await;
+    let hold = id(&ends(&bank, 0, &format!("hold {LIST} shop@B 50")).await);
+    let charge = format!("transfer ann@A shop@B 20 --from-hold {hold} --at A --alone --reference stay");
+
+    // The stall outlasts the search for the payers, but not the deadline of the charge.
+    bank.client_way("A").set(Way::HeldThere);
+    let recover = async {
+        sleep(Duration::from_secs(5)).await;
+        bank.client_way("A").set(Way::Open);
+    };
+    let ((status, first), ()) = join(run_json(&bank, &charge), recover).await;
+    assert!([0, 3].contains(&status), "{status}: {first}");
+
+    ends(&bank, 0, &charge).await;
+    assert_eq!(ends(&bank, 0, "holds line@A").await["holds"], json!([]));
 }
 
 #[tokio::test]
