@@ -144,6 +144,26 @@ fn a12_debts_stop_no_charge_no_move_and_no_repeated_approval() {
 }
 
 #[test]
+fn a12_two_sites_that_know_of_a_debt_can_each_count_on_the_funds_of_the_other() {
+    run(15, |sites| {
+        assert_eq!(decide(sites.at("C"), &[transfer(3, "cash@C", "ann..A@C", 15)]), ["approved"]);
+        sites.settle(&["C"]);
+        sites.catch_up("A");
+
+        // She has 15 at each site and owes 15, so neither site declines her.
+        for (id, site, part) in [(4, "A", ANN), (5, "C", "ann..A@C")] {
+            assert_eq!(sites.at(site).whole_balance(account(ANN)).owed, Amount::new(15));
+            assert_eq!(decide(sites.at(site), &[sale(id, part, 15)]), ["approved"]);
+        }
+
+        // Only her hold is left.
+        sites.settle(&["A", "C"]);
+        let balance = sites.running("A").whole_balance(account(ANN));
+        assert_eq!([balance.total, balance.held, balance.owed].map(Amount::units), [10, 10, 15]);
+    });
+}
+
+#[test]
 fn a12_a_top_up_in_a_new_part_counts_against_the_debts() {
     run(20, |sites| {
         assert_eq!(decide(sites.at("C"), &[transfer(3, "cash@C", "ann..A@C", 8)]), ["approved"]);

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::ledger::node::home::successors;
-use crate::ledger::{RepetitionFacts, SiteLimits};
+use crate::ledger::{Removal, RepetitionFacts, SiteLimits};
 
 const OLD: &str = "gift-1@A";
 const NEW: &str = "gift-2@A";
@@ -157,6 +157,25 @@ fn c10_no_voter_overrules_a_date_that_the_offline_shop_did_not_know() {
             assert_eq!(unconfirmed(sites), [[OLD, NEW]]);
         });
     }
+}
+
+#[test]
+fn c10_no_voter_writes_the_date_for_a_removed_shop() {
+    let would_write = |sites: &mut Sites| {
+        let home = sites.running("A");
+        successors::InheritedDate::for_limited_site(&home.local, &home.limited, account(NEW), NOON).is_some()
+    };
+
+    run(|sites| {
+        replace_at_limited_site(sites);
+        // The second block has the money that the voters forward.
+        settle(sites, &NODES);
+        settle(sites, &NODES);
+        assert!(would_write(sites));
+
+        sites.change("A", Change::Remove(Removal::new(node("C"), node("A"), 7.into(), [].into())));
+        assert!(!would_write(sites));
+    });
 }
 
 #[test]
