@@ -287,44 +287,46 @@ fn r10_every_retry_has_the_same_description_wherever_its_approval_is_found() {
 }
 
 /// The payer stays, because an id counts for one account. `same_request.rs` lists the exceptions.
+async fn retry_changed_requests(scene: &mut Scene<'_>) {
+    scene.approve_all_kinds().await;
+    scene.approve("order at a site", "transfers", sale(&json!({ "at": "A", "reference": "at a site" }))).await;
+    scene.approve("lost card", "accounts/new@B/replace", json!({ "to": "promo@B" })).await;
+    scene.post("expiry", &json!({ "accounts": "promo*", "rest_to": "shop@B" })).await;
+    settle_all(scene.nemesis.world).await;
+    scene.approve("end", "accounts/promo@B/expiry", json!({ "expires_ms": now_ms() + 7_200_000 })).await;
+    settle_all(scene.nemesis.world).await;
+
+    let id_of = |name: &str| &scene.requests.iter().find(|request| request.name == name).unwrap().body["id"];
+    let changes = [
+        json!({ "to": "shop@A" }),
+        json!({ "amount": 2 }),
+        json!({ "amount": 5, "up_to": true }),
+        json!({ "reference": "another" }),
+        json!({ "reference": null }),
+        json!({ "note": "another" }),
+        json!({ "metadata": { "till": "2" } }),
+        json!({ "until_ms": now_ms() + 3_600_000 }),
+        json!({ "refund_of": id_of("exchanged") }),
+        json!({ "from_hold": id_of("open hold") }),
+        json!({ "from_hold": null }),
+        json!({ "instead_of": id_of("open hold") }),
+        json!({ "state": "frozen" }),
+        json!({ "expires_ms": now_ms() + 3_600_000 }),
+    ];
+    let remembered = scene.change_all(&changes).await;
+    assert_eq!(remembered[r#"reference with {"reference":"another"}"#], json!(["conflict"]));
+    assert_eq!(remembered[r#"reference with {"reference":null}"#], json!([["approved", 3]]));
+
+    scene.make_home_forget().await;
+    let forgotten = scene.change_all(&changes).await;
+    let differing = forgotten.iter().filter(|(name, verdict)| remembered[*name] != **verdict);
+    let wrong: Vec<_> = differing.map(|(name, now)| format!("{name}: {} became {now}", remembered[name])).collect();
+    assert!(wrong.is_empty(), "{}", wrong.join("\n"));
+}
+
 #[test]
 fn r10_a_changed_request_gets_the_same_verdict_whether_its_id_is_remembered_or_forgotten() {
-    play(async |scene| {
-        scene.approve_all_kinds().await;
-        scene.approve("order at a site", "transfers", sale(&json!({ "at": "A", "reference": "at a site" }))).await;
-        scene.approve("lost card", "accounts/new@B/replace", json!({ "to": "promo@B" })).await;
-        scene.post("expiry", &json!({ "accounts": "promo*", "rest_to": "shop@B" })).await;
-        settle_all(scene.nemesis.world).await;
-        scene.approve("end", "accounts/promo@B/expiry", json!({ "expires_ms": now_ms() + 7_200_000 })).await;
-        settle_all(scene.nemesis.world).await;
-
-        let id_of = |name: &str| &scene.requests.iter().find(|request| request.name == name).unwrap().body["id"];
-        let changes = [
-            json!({ "to": "shop@A" }),
-            json!({ "amount": 2 }),
-            json!({ "amount": 5, "up_to": true }),
-            json!({ "reference": "another" }),
-            json!({ "reference": null }),
-            json!({ "note": "another" }),
-            json!({ "metadata": { "till": "2" } }),
-            json!({ "until_ms": now_ms() + 3_600_000 }),
-            json!({ "refund_of": id_of("exchanged") }),
-            json!({ "from_hold": id_of("open hold") }),
-            json!({ "from_hold": null }),
-            json!({ "instead_of": id_of("open hold") }),
-            json!({ "state": "frozen" }),
-            json!({ "expires_ms": now_ms() + 3_600_000 }),
-        ];
-        let remembered = scene.change_all(&changes).await;
-        assert_eq!(remembered[r#"reference with {"reference":"another"}"#], json!(["conflict"]));
-        assert_eq!(remembered[r#"reference with {"reference":null}"#], json!([["approved", 3]]));
-
-        scene.make_home_forget().await;
-        let forgotten = scene.change_all(&changes).await;
-        let differing = forgotten.iter().filter(|(name, verdict)| remembered[*name] != **verdict);
-        let wrong: Vec<_> = differing.map(|(name, now)| format!("{name}: {} became {now}", remembered[name])).collect();
-        assert!(wrong.is_empty(), "{}", wrong.join("\n"));
-    });
+    scripted("a_changed_request", || play(retry_changed_requests));
 }
 
 #[test]
