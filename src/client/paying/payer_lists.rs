@@ -89,15 +89,11 @@ impl Client {
         for ((hold, _), (position, named)) in by_hold {
             searches.push(async move {
                 let leg = &legs[position];
-                let within = LOOKUP_WITHIN.min(until.saturating_duration_since(Instant::now()) / 2);
                 let holders = match self.take_recent_payers(hold, leg) {
                     Some(payers) => payers,
-                    None => match Box::pin(self.payers_if_lacking(hold, leg, within)).await {
-                        // A search without time shows no silence, and a late retry must still get its first answer.
-                        Err(error @ (ClientError::Late(_) | ClientError::NoNode(_))) if !within.is_zero() => {
-                            return Some((position, Err(error)));
-                        }
-                        result => result.ok()??,
+                    None => match Box::pin(self.search_payers(hold, leg, until)).await {
+                        Ok(payers) => payers?,
+                        Err(error) => return Some((position, Err(error))),
                     },
                 };
                 let mut others = holders.iter().filter(|holder| !named.contains(&holder.whole())).peekable();
@@ -116,6 +112,29 @@ impl Client {
             }
         }
         legs
+    }
+
+    /// Like [`Self::payers_if_lacking`], but fails only if a site that may have the hold is still silent at `until`.
+    async fn search_payers(
+        &self,
+        hold: TransferId,
+        leg: &OneLeg,
+        until: Instant,
+    ) -> Result<Option<AccountList>, ClientError> {
+        let left = || until.saturating_duration_since(Instant::now());
+        let is_silence = |error: &ClientError| matches!(error, ClientError::Late(_) | ClientError::NoNode(_));
+
+        // A search without time would show no silence, and a late retry must still get its first answer.
+        if left().is_zero() {
+            return Ok(None);
+        }
+
+        // The first search is short, because it also waits for sites that do not have the hold.
+        let mut found = self.payers_if_lacking(hold, leg, LOOKUP_WITHIN.min(left() / 2)).await;
+        if found.as_ref().is_err_and(is_silence) {
+            found = self.payers_if_lacking(hold, leg, left()).await;
+        }
+        found.or_else(|error| if is_silence(&error) { Err(error) } else { Ok(None) })
     }
 
     /// Returns all payers that have money in a hold, if a leg names only some of them.

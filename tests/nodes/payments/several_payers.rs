@@ -281,6 +281,19 @@ async fn q4_a_charge_that_lists_one_payer_ends_the_whole_hold_although_its_site_
 }
 
 #[tokio::test]
+async fn q4_a_charge_that_lists_one_payer_ends_the_whole_hold_on_a_slow_connection() {
+    let (bank, _) = shop().await;
+    let hold = id(&ends(&bank, 0, &format!("hold {LIST} shop@B 50")).await);
+
+    // A round trip outlasts the first search for the payers.
+    bank.client_way("A").set(Way::Slow(Duration::from_millis(550)));
+    ends(&bank, 0, &format!("transfer ann@A shop@B 20 --from-hold {hold} --at A --alone --deadline 60s")).await;
+
+    bank.client_way("A").set(Way::Open);
+    assert_eq!(ends(&bank, 0, "holds line@A").await["holds"], json!([]));
+}
+
+#[tokio::test]
 async fn l15_a_hold_and_its_charge_use_one_reference_for_their_whole_list() {
     let accounts = [("promo@A", 0), ("ann@A", 30), ("line@A", 100), ("new@A", 100), ("till@A", 0)];
     let (mut bank, mut http) = bank_with(&accounts, &[]).await;
