@@ -195,6 +195,7 @@ impl Calls {
                 _ => format!("it answered call {tag}, which was never made"),
             });
         }
+
         let Some(waiting) = table.waiting.remove(&tag) else { return Ok(()) };
         match (waiting, response) {
             (Waiting::One(answer), ReplyBody::Failed(failure)) => {

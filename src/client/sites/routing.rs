@@ -140,7 +140,7 @@ impl Client {
         };
         for earlier in unwritable {
             if !self.denies_attempts(earlier, leg, router.patience).await {
-                // That site may have denied an earlier attempt, which a stand-in has then paid.
+                // A stand-in may have paid an earlier attempt that this site had denied.
                 let paid_at = self.part_with_reference(leg, request.account(), router.survey, router.patience).await;
                 return Route::To(paid_at.unwrap_or(earlier));
             }

@@ -42,7 +42,7 @@ impl KeyUse {
         let is_accepted = match self {
             Self::Payment => is_plausible,
             Self::Batch | Self::Hold | Self::Change => true,
-            // One key may serve a hold and its end. As an id, it would be as old as the hold (Q4).
+            // A hold and its end may share a key. As an id, it would be as old as the hold (Q4).
             Self::Charge { hold, has_accounts } => is_plausible && has_accounts && id != hold,
             Self::Release { hold, has_accounts } => has_accounts && id != hold,
             Self::Replacement(_) => false,

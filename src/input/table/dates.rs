@@ -197,7 +197,7 @@ pub(crate) fn is_damaged_date(text: &str) -> bool {
         return true;
     }
 
-    // They may also be the name of a month in another script, or the signs for year, month and day.
+    // The damaged bytes may also be the name of a month in another script, or the signs for year, month and day.
     let (day, _) = split_time(text);
     let numbers: Vec<_> = day.split(|c: char| !c.is_ascii_digit()).filter(|number| !number.is_empty()).collect();
     let iso = match numbers[..] {

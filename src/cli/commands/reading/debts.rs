@@ -41,6 +41,7 @@ impl ShowDebts {
         let float = client.full_name(self.float, self.deadline.deadline).await?;
         let page_after = |after| client.debts(float, after, LIST_PAGE_MAX, self.deadline.deadline);
         let mut page = page_after(None).await?;
+
         let unit = Unit::of(float);
         let sums = json::value(&FloatJson::from(&page));
         let fields = sums.as_object().into_iter().flatten();
@@ -49,6 +50,7 @@ impl ShowDebts {
         if output == Output::Human {
             listing.item(|| summary(&page), Value::default);
         }
+
         loop {
             let advice = debt_advice::for_page(&client, &page.told, self.deadline.deadline).await;
             for debt in &page.told.debts {
@@ -60,6 +62,7 @@ impl ShowDebts {
                 }
                 listing.item(|| line, || row);
             }
+
             if page.told.next.is_none() || !listing.is_read() {
                 return Ok(listing.end(""));
             }
