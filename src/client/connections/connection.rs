@@ -62,6 +62,8 @@ pub(in crate::client) struct NodeConnection {
     address: String,
     /// The round trip of a slow network, or else zero. An answer that left the node in time needs that long to arrive.
     network_delay: Duration,
+    /// The time that the greeting took. Unlike the time to connect, it includes the way behind a proxy.
+    greeting_time: Duration,
     /// The last reading of the node's monotonic clock. Deadlines are times on that clock.
     steady: Mutex<SteadyReading>,
     /// Held while the clock is read again.
@@ -143,6 +145,7 @@ impl NodeConnection {
         let connection = Self {
             address: address.to_owned(),
             network_delay,
+            greeting_time: greeted_at.elapsed(),
             steady,
             clock_refresh: Default::default(),
             calls,
@@ -391,10 +394,11 @@ impl NodeConnection {
     }
 
     /// Returns the error for a call without an answer in time. Closes the connection if the node has sent nothing at
-    /// all since `began`, because its machine may be gone.
+    /// all since `began`, because its machine may be gone. A shorter wait than the greeting's does not show that,
+    /// and closing would also end the calls that have more time.
     fn give_up(&self, began: Instant) -> Arc<NodeError> {
         let silent = Arc::new(NodeError::Silent { node: self.node() });
-        if self.calls.has_reply_since(began) {
+        if self.calls.has_reply_since(began) || began.elapsed() < self.greeting_time {
             return silent;
         }
         self.close(silent)
