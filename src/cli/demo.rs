@@ -219,7 +219,7 @@ impl RunDemo {
             }
         });
 
-        let client = Client::new(addresses, ClientOptions::default())?;
+        let client = Client::new(addresses, ClientOptions::default())?.adopting_bank_unit();
         // The environment may point to a real bank, which the demo must not touch.
         let commands = ClientCommands::new(&[("nodes", Some(nodes)), ("till", None), ("identity", None)]);
         let commands = commands.with_demo(demo.orders());

@@ -370,6 +370,12 @@ async fn a_new_unit_applies_to_the_rest_of_its_line() {
 }
 
 #[tokio::test]
+async fn the_first_command_of_a_retail_demo_has_its_currency() {
+    let results = results_with(&["--retail"], "card-1004@A sales@A 4.50").await;
+    assert_eq!(results[0]["amount"], 450, "{results:?}");
+}
+
+#[tokio::test]
 async fn the_payment_that_the_banner_suggests_is_approved() {
     let temporary = tempfile::tempdir().unwrap();
     for flags in [&[][..], &["--retail", "--keep", "bank"]] {
