@@ -14,6 +14,7 @@ use paxos_banking::node::Timing;
 use paxos_banking::types::{AccountId, Amount, NodeId};
 use tokio::time::{sleep, timeout};
 
+use crate::campaign::scripted;
 use crate::lines::{Line, Lines};
 use crate::network::NetworkQuality;
 use crate::seeds::Seeds;
@@ -86,6 +87,20 @@ fn shares_of_two_payments_that_need_the_same_money_exactly_one_is_approved() {
 #[test]
 fn shares_a_payment_that_exceeds_the_purse_does_not_block_a_smaller_one() {
     simulate(compete_for_money([1, 2], [500, 80]));
+}
+
+#[test]
+fn shares_a_payment_that_exceeds_the_purse_moves_no_money() {
+    let run = async || {
+        let world = bank(1, NetworkQuality::CALM).await;
+        assert_eq!(pay_all(&world, &[(1, 1, 500, 0)]).await, [false]);
+        sleep(TIMEOUT).await;
+
+        let record = world.record.borrow();
+        let shares: Vec<_> = world.nodes().into_iter().map(|site| record.chain.tip().balance(alice(site))).collect();
+        assert_eq!(shares, [Some(Amount::new(PART)); 3], "S5: money has moved for a payment that it cannot cover");
+    };
+    scripted("the_purse_moves_no_money", || simulate(run()));
 }
 
 async fn customers(seed: u64) -> (usize, usize) {
