@@ -149,6 +149,15 @@ impl Proposer {
         was_missing && self.resume_postponed()
     }
 
+    /// Handles a PROMISE that arrives between rounds, and completes no postponed request.
+    pub(super) fn on_late_promise(&mut self, from: NodeId, promise: Promise) -> Actions {
+        // A shop that has only just become slow would be late for one collection after another, so its log is an offer.
+        if self.voters.is_shop(from) && !self.shops.slow.contains(from) {
+            return self.on_offered(from, promise);
+        }
+        self.wake_ledger_if_answered()
+    }
+
     /// Asks again for missing logs, and ends waits that have lasted too long.
     pub(crate) fn on_slow_shops_tick(&mut self) -> Actions {
         self.tick_polls();

@@ -52,6 +52,16 @@ fn d10_a_request_is_answered_after_a_block_with_the_late_log() {
 }
 
 #[test]
+fn d10_the_late_log_of_a_shop_that_is_not_known_to_be_slow_is_settled_like_an_offer() {
+    let mut voter = voter();
+    assert_eq!(voter.on_promise(node("near"), promise(prepare(1, 1, 1))), [], "an empty log");
+
+    let actions = voter.on_promise(node("near"), promise_with_sale(1));
+    let [ProposerAction::Compose(_, Logs::Offered(logs))] = &actions[..] else { panic!("{actions:?}") };
+    assert_eq!(*logs[&node("near")], promise_with_sale(1).log);
+}
+
+#[test]
 fn d10_a_gathering_waits_for_a_slow_shop_whose_log_has_not_come_between_rounds() {
     let mut voter = voter();
     let _ = voter.on_gather(TICKET, node("near"), [node("slow")].into());
