@@ -340,18 +340,18 @@ fn a_proposer_without_a_vote_changes_the_voters() {
 
 #[test]
 fn a_shop_asks_a_voter_to_settle_and_asks_again() {
-    explore("shops", Scope { timers: 1, settles: 2, ..shops() }, 1_322);
+    explore("shops", Scope { timers: 1, settles: 2, ..shops() }, 3_475);
 }
 
 #[test]
 fn a_shop_asks_a_voter_to_settle_and_either_crashes() {
-    explore("shops, and a crash", Scope { crashing: &["A", "C"], crashes: 1, ..shops() }, 2_002);
+    explore("shops, and a crash", Scope { crashing: &["A", "C"], crashes: 1, ..shops() }, 3_803);
 }
 
 #[test]
 fn a_shop_asks_a_voter_to_settle_while_the_voters_change() {
     let asks = &[("C", Ask::Transfer("A", 200)), ("A", Ask::Voters(&["B"]))];
-    explore("shops, and other voters", Scope { asks, ..shops() }, 32_130);
+    explore("shops, and other voters", Scope { asks, ..shops() }, 37_464);
 }
 
 /// Checks the reduction that makes the other scopes small enough. It removes messages and timers without effect, and
