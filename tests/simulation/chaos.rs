@@ -155,7 +155,7 @@ pub async fn repair(nemesis: &mut Nemesis<'_>) -> bool {
         nemesis.world.wait_until_ready(Duration::from_secs(30)).await;
         // If the chain's format level allows replacements, all lost nodes are back in the end.
         nemesis.replace_stores().await;
-        if !nemesis.plan.late.is_empty() {
+        if !nemesis.plan.late.is_empty() || nemesis.plan.delay_ms_min > 0 {
             nemesis.restart_halted().await;
 
             // A node with a new store stops if it first meets a peer that lacks the replacement. A real process starts
