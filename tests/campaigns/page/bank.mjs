@@ -101,9 +101,20 @@ const CHROMIUM = {
     args: ['--disable-gpu', '--disable-quic', '--no-first-run', '--disable-background-networking', '--disable-component-update', '--disable-sync'],
 };
 
+/**
+ * Calls `launch`, and once more if Chromium crashes while it starts. It does so rarely, and before it has loaded a page, so the
+ * crash says nothing about the console. A browser that crashes later fails its test.
+ */
+function startBrowser(launch) {
+    return launch().catch((error) => {
+        console.error(`Chromium did not start, and is started again: ${error.message}`);
+        return launch();
+    });
+}
+
 /** Starts a browser that keeps its data in a directory, and returns its page. It ends with the test. */
 export async function openProfile(test, profile, url) {
-    const context = await chromium.launchPersistentContext(profile, CHROMIUM);
+    const context = await startBrowser(() => chromium.launchPersistentContext(profile, CHROMIUM));
     atEnd(test, () => context.close());
     await serveCheckout(context, PAXBANK);
     const [page] = context.pages();
@@ -121,7 +132,7 @@ let browser;
 
 /** A page in a browser of its own, which fails the test where a script does, or asks another server. */
 export async function open(test, url, options = {}, otherOrigins = []) {
-    browser ??= await chromium.launch(CHROMIUM);
+    browser ??= await startBrowser(() => chromium.launch(CHROMIUM));
     const context = await browser.newContext({ viewport: { width: 1280, height: 900 }, ignoreHTTPSErrors: true, ...options });
     await serveCheckout(context, PAXBANK);
     const page = await context.newPage();
