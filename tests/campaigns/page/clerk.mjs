@@ -27,6 +27,13 @@ export const attention = (page) => page.locator('.attention');
 export const rows = (page) => page.locator('.list tbody tr');
 export const hasRows = (page, count) => page.waitForFunction((wanted) => document.querySelectorAll('.rows[aria-busy=false] tbody tr').length === wanted, count);
 
+/** Ends the step of a paused replay. It stays on the screen for a moment, so a test that read it again would skip the next one. */
+export async function nextStep(page) {
+    const shown = await page.locator('.round .now').elementHandle();
+    await press(page, 'Next step');
+    await page.waitForFunction((line) => !line.matches('.round .now'), shown);
+}
+
 export async function visit(page, name) {
     const menu = page.getByRole('button', { name: 'Menu', expanded: false });
     if (await menu.isVisible()) await menu.click();

@@ -3,7 +3,7 @@ import { appendFileSync, readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 
 import { close, demo, directory, get, node, open, paxbank, post, says, shoot } from './bank.mjs';
-import { audit, chooseMore, freeze, press, until } from './clerk.mjs';
+import { audit, chooseMore, freeze, nextStep, press, until } from './clerk.mjs';
 
 after(close);
 
@@ -65,7 +65,7 @@ test('on a laptop the form, the diagram and each step of Paxos are on the screen
     await press(page, 'Pause');
     await press(page, 'Pay');
     for (const step of ['PREPARE Paxos phase 1a', 'PROMISE Paxos phase 1b', 'ACCEPT Paxos phase 2a', 'ACCEPTED Paxos phase 2b', 'COMMIT']) {
-        if (!step.startsWith('PREPARE')) await press(page, 'Next step');
+        if (!step.startsWith('PREPARE')) await nextStep(page);
         await says(page.locator('.round .now'), step);
         await assertOnScreen(page, [...parts, '.way', '.round .now']);
     }
@@ -88,7 +88,7 @@ test('on a laptop the form, the diagram and each step of Paxos are on the screen
 
     // The player stays paused, so that the last step cannot end while it is measured.
     const now = page.locator('.round .now');
-    while (!(await now.textContent()).includes('block 2 is final')) await press(page, 'Next step');
+    while (!(await now.textContent()).includes('block 2 is final')) await nextStep(page);
     assert.ok(await page.locator('.round').evaluate((list) => list.scrollTop > 0));
     await assertOnScreen(page, [...parts, '.round .now']);
     await page.unrouteAll({ behavior: 'ignoreErrors' });

@@ -8,7 +8,7 @@ import { narrate } from '../../../src/http/page/narration.js';
 import { Recording } from '../../../src/http/page/rounds.js';
 import { close, demo, get, open, post, says, shoot } from './bank.mjs';
 import { SOURCE } from './checkout.mjs';
-import { audit, fill, look, PHONE, press, until } from './clerk.mjs';
+import { audit, fill, look, nextStep, PHONE, press, until } from './clerk.mjs';
 import { checkDiagrams, readDiagram } from './diagram.mjs';
 import { Transcript } from './transcript.mjs';
 
@@ -219,7 +219,7 @@ test('a click lets Paxos find the funds that A lacks, and a phone has each step 
         assert.deepEqual(hidden, [], words);
         assert.deepEqual(await coveredLabels(page), [], words);
         await shoot(page, `watch-phone-${await step(page).locator('.name').textContent()}`, false);
-        await press(page, 'Next step');
+        await nextStep(page);
     }
     await audit(page);
 });
@@ -263,7 +263,7 @@ test('a paused replay has the cluster of its own time, and survives a look at a 
 
     const node = (log) => ({ up: true, height: 1, log });
     const phaseOne = { nodes: { A: node(0), B: node(1), C: node(0) }, links: { 'A B': 'up', 'A C': 'up', 'B C': 'up' } };
-    await press(page, 'Next step');
+    await nextStep(page);
     await says(step(page), 'B shows 1 entry');
     assert.deepEqual(await page.evaluate(readDiagram), phaseOne);
     assert.deepEqual(await coveredLabels(page), []);
@@ -275,7 +275,7 @@ test('a paused replay has the cluster of its own time, and survives a look at a 
     await says(step(page), 'B shows 1 entry');
     assert.deepEqual(await page.evaluate(readDiagram), phaseOne);
     assert.deepEqual(await page.locator('.flight').allTextContents(), ['PROMISE', 'PROMISE']);
-    await press(page, 'Next step');
+    await nextStep(page);
     await says(step(page), 'A proposes block 2');
     await audit(page);
 });
@@ -329,7 +329,7 @@ test('on a small phone a refusal scrolls into view, each link can be tapped, and
         await step(page).waitFor();
         assert.deepEqual(await coveredLabels(page), []);
         if ((await step(page).textContent()).includes('RECONCILE_REQUEST')) return true;
-        await press(page, 'Next step');
+        await nextStep(page);
         return false;
     });
     await page.locator('.stage').scrollIntoViewIfNeeded();
@@ -350,7 +350,7 @@ test('each replay of the tour is drawn on its own time', async (test) => {
             await page.locator('.round > li.now').and(page.locator(`.round > :nth-child(${steps.length + 1})`)).waitFor();
             steps.push([...await step(page).locator('.name, div').allTextContents(), await page.evaluate(readDiagram)]);
             if (number === 9 && steps.length === 3) await shoot(page, 'tour-recovery');
-            await press(page, 'Next step');
+            await nextStep(page);
         }
         checkDiagrams({ title, steps });
         if (number === 7) assert.deepEqual(steps.map(([, , { nodes }]) => nodes.C.up), [true, true, false, false, false]);
