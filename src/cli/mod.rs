@@ -186,14 +186,19 @@ fn count<T: FromStr<Err = ParseIntError>>(text: &str) -> Result<T, String> {
 
 /// Prints a line of a result that changes nothing. Ends the process if the reader has closed the pipe, as `head` does.
 pub fn say(text: &str) {
-    match write(text) {
-        Ok(()) => {}
-        Err(error) if error.kind() == ErrorKind::BrokenPipe => std::process::exit(0),
-        Err(error) => {
-            report_write_error(&error);
-            std::process::exit(if signals::has_arrived() { 130 } else { 2 });
-        }
+    if let Err(error) = write(text) {
+        exit_on_write_error(&error);
     }
+}
+
+/// Ends the process because its output cannot be written. No destructor runs.
+fn exit_on_write_error(error: &std::io::Error) -> ! {
+    if error.kind() == ErrorKind::BrokenPipe {
+        std::process::exit(0);
+    }
+
+    report_write_error(error);
+    std::process::exit(if signals::has_arrived() { 130 } else { 2 })
 }
 
 /// The result of printing something.

@@ -144,6 +144,20 @@ async fn a_redis_is_measured_with_an_archive_and_without() {
 }
 
 #[tokio::test]
+async fn a_benchmark_whose_reader_has_left_removes_its_nodes() {
+    let directory = tempfile::tempdir().unwrap();
+    let (reader, writer) = std::io::pipe().unwrap();
+    drop(reader);
+
+    let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_paxbank"));
+    command.args(["bench", "local", "--seconds", "1", "--accounts", "50", "--directory"]).arg(directory.path());
+    let status = command.env_remove("PAXBANK_NODES").stdout(writer).status().await.unwrap();
+
+    assert_eq!(status.code(), Some(0));
+    assert_eq!(directory.path().read_dir().unwrap().count(), 0, "nothing stays behind");
+}
+
+#[tokio::test]
 async fn invalid_benchmark_arguments_are_usage_errors() {
     let wrong: [(&[&str], &str); 5] = [
         (&["bench", "till", "--verify"], "till does not work with"),

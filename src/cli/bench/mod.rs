@@ -249,7 +249,9 @@ impl RunBench {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
         let runtime =
             runtime.map_err(|error| CommandFailure::usage(format!("this process has no runtime: {error}")))?;
-        LocalSet::new().block_on(&runtime, async {
+
+        let write_error = report::WriteError::default();
+        let finished = LocalSet::new().block_on(&runtime, async {
             let mut signals = Signals::new()?;
             tokio::select! {
                 biased;
@@ -258,12 +260,18 @@ impl RunBench {
                     let message = format!("{signal}: the nodes are stopped, and their directories removed");
                     Err(CommandFailure { code: "interrupted", status: 130, message })
                 }
-                finished = self.measure(output) => finished,
+                error = write_error.wait() => Err(CommandFailure::usage(error.to_string())),
+                finished = self.measure(output, write_error.clone()) => finished,
             }
-        })
+        });
+
+        if let Some(error) = write_error.get() {
+            super::exit_on_write_error(error);
+        }
+        finished
     }
 
-    async fn measure(mut self, output: Output) -> Result<Finished, CommandFailure> {
+    async fn measure(mut self, output: Output, write_error: report::WriteError) -> Result<Finished, CommandFailure> {
         // Check this before the head of the table is printed.
         if let Some(place) = self.directory.as_ref().filter(|place| !place.is_dir()) {
             let shown = place.display();
@@ -271,7 +279,7 @@ impl RunBench {
         }
 
         if let Some(program) = &self.beside_tigerbeetle {
-            let mut report = report::BenchReport::beside_tigerbeetle(output);
+            let mut report = report::BenchReport::beside_tigerbeetle(output, write_error);
             let both = [Workload::Local, Workload::Settled];
             for workload in if self.workloads.is_empty() { &both[..] } else { &self.workloads } {
                 tigerbeetle::compare(&self, program, *workload, &mut report).await?;
@@ -280,7 +288,7 @@ impl RunBench {
         }
 
         self.choose_request()?;
-        let mut report = report::BenchReport::begin(output);
+        let mut report = report::BenchReport::begin(output, write_error);
         for workload in if self.workloads.is_empty() { &[Workload::Local][..] } else { &self.workloads } {
             match workload {
                 Workload::Local | Workload::Settled => workloads::load(&self, *workload, &mut report).await?,

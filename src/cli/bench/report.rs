@@ -1,13 +1,18 @@
 //! Output of measurements: one line for each, or a single JSON value for programs.
 
+use std::rc::Rc;
 use std::time::Duration;
 
 use hdrhistogram::Histogram;
 use serde_json::{Value, json};
+use tokio::sync::SetOnce;
 
 use super::floors::Floors;
 use super::usage::Usage;
-use crate::cli::{self, Finished, Output, say};
+use crate::cli::{self, Finished, Output};
+
+/// The first error in printing a report. The process may exit only after it has stopped its nodes.
+pub(super) type WriteError = Rc<SetOnce<std::io::Error>>;
 
 /// The measurements so far.
 pub(super) struct BenchReport {
@@ -15,6 +20,7 @@ pub(super) struct BenchReport {
     /// True once the head of a table is printed. Workloads that report in sentences have none.
     has_head: bool,
     measured: Vec<Value>,
+    write_error: WriteError,
 }
 
 /// Result of one load.
@@ -41,17 +47,19 @@ pub(super) struct Measured<'a> {
 }
 
 impl BenchReport {
-    pub(super) fn begin(output: Output) -> Self {
-        Self { output, has_head: false, measured: Vec::new() }
+    pub(super) fn begin(output: Output, write_error: WriteError) -> Self {
+        Self { output, has_head: false, measured: Vec::new(), write_error }
     }
 
     /// Begins a comparison with TigerBeetle.
-    pub(super) fn beside_tigerbeetle(output: Output) -> Self {
+    pub(super) fn beside_tigerbeetle(output: Output, write_error: WriteError) -> Self {
+        let report = Self { has_head: true, ..Self::begin(output, write_error) };
         if output == Output::Human {
             let heads = ["workload", "batch×calls", "transfers/s", "TigerBeetle", "ratio"];
-            say(&format!("{:<9} {:>12} {:>12} {:>12} {:>7}", heads[0], heads[1], heads[2], heads[3], heads[4]));
+            report
+                .print(&format!("{:<9} {:>12} {:>12} {:>12} {:>7}", heads[0], heads[1], heads[2], heads[3], heads[4]));
         }
-        Self { output, has_head: true, measured: Vec::new() }
+        report
     }
 
     /// Adds the result of a load.
@@ -70,10 +78,10 @@ impl BenchReport {
 
         if self.output == Output::Human {
             if !self.has_head {
-                say(&head_of_loads());
+                self.print(&head_of_loads());
                 self.has_head = true;
             }
-            say(&format!(
+            self.print(&format!(
                 "{:<9} {:<7} {:>12} {:>12} {:>9} {:>9} {:>9} {:>9} {:>6.0}% {:>6.0}% {:>8} {:>7.4} {:>7.0} {:>7.0} {:>9} {:>6.2}",
                 workload,
                 store,
@@ -141,9 +149,15 @@ impl BenchReport {
     /// Adds any other result.
     pub(super) fn add_result(&mut self, text: &str, json: Value) {
         if self.output == Output::Human {
-            say(text);
+            self.print(text);
         }
         self.measured.push(json);
+    }
+
+    fn print(&self, text: &str) {
+        if let Err(error) = cli::write(text) {
+            let _ = self.write_error.set(error);
+        }
     }
 
     pub(super) fn end(self) -> Finished {
