@@ -2,10 +2,11 @@
 //! each site uses the old account's money to pay its debts, and *forwards* the rest to the successor.
 //!
 //! This file decides the request, `forward.rs` moves the money, and `dates.rs` passes on the expiry date. `rivals.rs`
-//! finds the cards that were replaced twice.
+//! finds the cards that were replaced twice, and `lineage.rs` answers questions about a card with its predecessors.
 
 mod dates;
 mod forward;
+mod lineage;
 mod rivals;
 
 use std::collections::BTreeSet;
@@ -18,6 +19,7 @@ use crate::ledger::{AccountOrder, Grounds, Leg, Price};
 use crate::types::{AccountId, Amount};
 pub(super) use dates::{InheritedDate, unconfirmed_date, writes_date_of};
 pub(super) use forward::{ForwardQueue, Succession, funded_parts};
+pub(super) use lineage::CardLineage;
 pub(super) use rivals::split_cards;
 
 /// The most entries that one transfer to a successor needs: the opening of a part, and the transfer itself.

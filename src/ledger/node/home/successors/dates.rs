@@ -6,10 +6,9 @@
 //! A limited site may change no date, so one voter writes it instead. The replacement still is *unconfirmed* until a
 //! site without limits repeats it.
 
-use std::collections::BTreeSet;
 use std::iter::once;
 
-use super::{Succession, is_replaced, last_successor, successor_of};
+use super::{CardLineage, Succession, is_replaced, last_successor, successor_of};
 use crate::ledger::chain::bank::schedules::EndRecord;
 use crate::ledger::node::home::LocalBank;
 use crate::ledger::node::home::limited::LimitedSites;
@@ -120,25 +119,14 @@ fn latest_unconfirmed_date(
     let mut latest_ms = local.expires_ms(account)?;
     let mut latest = None;
 
-    // Each account has one successor, and this one has none, so the search meets no circle.
-    let mut unvisited = vec![account];
-    while let Some(new) = unvisited.pop() {
-        for old in predecessors(local, new).into_iter().filter(|&old| is_followed(Succession { old, new })) {
-            unvisited.push(old);
-            if let Some(end) = local.last_date_of(old)
-                && end.latest_ms() > latest_ms
-                && limited.is_unconfirmed(local, old, new)
-            {
-                latest_ms = end.latest_ms();
-                latest = Some((Succession { old, new }, end));
-            }
+    for &Succession { old, new } in CardLineage::along(local, account, is_followed).replacements() {
+        if let Some(end) = local.last_date_of(old)
+            && end.latest_ms() > latest_ms
+            && limited.is_unconfirmed(local, old, new)
+        {
+            latest_ms = end.latest_ms();
+            latest = Some((Succession { old, new }, end));
         }
     }
     latest
-}
-
-/// Returns the accounts whose place an account has taken.
-fn predecessors(local: &LocalBank, new: AccountId) -> BTreeSet<AccountId> {
-    let naming = local.encumbrances.parts_naming(new).map(|part| local.bank.whole_of(part));
-    naming.filter(|old| successor_of(local, *old) == Some(new)).collect()
 }
