@@ -18,26 +18,27 @@ export function globalFetch(): Fetch {
     };
 }
 
-type Dispatch = (options: object, handler: object) => boolean;
-
-/** The object through which the fetch of Node.js sends. A program may have installed its own, such as a proxy. */
+/** The object through which a fetch of undici sends. A program may have installed its own, such as a proxy. */
 interface Dispatcher {
-    compose?(interceptor: (dispatch: Dispatch) => Dispatch): object;
+    dispatch(options: object, handler: object): boolean;
     isMockActive?: boolean;
 }
 
-const GLOBAL_DISPATCHER = Symbol.for('undici.globalDispatcher.2');
+/** The fetch of Node.js uses version 2. A program may have replaced that fetch by one of undici 6 or 7, which use version 1. */
+const globalDispatcher = (version: 1 | 2): Dispatcher => Reflect.get(globalThis, Symbol.for(`undici.globalDispatcher.${version}`));
+
+/** Passes each request to the dispatcher that the calling fetch would have used, which the form of its handler shows. */
+const http1Dispatcher: Dispatcher = {
+    dispatch: (options, handler) => globalDispatcher('onConnect' in handler ? 1 : 2).dispatch({ ...options, allowH2: false }, handler),
+};
 
 /**
  * Returns the option that makes fetch use HTTP/1.1, where a timeout closes the connection. With HTTP/2 it ends only the
  * stream, so all retries would go into the same dead connection.
  */
 function withoutHttp2(): object {
-    // Node.js creates the dispatcher when it loads the classes of fetch.
-    void Response;
-    const global: Dispatcher | undefined = Reflect.get(globalThis, GLOBAL_DISPATCHER);
-    if (!global?.compose || global.isMockActive) return {};
-    return { dispatcher: global.compose((dispatch) => (options, handler) => dispatch({ ...options, allowH2: false }, handler)) };
+    const isMocked = globalDispatcher(1)?.isMockActive || globalDispatcher(2)?.isMockActive;
+    return isMocked ? {} : { dispatcher: http1Dispatcher };
 }
 
 /** The standard makes fetch copy the body of a request, unless it has no window and redirects are errors. */

@@ -1,6 +1,6 @@
 // The built-in fetch cannot be given a CA certificate, so a client with `ca` uses this one.
 
-import { Agent, request } from 'node:https';
+import { Agent, globalAgent, request } from 'node:https';
 import { text } from 'node:stream/consumers';
 import type { TLSSocket } from 'node:tls';
 
@@ -10,7 +10,8 @@ import type { Fetch } from './transport.js';
 const IDLE_MS = 4000;
 
 export function fetchTrusting(ca: Buffer): Fetch {
-    const agent = new Agent({ ca, keepAlive: true, timeout: IDLE_MS });
+    // The global agent has the proxy that `NODE_USE_ENV_PROXY` or the program has set.
+    const agent = new Agent({ ca, keepAlive: true, timeout: IDLE_MS, proxyEnv: globalAgent.options.proxyEnv });
 
     return (url, init) => url.protocol !== 'https:' ? fetch(url, init) : new Promise((resolve, reject) => {
         const { method, headers, body, signal } = init;

@@ -125,10 +125,20 @@ def test_the_package_works_alone_and_in_a_bundle_and_changes_nothing_global(clus
         assert run("node", program, **env) == "card-0@hq\n"
 
 
-def test_a_retry_after_a_timeout_leaves_the_dead_connection_to_a_proxy_with_http_2(demo: str) -> None:
+def make_proxy_certificate() -> None:
     key = "-newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -keyout proxy.key"
     run(*f"openssl req -x509 {key} -out proxy.pem -subj /CN=proxy -addext subjectAltName=IP:127.0.0.1".split())
-    assert run("node", "app/dead-connection.mjs", NODE_URL=demo, NODE_EXTRA_CA_CERTS="proxy.pem") == "paid\n" * 4
+
+
+@pytest.mark.parametrize("fetch", ["", "undici6", "undici7"])
+def test_a_retry_after_a_timeout_leaves_the_dead_connection_to_a_proxy_with_http_2(demo: str, fetch: str) -> None:
+    make_proxy_certificate()
+    assert run("node", "app/dead-connection.mjs", fetch, NODE_URL=demo, NODE_EXTRA_CA_CERTS="proxy.pem") == "paid\n" * 4
+
+
+def test_the_typescript_client_uses_the_proxy_of_the_environment(demo: str) -> None:
+    make_proxy_certificate()
+    assert run("node", "app/outgoing-proxy.mjs", NODE_URL=demo) == "paid\n" * 2
 
 
 def test_pytest_imports_the_client_only_for_the_fixture(tmp_path: Path) -> None:
