@@ -13,7 +13,7 @@ use crate::http::orders::payments::{outcome_response, too_early};
 use crate::http::orders::schedules::end_of;
 use crate::http::requests::answer::{NumberParam, Problem, Problems};
 use crate::http::requests::body::Body;
-use crate::http::requests::queries::query_flag;
+use crate::http::requests::queries::{TimeParam, query_flag};
 use crate::http::requests::waiting::{SettleParams, Within};
 use crate::output::json::{self, BalanceJson, GapsJson, OutcomeCode, OutcomeJson, ReasonJson, StatementEntryJson};
 use crate::types::{AccountId, Amount, Height, NodeId, ShortName, TransferId};
@@ -154,10 +154,10 @@ pub(in crate::http) struct Period {
     /// Beginning of the period, in milliseconds since 1970.
     #[serde(default)]
     #[param(value_type = u64, default = 0)]
-    from_ms: NumberParam,
+    from_ms: TimeParam,
     /// End of the period, in milliseconds since 1970. Entries of this time are excluded [default: no end].
     #[param(value_type = u64, required = false)]
-    to_ms: Option<NumberParam>,
+    to_ms: Option<TimeParam>,
     /// Number before which the page begins: `next` of the previous page [default: the newest entry].
     #[param(value_type = u64, required = false)]
     before: Option<NumberParam>,

@@ -13,8 +13,8 @@ use utoipa::IntoParams;
 use super::metadata::MetadataColumns;
 use super::tables::{TableParams, attachment};
 use crate::http::callers::clients::HttpCaller;
-use crate::http::requests::answer::{NumberParam, Problem, Problems};
-use crate::http::requests::queries::{QueryParams, period, query_flag};
+use crate::http::requests::answer::{Problem, Problems};
+use crate::http::requests::queries::{QueryParams, TimeParam, period, query_flag};
 use crate::output::journal::{Journal, JournalFormat, JournalQuery, JournalWriter, Prefix};
 
 /// Permits for downloads of journals. Each has the balances of all accounts in memory.
@@ -27,10 +27,10 @@ static JOURNALS: Semaphore = Semaphore::const_new(2);
 pub(in crate::http) struct JournalParams {
     /// Beginning of the period, in milliseconds since 1970.
     #[param(value_type = u64)]
-    from_ms: NumberParam,
+    from_ms: TimeParam,
     /// End of the period, in milliseconds since 1970. Entries of this time are excluded.
     #[param(value_type = u64)]
-    to_ms: NumberParam,
+    to_ms: TimeParam,
     /// The format of the journal.
     #[serde(default)]
     #[param(inline, default = "csv")]

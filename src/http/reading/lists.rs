@@ -10,7 +10,7 @@ use super::metadata::MetadataFilter;
 use crate::client::{AccountsQuery, Client, CursorError, FromNode, PaymentCursor, PaymentsQuery};
 use crate::http::callers::clients::HttpCaller;
 use crate::http::requests::answer::{NumberParam, Problem, Problems};
-use crate::http::requests::queries::{Queries, QueryParams, query_flag};
+use crate::http::requests::queries::{Queries, QueryParams, TimeParam, query_flag};
 use crate::http::requests::waiting::Within;
 use crate::ledger::AccountState;
 use crate::output::json::{Code, GapsJson, ListedAccountJson, ListedPaymentJson};
@@ -34,7 +34,7 @@ pub(in crate::http) struct AccountConditions {
     state: Option<AccountState>,
     /// Only accounts that are still valid, but expire by this time, in milliseconds since 1970.
     #[param(value_type = u64, required = false)]
-    expires_before_ms: Option<NumberParam>,
+    expires_before_ms: Option<TimeParam>,
 }
 
 impl AccountConditions {
@@ -121,10 +121,10 @@ pub(in crate::http) struct PaymentConditions {
     /// Beginning of the period, in milliseconds since 1970.
     #[serde(default)]
     #[param(value_type = u64, default = 0)]
-    from_ms: NumberParam,
+    from_ms: TimeParam,
     /// End of the period, in milliseconds since 1970. Payments of this time are excluded [default: no end].
     #[param(value_type = u64, required = false)]
-    to_ms: Option<NumberParam>,
+    to_ms: Option<TimeParam>,
     /// Only payments out of this account or into it.
     #[param(required = false)]
     account: Option<ShortName>,

@@ -12,8 +12,8 @@ use utoipa::{IntoParams, ToSchema};
 use super::tables::{TableParams, attachment, lines};
 use crate::client::{FromNode, PeriodReport, ReportQuery};
 use crate::http::callers::clients::HttpCaller;
-use crate::http::requests::answer::{NumberParam, Problem, Problems};
-use crate::http::requests::queries::{Queries, period, query_flag};
+use crate::http::requests::answer::{Problem, Problems};
+use crate::http::requests::queries::{Queries, TimeParam, period, query_flag};
 use crate::http::requests::waiting::TimeoutParams;
 use crate::output::json::{GapsJson, ReportLineJson, SiteOffJson};
 use crate::types::{Height, NodeId};
@@ -37,10 +37,10 @@ enum LinesBy {
 pub(in crate::http) struct ReportParams {
     /// Beginning of the period, in milliseconds since 1970.
     #[param(value_type = u64)]
-    from_ms: NumberParam,
+    from_ms: TimeParam,
     /// End of the period, in milliseconds since 1970. Entries of this time are excluded.
     #[param(value_type = u64)]
-    to_ms: NumberParam,
+    to_ms: TimeParam,
     /// A line for each account, or for all accounts of each site.
     #[serde(default)]
     #[param(inline, default = "account")]

@@ -12,8 +12,8 @@ use super::tables::{TableParams, attachment, lines};
 use crate::client::{StatementEntry, WholeStatement};
 use crate::http::callers::clients::HttpCaller;
 use crate::http::callers::till::PathAccount;
-use crate::http::requests::answer::{NumberParam, Problem, Problems};
-use crate::http::requests::queries::{QueryParams, period, query_flag};
+use crate::http::requests::answer::{Problem, Problems};
+use crate::http::requests::queries::{QueryParams, TimeParam, period, query_flag};
 use crate::output::statement::{RunningBalance, StatementCsv, opening_entry};
 use crate::types::{AccountId, Unit};
 use crate::wire::client::STATEMENT_PAGE_MAX;
@@ -25,10 +25,10 @@ use crate::wire::client::STATEMENT_PAGE_MAX;
 pub(in crate::http) struct StatementConditions {
     /// Beginning of the period, in milliseconds since 1970. If given, the last row has the opening balance.
     #[param(value_type = u64, required = false)]
-    from_ms: Option<NumberParam>,
+    from_ms: Option<TimeParam>,
     /// End of the period, in milliseconds since 1970. Entries of this time are excluded [default: no end].
     #[param(value_type = u64, required = false)]
-    to_ms: Option<NumberParam>,
+    to_ms: Option<TimeParam>,
     /// Answer from this node, and start with its unsettled entries.
     #[serde(default, deserialize_with = "query_flag")]
     #[param(default = false)]
@@ -61,7 +61,7 @@ pub(in crate::http) async fn download_statement(
     let metadata_columns = MetadataColumns::take(&mut params)?.unwrap_or_default();
     let StatementConditions { from_ms, to_ms, unsettled } = params.rest()?;
     let (dialect, zone) = table.form()?;
-    let period_ms = period(from_ms.unwrap_or_default(), to_ms.unwrap_or(NumberParam(u64::MAX)))?;
+    let period_ms = period(from_ms.unwrap_or_default(), to_ms.unwrap_or(TimeParam(u64::MAX)))?;
 
     let client = caller.client().await?;
     let statement = match unsettled {

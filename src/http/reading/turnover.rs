@@ -12,8 +12,8 @@ use utoipa::{IntoParams, ToSchema};
 use super::tables::time_zone;
 use crate::client::{FromNode, Sellers, Turnover, TurnoverQuery};
 use crate::http::callers::clients::HttpCaller;
-use crate::http::requests::answer::{NumberParam, Problem, Problems};
-use crate::http::requests::queries::{Queries, query_flag};
+use crate::http::requests::answer::{Problem, Problems};
+use crate::http::requests::queries::{Queries, TimeParam, query_flag};
 use crate::http::requests::waiting::TimeoutParams;
 use crate::output::json::{GapsJson, UnitJson, sum};
 use crate::types::{AccountId, Height, NodeId, ShortName, UnitWord};
@@ -36,10 +36,10 @@ enum TurnoverBy {
 pub(in crate::http) struct TurnoverParams {
     /// Beginning of the period, in milliseconds since 1970: a full quarter of an hour.
     #[param(value_type = u64, multiple_of = 900000)]
-    from_ms: NumberParam,
+    from_ms: TimeParam,
     /// End of the period, likewise. Payments of this time are excluded.
     #[param(value_type = u64, multiple_of = 900000)]
-    to_ms: NumberParam,
+    to_ms: TimeParam,
     /// A line for each hour or day, of which there are at most 1,000, or for each home site.
     #[serde(default)]
     #[param(inline, default = "day")]

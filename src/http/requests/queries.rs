@@ -7,7 +7,7 @@ use std::ops::Range;
 use actix_web::dev::Payload;
 use actix_web::{FromRequest, HttpRequest, web};
 use serde::de::{self, DeserializeOwned, Unexpected};
-use serde::{Deserialize as _, Deserializer};
+use serde::{Deserialize, Deserializer};
 use utoipa::IntoParams;
 
 use super::answer::{NumberParam, Problem, query_problem};
@@ -66,8 +66,25 @@ pub(in crate::http) fn query_flag<'de, D: Deserializer<'de>>(deserializer: D) ->
     }
 }
 
+/// A time in a query, in milliseconds since 1970.
+#[derive(Clone, Copy, Debug, Default, Deserialize)]
+#[serde(try_from = "NumberParam")]
+pub(in crate::http) struct TimeParam(pub(in crate::http) u64);
+
+impl TryFrom<NumberParam> for TimeParam {
+    type Error = String;
+
+    fn try_from(NumberParam(time): NumberParam) -> Result<Self, String> {
+        // As milliseconds, these numbers are in the first months of 1970. As seconds, they are the years 2001 to 2286.
+        if (1_000_000_000..=10_000_000_000).contains(&time) {
+            return Err(format!("{time} is a time in seconds, but times are in milliseconds; send {time}000"));
+        }
+        Ok(Self(time))
+    }
+}
+
 /// Returns the period of the parameters `from_ms` and `to_ms`.
-pub(in crate::http) fn period(from_ms: NumberParam, to_ms: NumberParam) -> Result<Range<u64>, Problem> {
+pub(in crate::http) fn period(from_ms: TimeParam, to_ms: TimeParam) -> Result<Range<u64>, Problem> {
     if from_ms.0 > to_ms.0 {
         return Err(Problem::usage("from_ms is after to_ms; give the earlier time first"));
     }

@@ -154,3 +154,19 @@ async fn a_null_amount_is_valid_beside_all_and_fill_to() {
     let all = json!({ "from": "A", "to": "B", "amount": null, "all": true, "reference": "all" });
     assert_has(&post(&http, "/v1/transfers", &all).await, 200, &json!({ "amount": 70 }));
 }
+
+#[tokio::test]
+async fn a_time_in_seconds_is_rejected_by_every_list() {
+    let bank = bank(100, &["A"]).await;
+    let http = Http::of(&bank, "A").await;
+    let lists = "payments payments.csv report report.csv journal turnover accounts/A/entries accounts/A/statement \
+                 accounts/A/statement.csv";
+    let periods = ["from_ms=1800000000&to_ms=1800000000000", "from_ms=0&to_ms=1800000000"];
+    let paths = lists.split(' ').flat_map(|list| periods.map(|period| format!("/v1/{list}?{period}")));
+
+    for path in paths.chain(["/v1/accounts?expires_before_ms=1800000000".to_owned()]) {
+        let (status, answer) = http.get(&path).await;
+        assert!(status == 400 && answer.to_string().contains("1800000000 is a time in seconds"), "{path}: {answer}");
+    }
+    assert_eq!(http.get("/v1/payments?from_ms=999999999&to_ms=10000000001").await.0, 200);
+}
