@@ -44,6 +44,13 @@ pub(crate) fn mask_cards(text: &str) -> String {
     masked
 }
 
+/// Masks the card numbers in a reference, which may be the name of a card without its site.
+pub(crate) fn mask_reference(reference: &str) -> String {
+    let mut masked = mask_cards(&format!("{reference}@"));
+    masked.pop();
+    masked
+}
+
 fn push_masked(masked: &mut String, number: &str) {
     masked.push_str("•••• ");
     masked.push_str(&number[number.len() - SHOWN_CHARACTERS..]);
@@ -184,6 +191,8 @@ mod tests {
                 assert_eq!(mask_cards(&place.replace('#', code)), place.replace('#', &shown));
             }
         }
+        assert_eq!(mask_reference("load-k7qx-m2pd-9wtb"), "load-•••• 9wtb");
+        assert_eq!(mask_reference("invoice-17"), "invoice-17");
         assert_eq!(mask_cards("wiatsxpy@A, k7qx-m2pd-9wtb@A"), "•••• sxpy@A, •••• 9wtb@A");
     }
 

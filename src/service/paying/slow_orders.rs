@@ -13,7 +13,7 @@ use tracing::warn;
 use crate::client::locked;
 use crate::ledger::{Order, Wait};
 use crate::service::Service;
-use crate::types::mask::mask_cards;
+use crate::types::mask::mask_reference;
 use crate::types::text::brief;
 use crate::types::{NodeId, TransferId};
 use crate::wire::delays::{Delay, Delays, NOTABLE};
@@ -159,7 +159,7 @@ impl Service {
         }
 
         // An invalid reference may have any length.
-        let reference = order.reference.as_ref().map(|text| brief(&mask_cards(text), 128));
+        let reference = order.reference.as_ref().map(|text| brief(&mask_reference(text), 128));
         warn!(
             reference,
             id = order.id.map(|id| id.to_string()),

@@ -24,7 +24,7 @@ use super::{
 };
 use crate::ledger::answers::RepeatedEntry;
 use crate::ledger::{Block, Details, Genesis, Past};
-use crate::types::mask::mask_cards;
+use crate::types::mask::{mask_cards, mask_reference};
 use crate::types::text::printable;
 use crate::types::{AccountId, Amount, Hash, Height, NodeId, TransferId};
 use crate::wire::client::{
@@ -282,7 +282,7 @@ impl Worker {
             // The order in the chain does not say which payment was first.
             warn!(
                 account = mask_cards(&account.to_string()),
-                reference = printable(&mask_cards(&reference)),
+                reference = printable(&mask_reference(&reference)),
                 ids = format!("{one} {other}"),
                 "two sites have paid the same reference; paxbank outcome ID shows it in full, and paxbank find \
                  --reference prints the command for the refund"

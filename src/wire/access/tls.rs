@@ -13,7 +13,7 @@ use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
 use rustls::server::NoServerSessionStorage;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
 use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
-use rustls::version::TLS13;
+use rustls::version::{TLS12, TLS13};
 use rustls::{
     AlertDescription, CertificateError, ClientConfig, DigitallySignedStruct, DistinguishedName, Error, RootCertStore,
     SignatureScheme,
@@ -112,10 +112,11 @@ pub(super) fn accepting(identity: &Identity, requires_certificate: bool) -> Resu
     Ok(config)
 }
 
-/// Returns the TLS settings of a server that asks clients for no certificate.
+/// Returns the TLS settings of a server that asks clients for no certificate. It also accepts TLS 1.2, because .NET on
+/// Windows 10 and Windows Server 2019 has no later version.
 pub(super) fn showing(certificates: Arc<dyn rustls::server::ResolvesServerCert>) -> Result<ServerConfig, String> {
-    let config = ServerConfig::builder_with_provider(crypto_provider().into()).with_protocol_versions(&[&TLS13]);
-    let config = config.map_err(|error| error.to_string())?;
+    let config = ServerConfig::builder_with_provider(crypto_provider().into());
+    let config = config.with_protocol_versions(&[&TLS13, &TLS12]).map_err(|error| error.to_string())?;
     Ok(config.with_no_client_auth().with_cert_resolver(certificates))
 }
 

@@ -14,7 +14,7 @@ use tokio::io::{AsyncBufReadExt as _, AsyncReadExt as _, AsyncWriteExt as _, Buf
 use tokio::time::Instant;
 
 use crate::access::identities::SecuredBank;
-use crate::access::rights::{bank, paxbank, token};
+use crate::access::rights::{COMMANDS, Needs, REQUESTS, bank, paxbank, token};
 use crate::common::bank::account;
 use crate::common::certificates::tls_client;
 use crate::common::orders::send_request;
@@ -185,5 +185,70 @@ async fn the_log_has_the_id_of_a_payment_but_no_whole_card_number() {
     node.line_with(&format!("GET /v1/transfers/{id}")).await;
     for node in known.bank.nodes.values() {
         assert!(!node.log().contains("60047156"), "{}", node.log());
+    }
+}
+
+#[tokio::test]
+async fn no_call_for_a_card_logs_its_code() {
+    const CODE: &str = "k7qx-m2pd-9wtb";
+    let known = bank().await;
+    let (admin, card) = (known.client("admin"), format!("card-{CODE}@A"));
+    assert_eq!(run_json(&known, "clerk", &format!("transfer B {card} 50 --open --wait settled"), "").await.0, 0);
+
+    // Every command and request gets the card as its account, and the code as its reference.
+    let for_card = |text: &str| {
+        let word = |word: &str| match word {
+            "A" | "nobody@A" | "lost-1@A" | "gift-1@A" => card.clone(),
+            "R-1" | "R-2" => format!("{word}-{CODE}"),
+            "NEW" => admin.new_id().to_string(),
+            _ => word.to_owned(),
+        };
+        let separators = [' ', '/', '"', '='];
+        let pieces =
+            text.split_inclusive(separators).map(|piece| piece.split_at(piece.trim_end_matches(separators).len()));
+        pieces.map(|(text, separator)| word(text) + separator).collect::<String>()
+    };
+    let searches =
+        [format!("accounts card-{CODE}"), format!("accounts card-{}", &CODE[..9]), format!("find --reference {CODE}")];
+    let commands = COMMANDS.iter().filter(|(_, needs, _)| *needs != Needs::Members);
+    let commands = commands.map(|(name, _, arguments)| format!("{name} {}", for_card(arguments))).chain(searches);
+
+    // One client is allowed most calls, and the denials of the other one have messages.
+    for command in commands.filter(|command| command.contains("k7qx")) {
+        for client in ["clerk", "nobody"] {
+            paxbank(&known, client, &command, "").await;
+        }
+    }
+    for client in ["clerk", "nobody"] {
+        let http = http_as(&known, client).await;
+        for (_, _, path, body) in
+            REQUESTS.iter().filter(|(name, needs, ..)| *needs != Needs::Members && !name.ends_with("/events"))
+        {
+            let (path, body) = (for_card(path), for_card(body));
+            if body.is_empty() {
+                http.get(&path).await;
+            } else {
+                http.post(&path, &body.parse().unwrap()).await;
+            }
+        }
+        http.get(&format!("/v1/accounts?prefix=card-{CODE}")).await;
+        http.get(&format!("/v1/turnover?from_ms=0&to_ms=900000&account=card-{CODE}")).await;
+        http.ask(&format!("/v1/accounts/card-{CODE}"), &["--header", "Paxbank-Till: A"]).await;
+    }
+
+    known.bank.nodes["A"].line_with(r#""about":"card-•••• 9wtb@A""#).await;
+    for node in known.bank.nodes.into_values() {
+        let (_, log) = node.terminate().await;
+        assert_eq!(log.lines().find(|line| line.contains("k7qx")), None);
+    }
+}
+
+#[tokio::test]
+async fn the_http_port_authenticates_a_till_that_has_only_tls_1_2() {
+    let known = bank().await;
+    for (client, status) in [("payer", 200), ("reader", 403), ("stranger", 401)] {
+        let mut http = http_as(&known, client).await;
+        http.more.extend(["--tls-max".to_owned(), "1.2".to_owned()]);
+        assert_eq!(http.post("/v1/transfers", &transfer("A", "B", 1)).await.0, status, "{client}");
     }
 }
