@@ -23,7 +23,7 @@ use crate::client::members::Departure;
 use crate::client::{Client, FromNode};
 use crate::types::shell::{option, paxbank};
 use crate::types::text::followed_by;
-use crate::types::{Height, NodeId};
+use crate::types::{AccountId, Height, NodeId};
 use crate::wire::client::MemberStatus;
 use crate::wire::remarks::NO_LIMITS;
 use funding::FundingFlags;
@@ -97,7 +97,8 @@ A running node stops approving payments, settles its log, and leaves. You can th
 yet, the command waits for it. If the node does not respond, its unsettled approvals are lost, but paxbank members
 lost can list them from its store. The node's name cannot be reused. Stop a limited site before you remove it.
 
-If a shop leaves with everything settled, the command confirms its card replacements, so use --stolen after a theft.
+If a shop that never was limited leaves with everything settled, the command confirms its card replacements, so use
+--stolen after a theft. Otherwise it lists the cards whose money waits for you to confirm them.
 
 Exit status: 0 the node has left, 2 usage error or the node stopped before it left, 3 timed out (safe to repeat), 130
 interrupted.";
@@ -134,7 +135,8 @@ impl Remove {
         let has_settled = report.last_heard(gone).is_some_and(|last| last.is_closed);
         let consent = Consent::new(self.yes, output);
         // A thief can stop a server cleanly too, so only the operator can tell a theft.
-        let confirms = match report.is_shop(gone) && (is_running || has_settled) {
+        let expected = if is_running { Departure::InOrder } else { Departure::Lost };
+        let confirms = match report.confirms_replacements(gone, expected) {
             true => {
                 " Its card replacements will be confirmed. If its server may have been stolen, use --stolen instead."
             }
@@ -163,27 +165,47 @@ impl Remove {
             ),
         };
         let mut human = format!("{gone} has left (from node {node} at height {told}). {rest}");
-        if report.is_orderly_for_shop(gone, departure) {
-            let confirming = client.confirm_replacements(gone, successor, self.deadline.deadline);
-            match unless_interrupted(confirming, &stopped_following(gone)).await {
-                Ok(failures) => human.extend(failures.into_iter().map(|(old, new)| {
-                    format!("\nThis replacement could not be confirmed: {}", paxbank("replace").arg(old).arg(new))
-                })),
-                Err(failure) => remark(followed_by(&failure.message, &stopped_following(gone))),
+        let deadline = self.deadline.deadline;
+        let mut waiting = Vec::new();
+        if report.is_shop(gone) {
+            let confirms = report.confirms_replacements(gone, departure);
+            let replacements = async {
+                if confirms {
+                    return client.confirm_replacements(gone, successor, deadline).await;
+                }
+                let remains = client.shut_out(gone, successor, deadline).await?.told;
+                Ok(client.waiting_replacements(&remains, deadline).await)
+            };
+
+            match unless_interrupted(replacements, "The shop has left, and paxbank doctor lists the cards that wait.")
+                .await
+            {
+                Ok(found) => waiting = found,
+                Err(failure) => remark(followed_by(&failure.message, &stopped_following(gone, &[]))),
             }
-        } else if report.is_shop(gone) {
-            human = format!("{human}\n{}", stopped_following(gone));
+            if !confirms || !waiting.is_empty() {
+                human = format!("{human}\n{}", stopped_following(gone, &waiting));
+            }
         }
-        Ok(Report { human, json: json!({ "removed": gone, "heir": successor, "height": told, "node": node }) }.into())
+
+        let json = json!({ "removed": gone, "heir": successor, "height": told, "node": node, "waiting": waiting });
+        Ok(Report { human, json }.into())
     }
 }
 
-/// Returns the advice about the lost cards that a removed shop had replaced (T6).
-fn stopped_following(site: NodeId) -> String {
-    format!(
-        "Money follows the cards that {site} has replaced only after you repeat their paxbank replace. If money waits, \
-         paxbank doctor prints those commands."
-    )
+/// Returns the advice about the lost cards that a removed shop had replaced, with the commands for those that wait (T6).
+fn stopped_following(site: NodeId, waiting: &[(AccountId, AccountId)]) -> String {
+    let mut text = format!(
+        "Money follows the cards that {site} has replaced only after you repeat their paxbank replace. Whenever money \
+         waits, paxbank doctor prints those commands."
+    );
+    if !waiting.is_empty() {
+        text.push_str("\nThese cards wait now. Confirm each one only if the new card is the customer's:");
+    }
+    for (old, new) in waiting {
+        text += &format!("\n  {}", paxbank("replace").arg(old).arg(new));
+    }
+    text
 }
 
 fn loss_warning(node: NodeId) -> String {

@@ -14,11 +14,11 @@ use super::{POLL_INTERVAL, failed};
 use crate::client::sites::survey::Ability;
 use crate::client::{Client, ClientError, FromNode, NodeError, Order, Outcome, StatusReport, millis, moment_after};
 use crate::types::{AccountId, Height, NodeId};
-use crate::wire::client::{CallBody, FailureCode, MemberStatus, ReplyBody, SiteRemains, State};
+use crate::wire::client::{CallBody, FailureCode, MemberStatus, ReadLevel, ReplyBody, SiteRemains, State};
 use crate::wire::members::entries_wait;
 
-/// Number of replacements that are confirmed at once. They share their blocks.
-const CONFIRMATIONS_IN_FLIGHT: usize = 64;
+/// Number of replacements that are checked or confirmed at once. They share their blocks.
+const REPLACEMENTS_IN_FLIGHT: usize = 64;
 
 /// The way in which a node has left the bank.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,8 +37,8 @@ impl Client {
     /// A reachable node first stops approving and settles its log, and the call waits until it is ready to do so. An
     /// unreachable node counts as gone for good, so its unsettled approvals are lost.
     ///
-    /// If a shop leaves with everything settled, the call also confirms the card replacements that it has made, as far
-    /// as this client may replace those cards. Money follows no other replacement of a removed shop.
+    /// If a shop that never was limited leaves with everything settled, the call also confirms its card replacements, as
+    /// far as this client may replace those cards. Money follows no other replacement of a removed shop.
     ///
     /// Returns the height from which the node has left. The successor then serves clients, and all connected nodes know
     /// of the change.
@@ -53,7 +53,7 @@ impl Client {
     ) -> Result<FromNode<Height>, ClientError> {
         let report = self.status().await?;
         let (removed_at, departure) = self.remove_as(node, heir, report.is_running(node), deadline).await?;
-        if report.is_orderly_for_shop(node, departure) {
+        if report.confirms_replacements(node, departure) {
             // The shop has left either way, and `doctor` lists the cards whose money waits.
             drop(self.confirm_replacements(node, heir, deadline).await);
         }
@@ -69,15 +69,26 @@ impl Client {
         deadline: Duration,
     ) -> Result<Vec<(AccountId, AccountId)>, ClientError> {
         // For a site that has left, this call only lists what it has left behind.
-        let replacements = self.shut_out(shop, heir, deadline).await?.told.successors;
+        let remains = self.shut_out(shop, heir, deadline).await?.told;
 
-        let confirm = |(part, new): (AccountId, AccountId)| async move {
-            let answer = self.send(&Order::replace(part.whole(), new).at(heir).within(deadline)).await;
-            let is_confirmed = answer.is_ok_and(|receipt| matches!(receipt.outcome, Outcome::Approved(_)));
-            (!is_confirmed).then_some((part.whole(), new))
+        let is_unconfirmed = |old, new| async move {
+            let answer = self.send(&Order::replace(old, new).at(heir).within(deadline)).await;
+            !answer.is_ok_and(|receipt| matches!(receipt.outcome, Outcome::Approved(_)))
         };
-        let failures: Vec<_> = iter(replacements).map(confirm).buffered(CONFIRMATIONS_IN_FLIGHT).collect().await;
-        Ok(failures.into_iter().flatten().collect())
+        Ok(replacements_where(&remains, is_unconfirmed).await)
+    }
+
+    /// Returns the replacements of a removed shop whose old card still has free money, or cannot be read (T6).
+    pub(crate) async fn waiting_replacements(
+        &self,
+        remains: &SiteRemains,
+        deadline: Duration,
+    ) -> Vec<(AccountId, AccountId)> {
+        let may_have_money = |old, _| async move {
+            let balance = self.whole_balance(old, ReadLevel::Settled, deadline).await;
+            !balance.is_ok_and(|balance| balance.told.total <= balance.told.held)
+        };
+        replacements_where(remains, may_have_money).await
     }
 
     /// Removes a stolen site that is not a voter, even if it is still running. Only the voters are asked. The site
@@ -207,6 +218,19 @@ impl Client {
     }
 }
 
+/// Returns the replacements of a removed site that meet a condition, as the old and the new account.
+async fn replacements_where<Check: Future<Output = bool>>(
+    remains: &SiteRemains,
+    is_listed: impl Fn(AccountId, AccountId) -> Check,
+) -> Vec<(AccountId, AccountId)> {
+    let is_listed = &is_listed;
+    let check = |(old, new): (AccountId, AccountId)| async move { is_listed(old, new).await.then_some((old, new)) };
+
+    let replacements: Vec<_> = remains.successors.iter().map(|(part, new)| (part.whole(), *new)).collect();
+    let results: Vec<_> = iter(replacements).map(check).buffered(REPLACEMENTS_IN_FLIGHT).collect().await;
+    results.into_iter().flatten().collect()
+}
+
 /// Advice for a node that answers, and may never be able to leave by itself.
 const GIVE_UP: &str = "To give up its unsettled approvals, stop its process and try again.";
 
@@ -237,15 +261,18 @@ impl StatusReport {
         self.nodes.get(&node).is_some_and(Option::is_some) || self.failed.values().any(has_greeted)
     }
 
-    /// Returns true if a shop, of which this is the last report, has left with everything settled. A shop that has gone
-    /// silent, or that had left before, may have been stolen.
-    pub(crate) fn is_orderly_for_shop(&self, node: NodeId, departure: Departure) -> bool {
+    /// Returns true if a shop, of which this is the last report, was not limited and has left with everything settled. A
+    /// shop that has gone silent, or that had left before, may have been stolen (T6).
+    pub(crate) fn confirms_replacements(&self, node: NodeId, departure: Departure) -> bool {
         let is_orderly = match departure {
             Departure::InOrder => true,
             Departure::Lost => self.last_heard(node).is_some_and(|last| last.is_closed),
             Departure::Earlier => false,
         };
-        is_orderly && self.is_shop(node)
+
+        // Only the voters know which sites are limited.
+        let has_voter = self.believed().any(|status| !self.is_shop(status.node));
+        is_orderly && self.is_shop(node) && has_voter && self.allowance_of(node).is_none()
     }
 
     fn has_left(&self, node: NodeId) -> bool {

@@ -2,7 +2,7 @@
 
 use super::{Duration, Instant, Office, PATIENCE, sleep};
 
-fn has(account: &str, total: u64) -> String {
+pub(super) fn has(account: &str, total: u64) -> String {
     format!("paxbank balance {account} --output json | jq -e '.total == {total}'")
 }
 
@@ -76,15 +76,20 @@ async fn delete_section(office: &Office) {
 }
 
 #[tokio::test]
-async fn t6_an_orderly_removal_confirms_the_replacements_of_its_shop() {
+async fn t6_an_orderly_removal_of_a_limited_shop_lists_the_cards_that_wait() {
     let mut office = Office::start().await;
     replace_at_the_shop(&office).await;
+    office.ok("till open card-6@north --wait settled; till replace card-1@A card-6@north --wait settled").await;
 
     office.nodes.remove("north").unwrap().terminate().await;
-    office.until("{ paxbank members remove north --heir A 2>&1 || true; } | grep 'will be confirmed.*--stolen'").await;
-    office.ok("paxbank members remove north --heir A --yes --deadline 50s").await;
-    office.ok("paxbank transfer B card-4@north 500 --wait settled").await;
-    office.until(&has("card-5@north", 530)).await;
+    let removal = office.ok("paxbank members remove north --heir A --yes --deadline 50s").await;
+    let confirm = "paxbank replace card-1@A card-6@north";
+    assert!(removal.contains(confirm) && !removal.contains("card-4"), "{removal}");
+    office.until(&format!("paxbank doctor | grep 'confirm it: {confirm}'")).await;
+    office.ok("paxbank balance card-6@north --output json | jq -e '.total <= 100'").await;
+
+    office.until(confirm).await;
+    office.until(&has("card-6@north", 300)).await;
 }
 
 #[tokio::test]

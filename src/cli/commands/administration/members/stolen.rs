@@ -26,12 +26,13 @@ impl Remove {
             format!("It leaves {} frozen accounts, {} holds and {} debts.", frozen.len(), holds.len(), debts.len()),
         ];
         lines.extend(list(&told, &units));
+        let waiting = client.waiting_replacements(&told, deadline).await;
         if !successors.is_empty() {
-            lines.push(stopped_following(gone));
+            lines.push(stopped_following(gone, &waiting));
         }
         let json = json!({
             "removed": gone, "heir": successor, "height": height, "node": node, "frozen": frozen, "holds": holds,
-            "debts": debts, "successors": successors,
+            "debts": debts, "successors": successors, "waiting": waiting,
         });
         Ok(Report { human: lines.join("\n"), json }.into())
     }
