@@ -13,7 +13,7 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 
 pub(crate) use absences::{
-    Absences, BacklogsKnown, FloatsHeard, LogsSettled, ReadPeerFloats, ReadSiteNews, SiteClosed, SiteEvent,
+    Absences, FloatsHeard, LimitsKnown, LogsSettled, ReadPeerFloats, ReadSiteNews, SiteClosed, SiteEvent,
 };
 use backups::BackupDeadlines;
 pub(crate) use claims::ChainClaim;

@@ -64,6 +64,8 @@ pub enum IncomingShop {
     Message(ShopMessage),
     /// The peer has shown the certificate of a limited site. It comes before the peer's HELLO.
     Limited,
+    /// The peer has shown the certificate of a full node.
+    Unlimited,
 }
 
 /// The actor of the Liaison role.

@@ -215,7 +215,7 @@ impl Handler<Incoming> for PeerLinkActor {
     }
 }
 
-/// The peer has shown the certificate of a limited shop, or has sent one of the messages between shops and voters.
+/// The peer has shown its certificate, or has sent one of the messages between shops and voters.
 impl Handler<IncomingShop> for PeerLinkActor {
     type Result = ();
 
@@ -225,6 +225,7 @@ impl Handler<IncomingShop> for PeerLinkActor {
                 self.core.limit();
                 self.neighbours.send(RoleMessage::Limited(self.peer));
             }
+            IncomingShop::Unlimited => self.neighbours.send(RoleMessage::Unlimited(self.peer)),
             IncomingShop::Message(_) if self.outbox.len() >= HELD_MAX => {}
             IncomingShop::Message(message) => {
                 let effects = self.core.receive_shop(message);

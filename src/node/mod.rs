@@ -109,6 +109,8 @@ pub struct NodeConfig {
     pub is_limited: bool,
     /// The limits in the access file. The ledger needs them before it forwards any money (T6).
     pub site_limits: BTreeMap<NodeId, SiteLimits>,
+    /// The limited sites that an earlier process knew, which the ledger needs just as early (T8).
+    pub limited_before: BTreeSet<NodeId>,
 }
 
 impl NodeConfig {
@@ -129,6 +131,7 @@ impl NodeConfig {
             dials_out: false,
             is_limited: false,
             site_limits: BTreeMap::new(),
+            limited_before: BTreeSet::new(),
         }
     }
 

@@ -167,7 +167,7 @@ impl Server {
         let addresses = LocalAddresses::of(&config)?;
         let peers_at = addresses.advertise(&mut config.node);
         let board = new_board(&config, &addresses);
-        let ServerConfig { node, store, peer_listener, client_listener, peers, network, .. } = config;
+        let ServerConfig { mut node, store, peer_listener, client_listener, peers, network, .. } = config;
         let id = node.id;
         let genesis = Arc::new(node.genesis.clone());
         info!(node = %id, store = store.describe(), "using this store");
@@ -182,6 +182,7 @@ impl Server {
         let absences =
             store.index_place().map(|index| Absences::in_file(index.with_extension("sites"), genesis.cluster()));
         let backlogs = absences.as_ref().map_or_default(Absences::backlogs);
+        node.limited_before = absences.as_ref().map_or_default(Absences::limited_sites);
         let time_file = store.index_place().ok().map(|index| index.with_extension("time"));
         let time_keeper = TimeKeeper::new(time_file, config.sets_process_time);
         let saved_time = time_keeper.saved.clone();

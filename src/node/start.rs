@@ -91,6 +91,7 @@ impl Start {
             home.limit_site(me);
         }
         home.set_site_limits(&config.site_limits);
+        home.remember_limited(&config.limited_before);
 
         let summary = summarize(me, &bank, &known_peers);
         let mut start = Self {

@@ -1,14 +1,14 @@
 //! Remembers when each peer was last heard, whether it stopped with everything settled (V10), its floats (A9), and
-//! whether its entries wait (T7). `reports.rs` adds the last report of each shop (D6), and `settled.rs` the time up to
+//! whether it is limited (T8) and its entries wait (T7). `reports.rs` adds the last report of each shop (D6), and `settled.rs` the time up to
 //! which each log is settled (V11).
 //!
 //! A bank with named voters keeps this in a small file, because voters may restart while shops are off. Other banks
-//! keep only those times. The file is synced only while entries wait. Without it, a site counts as not heard.
+//! keep only those times. The file is synced only if a site is limited. Without it, a site counts as not heard.
 
 mod reports;
 mod settled;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::sync::mpsc;
 use std::time::Duration;
@@ -41,10 +41,13 @@ pub(crate) struct SiteClosed(pub(crate) NodeId, pub(crate) Height);
 #[rtype(result = "()")]
 pub(crate) struct FloatsHeard(pub(crate) NodeId, pub(crate) Vec<String>);
 
-/// All backlogs that the Ledger knows now.
-#[derive(ActixMessage)]
+/// The limited sites, and their backlogs, as the Ledger knows them now.
+#[derive(Clone, Default, ActixMessage)]
 #[rtype(result = "()")]
-pub(crate) struct BacklogsKnown(pub(crate) Backlogs);
+pub(crate) struct LimitsKnown {
+    pub(crate) sites: BTreeSet<NodeId>,
+    pub(crate) backlogs: Backlogs,
+}
 
 /// Asks for the floats that each peer has announced last. They are `None` if this node has never heard them.
 #[derive(ActixMessage)]
@@ -58,6 +61,8 @@ struct Contact {
     closed_at: Option<Height>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     floats: Option<Vec<String>>,
+    #[serde(default)]
+    is_limited: bool,
     #[serde(default)]
     backlog: Option<Backlog>,
     #[serde(default)]
@@ -83,9 +88,10 @@ fn save(path: &Path, cluster: Hash, contacts: &Contacts) -> std::io::Result<()> 
     let mut bytes = Vec::new();
     codec::encode_into(&mut bytes, &(cluster, contacts));
 
-    // Without its backlog, a site could be removed together with its sales (T5).
-    let has_backlog = contacts.values().any(|contact| contact.backlog.is_some());
-    if has_backlog { durable::replace(path, &bytes, 0o600) } else { durable::replace_unsynced(path, &bytes, 0o600) }
+    // A forgotten limit would let money follow a thief's cards (T8), and without its backlog, a site could be removed
+    // together with its sales (T5).
+    let is_needed = contacts.values().any(|contact| contact.is_limited || contact.backlog.is_some());
+    if is_needed { durable::replace(path, &bytes, 0o600) } else { durable::replace_unsynced(path, &bytes, 0o600) }
 }
 
 impl Absences {
@@ -112,12 +118,21 @@ impl Absences {
         self.contacts.iter().filter_map(|(site, contact)| Some((*site, contact.backlog?))).collect()
     }
 
-    fn set_backlogs(&mut self, backlogs: &Backlogs) {
-        if *backlogs == self.backlogs() {
+    pub(crate) fn limited_sites(&self) -> BTreeSet<NodeId> {
+        self.contacts.iter().filter_map(|(site, contact)| contact.is_limited.then_some(*site)).collect()
+    }
+
+    fn set_limits(&mut self, LimitsKnown { sites, backlogs }: &LimitsKnown) {
+        if *sites == self.limited_sites() && *backlogs == self.backlogs() {
             return;
         }
+
         for contact in self.contacts.values_mut() {
+            contact.is_limited = false;
             contact.backlog = None;
+        }
+        for site in sites {
+            self.contacts.entry(*site).or_default().is_limited = true;
         }
         for (site, backlog) in backlogs {
             self.contacts.entry(*site).or_default().backlog = Some(*backlog);
@@ -187,7 +202,7 @@ impl Absences {
         let mut contacts = self.contacts.clone();
         if !has_named_voters {
             for contact in contacts.values_mut() {
-                *contact = Contact { settled: contact.settled, ..Contact::default() };
+                *contact = Contact { is_limited: contact.is_limited, settled: contact.settled, ..Contact::default() };
             }
         }
         if writer.try_send(contacts).is_ok() {
@@ -248,12 +263,12 @@ impl Handler<FloatsHeard> for Board {
     }
 }
 
-impl Handler<BacklogsKnown> for Board {
+impl Handler<LimitsKnown> for Board {
     type Result = ();
 
-    fn handle(&mut self, BacklogsKnown(backlogs): BacklogsKnown, _: &mut Context<Self>) {
-        self.waiting_sites = backlogs.keys().copied().collect();
-        self.change_absences(|absences| absences.set_backlogs(&backlogs));
+    fn handle(&mut self, known: LimitsKnown, _: &mut Context<Self>) {
+        self.waiting_sites = known.backlogs.keys().copied().collect();
+        self.change_absences(|absences| absences.set_limits(&known));
     }
 }
 

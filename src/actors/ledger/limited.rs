@@ -11,7 +11,7 @@ use actix::{Context, Handler, Message as ActixMessage, MessageResult, Recipient}
 use tracing::warn;
 
 use super::LedgerActor;
-use crate::actors::board::BacklogsKnown;
+use crate::actors::board::LimitsKnown;
 use crate::actors::shared::accept::LogLimiter;
 use crate::actors::shared::neighbours::Neighbours;
 use crate::ledger::{Backlogs, Home, Lack, SiteAllowance, SiteLimits};
@@ -38,7 +38,7 @@ pub(crate) struct ReadAllowances;
 #[rtype(result = "()")]
 pub(crate) struct ShareBacklogs {
     pub(crate) saved: Backlogs,
-    pub(crate) board: Recipient<BacklogsKnown>,
+    pub(crate) board: Recipient<LimitsKnown>,
 }
 
 /// Reads the freezes, holds and debts of a site.
@@ -53,9 +53,9 @@ pub(super) struct AllowanceNotices {
     held: BTreeSet<NodeId>,
     /// The peers that have had a recent ALLOWANCE on their present link.
     notified: BTreeSet<NodeId>,
-    /// The backlogs that the Board and the peers were told last.
-    backlogs: Backlogs,
-    board: Option<Recipient<BacklogsKnown>>,
+    /// The state that the Board and the peers were told last.
+    published: LimitsKnown,
+    board: Option<Recipient<LimitsKnown>>,
     ticks: u64,
     lines: LogLimiter,
 }
@@ -66,7 +66,7 @@ impl AllowanceNotices {
             neighbours,
             held: BTreeSet::new(),
             notified: BTreeSet::new(),
-            backlogs: Backlogs::default(),
+            published: LimitsKnown::default(),
             board: None,
             ticks: 0,
             lines: LogLimiter::default(),
@@ -76,6 +76,7 @@ impl AllowanceNotices {
     /// Tells the allowances now and then, because a message may be lost.
     pub(super) fn tick(&mut self, home: &Home) {
         self.ticks += 1;
+        self.publish_limits(home);
         self.notify_held_sites(home);
         if self.ticks.is_multiple_of(TICKS_PER_NOTICE) {
             self.notified.clear();
@@ -87,22 +88,25 @@ impl AllowanceNotices {
         self.notified = linked;
     }
 
-    /// Tells the Board if the backlogs have changed. A voter also tells its peers of each that is new or has grown.
-    pub(super) fn publish_backlogs(&mut self, home: &Home) {
-        let known = home.backlogs();
-        let reported = &self.backlogs;
-        if known == reported {
+    /// Tells the Board if the limited sites or their backlogs have changed. A voter also tells its peers of each backlog
+    /// that is new or has grown.
+    pub(super) fn publish_limits(&mut self, home: &Home) {
+        let sites = home.remembered_limited();
+        let backlogs = home.backlogs();
+        if *sites == self.published.sites && *backlogs == self.published.backlogs {
             return;
         }
-        if known.iter().any(|(site, backlog)| Some(backlog) > reported.get(site)) {
+
+        if backlogs.iter().any(|(site, backlog)| Some(backlog) > self.published.backlogs.get(site)) {
             for peer in home.peers_to_notify() {
                 self.send_allowance(home, peer);
             }
         }
+
+        self.published = LimitsKnown { sites: sites.clone(), backlogs: backlogs.clone() };
         if let Some(board) = &self.board {
-            board.do_send(BacklogsKnown(known.clone()));
+            board.do_send(self.published.clone());
         }
-        self.backlogs = known.clone();
     }
 
     /// Informs the sites whose entries wait, or wait no longer.
@@ -156,8 +160,8 @@ impl Handler<ShareBacklogs> for LedgerActor {
 
     fn handle(&mut self, ShareBacklogs { saved, board }: ShareBacklogs, _: &mut Context<Self>) {
         self.core.add_backlogs(&saved);
-        self.allowances.publish_backlogs(&self.core);
-        board.do_send(BacklogsKnown(self.core.backlogs().clone()));
+        self.allowances.publish_limits(&self.core);
+        board.do_send(self.allowances.published.clone());
         self.allowances.board = Some(board);
     }
 }

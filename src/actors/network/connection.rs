@@ -23,6 +23,7 @@ use self::traffic::{receive, transmit, write_frame};
 use super::newcomers::{Application, address_in};
 use super::{Closed, ConnectionReport, NetworkTiming, OpenLink, Opened, PEER_FRAME_BYTES_MAX, QUEUE_MAX, TcpNetwork};
 use crate::actors::board::{SiteClosed, StoreShown};
+use crate::actors::liaison::IncomingShop;
 use crate::actors::shared::links::LinkPort;
 use crate::paxos::handshake::LinkRefusal;
 use crate::paxos::message::PROTOCOL_VERSION;
@@ -291,6 +292,11 @@ impl Connection {
         let Ok(OpenLink { number, shop_port, saves_traffic }) = network.send(opened).await else {
             return Ended::Stopping;
         };
+        if let Some(shop_port) = &shop_port
+            && shown.as_ref().is_some_and(|shown| !shown.is_limited)
+        {
+            shop_port.do_send(IncomingShop::Unlimited);
+        }
         network.do_send(ConnectionReport { who: peer.to_string(), what: None, serious: false, dialled: false });
 
         if saves_traffic {

@@ -1,6 +1,6 @@
 //! The limits of a *limited site*, a shop whose key may be stolen, and how much of them it has used (T3).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
 use serde::{Deserialize, Serialize};
@@ -127,4 +127,7 @@ pub struct AllowanceNotice {
     /// All backlogs that the voter knows.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub backlogs: Backlogs,
+    /// The limited members that have no section in the voter's access file (T8).
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub without_section: BTreeSet<NodeId>,
 }

@@ -103,6 +103,7 @@ pub enum ToLedger {
     /// The PULL of this shop, which a voter has passed on.
     Pull(NodeId, Vec<Lack>),
     Limited(NodeId),
+    Unlimited(NodeId),
     LimitedPull(Pull),
     Allowance(AllowanceNotice),
     Witness(NodeId, KnownOfYou),

@@ -146,6 +146,9 @@ pub enum RoleMessage {
     /// This peer has shown the certificate of a limited site. Sent before any of its messages.
     #[doc(hidden)]
     Limited(NodeId),
+    /// This peer has shown the certificate of a full node.
+    #[doc(hidden)]
+    Unlimited(NodeId),
     /// The PULL of a limited site, which its limits may forbid (T3).
     #[doc(hidden)]
     LimitedPull(Pull),

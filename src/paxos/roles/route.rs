@@ -99,6 +99,7 @@ pub fn route(me: NodeId, message: RoleMessage, mut post: impl FnMut(Mail)) {
         M::TransmitShop(to, message) => post(Link(to, ToLink::TransmitShop(message))),
         M::DeliveredShop(from, message) => route_from_shop_link(me, from, message, post),
         M::Limited(site) => post(Ledger(ToLedger::Limited(site))),
+        M::Unlimited(site) => post(Ledger(ToLedger::Unlimited(site))),
         M::LimitedPull(pull) => post(Ledger(ToLedger::LimitedPull(pull))),
         M::Delegate(demand) => post(Liaison(ToLiaison::Delegate(demand))),
         M::DelegatePull(giver, lacks) => post(Liaison(ToLiaison::DelegatePull(giver, lacks))),

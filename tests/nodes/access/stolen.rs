@@ -10,6 +10,7 @@ mod head_office;
 mod imports;
 mod later;
 mod missing;
+mod remembered;
 mod restored;
 mod settings;
 mod setup;

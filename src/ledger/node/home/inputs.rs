@@ -78,6 +78,16 @@ impl Home {
         self.limited.limit_site(&self.local, site);
     }
 
+    /// Records that a peer has shown the certificate of a full node (T8).
+    pub(crate) fn trust_site(&mut self, site: NodeId) {
+        self.limited.trust_site(&self.local, site);
+    }
+
+    /// Adds the limited sites that an earlier process of this node knew (T8).
+    pub(crate) fn remember_limited(&mut self, sites: &BTreeSet<NodeId>) {
+        self.limited.remember(&self.local, sites);
+    }
+
     /// Counts the next block for the allowances, before it is applied.
     pub(crate) fn count_for_limits(&mut self, block: &Block, is_fetched: bool) {
         self.limited.count_for_limits(&self.local, block, is_fetched);

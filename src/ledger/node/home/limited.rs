@@ -4,6 +4,7 @@
 //!
 //! - `budget.rs` counts the allowances of a site, and `screen.rs` cuts its log. The rest of the log *waits*.
 //! - `backlogs.rs` knows at every node whose entries wait.
+//! - `known.rs` remembers which sites are limited.
 //! - `own.rs` keeps an honest site within its limits.
 //! - `replacements.rs` counts the money that follows the cards which a limited site has replaced.
 //!
@@ -11,6 +12,7 @@
 
 mod backlogs;
 mod budget;
+mod known;
 mod own;
 mod replacements;
 mod screen;
@@ -30,7 +32,13 @@ use screen::{WaitReason, screen};
 pub(super) struct LimitedSites {
     /// The peers that have shown the certificate of a limited site.
     certified: BTreeSet<NodeId>,
-    /// The sites with a section in the access file, and the members of the bank that have had one.
+    /// The peers whose latest certificate was that of a full node.
+    full_nodes: BTreeSet<NodeId>,
+    /// The sites with a section in the access file.
+    sections: BTreeSet<NodeId>,
+    /// The sites that were known to be limited, and have not shown the certificate of a full node since.
+    remembered: BTreeSet<NodeId>,
+    /// The shops among `sections` and `remembered`.
     listed: Arc<BTreeSet<NodeId>>,
     /// The allowances of the sites with a section. Only voters have them.
     budgets: BTreeMap<NodeId, Budget>,
@@ -71,6 +79,9 @@ impl LimitedSites {
             true => self.own = Some(Budget::default()),
             false => drop(self.certified.insert(site)),
         }
+
+        self.full_nodes.remove(&site);
+        self.remember(local, &[site].into());
     }
 
     /// Returns true if a peer has shown the certificate of a limited site, or has limits in the access file.
@@ -85,13 +96,7 @@ impl LimitedSites {
 
     /// Sets the limits of the access file.
     pub(super) fn set_site_limits(&mut self, local: &LocalBank, by_site: &BTreeMap<NodeId, SiteLimits>) {
-        let Self { listed, budgets, own, .. } = self;
-
-        // A site stays listed while it is a member. Otherwise, deleting the section of a stolen site would lift the
-        // limit on the money that is forwarded to the thief's cards (T6).
-        let sites = listed.iter().filter(|site| local.bank.has_node(**site)).chain(by_site.keys());
-        *listed = Arc::new(sites.copied().filter(|site| local.voters.is_shop(*site)).collect());
-
+        let Self { budgets, own, .. } = self;
         budgets.retain(|site, _| by_site.contains_key(site));
         for (site, limits) in by_site.iter().filter(|(site, _)| local.voters.is_shop(**site)) {
             if !local.is_shop() {
@@ -102,9 +107,8 @@ impl LimitedSites {
             own.limits = by_site.get(&local.me).cloned().unwrap_or_default();
         }
 
-        for budget in budgets.values_mut().chain(own) {
-            budget.limited_sites = listed.clone();
-        }
+        self.sections = by_site.keys().copied().collect();
+        self.remember(local, &self.sections.clone());
         self.resolve_site_limits(local);
     }
 
@@ -228,9 +232,11 @@ impl LimitedSites {
         lacks
     }
 
-    /// Returns the linked peers that get ALLOWANCE from this voter: limited sites, and all while any entries wait (T7).
+    /// Returns the linked peers that get ALLOWANCE from this voter: limited sites, and all while any entries wait (T7)
+    /// or a limited member has no section (T8).
     pub(super) fn peers_to_notify(&self, local: &LocalBank, links: &Links) -> BTreeSet<NodeId> {
-        let has_news = |peer: &NodeId| self.certified.contains(peer) || !self.backlogs.is_empty();
+        let concerns_all = !self.backlogs.is_empty() || !self.without_section(local).is_empty();
+        let has_news = |peer: &NodeId| concerns_all || self.certified.contains(peer);
         let linked = local.bank.nodes().filter(|peer| *peer != local.me && links.has_link(*peer));
         linked.filter(|peer| has_news(peer) && !local.is_shop()).collect()
     }
@@ -249,7 +255,13 @@ impl LimitedSites {
         let left = self.budgets.get(&site).map_or(0, |budget| budget.entries.left());
         let daily_percent = self.budgets.get(&site).map_or(0, Budget::daily_percent);
         let last_seq = Seq(local.bank.watermark(site).0.saturating_add(left));
-        AllowanceNotice { is_held: self.is_held(site), last_seq, daily_percent, backlogs: self.backlogs.clone() }
+        AllowanceNotice {
+            is_held: self.is_held(site),
+            last_seq,
+            daily_percent,
+            backlogs: self.backlogs.clone(),
+            without_section: self.without_section(local),
+        }
     }
 
     /// Returns the allowances of all limited sites of the bank, and of former ones for which money waits.
@@ -258,7 +270,7 @@ impl LimitedSites {
         local: &LocalBank,
         forwarding: &ForwardQueue,
     ) -> BTreeMap<NodeId, SiteAllowance> {
-        let sites = local.bank.nodes().filter(|site| self.may_be_limited(*site) || self.has_backlog(*site));
+        let sites = local.bank.nodes().filter(|site| !self.trusts(local, *site) || self.has_backlog(*site));
         let mut by_site: BTreeMap<_, _> = sites.map(|site| (site, self.site_allowance(local, site))).collect();
         for (site, accounts) in self.unforwarded(local, forwarding) {
             by_site.entry(site).or_default().unforwarded = accounts;

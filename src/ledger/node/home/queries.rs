@@ -297,6 +297,11 @@ impl Home {
         self.limited.allowance_notice(&self.local, site)
     }
 
+    /// Returns the sites that must stay limited after a restart (T8).
+    pub(crate) fn remembered_limited(&self) -> &BTreeSet<NodeId> {
+        self.limited.remembered()
+    }
+
     pub(crate) fn site_allowance(&self, site: NodeId) -> SiteAllowance {
         self.limited.site_allowance(&self.local, site)
     }

@@ -45,6 +45,9 @@ impl LimitedSites {
             budget.use_at_least(notice.daily_percent);
         }
         self.add_backlogs(local, links, &notice.backlogs);
+        if !notice.without_section.is_empty() {
+            self.remember(local, &notice.without_section);
+        }
     }
 
     /// Returns false for a part at this site that `parts` does not allow.

@@ -58,6 +58,13 @@ pub(super) fn limited_namers(
     None
 }
 
+/// Returns true if only other shops have named a successor between `old` and `new`. A shop never sees their
+/// certificates, so it cannot tell whether they are limited (T8).
+fn rests_on_another_shop(local: &LocalBank, old: AccountId, new: AccountId) -> bool {
+    let shops = local.bank.nodes().filter(|site| *site != local.me && local.voters.is_shop(*site)).collect();
+    limited_namers(&local.bank, &local.encumbrances, &shops, old, new).is_some_and(|namers| !namers.is_empty())
+}
+
 /// Returns how much of an amount the allowance lets a site forward now.
 fn portion_of(money: Bucket, amount: u64) -> u64 {
     match money.spare() {
@@ -78,6 +85,9 @@ impl LimitedSites {
         amount: Amount,
     ) -> Amount {
         let Some(namers) = self.namers_of(local, old, new) else { return Amount::ZERO };
+        if self.is_limited() && rests_on_another_shop(local, old, new) {
+            return Amount::ZERO;
+        }
 
         let mut portion = amount.units();
         let is_shop = local.is_shop();

@@ -1,0 +1,50 @@
+//! Remembers which sites are limited (T8).
+//!
+//! The chain does not say so, and a section of the access file can be deleted while its shop is still a member. Money
+//! would then follow the cards that the shop's thief has named. So a site stays limited, also after a restart, until it
+//! shows the certificate of a full node.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::LimitedSites;
+use crate::ledger::node::home::LocalBank;
+use crate::types::NodeId;
+
+impl LimitedSites {
+    /// Returns the sites that must stay limited after a restart.
+    pub(in crate::ledger::node::home) fn remembered(&self) -> &BTreeSet<NodeId> {
+        &self.remembered
+    }
+
+    /// Adds the limited sites that the access file, a voter or an earlier process knows. A certificate overrules them.
+    pub(in crate::ledger::node::home) fn remember(&mut self, local: &LocalBank, sites: &BTreeSet<NodeId>) {
+        let is_full_node = |site: &NodeId| self.full_nodes.contains(site) || (*site == local.me && self.own.is_none());
+        let sites: Vec<_> = sites.iter().copied().filter(|site| !is_full_node(site)).collect();
+
+        self.remembered.extend(sites);
+        self.update_listed(local);
+    }
+
+    /// Records that a peer has shown the certificate of a full node.
+    pub(in crate::ledger::node::home) fn trust_site(&mut self, local: &LocalBank, site: NodeId) {
+        self.full_nodes.insert(site);
+        if self.remembered.remove(&site) {
+            self.update_listed(local);
+        }
+    }
+
+    /// Returns the limited members that have no section in the access file.
+    pub(super) fn without_section(&self, local: &LocalBank) -> BTreeSet<NodeId> {
+        self.remembered.difference(&self.sections).copied().filter(|site| local.bank.has_node(*site)).collect()
+    }
+
+    fn update_listed(&mut self, local: &LocalBank) {
+        let sites = self.sections.union(&self.remembered).copied();
+        self.listed = Arc::new(sites.filter(|site| local.voters.is_shop(*site)).collect());
+
+        for budget in self.budgets.values_mut().chain(&mut self.own) {
+            budget.limited_sites = self.listed.clone();
+        }
+    }
+}

@@ -1,0 +1,54 @@
+//! A shop stays limited although its section of the access file is deleted (T8).
+
+use super::Office;
+use super::due_work::has;
+
+const SHOP: &str = "--config north.toml --client-listen 127.0.0.1:0";
+
+/// Starts the only voter A, and lets the shop north replace an empty card. Returns the flags of A.
+async fn replace_at_the_shop(office: &mut Office, limits: &str) -> String {
+    let voter = format!(
+        "--id A --opening 1000 --peer-listen 127.0.0.1:{} --client-listen 127.0.0.1:0 --identity keys/A.pem
+        --access keys/access.toml --store redb:A",
+        crate::common::ports::free_port()
+    );
+    office.run("A", &voter).await;
+    office.until("paxbank members voters A").await;
+    office.ok(&format!("paxbank invite keys north {limits}")).await;
+    office.run("north", SHOP).await;
+
+    office.ok("paxbank members add north --deadline 50s; paxbank open card-1@A --wait settled").await;
+    office.ok("paxbank open card-2@north --wait settled").await;
+    office.until("paxbank replace card-1@A card-2@north --at north --wait settled").await;
+    voter
+}
+
+#[tokio::test]
+async fn t8_a_shop_stays_limited_after_a_restart_until_it_shows_an_unlimited_certificate() {
+    let mut office = Office::with_keys().await;
+    let voter = replace_at_the_shop(&mut office, "--daily 200").await;
+    office.nodes.remove("north").unwrap().terminate().await;
+    office.nodes.remove("A").unwrap().terminate().await;
+    office.edit("[site.north]", "[site.south]");
+    office.run("A", &voter).await;
+
+    office.until("paxbank transfer A card-1@A 500 --reference top-up --wait settled").await;
+    office.until("paxbank doctor | grep 'cards that it replaced: card-1@A'").await;
+    office.ok(&has("card-1@A", 500)).await;
+
+    office.ok("paxbank invite keys north --unlimited").await;
+    office.run("north", SHOP).await;
+    office.until(&has("card-2@north", 500)).await;
+}
+
+#[tokio::test]
+async fn t6_an_orderly_removal_confirms_the_replacements_of_a_shop_that_never_was_limited() {
+    let mut office = Office::with_keys().await;
+    replace_at_the_shop(&mut office, "--unlimited").await;
+    office.nodes.remove("north").unwrap().terminate().await;
+
+    office.until("{ paxbank members remove north --heir A 2>&1 || true; } | grep 'will be confirmed.*--stolen'").await;
+    office.ok("paxbank members remove north --heir A --yes --deadline 50s").await;
+    office.ok("paxbank transfer A card-1@A 500 --wait settled").await;
+    office.until(&has("card-2@north", 500)).await;
+}
