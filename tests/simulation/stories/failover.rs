@@ -53,33 +53,33 @@ const PLAN: u64 = 30;
 const NOTICE: Duration = Duration::from_millis(400);
 
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Failure {
+pub(super) enum Failure {
     Dies,
     Hangs,
     IsCutOff,
 }
 
 /// Three regions, each of which has a float.
-struct Regions {
-    shops: Shops,
-    bank: Client,
-    dice: Dice,
+pub(super) struct Regions {
+    pub(super) shops: Shops,
+    pub(super) bank: Client,
+    pub(super) dice: Dice,
     plan: Plan,
     context: Rc<ClientContext>,
     heights: Heights,
 }
 
-fn at(name: &str, site: NodeId) -> AccountId {
+pub(super) fn at(name: &str, site: NodeId) -> AccountId {
     AccountId::new(name, site).unwrap()
 }
 
 /// Returns a plan whose logs and memories are large enough for every call to be decided by its money alone.
-fn roomy_plan(seed: u64) -> Plan {
+pub(super) fn roomy_plan(seed: u64) -> Plan {
     let plan = plan(seed);
     Plan { limits: HomeLimits { checkpoint_entries: plan.limits.checkpoint_entries, ..HomeLimits::default() }, ..plan }
 }
 
-async fn with_regions<T>(seed: u64, plan: Plan, story: impl AsyncFnOnce(Regions) -> T) -> T {
+pub(super) async fn with_regions<T>(seed: u64, plan: Plan, story: impl AsyncFnOnce(Regions) -> T) -> T {
     start_clock();
     let Plan { size, limits, timing, .. } = plan;
     let network_quality = NetworkQuality::CALM;
@@ -114,18 +114,18 @@ impl Regions {
         settle_all(&self.shops.0).await;
     }
 
-    async fn change(&self, order: Order<AccountChange>) {
+    pub(super) async fn change(&self, order: Order<AccountChange>) {
         let receipt = self.bank.send(&order.clone().settled()).await.unwrap();
         assert!(is_approved(&receipt), "{order:?}: {receipt:?}");
     }
 
-    async fn approve(&self, order: Order) -> Receipt {
+    pub(super) async fn approve(&self, order: Order) -> Receipt {
         let receipt = self.bank.send(&order).await.unwrap();
         assert!(is_approved(&receipt), "{order:?}: {receipt:?}");
         receipt
     }
 
-    async fn open(&self, name: &str, home: NodeId, amount: u64) -> AccountId {
+    pub(super) async fn open(&self, name: &str, home: NodeId, amount: u64) -> AccountId {
         let account = at(name, home);
         self.change(Order::open(account)).await;
         if amount > 0 {
@@ -159,7 +159,7 @@ impl Regions {
         customers
     }
 
-    async fn fail(&mut self, site: NodeId, failure: Failure) {
+    pub(super) async fn fail(&mut self, site: NodeId, failure: Failure) {
         let world = &mut self.shops.0;
         match failure {
             Failure::Dies => world.kill(site).await,
@@ -181,7 +181,7 @@ impl Regions {
     }
 
     /// Ends all failures, and leaves the time for refills, sweeps and the collection of debts.
-    async fn recover(&mut self) {
+    pub(super) async fn recover(&mut self) {
         let world = &mut self.shops.0;
         world.set(Set::Cut([].into())).await;
         for site in world.nodes() {
@@ -306,7 +306,7 @@ async fn call_under_all_faults(mut regions: Regions) -> Counts {
 }
 
 /// Runs a campaign, which must meet all of these cases with its default seeds.
-fn campaign_with(cases: &[&str], test: &str, seeds: Seeds, run: impl Fn(u64) -> Counts + Sync) {
+pub(super) fn campaign_with(cases: &[&str], test: &str, seeds: Seeds, run: impl Fn(u64) -> Counts + Sync) {
     let mut counts = Counts::default();
     crate::campaign(test, seeds, run, |run| counts.merge(&run));
     for what in cases {

@@ -19,7 +19,7 @@ const SHOP_LIMIT: u64 = 90;
 
 impl Regions {
     /// Adds the shop, and returns its till.
-    async fn add_shop(&mut self) -> Client {
+    pub(in crate::stories) async fn add_shop(&mut self) -> Client {
         let (shop, voters) = (node(SHOP), sites());
         self.shops.name_voters(voters[0], voters).await;
         self.shops.0.limit(shop, limits("*@*", DAILY, 1_000));
