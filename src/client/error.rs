@@ -99,9 +99,10 @@ pub enum ClientError {
     /// The bank has no such node. Nothing was sent.
     #[error("{0}")]
     UnknownNode(Arc<NodeError>),
-    /// The id was used before for a transfer with other content. This transfer was not executed.
+    /// The id, the reference or the key of a batch was used before for other content. This attempt was not executed.
     #[error(
-        "The id {0} was already used for a different request. Nothing was paid. Use a new id for each new request."
+        "The id {0}, or the reference or key of this request, was already used for a different request. Nothing was paid \
+         now, but that request may have paid. Look it up with paxbank find before you use a new id or key."
     )]
     Conflict(TransferId),
     /// The node cannot answer the request, and a retry will not help.

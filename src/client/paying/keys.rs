@@ -1,6 +1,7 @@
 //! The *call key*, an idempotency key for everything that one call sends. It names the legs of a batch, and is valid
 //! for no other legs (K4).
 
+mod batch;
 mod known;
 mod single;
 
@@ -13,15 +14,16 @@ use futures_util::TryFutureExt as _;
 use futures_util::future::{Either, join_all, select};
 use tokio::time::{Instant, sleep_until, timeout};
 
+pub(in crate::client) use self::batch::{BatchHashes, KeyClaim};
 use crate::client::{Client, ClientError, Details, NodeError, OneLeg, OrderError, moment_after};
+use crate::ledger::Price;
 use crate::ledger::details::canonical;
 pub(crate) use crate::ledger::details::keys::reference_for;
-use crate::ledger::details::keys::{OrderKind, short_hash};
-use crate::ledger::{OrderKey, Price};
+use crate::ledger::details::keys::short_hash;
 use crate::types::{AccountId, Amount, Hasher, NodeId, TransferId};
 use crate::wire::client::{CallBody, Failure, FailureCode, FailureFact, ReplyBody};
 
-/// Number of legs at the beginning of an order that record its key. One approval among them is enough.
+/// Number of legs with references of their own that record the key of their batch. One approval among them is enough.
 pub(crate) const RECORDING_LEGS: usize = 16;
 
 /// Time limit for a site that was silent at the last request.
@@ -31,35 +33,6 @@ const SILENT_WITHIN: Duration = Duration::from_millis(250);
 const INDEX_RETRY_DELAY: Duration = Duration::from_millis(200);
 
 impl Client {
-    /// Has the first legs of a batch record its keys, in turn. Returns false if one of their payers has used one of the
-    /// keys for other legs. If a site cannot tell yet, all legs get a fault, so that none is sent.
-    pub(in crate::client) async fn claim_batch_keys(
-        &self,
-        keys: &[String],
-        legs: &mut [OneLeg],
-        within: Duration,
-    ) -> bool {
-        let hash = hash_of(legs);
-        let keys: Vec<_> = keys.iter().map(|key| OrderKey::new(OrderKind::Batch, key, hash)).collect();
-        let mut parts = BTreeSet::new();
-        let recording = legs.iter_mut().filter(|leg| leg.can_record_key()).take(RECORDING_LEGS);
-        for (leg, key) in recording.zip(keys.iter().cycle()) {
-            leg.details.order_key = Some(*key);
-            parts.extend(leg.possible_parts());
-        }
-        let keys: Vec<_> = keys.into_iter().map(|key| Details { order_key: Some(key), ..Details::default() }).collect();
-
-        match self.find_uses(&parts, &keys, None, within).await {
-            Ok(hashes) => hashes.iter().all(|legs| legs.units() == hash),
-            Err(error) => {
-                for leg in legs {
-                    leg.record_fault(Err(error.clone().into()));
-                }
-                true
-            }
-        }
-    }
-
     /// Returns the amounts of the entries for which these parts have used these keys. Waits for `deciding_site`, and
     /// passes over other silent sites, so that a till works offline (K4).
     ///
@@ -100,12 +73,16 @@ impl Client {
         question: CallBody,
         within: Duration,
     ) -> Result<Option<ReplyBody>, ClientError> {
-        let patience = if self.directory.was_silent(site) { SILENT_WITHIN } else { self.patience(within) };
-        match self.ask_until_indexed(site, &question, patience, within).await {
+        match self.ask_until_indexed(site, &question, self.patience_with(site, within), within).await {
             Ok(reply) => Ok(Some(reply)),
             Err(error @ ClientError::NotReady(_)) => Err(error),
             Err(_) => Ok(None),
         }
+    }
+
+    /// Returns the time after which a site counts as silent.
+    fn patience_with(&self, site: NodeId, within: Duration) -> Duration {
+        if self.directory.was_silent(site) { SILENT_WITHIN } else { self.patience(within) }
     }
 
     /// Asks the only site that can decide an order, for as long as the order would wait for it. A site that is restarting
@@ -274,7 +251,8 @@ impl OneLeg {
 /// Returns a hash of what the legs pay. A retry may have other ids, notes and sites.
 fn hash_of(legs: &[OneLeg]) -> u64 {
     let mut hasher = Hasher::new("paxbank order legs 1");
-    for OneLeg { from, to, amount, price, manner, details, kind, lookup, .. } in legs {
+    for (index, leg) in legs.iter().enumerate() {
+        let OneLeg { from, to, amount, price, manner, details, kind, lookup, position, .. } = leg;
         for accounts in [from, to] {
             hasher.number(accounts.others().len() as u64);
             for account in accounts.iter() {
@@ -293,6 +271,10 @@ fn hash_of(legs: &[OneLeg]) -> u64 {
         }
         if let Some(payment) = lookup.as_ref().and_then(|lookup| lookup.payment.as_deref()) {
             hasher.text(&canonical(payment));
+        }
+        // A row that is too invalid to be a leg moves the later ones, which their references show if they have any.
+        if let Some(position) = position.filter(|position| *position != index && details.reference.is_none()) {
+            hasher.number(position as u64);
         }
     }
     short_hash(&mut hasher)

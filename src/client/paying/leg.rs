@@ -67,6 +67,8 @@ pub struct OneLeg {
     pub(crate) opens_payee: bool,
     /// True if the leg is not to be decided alone, even for a till.
     pub(crate) declines_alone: bool,
+    /// The position of the leg in its batch, if that position and the batch's key take the place of a reference (K4).
+    pub(crate) position: Option<usize>,
 }
 
 /// The reason why an order is not sent, or why its only leg got no answer.
@@ -207,6 +209,7 @@ impl OneLeg {
             knows_hold: false,
             opens_payee: false,
             declines_alone: false,
+            position: None,
         }
     }
 

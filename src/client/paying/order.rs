@@ -264,7 +264,8 @@ impl Order<ManyLegs> {
 
     /// Sets the idempotency key of the whole order. Legs without a reference get `TEXT#0`, `TEXT#1` and so on. If the
     /// key was used for other legs, nothing is sent, and each leg is a
-    /// [conflict](crate::client::ClientError::Conflict).
+    /// [conflict](crate::client::ClientError::Conflict). The earlier attempt may have paid some of these legs, so list its
+    /// payments with `paxbank find --reference TEXT` before you send the others under a new key.
     pub fn reference(mut self, text: &str) -> Self {
         self.legs.key = Some(text.to_owned()).filter(|text| !text.trim().is_empty());
         self

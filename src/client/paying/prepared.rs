@@ -16,7 +16,7 @@ use super::checked_leg::CheckedLeg;
 use super::checking::CheckedLegs;
 use super::delivery::{Delivery, Intent};
 use super::forgotten::IdResolver;
-use super::keys::reference_for;
+use super::keys::{KeyClaim, reference_for};
 use super::leg::{OneLeg, OrderError};
 use super::order::{AccountChange, ManyLegs, Order};
 use super::sending::{LegResult, SendEvent, Sent};
@@ -85,7 +85,7 @@ impl Legs for ManyLegs {
         match batch.send().await {
             Ok(results) => Ok(results),
             Err(BatchObjection::Group(error)) => Err(error),
-            Err(BatchObjection::KeyUsed) => {
+            Err(BatchObjection::KeyUsed(_)) => {
                 Ok(batch.checked.sendable.iter().map(|leg| Err(ClientError::Conflict(leg.id))).collect())
             }
         }
@@ -119,7 +119,7 @@ pub(crate) struct PreparedLegs<'a> {
     pub(crate) checked: CheckedLegs,
     /// The intent of each sendable leg, or nothing if `delivery` holds for all.
     intents: Vec<Intent>,
-    are_keys_valid: bool,
+    key_claim: KeyClaim,
     delivery: Delivery,
     client: Client,
     span: Span,
@@ -127,8 +127,8 @@ pub(crate) struct PreparedLegs<'a> {
 
 /// The reason why none of many legs is sent.
 pub(crate) enum BatchObjection {
-    /// A key of the order was used for other legs.
-    KeyUsed,
+    /// This key of the order was used for other legs.
+    KeyUsed(String),
     /// The legs cannot be made together.
     Group(OrderError),
 }
@@ -253,17 +253,18 @@ impl Order<ManyLegs> {
             for (index, leg) in legs.to_mut().iter_mut().enumerate().filter(|(_, leg)| leg.details.reference.is_none())
             {
                 leg.add_texts(Details::new(&reference_for(key, &index.to_string()), "", None));
+                leg.position = Some(index);
             }
         }
         legs.iter().try_for_each(|leg| check_identified(leg, delivery))?;
 
-        let mut are_keys_valid = true;
+        let mut key_claim = KeyClaim::Valid;
         if !keys.is_empty() || client.may_expand(&legs) {
-            are_keys_valid = client.expand(legs.to_mut(), keys, delivery).instrument(span.clone()).await;
+            key_claim = client.expand(legs.to_mut(), keys, delivery).instrument(span.clone()).await;
         }
         let checked = client.check_legs(&legs, together, delivery.left()).instrument(span.clone()).await;
         let delivery = Delivery { together, ..delivery };
-        Ok(PreparedLegs { legs, checked, intents: Vec::new(), are_keys_valid, delivery, client, span })
+        Ok(PreparedLegs { legs, checked, intents: Vec::new(), key_claim, delivery, client, span })
     }
 }
 
@@ -284,12 +285,19 @@ impl PreparedLegs<'_> {
     pub(crate) async fn send(&self) -> Result<Vec<LegResult>, BatchObjection> {
         let Self { ref client, delivery, ref span, .. } = *self;
         let CheckedLegs { sendable: legs, errors } = &self.checked;
-        if !self.are_keys_valid {
-            return Err(BatchObjection::KeyUsed);
+        if let KeyClaim::Used(key) = &self.key_claim {
+            return Err(BatchObjection::KeyUsed(key.clone()));
         }
         if delivery.together {
             errors.values().next().cloned().map_or(Ok(()), Err).map_err(BatchObjection::Group)?;
             client.check_group(legs, delivery.left()).await.map_err(BatchObjection::Group)?;
+        }
+
+        // The record comes first, so that no leg is paid without it if this process ends.
+        if let KeyClaim::Unrecorded(records) = &self.key_claim
+            && delivery.intent == Intent::Pay
+        {
+            Box::pin(client.store_key_record(records, delivery.left())).instrument(span.clone()).await;
         }
 
         span.record("id", legs.first().map(|first| field::display(first.id)));

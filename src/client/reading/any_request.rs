@@ -144,15 +144,17 @@ impl Client {
 impl Findings<Referred> {
     /// Returns true if a batch with this key may have payments that no search by the key can find.
     ///
-    /// Only the first legs of a batch record its key (K4). The others are found only by a generated reference, such as
-    /// `KEY#16`. Half of the recording legs are enough for a doubt, because some may have been refused, and a batch with
-    /// two keys records each with every other leg.
+    /// Of the legs with references of their own, only the first record the key (K4). Earlier releases had that limit for all
+    /// legs. Half of the recording legs are enough for a doubt, because some may have been refused, and a batch with two
+    /// keys records each with every other leg.
     pub(crate) fn may_lack_rest_of_batch(&self, key: &str) -> bool {
         let is_generated =
             |text: &str| text.rsplit_once('#').is_some_and(|(_, number)| text == reference_for(key, number));
         let is_found_by_key =
             |entry: &&Referred| entry.is_in_batch && !entry.details.reference.as_deref().is_some_and(is_generated);
-        self.found.iter().filter(is_found_by_key).count() >= RECORDING_LEGS / 2
+        let by_key = self.found.iter().filter(is_found_by_key);
+        let with_references = by_key.clone().filter(|entry| entry.details.reference.is_some()).count();
+        with_references >= RECORDING_LEGS / 2 || (RECORDING_LEGS / 2..=RECORDING_LEGS).contains(&by_key.count())
     }
 
     /// Returns true if there are more holds than those whose charges are looked up.

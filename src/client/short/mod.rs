@@ -28,6 +28,7 @@ use futures_util::stream::iter;
 
 pub(crate) use self::refund_plan::Planned;
 pub(crate) use self::till::Till;
+use super::keys::{BatchHashes, KeyClaim};
 use super::{Client, ClientError, Delivery, OneLeg, OrderError};
 use crate::types::{AccountId, AccountList, Amount, ListError, NameError, NodeId, ShortList, ShortName};
 
@@ -152,14 +153,14 @@ impl Client {
         self.may_be_till() || legs.iter().any(is_incomplete)
     }
 
-    /// Gives each leg its long form, or else a fault that its check reports. Call it once for a leg. Returns false if one
-    /// of the `keys` of a batch was used for other legs.
+    /// Gives each leg its long form, or else a fault that its check reports. Call it once for a leg. Also checks the
+    /// `keys` of a batch.
     pub(super) fn expand<'a>(
         &'a self,
         legs: &'a mut [OneLeg],
         keys: &'a [String],
         delivery: Delivery,
-    ) -> BoxFuture<'a, bool> {
+    ) -> BoxFuture<'a, KeyClaim> {
         Box::pin(async move {
             let mut till = Ok(None);
             if self.may_expand(legs) {
@@ -170,15 +171,21 @@ impl Client {
                     leg.record_fault(result);
                 }
             }
+
             // The keys count for the legs as they were sent, because a retry may find more than the first try.
-            let are_keys_valid = keys.is_empty() || self.claim_batch_keys(keys, legs, delivery.left()).await;
+            let hashes = (!keys.is_empty()).then(|| BatchHashes::of(legs));
             let till = till.ok().flatten();
             let mut lookups = Vec::new();
             for leg in legs.iter_mut().filter(|leg| leg.lookup.is_some() && leg.fault.is_none()) {
                 lookups.push(self.look_up(till.as_ref(), leg, delivery));
             }
             iter(lookups).buffered(LEGS_AT_ONCE).count().await;
-            are_keys_valid
+
+            // Only now is the payer of each refund known.
+            match hashes {
+                Some(hashes) => self.claim_batch_keys(keys, hashes, legs, delivery).await,
+                None => KeyClaim::Valid,
+            }
         })
     }
 

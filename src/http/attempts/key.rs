@@ -39,9 +39,9 @@ pub(in crate::http) struct AnyKey {
     /// `id`. Any other text, such as a version 4 UUID, is used as the `reference`, unless the body has one.
     ///
     /// A retry with another `reference` is normally a conflict. It can be executed again if it has other payers, if it
-    /// arrives together with the first request, or if it changes an account or is a batch of only charges and refunds by
-    /// `of`, which record no key. That can also happen while a site that has the key is unreachable, unless the request
-    /// is a single payment or hold that only this site can answer.
+    /// arrives together with the first request, or if it changes an account or only charges holds, which records no key.
+    /// That can also happen while a site that has the key is unreachable, unless the request is a single payment or hold
+    /// that only this site can answer.
     #[param(rename = "Idempotency-Key", value_type = String, required = false, max_length = 64, pattern = "^[!-~]+$")]
     key: Option<String>,
 }

@@ -72,8 +72,8 @@ pub(in crate::http) struct BatchOutcomes {
 ///
 /// With the header `Idempotency-Key`, the same list can be sent to the same site again, and no payment is made twice. A
 /// ULID or a UUID of version 7 determines the ids. With any other key, each payment without a reference gets `KEY#0`,
-/// `KEY#1` and so on. The same key with more or other payments is a conflict, and pays nothing, except in the cases
-/// that the header's description lists. For example, a batch of refunds by `of` records no key, so keep its references.
+/// `KEY#1` and so on. The same key with added, dropped, changed or sorted payments is a conflict, except in the cases
+/// that the header's description lists. `GET /v1/transfers?reference=KEY` then lists what the earlier request has paid.
 #[utoipa::path(
     tag = "payments",
     params(WaitParams, AnyKey),
@@ -174,8 +174,10 @@ impl ListedLegs {
     fn new(transfers: Payments, key: Option<&Key>, client: &Client) -> Self {
         let mut list = Self { legs: Vec::with_capacity(transfers.len()), units: Vec::new(), unsent: Unsent::default() };
         for (position, mut new) in transfers.into_iter().enumerate() {
+            let is_positional = key.is_some() && new.own_reference().is_none();
             match new.take_leg(key.map(|key| key.at(position as u64)).as_ref(), client) {
-                Ok(leg) => {
+                Ok(mut leg) => {
+                    leg.position = is_positional.then_some(position);
                     list.legs.push(leg);
                     list.units.extend(new.unit.take().map(|unit| (unit, list.legs.len() - 1)));
                 }
@@ -243,10 +245,10 @@ impl BatchSender<'_> {
             match batch.send().await {
                 Ok(results) => invalid.complete(self.describe_results(batch, &results).await?),
                 Err(BatchObjection::Group(error)) => invalid.complete(none_sent(&error.to_string())),
-                Err(BatchObjection::KeyUsed) => {
+                Err(BatchObjection::KeyUsed(key)) => {
                     self.is_key_used = true;
                     self.failed.clear();
-                    batch.legs.iter().map(|leg| key_conflict(leg, self.client)).collect()
+                    batch.legs.iter().map(|leg| key_conflict(leg, Some(&key), self.client)).collect()
                 }
             }
         };

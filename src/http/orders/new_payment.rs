@@ -250,11 +250,23 @@ impl NewPayment {
     }
 }
 
-/// Returns the outcome of a leg whose key was used for other legs.
-pub(super) fn key_conflict(leg: &OneLeg, client: &Client) -> Box<OutcomeJson> {
-    let why = "This idempotency key was already used for different payments. Nothing was paid. Use a new key for each \
-               new request.";
-    unsent(leg, client, (OutcomeCode::Refused, Code::CONFLICT), why.to_owned())
+/// Returns the outcome of a leg whose key was used for other legs. `key` is `None` if the request has only one.
+pub(super) fn key_conflict(leg: &OneLeg, key: Option<&str>, client: &Client) -> Box<OutcomeJson> {
+    let key = key.map_or_else(|| "KEY".to_owned(), query_value);
+    let why = format!(
+        "This idempotency key was already used for different payments. Nothing was paid now, but the earlier request may \
+         have paid this one. GET /v1/transfers?reference={key} lists its payments. Send only the others under a new key."
+    );
+    unsent(leg, client, (OutcomeCode::Refused, Code::CONFLICT), why)
+}
+
+/// Returns a text in the form that it has in the query of a URL.
+fn query_value(text: &str) -> String {
+    let encode = |byte: u8| match byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {
+        true => char::from(byte).to_string(),
+        false => format!("%{byte:02X}"),
+    };
+    text.bytes().map(encode).collect()
 }
 
 /// Turns the error of a leg's check into its outcome.
@@ -282,7 +294,7 @@ pub(super) fn is_failed_search(error: &OrderError) -> bool {
 /// The request is malformed.
 pub(super) fn unsendable_row(leg: &OneLeg, error: OrderError, client: &Client) -> Result<Box<OutcomeJson>, Problem> {
     let kind = match &error {
-        OrderError::Client(ClientError::Conflict(_)) => return Ok(key_conflict(leg, client)),
+        OrderError::Client(ClientError::Conflict(_)) => return Ok(key_conflict(leg, None, client)),
         OrderError::NothingToGiveUp | OrderError::Name(_) | OrderError::NoReference => return Err(error.into()),
         OrderError::UnknownPayment(_)
         | OrderError::NotRefundable { .. }

@@ -264,8 +264,8 @@ fn conflict(id: TransferId, action: &Action, reference: Option<&str>) -> String 
     let what = if matches!(action, Action::Transfer { .. }) { "payment" } else { "request" };
     match reference.map(printable) {
         Some(reference) => format!(
-            "Reference {reference} or the id {id} was already used by {from} for a different {what}. Nothing was paid. \
-             Use a new idempotency key for each new {what}."
+            "Reference {reference} or the id {id} was already used by {from} for a different {what}. Nothing was paid \
+             now. Look up the earlier {what} by its reference, and use a new idempotency key only for a new one."
         ),
         None => format!(
             "The id {id} was already used by {from} for a different {what}. Nothing was paid. Use a new id for each \

@@ -172,6 +172,97 @@ async fn k4_the_key_of_a_batch_is_valid_for_no_other_payments() {
     assert!(longer.iter().all(|result| matches!(result, Err(ClientError::Conflict(_)))), "{longer:?}");
 }
 
+/// Sends a batch that must be a conflict, and returns the payments that its message leads to.
+async fn paid_before_conflict(http: &Http, key: &str, batch: &Value) -> Vec<Value> {
+    let (status, answer) = post(http, "/v1/batches?within_ms=40000", key, batch).await;
+    let reason = &answer["outcomes"][0]["reason"];
+    assert_eq!((status, &reason["code"]), (409, &json!("conflict")), "{batch} {answer}");
+
+    let path = reason["message"].as_str().unwrap().split(' ').find(|word| word.starts_with("/v1/")).unwrap();
+    let (_, found) = http.get(path).await;
+    assert_eq!(found["cut_short"], Value::Null, "{found}");
+    found["payments"].as_array().unwrap().clone()
+}
+
+#[tokio::test]
+async fn k4_the_conflict_of_an_edited_batch_leads_to_the_rows_that_are_paid() {
+    let bank = bank().await;
+    let http = Http::of(&bank, "B").await;
+    let id = || bank.client().new_id().to_string();
+    let paid = vec![transfer("card@A", "B", 1); 20];
+
+    // The refused rows have more payers than a site is asked about at once.
+    let strangers = Vec::from_iter((0..600).map(|number| transfer(&format!("a{number}@A"), "B", 1)));
+    // Its own id contradicts the key, so this row is not even sent.
+    let invalid = vec![json!({ "from": "A", "to": "B", "amount": 1, "id": id() })];
+    for (key, unpaid) in [("a & b".to_owned(), strangers), (id(), invalid)] {
+        let first = json!({ "transfers": ([&unpaid[..], &paid].concat()) });
+        assert_eq!(post(&http, "/v1/batches?within_ms=40000", &key, &first).await.0, 200);
+
+        for kept in [&unpaid[1..], &[]] {
+            let edited = json!({ "transfers": ([kept, &paid].concat()) });
+            assert_eq!(paid_before_conflict(&http, &key, &edited).await.len(), paid.len());
+        }
+    }
+    assert_eq!(card(&http, "total").await, 60);
+}
+
+#[tokio::test]
+async fn k4_both_keys_of_a_batch_count_even_if_only_one_row_is_paid() {
+    let bank = bank().await;
+    let http = Http::of(&bank, "B").await;
+    let rows = [transfer("card@A", "nobody@A", 1), transfer("card@A", "B", 1)];
+    let batch = |reference: &str, rows: &[Value]| json!({ "reference": reference, "transfers": rows });
+
+    for key in ["first", "first", "second"] {
+        let (status, answer) = post(&http, "/v1/batches", key, &batch("march", &rows)).await;
+        assert_eq!((status, &answer["outcomes"][1]["outcome"]), (200, &json!("approved")), "{answer}");
+    }
+    let by_reference = paid_before_conflict(&http, "third", &batch("march", &rows[1..])).await;
+    assert_eq!(Vec::from_iter(by_reference.iter().map(|payment| &payment["reference"])), ["march#1"]);
+
+    // The record of the header shows the reference under which the rows were paid.
+    let by_header = paid_before_conflict(&http, "first", &batch("april", &rows)).await;
+    assert!(by_header[0]["reference"].as_str().unwrap().starts_with("march#"), "{by_header:?}");
+
+    bank.settled().await;
+    assert_eq!(card(&http, "total").await, 99);
+    let (_, listed) = http.get("/v1/payments?payee=B").await;
+    assert_eq!(listed["payments"].as_array().unwrap().len(), 1, "the record of a key is no payment: {listed}");
+}
+
+#[tokio::test]
+async fn k4_a_retry_may_change_the_fields_of_a_row_unless_they_tell_it_from_an_equal_one() {
+    let bank = bank().await;
+    let http = Http::of(&bank, "B").await;
+    for payer in ["card@A", "C"] {
+        ends(&bank, 0, &format!("transfer {payer} B 10 --reference sale --wait settled")).await;
+    }
+    let with = |mut row: Value, field: &str, value: &Value| {
+        row[field] = value.clone();
+        row
+    };
+
+    for (row, field, values) in [
+        (transfer("card@A", "B", 1), "note", [json!("rent"), json!("fee")]),
+        (transfer("card@A", "B", 1), "metadata", [json!({ "invoice": "1" }), json!({ "invoice": "2" })]),
+        (transfer("card@A", "B", 1), "at", [json!("B"), json!("C")]),
+        (json!({ "of": "sale", "amount": 1 }), "from", [json!("card@A"), json!("C")]),
+    ] {
+        let twins = |order: [usize; 2]| json!({ "transfers": order.map(|at| with(row.clone(), field, &values[at])) });
+        for _ in 0..2 {
+            assert_eq!(post(&http, "/v1/batches", field, &twins([0, 1])).await.0, 200, "{field}");
+        }
+        assert_eq!(paid_before_conflict(&http, field, &twins([1, 0])).await.len(), 2, "{field}");
+    }
+
+    for attempt in ["first", "second"] {
+        let rows = [1, 1, 2].map(|amount| with(transfer("card@A", "B", amount), "note", &json!(attempt)));
+        assert_eq!(post(&http, "/v1/batches", UUID, &json!({ "transfers": rows })).await.0, 200);
+    }
+    assert_eq!(card(&http, "total").await, 100 - 10 - 6 + 1 - 4);
+}
+
 #[tokio::test]
 async fn k4_a_key_is_used_once_with_a_reference_beside_it_or_without() {
     let mut bank = bank().await;
@@ -329,17 +420,17 @@ async fn k4_tills_local_orders_and_batches_with_a_key_do_not_need_the_home() {
 }
 
 #[tokio::test]
-async fn k4_only_the_reference_protects_a_batch_of_refunds_and_a_key_counts_for_each_payer() {
+async fn k4_a_batch_of_refunds_records_its_key_and_a_key_counts_for_each_payer() {
     let bank = bank().await;
     let http = Http::of(&bank, "B").await;
     ends(&bank, 0, "transfer card@A B 10 --reference sale --wait settled").await;
 
-    for reference in ["R-1", "R-1", "R-2"] {
+    for (reference, outcome) in [("R-1", "approved"), ("R-1", "approved"), ("R-2", "refused")] {
         let refunds = json!({ "transfers": [{ "of": "sale", "amount": 2, "reference": reference }] });
         let (_, answer) = post(&http, "/v1/batches?wait=settled", UUID, &refunds).await;
-        assert_eq!(answer["outcomes"][0]["outcome"], "approved", "{answer}");
+        assert_eq!(answer["outcomes"][0]["outcome"], outcome, "{answer}");
     }
-    assert_eq!(card(&http, "total").await, 94);
+    assert_eq!(card(&http, "total").await, 92);
 
     for (payer, reference) in [("A", "R-3"), ("C", "R-4")] {
         let payment = with_reference(&transfer(payer, "B", 1), reference);

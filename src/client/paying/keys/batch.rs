@@ -1,0 +1,270 @@
+//! The call keys of a batch (K4).
+//!
+//! A *positional* leg has its reference or its id from its position in the batch, so it would be paid again at another
+//! position. Each such leg therefore records the key, and a retry asks the payers of all of them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+
+use futures_util::future::{join_all, try_join_all};
+use tokio::time::timeout;
+
+use super::{RECORDING_LEGS, hash_of, is_outage, reference_for, use_in};
+use crate::client::{Client, ClientError, Delivery, Details, LegKind, OneLeg, Outcome};
+use crate::ledger::details::keys::{OrderKind, short_hash};
+use crate::ledger::{Manner, OrderKey, Wait};
+use crate::types::{AccountId, AccountList, Amount, Hasher, NodeId};
+use crate::wire::client::CallBody;
+
+/// Number of questions with which the client finds out whether a site responds.
+const FIRST_QUESTIONS: usize = 32;
+
+/// Maximum number of questions that a site then gets at once, which leaves room for other calls on its connection.
+const QUESTIONS_AT_ONCE: usize = 512;
+
+/// The result of checking the keys of a batch.
+pub(in crate::client) enum KeyClaim {
+    /// No payer has used a key for other legs.
+    Valid,
+    /// Like `Valid`, but the legs have no room for one of two keys. One of these payments of 0 must record that key.
+    Unrecorded(Vec<OneLeg>),
+    /// A payer has used this key for other legs.
+    Used(String),
+}
+
+/// The hashes by which a retry of a batch is recognized.
+#[derive(Clone, Copy, Debug)]
+pub(in crate::client) struct BatchHashes {
+    /// The hash that the legs record. It includes the fields that tell equal legs apart.
+    recorded: u64,
+    /// The hash without those fields, which is the one in chains of earlier releases.
+    plain: u64,
+}
+
+impl BatchHashes {
+    pub(in crate::client) fn of(legs: &[OneLeg]) -> Self {
+        let plain = hash_of(legs);
+        let twins = distinct_twins(legs);
+        if twins.is_empty() {
+            return Self { recorded: plain, plain };
+        }
+
+        let mut hasher = Hasher::new("paxbank order twins 1");
+        hasher.number(plain);
+        for twin in twins {
+            TwinMarks::of(twin).hash_into(&mut hasher);
+        }
+        Self { recorded: short_hash(&mut hasher), plain }
+    }
+}
+
+/// The fields of a leg that a retry may change, unless they tell the leg from an otherwise equal one.
+#[derive(PartialEq, Eq)]
+struct TwinMarks<'a> {
+    note: &'a str,
+    metadata: &'a str,
+    sites: [Option<NodeId>; 2],
+    /// The payers of the sale that a refund names.
+    refunded: Option<&'a AccountList>,
+}
+
+impl<'a> TwinMarks<'a> {
+    fn of(leg: &'a OneLeg) -> Self {
+        Self {
+            note: leg.details.note.as_deref().unwrap_or_default(),
+            metadata: leg.details.metadata.as_stored(),
+            sites: [leg.site, leg.payee_site],
+            refunded: leg.lookup.as_ref().and_then(|lookup| lookup.payers.as_ref()),
+        }
+    }
+
+    fn hash_into(&self, hasher: &mut Hasher) {
+        hasher.text(self.note).text(self.metadata);
+        for site in &self.sites {
+            hasher.text(site.as_ref().map_or("", NodeId::as_str));
+        }
+
+        let refunded: Vec<_> = self.refunded.into_iter().flat_map(AccountList::iter).collect();
+        hasher.number(refunded.len() as u64);
+        for payer in refunded {
+            payer.hash_into(hasher);
+        }
+    }
+}
+
+/// Returns the positional legs that pay the same as another one, but have other marks. Swapping two such legs would not
+/// change the plain hash.
+fn distinct_twins(legs: &[OneLeg]) -> Vec<&OneLeg> {
+    let mut by_terms: BTreeMap<_, Vec<&OneLeg>> = BTreeMap::new();
+    for leg in legs.iter().filter(|leg| leg.position.is_some() && !leg.details.ends_hold()) {
+        let sale = leg.lookup.as_ref().and_then(|lookup| lookup.payment.as_deref());
+        let terms = (leg.from.first(), leg.to.first(), leg.amount, leg.details.refund_of, sale);
+        by_terms.entry(terms).or_default().push(leg);
+    }
+
+    let differ = |twins: &Vec<&OneLeg>| twins.iter().any(|leg| TwinMarks::of(leg) != TwinMarks::of(twins[0]));
+    by_terms.into_values().filter(differ).flatten().collect()
+}
+
+impl Client {
+    /// Has the legs of a batch record its keys, and asks their payers about those keys. The last key names the positional
+    /// legs. If a site cannot tell yet, all legs get a fault, so that none is sent.
+    pub(in crate::client) async fn claim_batch_keys(
+        &self,
+        texts: &[String],
+        hashes: BatchHashes,
+        legs: &mut [OneLeg],
+        delivery: Delivery,
+    ) -> KeyClaim {
+        let mut keys: Vec<_> =
+            texts.iter().map(|text| OrderKey::new(OrderKind::Batch, text, hashes.recorded)).collect();
+        keys.dedup();
+
+        let mut by_site: BTreeMap<_, Vec<_>> = BTreeMap::new();
+        for part in assign_keys(legs, &keys) {
+            by_site.entry(part.home()).or_default().extend(keys.iter().map(|key| (part, *key)));
+        }
+        let mut searches = Vec::new();
+        for (site, questions) in by_site {
+            searches.push(self.find_uses_at(site, questions, delivery));
+        }
+
+        let uses = match try_join_all(searches).await {
+            Ok(uses) => uses.concat(),
+            Err(error) => {
+                for leg in legs {
+                    leg.record_fault(Err(error.clone().into()));
+                }
+                return KeyClaim::Valid;
+            }
+        };
+
+        // The key that names the legs is reported first, because a search for it finds all of them.
+        let is_misused = |key: &OrderKey| {
+            uses.iter().any(|&OrderKey(used, hash)| used == key.0 && hash != hashes.recorded && hash != hashes.plain)
+        };
+        match (keys.iter().rposition(is_misused), &keys[..], texts) {
+            (Some(position), ..) => KeyClaim::Used(texts[position].clone()),
+            (None, [other, _], [_, name]) if uses.is_empty() => KeyClaim::Unrecorded(key_records(legs, *other, name)),
+            (None, ..) => KeyClaim::Valid,
+        }
+    }
+
+    /// Returns the keys that parts at a site have recorded, each with its hash of the legs. A silent site has none, so that
+    /// a till works offline.
+    ///
+    /// # Errors
+    /// The site's index has not caught up in time, or the site has answered only some of the questions.
+    async fn find_uses_at(
+        &self,
+        site: NodeId,
+        questions: Vec<(AccountId, OrderKey)>,
+        delivery: Delivery,
+    ) -> Result<Vec<OrderKey>, ClientError> {
+        let mut uses = Vec::new();
+        let mut has_answered = false;
+
+        let mut rest = &questions[..];
+        while !rest.is_empty() {
+            let within = delivery.left();
+            let is_responding = has_answered;
+            let (count, patience) = match is_responding {
+                true => (QUESTIONS_AT_ONCE, within),
+                false => (FIRST_QUESTIONS, self.patience_with(site, within)),
+            };
+            let (chunk, later) = rest.split_at(rest.len().min(count));
+
+            let mut asked = Vec::new();
+            for &(part, key) in chunk {
+                asked.push(self.find_recorded(part, key, patience, within));
+            }
+
+            let mut outage = None;
+            for answer in join_all(asked).await {
+                match answer {
+                    Ok(used) => {
+                        has_answered = true;
+                        uses.extend(used);
+                    }
+                    Err(error @ ClientError::NotReady(_)) => return Err(error),
+                    Err(error) if is_outage(&error) => outage = Some(error),
+                    // The site keeps no keys, or would reject the leg too.
+                    Err(_) => {}
+                }
+            }
+
+            match outage {
+                None => rest = later,
+                Some(error) if is_responding => return Err(error),
+                // The site is only slow, so it gets these questions again, with more time.
+                Some(_) if has_answered => {}
+                Some(_) => break,
+            }
+        }
+        Ok(uses)
+    }
+
+    async fn find_recorded(
+        &self,
+        part: AccountId,
+        key: OrderKey,
+        patience: Duration,
+        within: Duration,
+    ) -> Result<Option<OrderKey>, ClientError> {
+        let details = Details { order_key: Some(key), ..Details::default() };
+        let question = CallBody::Used { account: part, key: details, or_waiting: false };
+
+        let reply = self.ask_until_indexed(part.home(), &question, patience, within).await?;
+        Ok(use_in(Some(reply)).map(|(_, hash)| OrderKey(key.0, hash.units())))
+    }
+
+    /// Makes the first of these payments of 0 that is not refused. A silent site delays the batch only briefly.
+    pub(in crate::client) async fn store_key_record(&self, records: &[OneLeg], within: Duration) {
+        let patience = self.patience(within);
+        let delivery = Delivery::new(Wait::Local, patience);
+
+        let try_each = async {
+            for record in records {
+                let Ok(leg) = record.check(|payer| self.new_id_for(payer)) else { continue };
+                let results = self.dispatch(std::slice::from_ref(&leg), delivery).await;
+                if matches!(&results[..], [Ok(receipt)] if !matches!(receipt.outcome, Outcome::Refused(_))) {
+                    break;
+                }
+            }
+        };
+        drop(timeout(patience, Box::pin(try_each)).await);
+    }
+}
+
+/// Gives the last key to all positional legs, and the keys in turn to the first of the other legs. Returns the parts that
+/// may pay those legs.
+fn assign_keys(legs: &mut [OneLeg], keys: &[OrderKey]) -> BTreeSet<AccountId> {
+    let mut in_turn = keys.iter().cycle().take(RECORDING_LEGS);
+    let mut parts = BTreeSet::new();
+
+    for leg in legs.iter_mut().filter(|leg| leg.can_record_key()) {
+        let key = if leg.position.is_some() { keys.last() } else { in_turn.next() };
+        if let Some(key) = key {
+            leg.details.order_key = Some(*key);
+            parts.extend(leg.possible_parts());
+        }
+    }
+    parts
+}
+
+/// Returns a payment of 0 with `key` for each of the first positional legs. Its reference shows the `name` of the batch to
+/// whoever searches for that key.
+fn key_records(legs: &[OneLeg], key: OrderKey, name: &str) -> Vec<OneLeg> {
+    let reference = reference_for(name, &format!("key-{:016x}", key.0));
+    let details = Details { reference: Some(reference.into()), order_key: Some(key), ..Details::default() };
+    let record = |leg: &OneLeg| OneLeg {
+        kind: LegKind::Record,
+        site: leg.site,
+        manner: Manner { pays_part: false, ..leg.manner },
+        details: details.clone(),
+        ..OneLeg::new(leg.from.first().into(), leg.to.first().into(), Amount::ZERO)
+    };
+
+    let positional = legs.iter().filter(|leg| leg.position.is_some() && leg.can_record_key());
+    positional.take(RECORDING_LEGS).map(record).collect()
+}
