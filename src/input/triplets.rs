@@ -125,6 +125,8 @@ pub struct TripletLine {
     pub(crate) former: Vec<(Triplet, Details)>,
     /// True if the line has the form `(A, B, 4)`, and no header above it.
     pub(crate) is_in_parentheses: bool,
+    /// The site in the column `at`.
+    pub(crate) site: Option<crate::types::NodeId>,
 }
 
 /// Reads the transfers of a file one after the other, with bounded memory for files of any length.
@@ -174,6 +176,7 @@ impl TripletLine {
             lists: None,
             former: Vec::new(),
             is_in_parentheses: false,
+            site: None,
         }
     }
 

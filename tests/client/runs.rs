@@ -43,7 +43,7 @@ async fn run_until_expired(flags: &[&str], is_in_history: bool) -> (i32, usize) 
     });
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("transfers.txt");
-    std::fs::write(&file, "(A, x@A, 1)\n").unwrap();
+    std::fs::write(&file, "(A, B, 1)\n").unwrap();
 
     let (status, _) = json_of(&[&["run", file.to_str().unwrap(), "--nodes", &home.address], flags].concat()).await;
     let ids: std::collections::BTreeSet<_> = home.transfers().concat().iter().map(|transfer| transfer.0).collect();
@@ -74,6 +74,7 @@ async fn a_signal_ends_the_wait_for_a_group() {
     std::fs::write(&file, "(A, B, 1)\n(x@A, B, 2)\n").unwrap();
     let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_paxbank"));
     command.arg("run").arg(&file).args(["--nodes", &home.address, "--together", "--deadline=60s", "--output=json"]);
+    command.arg("--no-reference");
     let child = command.stdout(Stdio::piped()).stderr(Stdio::null()).kill_on_drop(true).spawn().unwrap();
     tokio::time::timeout(std::time::Duration::from_secs(60), arrivals.recv()).await.unwrap();
     crate::common::signal::send("INT", child.id().unwrap());
@@ -97,7 +98,7 @@ async fn a_home_that_is_away_stops_only_its_own_lines_and_those_that_need_their_
         let file = directory.path().join(window);
         std::fs::write(&file, lines.map(|line| format!("({line})\n")).concat()).unwrap();
         let run = ["run", file.to_str().unwrap(), "--nodes", &b.address, "--deadline", "3s", "--window", window];
-        let (status, value) = json_of(&run).await;
+        let (status, value) = json_of(&[&run[..], &["--no-reference"]].concat()).await;
         let output: Vec<_> =
             value["transfers"].as_array().unwrap().iter().map(|t| t["outcome"] == "approved").collect();
         assert_eq!((status, output), (3, approved.to_vec()), "{value}");

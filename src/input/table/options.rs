@@ -56,6 +56,9 @@ pub(crate) struct TableOptions {
     /// True if transfers have no amounts, because a flag replaces them.
     #[arg(skip)]
     pub lacks_amounts: bool,
+    /// True if the column `at` leaves the payers of a transfer as they are, because the caller chooses their parts.
+    #[arg(skip)]
+    pub leaves_payers: bool,
     /// True if a table of accounts may have columns for ends and refills.
     #[arg(skip)]
     pub allows_schedules: bool,

@@ -39,7 +39,8 @@ async fn a_node_whose_narration_is_not_read_keeps_paying_and_stops_cleanly() {
     // The lines of these payments are about three times as much as a pipe takes.
     let directory = tempfile::tempdir().unwrap();
     std::fs::write(directory.path().join("payments"), "(A, ann@A, 1)\n".repeat(3_000)).unwrap();
-    let script = "paxbank open ann@A --deadline 50s && paxbank run payments > /dev/null && paxbank balance ann@A";
+    let script =
+        "paxbank open ann@A --deadline 50s && paxbank run payments --no-reference > /dev/null && paxbank balance ann@A";
     let output = shell(script, directory.path(), &[("PAXBANK_NODES", &clients)]).await;
     assert!(String::from_utf8_lossy(&output.stdout).contains("ann@A  can spend 3000"), "{output:?}");
 

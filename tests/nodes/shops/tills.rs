@@ -280,7 +280,7 @@ async fn a_till_decides_groups_and_payments_to_the_same_card_as_the_home_does() 
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("order.txt");
     std::fs::write(&file, "(old@A, new@A, 20)\n(new@A, B, 20)\n").unwrap();
-    ends(&bank, 0, &format!("run {} --together --till B", file.display())).await;
+    ends(&bank, 0, &format!("run {} --together --till B --no-reference", file.display())).await;
 }
 
 #[tokio::test]

@@ -53,7 +53,10 @@ impl EarlierRows {
         let details = Details::new(without_mark(row.text(Reference)), note_without_mark(row.text(Note)), refund_of);
         transfer.details = details.map(|details| Details { metadata, ..details });
 
-        move_payers(&mut transfer, row.text(At))?;
+        transfer.site = row.site()?;
+        if !self.options.leaves_payers {
+            move_payers(&mut transfer)?;
+        }
         if self.sheet.is_workbook() {
             let today = names(|kind| row.text(kind));
             let as_stored = names(|kind| row.stored_text(kind, &stored));
@@ -90,6 +93,13 @@ impl Row<'_> {
         )))
     }
 
+    fn site(&self) -> Result<Option<NodeId>, TripletFault> {
+        match self.text(At) {
+            "" => Ok(None),
+            site => Ok(Some(site.parse()?)),
+        }
+    }
+
     fn refund_of(&self) -> Result<Option<TransferId>, TripletFault> {
         let invalid = |error| TripletFault::Form(format!("the cell in the column \"for\" is invalid: {error}"));
         match self.text(Refund) {
@@ -104,13 +114,9 @@ fn names<'a>(text: impl Fn(TransferColumnKind) -> &'a str) -> Names<'a> {
 }
 
 /// Replaces each payer by its part at the site in the column `at`, if that cell is filled.
-fn move_payers(transfer: &mut TripletLine, site: &str) -> Result<(), TripletFault> {
-    let Ok(details) = &transfer.details else { return Ok(()) };
-    if site.is_empty() {
-        return Ok(());
-    }
+fn move_payers(transfer: &mut TripletLine) -> Result<(), TripletFault> {
+    let (Ok(details), Some(site)) = (&transfer.details, transfer.site) else { return Ok(()) };
 
-    let site: NodeId = site.parse()?;
     let payee = transfer.triplet.to;
     let part = |payer| details.payer_at(payer, payee, site).map_err(|error| TripletFault::Form(error.to_string()));
     if let Some([payers, _]) = transfer.lists.as_deref_mut() {

@@ -1,10 +1,10 @@
 //! A clerk sorts, inserts, corrects and deletes the rows of a named run between her tries, while answers are lost and
 //! sites fail. No try may take a payee past the larger of what she had and what its file says.
 //!
-//! Each row has the number of its try as metadata, so a payment is judged by the file that it came from, however late
-//! it arrives.
+//! The time in the id of a payment shows its try, so it is judged by the file that it came from, however late it arrives.
 
 use super::*;
+use crate::advances::now_ms;
 use crate::faults::Fault;
 
 /// The situations that the campaign must meet.
@@ -18,12 +18,14 @@ struct Row {
     pair: Pair,
     amount: u64,
     note: String,
+    invoice: String,
 }
 
 #[derive(Debug)]
 struct Try {
     /// The number of the run.
     run: u64,
+    began_ms: u64,
     rows: Vec<Row>,
     is_edited: bool,
     /// Empty if the command has not begun.
@@ -50,10 +52,11 @@ impl Clerk {
         usize::try_from(self.dice.below(bound as u64)).unwrap()
     }
 
-    /// Returns a row of one of these pairs. Some are more than their payer has, and notes repeat.
+    /// Returns a row of one of these pairs. Some are more than their payer has, and notes and metadata repeat.
     fn row(&mut self, pairs: &[Pair]) -> Row {
         let amount = self.dice.pick(&[1, 1, 2, 2, 3, 3, 4, 5, 6, 2 * OPENING]);
-        Row { pair: self.dice.pick(pairs), amount, note: self.dice.pick(&["", "", "", "rent", "fee"]).into() }
+        let note = self.dice.pick(&["", "", "", "rent", "fee"]).into();
+        Row { pair: self.dice.pick(pairs), amount, note, invoice: self.dice.pick(&["", "", "", "1001", "1002"]).into() }
     }
 
     fn edit(&mut self, rows: &mut Vec<Row>, pairs: &[Pair]) {
@@ -70,9 +73,10 @@ impl Clerk {
     }
 
     async fn try_once(&mut self, run: u64, rows: &[Row], is_edited: bool) {
-        let mut text = "from,to,amount,note,metadata.try\n".to_owned();
-        for Row { pair: (from, to), amount, note } in rows {
-            writeln!(text, "{from},{to},{amount},{note},{}", self.tries.len()).unwrap();
+        let began_ms = now_ms();
+        let mut text = "from,to,amount,note,metadata.invoice\n".to_owned();
+        for Row { pair: (from, to), amount, note, invoice } in rows {
+            writeln!(text, "{from},{to},{amount},{note},{invoice}").unwrap();
         }
 
         let has_one_home = rows.iter().all(|row| row.pair.0.home() == rows[0].pair.0.home());
@@ -87,7 +91,7 @@ impl Clerk {
 
         let output = output.inspect_err(|failure| assert_ne!(failure.code, "usage", "{}", failure.message));
         let results = output.map_or_default(|output| output.lines);
-        self.tries.push(Try { run, rows: rows.into(), is_edited, results });
+        self.tries.push(Try { run, began_ms, rows: rows.into(), is_edited, results });
     }
 
     /// Tries one run after another, each a few times. Few pairs of accounts make long series.
@@ -108,7 +112,7 @@ impl Clerk {
                     self.edit(&mut rows, &pairs);
                     is_edited = true;
                 }
-                sleep(Duration::from_millis(self.dice.below(500))).await;
+                sleep(Duration::from_millis(1 + self.dice.below(500))).await;
             }
         }
         self.tries
@@ -124,8 +128,13 @@ fn judge(tries: &[Try], chain: &Chain) -> Counts {
     let blocks = (1..=chain.height().0).filter_map(|height| chain.block(Height(height)));
     for (Entry { operation, .. }, _, details) in blocks.flat_map(|block| block.entries()) {
         let Action::Transfer { from, to, amount } = operation.action else { continue };
-        let Some(number) = details.and_then(|details| details.metadata.get("try")) else { continue };
-        let sender = &tries[number.parse::<usize>().unwrap()];
+        let Some(reference) = details.and_then(|details| details.reference.as_deref()) else { continue };
+        if !reference.starts_with("run-") {
+            continue;
+        }
+        let number = tries.iter().rposition(|one| one.began_ms <= operation.id.unix_ms()).unwrap();
+        let sender = &tries[number];
+        assert!(reference.starts_with(&format!("run-{} ", sender.run)), "{reference} is not of try {number}");
 
         let has = received.entry((sender.run, (from, to))).or_default();
         *has += amount.units();

@@ -7,6 +7,7 @@
 use clap::Args;
 
 use super::conflicts::total_note;
+use super::naming::parse_name;
 use super::series::named_reference;
 use crate::cli::commands::shared::sending::{TypedAmount, parse_amount};
 use crate::client::{CheckedLeg, OneLeg, Transfer};
@@ -36,7 +37,7 @@ pub(super) struct LineFlags {
     alone: bool,
     /// Name the run. Each row without a reference gets "NAME PAYEE", so a retry with the same name pays nothing twice.
     /// Each new set of payments needs a new name.
-    #[arg(long, value_name = "NAME", value_parser = clap::builder::NonEmptyStringValueParser::new())]
+    #[arg(long, value_name = "NAME", value_parser = parse_name)]
     reference: Option<String>,
     /// Send the rows that have no reference as they are, so that each run pays them again.
     #[arg(long, conflicts_with = "reference")]
@@ -49,7 +50,8 @@ pub(super) struct LineFlags {
 impl LineFlags {
     /// Returns the options with which the file is read.
     pub(super) fn table_options(&self, options: TableOptions, allows_lists: bool) -> TableOptions {
-        TableOptions { allows_lists, lacks_amounts: self.all || matches!(self.fill_to, Some(Some(_))), ..options }
+        let lacks_amounts = self.all || matches!(self.fill_to, Some(Some(_)));
+        TableOptions { allows_lists, lacks_amounts, leaves_payers: self.alone, ..options }
     }
 
     /// Adds the defaults of a till: its site approves locally. A refill needs the other sites.
@@ -125,10 +127,16 @@ impl LineFlags {
 
         // Checks the line as the client will check its payment. The id does not matter for that.
         let [payers, payees] = line.lists.take().map_or_else(|| [(*from).into(), (*to).into()], |lists| *lists);
-        let site = match self.at {
-            Some(site) if !from.is_remote_part() => Some(site),
-            _ => self.alone.then(|| from.home()),
+        let own_site = line.site.or_else(|| from.is_remote_part().then(|| from.home()));
+        let site = match own_site {
+            _ if self.alone => Some(own_site.or(self.at).unwrap_or(from.home())),
+            // The payers are the parts at the line's own site already.
+            Some(_) => None,
+            None => self.at,
         };
+        let payers = payers.try_map(|payer| Ok(if Some(payer.home()) == site { payer.whole() } else { payer }));
+        let payers = payers.map_err(|error| error.to_string())?;
+
         let details = line.details.clone().unwrap_or_default();
         let leg = OneLeg {
             site,

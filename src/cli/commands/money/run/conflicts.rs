@@ -1,7 +1,7 @@
 //! Compares a line with the earlier payment that has its reference, and explains a difference, which is a *conflict*.
 //!
-//! A site compares the accounts, the amount and the refunded payment. It ignores notes, and cannot know the total of a
-//! *refill*, which is a line of `--fill-to`. So `run` looks those up.
+//! A site compares the accounts, the amount and the refunded payment. It ignores notes and metadata, and cannot know the
+//! total of a *refill*, which is a line of `--fill-to`. So `run` looks those up.
 
 use std::collections::BTreeSet;
 
@@ -15,7 +15,7 @@ use super::series::named_reference;
 use super::slice::{Homes, Slice};
 use super::stretches::site_of;
 use crate::client::{ClientError, NodeError, Outcome, Receipt, Referred};
-use crate::ledger::{Approval, PaymentPart};
+use crate::ledger::{Approval, Metadata, PaymentPart};
 use crate::types::number::DecimalMark;
 use crate::types::shell::paxbank;
 use crate::types::text::printable;
@@ -80,13 +80,13 @@ impl EarlierPayment {
     pub(super) fn pays(&self, line: &TransferLine) -> bool {
         let parts: Vec<_> = self.entries.iter().map(|one| PaymentPart::new(one.from, one.to, one.amount)).collect();
         let has_amount = line.leg(0.into()).is_paid_by(&parts) || self.is_refunded_down_to(line);
-        has_amount && self.first().details.refund_of == line.details.refund_of && !self.has_other_note(line)
+        has_amount && self.first().details.refund_of == line.details.refund_of && !self.has_other_texts(line)
     }
 
     /// Returns true if this may be the refund of a line with several payees. Only its first entry has the reference.
     pub(super) fn may_begin(&self, line: &TransferLine) -> bool {
         let is_split_refund = line.details.is_refund() && line.triplets().nth(1).is_some();
-        let is_same_refund = self.first().details.refund_of == line.details.refund_of && !self.has_other_note(line);
+        let is_same_refund = self.first().details.refund_of == line.details.refund_of && !self.has_other_texts(line);
         is_split_refund && is_same_refund && self.amount() < line.triplet.amount
     }
 
@@ -99,9 +99,13 @@ impl EarlierPayment {
         line.is_exact() && has_accounts && is_refunded && rest == Some(line.triplet.amount)
     }
 
-    fn has_other_note(&self, line: &TransferLine) -> bool {
+    /// Returns true if the note or the metadata shows that this is the payment of another row.
+    fn has_other_texts(&self, line: &TransferLine) -> bool {
         let has_other_total = line.is_refill() && self.noted_total().is_some_and(|total| total != line.triplet.amount);
-        has_other_total || has_identifying_note(line) && self.first().details.note != line.details.note
+        let paid = &self.first().details;
+        has_other_total
+            || has_identifying_note(line) && paid.note != line.details.note
+            || has_identifying_metadata(line) && paid.metadata != line.details.metadata
     }
 
     /// Returns the total in the note of a refill.
@@ -126,6 +130,8 @@ impl EarlierPayment {
                 Some(note) => Some(format!(" (\"{}\")", printable(note))),
                 None => line.details.note.is_some().then(|| " without a note".to_owned()),
             },
+            (has_identifying_metadata(line) && details.metadata != line.details.metadata)
+                .then(|| metadata_text(&details.metadata)),
             (self.refunded() > Amount::ZERO).then(|| format!(", of which {} came back", unit.show(self.refunded()))),
         ];
         parts.into_iter().flatten().collect()
@@ -153,22 +159,33 @@ fn has_identifying_note(line: &TransferLine) -> bool {
     line.series.is_some() && line.details.note.as_deref().is_some_and(is_own)
 }
 
+/// Like [`has_identifying_note`], for metadata.
+fn has_identifying_metadata(line: &TransferLine) -> bool {
+    line.series.is_some() && !line.details.metadata.is_empty()
+}
+
+fn metadata_text(metadata: &Metadata) -> String {
+    let pairs: Vec<_> = metadata.iter().map(|(key, value)| format!("{key}={}", printable(value))).collect();
+    if pairs.is_empty() { " without metadata".to_owned() } else { format!(" with {}", pairs.join(", ")) }
+}
+
 impl Homes {
     /// Completes the results of the lines whose references were used before, for the same payment or for another.
     pub(super) async fn compare_with_earlier(&self, slice: &Slice, lines: &[usize]) {
         let conflicts: Vec<_> = lines.iter().copied().filter(|index| slice.result(*index).is_conflict()).collect();
 
-        // Until its note is compared, a line must not count as paid, even if the run is interrupted.
+        // Until its note and its metadata are compared, a line must not count as paid, even if the run is interrupted.
         let mut unchecked = Vec::new();
         for &index in lines {
             let line = &slice.lines[index];
-            if (line.is_refill() || has_identifying_note(line)) && slice.result(index).earlier_id().is_some() {
+            let has_texts = line.is_refill() || has_identifying_note(line) || has_identifying_metadata(line);
+            if has_texts && slice.result(index).earlier_id().is_some() {
                 unchecked.push((index, slice.result(index).clone()));
                 slice.end(index, End::uncompared("the run was interrupted"));
             }
         }
         let check =
-            async |(index, end): (usize, End)| slice.end(index, self.check_note(&slice.lines[index], end).await);
+            async |(index, end): (usize, End)| slice.end(index, self.check_texts(&slice.lines[index], end).await);
         iter(unchecked).for_each_concurrent(LOOKUPS_IN_FLIGHT, check).await;
 
         for home in conflicts.iter().map(|index| slice.home(*index)).collect::<BTreeSet<_>>() {
@@ -198,7 +215,7 @@ impl Homes {
     }
 
     /// Returns the result of a line that its site has reported as paid before, with the result `end`.
-    async fn check_note(&self, line: &TransferLine, end: End) -> End {
+    async fn check_texts(&self, line: &TransferLine, end: End) -> End {
         let reference = line.details.reference.as_deref().unwrap_or_default();
         let site = match &end {
             End::PaidBefore(receipt) | End::Decided(receipt)
@@ -210,7 +227,7 @@ impl Homes {
         };
 
         match self.paid_for(line, reference, site).await {
-            Ok(Some(paid)) if paid.has_other_note(line) => End::conflict(self.conflict_text(line, &paid).await),
+            Ok(Some(paid)) if paid.has_other_texts(line) => End::conflict(self.conflict_text(line, &paid).await),
             // A client that may pay but not read has only the site's verdict.
             Ok(_) | Err(ClientError::Failed(_)) => end,
             Err(error) => End::uncompared(error),

@@ -42,7 +42,7 @@ pub(super) struct Checked {
     has_references: bool,
     /// The first line that has no reference of its own.
     first_unreferenced: Option<u64>,
-    /// True if all lines are triplets in parentheses, which no program exports.
+    /// True if all lines are triplets between the sites' own accounts, such as `(A, B, 4)`, and so pay no customer.
     is_script: bool,
     pub(super) with_metadata: LinesWithMetadata,
     /// The first payments whose references a spreadsheet may have rounded.
@@ -155,13 +155,16 @@ impl Checked {
             if lacks_reference {
                 checked.first_unreferenced.get_or_insert(line.number);
             }
-            checked.is_script &= line.is_in_parentheses;
 
             let is_named = lacks_reference && checked.flags.name().is_some();
             let others = checked.flags.complete(&mut line, checked.count == 0);
             let others =
                 others.map_err(|why| CommandFailure::usage(format!("{shown}, line {}: {why}", line.number)))?;
             checked.respelled.add(&mut line, &others, &checked.flags, is_named);
+
+            let is_of_site = |account: &AccountId| account.whole().is_short();
+            checked.is_script &=
+                line.is_in_parentheses && [line.triplet.from, line.triplet.to].iter().chain(&others).all(is_of_site);
 
             let details = line.details.unwrap_or_else(|error| {
                 checked.invalid_details.get_or_insert((line.number, error));
@@ -408,12 +411,15 @@ mod tests {
     }
 
     #[test]
-    fn only_a_table_with_a_row_without_a_reference_needs_a_flag() {
+    fn a_row_without_a_reference_needs_a_flag_except_in_triplets_between_sites() {
         for (text, flags, line) in [
             ("(A, B, 4)\n  (A, B, 4) # twice\n\"(A, B, 4)\"\n", "run", None),
             ("from,to,amount,reference\nA,B,4,R-1\n", "run", None),
             ("from,to,amount,reference\nA,B,4,R-1\nA,B,4,\n", "run", Some(3)),
             ("(A, B, 4)\nA B 4\n", "run", Some(1)),
+            ("(A, B, 4)\n(A, ann@A, 4)\n", "run", Some(1)),
+            ("(ann@A, B, 4)\n", "run", Some(1)),
+            ("(A, B, 4)\n", "run --at=C", None),
             ("A,B,4\n", "run --no-reference", None),
             ("A,B,4\n", "run --reference=m", None),
         ] {

@@ -57,7 +57,7 @@ use balancing::LineFlags;
 use book::HistoryWriter;
 use earlier::ReferenceSearch;
 use lines::{Checked, TransferLine, TransferLines, invalid_line};
-use naming::{check_no_old_record, missing_name};
+use naming::missing_name;
 use preview::Preview;
 pub(in crate::cli) use replay::repeat_approvals;
 use results::Results;
@@ -83,9 +83,9 @@ const EXAMPLES: &str = "Examples:
 const NOTES: &str = "\
 All lines are validated before the first is sent. The file can have any size, because it is not kept in memory.
 
-An account can use a reference only once, so a row with a reference is never paid twice. If a table has rows without
-one, name the run with --reference. To continue it, run the same command again, from anywhere. Triplets in parentheses
-need no name, and without one they are paid each time.
+An account can use a reference only once, so a row with a reference is never paid twice. If a file has rows without
+one, name the run with --reference. To continue it, run the same command again, from anywhere. Only a file of triplets
+between the sites' own accounts, such as (A, B, 4), needs no name, and without one it is paid each time.
 
 In a named run, the rows with the same payer and payee are numbered, and paid in order until one fails. If they differ
 from those that were paid, the first difference is a conflict, and the later ones are not sent.
@@ -150,11 +150,6 @@ impl RunFile {
         let client = self.nodes.client_with(self.client_options())?;
         let within = self.deadline.deadline;
         let shown = shown(&self.file);
-        match check_no_old_record(&self.file, &shown) {
-            // A dry run should show the file in any case.
-            Err(failure) if self.dry_run => remark(failure.message),
-            checked => checked?,
-        }
 
         // The units of the bank determine how the amounts are read.
         client.units_for_parsing(within).await?;
@@ -181,7 +176,7 @@ impl RunFile {
         // The mistakes in the file come first, so that the command which is suggested here works.
         match unprotected {
             Some(_) if self.dry_run => remark("Some rows have no reference, so a real run needs --reference NAME."),
-            Some(line) => return Err(missing_name(&self.file, &shown, line, client.now_ms())),
+            Some(line) => return Err(missing_name(&self.file, &shown, line)),
             None => {}
         }
         self.consent(output).confirm_reading(&doubts)?;

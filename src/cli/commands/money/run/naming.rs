@@ -2,26 +2,30 @@
 //!
 //! Only the sender knows whether a file is a second try or next month's, so the sender has to name the run.
 
-use std::fs::File;
-use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 
-use serde_json::Value;
-
 use crate::cli::CommandFailure;
-use crate::cli::moment::Zone;
-use crate::types::shell::{option, quoted, quoted_path};
+use crate::types::shell::{option, quoted};
 
-/// Maximum number of characters that an example of a name takes from the name of the file.
-const STEM_MAX: usize = 16;
+/// The word that stands for the name in a suggested command.
+const PLACEHOLDER: &str = "NAME";
 
-/// Returns the error for a table that needs a name, because this line has no reference.
-pub(super) fn missing_name(file: &Path, shown: &str, line: u64, now_ms: u64) -> CommandFailure {
-    let flag = option("reference", example_name(file, now_ms));
+/// Parses the name of a run. All files that were run with the placeholder would count as tries of one run.
+pub(super) fn parse_name(name: &str) -> Result<String, String> {
+    match name.trim() {
+        "" => Err("the name is empty".to_owned()),
+        PLACEHOLDER => Err(format!("{PLACEHOLDER} is a placeholder. Replace it with your own name for these payments")),
+        _ => Ok(name.to_owned()),
+    }
+}
+
+/// Returns the error for a file that needs a name, because this line has no reference.
+pub(super) fn missing_name(file: &Path, shown: &str, line: u64) -> CommandFailure {
+    let flag = option("reference", PLACEHOLDER);
     let arguments: Vec<_> = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
     let command = match command_with(&arguments, file, &flag) {
-        Some(command) => format!("Give this run a name:\n\n    {command}\n\n"),
-        None => format!("Give this run a name, by adding {flag} to the command. "),
+        Some(command) => format!("Give this run a name of your own, in place of {PLACEHOLDER}:\n\n    {command}\n\n"),
+        None => format!("Add {flag} to the command, with a name of your own in place of {PLACEHOLDER}. "),
     };
 
     CommandFailure::usage(format!(
@@ -31,14 +35,6 @@ pub(super) fn missing_name(file: &Path, shown: &str, line: u64, now_ms: u64) -> 
     ))
 }
 
-/// Returns a name such as `wages-2027-01-31`.
-fn example_name(file: &Path, now_ms: u64) -> String {
-    let stem = file.file_stem().unwrap_or_default().to_string_lossy();
-    let stem: String = stem.chars().take_while(|c| c.is_ascii_alphabetic()).take(STEM_MAX).collect();
-    let date: String = Zone::UTC.text(now_ms).chars().take("YYYY-MM-DD".len()).collect();
-    format!("{}-{date}", if stem.is_empty() { "payments" } else { &stem })
-}
-
 /// Returns the command line of this process with one more flag. `None` if the command was typed at a prompt instead.
 fn command_with(arguments: &[String], file: &Path, flag: &str) -> Option<String> {
     let is_own = arguments.iter().skip_while(|word| *word != "run").any(|word| Path::new(word) == file);
@@ -46,31 +42,6 @@ fn command_with(arguments: &[String], file: &Path, flag: &str) -> Option<String>
     let end_of_flags = words.iter().position(|word| word == "--").unwrap_or(words.len());
     words.insert(end_of_flags, flag.to_owned());
     is_own.then(|| format!("paxbank {}", words.join(" ")))
-}
-
-/// Fails if release 0.17.0 has left the record of an unfinished run without references beside a file. The ledger cannot
-/// recognize the rows that such a run has paid.
-pub(super) fn check_no_old_record(file: &Path, shown: &str) -> Result<(), CommandFailure> {
-    let Ok(file) = file.canonicalize() else { return Ok(()) };
-    let id = file.with_added_extension("run-id");
-    let refusals = file.with_added_extension("run-refused");
-
-    let record = match File::open(&refusals) {
-        _ if id.exists() => id,
-        Ok(opened) if has_run_without_references(&opened) => refusals,
-        _ => return Ok(()),
-    };
-    Err(CommandFailure::usage(format!(
-        "An earlier release has paid only some rows of {shown}, and they cannot be recognized. Nothing was sent. Finish \
-         that run with paxbank 0.17.0, or delete {} if all rows are new.",
-        quoted_path(record)
-    )))
-}
-
-/// Searches a record of partly refused runs, in which each run begins with a line of JSON.
-fn has_run_without_references(record: &File) -> bool {
-    let lines = BufReader::new(record).split(b'\n').map_while(Result::ok);
-    lines.filter_map(|line| serde_json::from_slice::<Value>(&line).ok()).any(|run| run["has_references"] == false)
 }
 
 #[cfg(test)]

@@ -51,6 +51,11 @@ async fn a_table_without_references_gets_a_command_that_pays_it_once() {
 
     let command = stopped.said.lines().find_map(|line| line.strip_prefix("    paxbank ")).unwrap();
     let pasted = format!("cd {} && paxbank {command}", desk.folder.path().display());
+    let unchanged = bank.shell(&pasted).await;
+    let is_explained = String::from_utf8_lossy(&unchanged.stdout).contains("NAME is a placeholder");
+    assert!(unchanged.status.code() == Some(2) && is_explained, "{unchanged:?}");
+
+    let pasted = pasted.replace("--reference NAME", "--reference wages");
     for is_repeat in [false, true] {
         let output = bank.shell(&pasted).await;
         let said = String::from_utf8_lossy(&output.stderr);
@@ -70,6 +75,19 @@ async fn a_table_without_references_gets_a_command_that_pays_it_once() {
         desk.assert_accepts_text(MARCH, "(A, B, 4.00)\n").await;
     }
     desk.assert_b_has_got(1_000 + 2 * 300 + 400).await;
+}
+
+#[tokio::test]
+async fn triplets_need_a_flag_if_any_account_is_not_that_of_a_site() {
+    let (_bank, desk) = bank().await;
+    desk.assert_accepts_text("open ann@A", "").await;
+    let wages = "(A, B, 1.00)\n(A, ann@A, 50.00)\n";
+    desk.assert_refuses_text("run file", wages, "a retry would pay it again").await;
+    desk.assert_refuses_text("run file --home A", "(ann, B, 1.00)\n", "a retry would pay it again").await;
+
+    desk.read(MARCH, wages).await.assert_rows(0, &["paid"; 2]);
+    desk.read(MARCH, wages).await.assert_rows(0, &["before"; 2]);
+    assert_eq!(desk.balance("ann@A").await, 5_000);
 }
 
 #[tokio::test]
@@ -142,6 +160,74 @@ async fn another_note_or_another_refunded_payment_is_a_conflict() {
 }
 
 #[tokio::test]
+async fn other_metadata_is_a_conflict_unless_the_row_has_its_own_reference() {
+    let (bank, desk) = bank().await;
+    let table = |invoices: &[&str]| {
+        invoices.iter().fold("from,to,amount,metadata.invoice".to_owned(), |all, one| all + "\nA,B,7.00," + one)
+    };
+    desk.read(MARCH, table(&["1001"])).await.assert_rows(0, &["paid"]);
+
+    for command in [MARCH.to_owned(), format!("{MARCH} --together"), format!("{MARCH} --till C")] {
+        let deleted = desk.read(&command, table(&["1002"])).await;
+        deleted.assert_rows(1, &["conflict"]);
+        assert!(deleted.message(0).contains("paid as 7.00 EUR with invoice=1001"), "{deleted:?}");
+        assert_eq!(desk.run(&format!("{command} --dry-run")).await.json["conflicts"], 1);
+        bank.settled().await;
+    }
+    desk.read(MARCH, table(&["1002", "1001"])).await.assert_rows(1, &["conflict", "not_sent"]);
+    desk.read(MARCH, table(&["1001", "1002"])).await.assert_rows(0, &["before", "paid"]);
+    desk.assert_b_has_got(1_400).await;
+
+    let invoice = |tag| format!("from,to,amount,reference,metadata.tag\nA,C,1.00,R-1,{tag}\n");
+    desk.read(MARCH, invoice("old")).await.assert_rows(0, &["paid"]);
+    desk.read(MARCH, invoice("new")).await.assert_rows(0, &["before"]);
+}
+
+#[tokio::test]
+async fn a_row_with_several_accounts_is_recognized_with_its_metadata() {
+    let (bank, desk) = bank().await;
+    for card in ["empty@A", "ann@A", "bob@A"] {
+        desk.assert_accepts_text(&format!("open {card}"), "").await;
+    }
+    desk.assert_accepts_text("run file --no-reference", "A ann@A 5.00\nA bob@A 5.00\n").await;
+
+    let sale = "from,to,amount,metadata.order\n\"empty@A,ann@A,bob@A\",B,8.00,17\n";
+    let paid = desk.read(MARCH, sale).await;
+    let id = paid.rows()[0]["id"].as_str().unwrap();
+    let refund = format!("from,to,amount,for,metadata.order\nB,\"ann@A,bob@A\",6.00,{id},17\n");
+    desk.read(MARCH, &refund).await.assert_rows(0, &["paid"]);
+
+    for _ in ["unsettled", "settled"] {
+        desk.read(MARCH, &refund).await.assert_rows(0, &["before"]);
+        desk.read(MARCH, sale).await.assert_rows(0, &["before"]);
+        bank.settled().await;
+    }
+}
+
+#[tokio::test]
+async fn the_column_at_chooses_the_site_also_with_alone_and_at_a_till() {
+    let (bank, desk) = bank().await;
+    for command in ["A ann@A 20.00 --open", "A ann@A 20.00 --to-at B", "A ann@A 20.00 --to-at C"] {
+        desk.assert_accepts_text(&format!("transfer {command} --wait settled"), "").await;
+    }
+    bank.settled().await;
+
+    let file = "from,to,amount,at\nann@A,A,0.10,B\nann@A,B,0.10,A\nann@A,C,0.10,\n";
+    for (name, flags, usual) in [("one", "--alone", "A"), ("two", "--alone --at C", "C"), ("three", "--till C", "C")] {
+        let command = format!("run file --reference {name} {flags}");
+        let paid = desk.read(&command, file).await;
+        paid.assert_rows(0, &["paid"; 3]);
+        assert_eq!(Vec::from_iter(paid.rows().iter().map(|row| &row["origin"])), ["B", "A", usual], "{flags}");
+        desk.read(&command, file).await.assert_rows(0, &["before"; 3]);
+    }
+
+    // A site refunds a sale out of the money that it has received itself.
+    let sale = desk.read("transfer C ann@A 1.00 --to-at C --wait settled", "").await;
+    let refund = format!("from,to,amount,for,at\nann@A,C,1.00,{},C\n", sale.json["id"].as_str().unwrap());
+    desk.read(&format!("{MARCH} --alone"), refund).await.assert_rows(0, &["paid"]);
+}
+
+#[tokio::test]
 async fn a_group_pays_its_numbered_rows_at_once_and_cannot_grow() {
     let (_bank, desk) = bank().await;
     let run = format!("{MARCH} --together");
@@ -209,23 +295,11 @@ async fn the_pay_out_of_a_replaced_card_never_counts_as_paid() {
 }
 
 #[tokio::test]
-async fn the_record_of_an_unfinished_run_without_references_stops_its_file() {
+async fn the_files_that_earlier_releases_have_left_beside_a_table_stop_no_run() {
     let (_bank, desk) = bank().await;
-    let refused =
-        |has_references: bool| format!("{}\nrow\n", json!({ "refused": 1, "has_references": has_references }));
-    for (name, record, is_stop) in [
-        ("file.run-id", "01ARZ3NDEKTSV4RRFFQ69G5FAV".to_owned(), true),
-        ("file.run-refused", refused(false) + &refused(true), true),
-        ("file.run-refused", refused(true), false),
-        ("other.run-id", String::new(), false),
-    ] {
-        let path = desk.folder.path().join(name);
-        std::fs::write(&path, record).unwrap();
-        let answer = desk.read(&format!("{MARCH} --yes"), "A B 1.00\n").await;
-        let is_explained = answer.said.contains("with paxbank 0.17.0, or delete") && answer.said.contains(name);
-        assert_eq!((answer.status, is_explained), (if is_stop { 2 } else { 0 }, is_stop), "{answer:?}");
-        std::fs::remove_file(path).unwrap();
-    }
+    std::fs::write(desk.folder.path().join("file.run-id"), "01ARZ3NDEKTSV4RRFFQ69G5FAV").unwrap();
+    std::fs::write(desk.folder.path().join("file.run-refused"), "{\"has_references\":false}\n").unwrap();
+    desk.read(MARCH, "A B 1.00\n").await.assert_rows(0, &["paid"]);
 }
 
 #[tokio::test]
