@@ -31,7 +31,8 @@ pub struct TurnoverQuery {
     pub unsettled: bool,
 }
 
-/// The accounts of a [`TurnoverQuery`], each with all its parts.
+/// The accounts of a [`TurnoverQuery`], each with all its parts. A payment between two accounts with the same name,
+/// such as `sales@A` and `sales@B`, counts only for `All`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
@@ -77,6 +78,12 @@ impl TurnoverQuery {
 }
 
 impl Sellers {
+    /// Returns true if a payment between two accounts with the same name counts. It is no sale of `sales@B` that
+    /// `sales@A` pays it.
+    pub(crate) fn counts_namesakes(&self) -> bool {
+        *self == Self::All
+    }
+
     /// Returns the named account of a home.
     pub(crate) fn account_at(&self, home: NodeId) -> Option<AccountId> {
         match self {

@@ -153,7 +153,8 @@ impl Service {
             let is_refund = details.is_some_and(Details::is_refund);
             let is_payment = payer != payee && amount > Amount::ZERO && Booking::special(details).is_none();
             let seller = if is_refund { payer } else { payee };
-            if is_payment && query.of.include(seller) && reads.may_read(seller) {
+            let is_counted = query.of.counts_namesakes() || payer.name() != payee.name();
+            if is_payment && is_counted && query.of.include(seller) && reads.may_read(seller) {
                 let sums = Turnover::from(counter.count(id, seller, amount, is_refund));
                 let word = facts.units().further_of(seller).and(UnitWord::of(seller));
                 page.add(

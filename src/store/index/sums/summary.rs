@@ -5,6 +5,7 @@
 //! stretch are the *tail*. All state here is found again in the file, so a start need not restore any.
 
 use std::collections::BTreeMap;
+use std::hash::BuildHasher as _;
 use std::io;
 
 use super::entries::{BareTransfer, WINDOW_ROWS, take_window};
@@ -39,6 +40,14 @@ pub(super) struct Owner {
     pub(super) account: u32,
     pub(super) site: u16,
     pub(super) word: Option<UnitWord>,
+    /// A hash of the name without its home, which is never stored.
+    name_hash: u64,
+}
+
+/// Returns true if two accounts have the same name, such as `sales@A` and `sales@B`. A payment between them counts in
+/// the turnover of all accounts, but is no sale of either.
+pub(super) fn are_namesakes([from, to]: [Owner; 2]) -> bool {
+    from.name_hash == to.name_hash
 }
 
 impl BareTransfer {
@@ -105,7 +114,7 @@ impl ChainIndex {
                 }
                 if let Some(seller) = transfer.seller(owners) {
                     let entry = counter.count(transfer.id, seller.account, transfer.amount, transfer.is_refund);
-                    sales.push((seller, transfer.time_ms / QUARTER_MS, entry));
+                    sales.push((seller, are_namesakes(owners), transfer.time_ms / QUARTER_MS, entry));
                 }
             }
         }
@@ -113,8 +122,8 @@ impl ChainIndex {
         // Each payment is added once, to its narrowest subject. The wider ones are sums of these sums.
         #[allow(clippy::disallowed_types, reason = "the order of a sum does not matter")]
         let mut narrow = foldhash::HashMap::<_, Turnover>::default();
-        for (Owner { account, site, word }, quarter, entry) in sales {
-            let account = (entries[account as usize] >= BUSY_ENTRIES).then_some(account);
+        for (Owner { account, site, word, .. }, is_from_namesake, quarter, entry) in sales {
+            let account = (entries[account as usize] >= BUSY_ENTRIES && !is_from_namesake).then_some(account);
             *narrow.entry((account, site, word, quarter)).or_default() += entry.into();
         }
         let mut all = BTreeMap::<_, Turnover>::new();
@@ -193,6 +202,7 @@ impl ChainIndex {
             account: if whole == name { part } else { self.accounts.number(whole)? },
             site: self.nodes.iter().position(|node| *node == whole.home())?.try_into().ok()?,
             word,
+            name_hash: foldhash::quality::FixedState::default().hash_one(whole.name()),
         };
         self.summaries.owners.resize(self.accounts.len(), None);
         // An ordinary account with the name of a remote part can still become one (S1).

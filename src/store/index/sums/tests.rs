@@ -339,6 +339,7 @@ fn turnover_is_that_of_the_chain_for_busy_and_quiet_accounts_also_after_restarts
                     None => (to, Turnover { payments: 1, amount, ..Turnover::default() }),
                 };
                 if of.include(seller)
+                    && (of == Sellers::All || from.name() != to.name())
                     && let Some(period) = query.period_of(time_ms)
                 {
                     let word = UnitWord::of(seller).filter(|word| *word == points);

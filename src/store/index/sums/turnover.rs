@@ -11,7 +11,7 @@ use std::ops::Range;
 
 use super::entries::{BareTransfer, Movement, take_window};
 use super::row::{Subject, Summary, SumsRow};
-use super::summary::Owner;
+use super::summary::{Owner, are_namesakes};
 use super::unreadable;
 use crate::store::index::book::ChainIndex;
 use crate::store::index::names::ReadAccess;
@@ -84,8 +84,9 @@ impl TurnoverScan {
     pub(super) fn advance(&mut self, index: &mut ChainIndex) -> io::Result<Option<TurnoverPage>> {
         if !self.tail.is_empty() {
             for transfer in index.transfers_in(take_window(&mut self.tail))? {
-                if let Some(seller) = transfer.seller(index.owners(&transfer)?).filter(|seller| self.wants(*seller)) {
-                    self.add_transfer(&transfer, seller);
+                let owners = index.owners(&transfer)?;
+                if let Some(seller) = transfer.seller(owners).filter(|seller| self.wants(*seller)) {
+                    self.add_transfer(&transfer, owners, seller);
                 }
             }
             return Ok(None);
@@ -141,8 +142,9 @@ impl TurnoverScan {
             let parts = parts.get_or_insert_with(|| index.newest_entries_of_parts(owner.account));
             self.counter = PaymentCounter::default();
             for transfer in index.transfers_of(parts, self.summary.start..self.summary.stretch_end)? {
-                if transfer.seller(index.owners(&transfer)?).is_some_and(|seller| seller.account == owner.account) {
-                    self.add_transfer(&transfer, owner);
+                let owners = index.owners(&transfer)?;
+                if transfer.seller(owners).is_some_and(|seller| seller.account == owner.account) {
+                    self.add_transfer(&transfer, owners, owner);
                 }
             }
         }
@@ -152,9 +154,11 @@ impl TurnoverScan {
         Ok(())
     }
 
-    fn add_transfer(&mut self, transfer: &BareTransfer, seller: Owner) {
+    fn add_transfer(&mut self, transfer: &BareTransfer, owners: [Owner; 2], seller: Owner) {
         let entry = self.counter.count(transfer.id, seller.account, transfer.amount, transfer.is_refund);
-        self.add(transfer.time_ms, seller.site, seller.word, entry.into());
+        if self.query.of.counts_namesakes() || !are_namesakes(owners) {
+            self.add(transfer.time_ms, seller.site, seller.word, entry.into());
+        }
     }
 
     fn add(&mut self, time_ms: u64, site: u16, word: Option<UnitWord>, sums: Turnover) {
