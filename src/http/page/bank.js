@@ -6,6 +6,9 @@ import { linkName } from './moments.js';
 import { Recording } from './rounds.js';
 import { votersOf } from './sites.js';
 
+/** The time after which the looks at a running node have shown a payment. */
+const SEEN_WITHIN_MS = 3000;
+
 export class Bank {
     nodes = {};
     blocks = [];
@@ -15,6 +18,8 @@ export class Bank {
     /** The voters when the chain was last seen shorter. */
     #earlierVoters = null;
     #logs = new Map();
+    /** The approvals that this page has got, until a look has found them in a log or in the chain. */
+    #approvals = [];
     #balances = {};
     #isFirst = true;
     #turn = Promise.resolve();
@@ -53,11 +58,29 @@ export class Bank {
         return `${name} can spend ${money(total > 0n ? total : 0n)}${where}${debt}. ${held > 0n ? `Another ${money(held)} is held. ` : ''}`;
     }
 
+    /** Notes a payment that a node has approved, because the node may be killed before the next look. */
+    noteApproval(entry) {
+        this.#approvals.push({ entry, time: performance.now() });
+    }
+
     /** What a node has paid, and no block has. Of one that is off, it is what was seen last. */
     log(name) {
         const settled = this.blocks.flatMap((block) => block.entries).filter((entry) => entry.origin === name);
         const last = Math.max(0, ...settled.map((entry) => entry.seq));
         return (this.#logs.get(name) ?? []).filter((entry) => entry.seq > last);
+    }
+
+    /** Adds to the last known log of a node that is off what it has approved since. */
+    #completeLogs() {
+        const isOff = ({ entry }) => this.nodes[entry.origin]?.state === 'unreachable';
+        for (const { entry } of this.#approvals.filter(isOff)) {
+            const log = this.log(entry.origin);
+            if (!log.some(({ seq }) => seq >= entry.seq)) this.#logs.set(entry.origin, [...log, entry]);
+        }
+        this.#approvals = this.#approvals.filter((one) => !isOff(one) && performance.now() - one.time < SEEN_WITHIN_MS);
+
+        // The block with an entry will leave the list.
+        for (const name of this.#logs.keys()) this.#logs.set(name, this.log(name));
     }
 
     /** Returns the present moment. A node that is off has the height and the log that were seen last. */
@@ -66,7 +89,7 @@ export class Bank {
         const nodes = names.map((name) => {
             const { state, height, log } = this.nodes[name];
             const before = this.moments[0].nodes[name];
-            return [name, { up: state !== 'unreachable', height: height ?? before?.height, waiting: log ?? before?.waiting ?? 0 }];
+            return [name, { up: state !== 'unreachable', height: height ?? before?.height, waiting: log ?? Math.max(before?.waiting ?? 0, this.log(name).length) }];
         });
 
         const hears = (from, to) => this.nodes[from].peers_up?.includes(to);
@@ -97,6 +120,7 @@ export class Bank {
         for (const [name, log] of Object.entries(now.logs ?? {})) this.#logs.set(name, log);
         this.#balances = now.balances ?? {};
         this.blocks = now.blocks ?? this.blocks;
+        this.#completeLogs();
 
         // Messages are cached, so they can be older than the previous look.
         const [present, previous, earlier] = [this.#moment(standing), ...this.#isFirst ? [] : this.moments];
@@ -106,7 +130,7 @@ export class Bank {
 
         for (const name of standing?.nodes ?? []) if (!standing.running.includes(name)) this.recording.markOff(name);
         const hasMissed = this.recording.add(messages, this.#votersOfNewestBlock) && !this.#isFirst;
-        if (this.#isFirst) this.recording.keepNewest();
+        if (this.#isFirst) this.recording.dropAll();
         this.#isFirst = false;
         return hasMissed;
     }

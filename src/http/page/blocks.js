@@ -2,7 +2,7 @@
 // The chain below the diagram: its last blocks, and the contents of any block.
 
 import { ask, keepTrying } from './ask.js';
-import { accountLink, count, el, entryText, put, sum } from './dom.js';
+import { accountLink, count, el, entryText, placeInHistory, put, sum } from './dom.js';
 import { field } from './forms.js';
 
 /** @typedef {{ id: string, origin: string, seq: number }} Entry */
@@ -56,10 +56,20 @@ export class Chain {
             older >= 0 && item(older, [el('strong', {}, 'Older blocks'), el('span', {}, older ? `0 to ${older}` : 'the beginning')]));
     }
 
+    /** After Back, opens the block that the reader has left. */
+    reopen() {
+        const { block } = placeInHistory();
+        if (block === undefined) return;
+        this.#open(block);
+        this.#opened.scrollIntoView({ block: 'center' });
+    }
+
     /** @param {number} height */
     #open(height) {
+        const place = Object.assign(placeInHistory(), { block: height });
         const contents = el('div', {}, 'One moment…');
         const close = () => {
+            place.block = undefined;
             put(this.#opened);
             document.getElementById(`block-${height}`)?.focus();
         };
@@ -104,8 +114,19 @@ export class Chain {
             return [this.#example ? account : accountLink(account), ` opens with ${sum(opening.before_text, opening)}`];
         };
         return [el('p', {}, 'Hash ', el('code', {}, hash), `, which covers the opening balances${openings.length ? ':' : '. They are all 0.'}`),
-            ...firstOf(openings, row, 0)];
+            ...firstOf(openings, row, 0), !this.#example && 'demo' in document.body.dataset && beyondTour(openings)];
     }
+}
+
+/**
+ * Returns the reason why a demo begins with more money than the tour, or nothing if it has no other accounts.
+ * @param {Opening[]} openings
+ */
+function beyondTour(openings) {
+    const others = openings.map(({ account = '' }) => account).filter((account) => !/^(.+)@\1$/.test(account));
+    const floats = 'a float at each site, out of which the site lends while it is offline';
+    const more = others.every((account) => account.startsWith('float@')) ? floats : `cards, cash and ${floats}`;
+    return others.length > 0 && el('p', {}, `This is more than the tour’s 300, which is only in the sites’ own accounts. The demo also has ${more}.`);
 }
 
 /**

@@ -62,6 +62,32 @@ export function put(parent, ...children) {
 /** Returns a listener that ignores the second click of a double click, which may hit a button that is new. */
 export const onSingleClick = (listener) => (event) => event.detail < 2 && listener();
 
+/** The control that was clicked last, and its position at that time. */
+let clicked;
+
+// The first half of a double click can move or remove its button, and the second would then hit another control.
+addEventListener('click', (event) => {
+    const control = event.target.closest?.('a, button, summary, tr');
+    if (event.detail === 1) clicked = control && { control, top: control.getBoundingClientRect().top };
+    if (event.detail < 2 || !clicked || !control || control === clicked.control || (control.id && control.id === clicked.control.id)) return;
+    if (clicked.control.isConnected && clicked.control.getBoundingClientRect().top === clicked.top) return;
+
+    event.preventDefault();
+    event.stopImmediatePropagation();
+}, { capture: true });
+
+/** What the reader had open at each entry of the browser's history. It may contain rows, so it stays in memory. */
+const places = new Map();
+
+/** Returns an object in which a view notes what the reader has opened, and which the view gets again after Back. */
+export function placeInHistory() {
+    if (!history.state?.place) history.replaceState({ place: Math.random() }, '');
+    if (!places.has(history.state.place)) places.set(history.state.place, {});
+    return places.get(history.state.place);
+}
+
+export const forgetPlaces = () => places.clear();
+
 /** Returns true if a key types a character other than Space. AltGr is reported as Ctrl and Alt. */
 export const isCharacter = (event) => /^\S$/u.test(event.key) && event.ctrlKey === event.altKey && !event.metaKey;
 

@@ -24,12 +24,16 @@ export const linkName = (one, other) => [one, other].sort().join(' ');
 
 /**
  * Returns the steps of a replay, each with its moment. `block` is the one that the replay has made, if it can be read.
- * @type {(replay: Replay, steps: Step[], block?: Block) => (Step & { moment: Moment })[]}
+ * `reached` has the heights that earlier replays have shown, below which no node is drawn. This call raises them.
+ * @type {(replay: Replay, steps: Step[], block?: Block, reached?: Map<string, number>) => (Step & { moment: Moment })[]}
  */
-export function withMoments(replay, steps, block) {
+export function withMoments(replay, steps, block, reached = new Map()) {
     const [{ from: actor, polls = [] }] = replay.own;
     const ranked = [...polls].sort((one, other) => contradictions(one, replay) - contradictions(other, replay));
-    const past = new Past(ranked, actor);
+    const past = new Past(ranked, actor, reached);
+
+    // A later poll may have blocks that the next replays will make.
+    for (const [name, { height }] of Object.entries(polls[0].nodes)) if (height != null) past.update(name, { height });
     if (replay.kind === 'round') beginRound(past, replay, block);
     else beginRecovery(past, replay);
 
@@ -38,6 +42,7 @@ export function withMoments(replay, steps, block) {
         for (const message of step.messages) followHeight(past, message);
         if (step.name === 'COMMIT') past.update(actor, { waiting: 0 });
         if (!step.messages.length) endWithoutDecision(past, replay);
+        for (const [name, { height }] of Object.entries(past.moment.nodes)) if (height != null) reached.set(name, height);
         return { ...step, moment: structuredClone(past.moment) };
     });
 }
@@ -50,8 +55,10 @@ class Past {
     /**
      * @param {Moment[]} polls The first one fits the replay best.
      * @param {string} actor The node that has begun the replay.
+     * @param {Map<string, number>} reached
      */
-    constructor(polls, actor) {
+    constructor(polls, actor, reached) {
+        this.reached = reached;
         this.polls = polls;
         this.actor = actor;
         this.moment = structuredClone(polls[0]);
@@ -59,7 +66,9 @@ class Past {
 
     /** @type {(name: string, facts: Partial<Moment['nodes'][string]>) => void} */
     update(name, facts) {
-        if (name in this.moment.nodes) Object.assign(this.moment.nodes[name], facts);
+        if (!(name in this.moment.nodes)) return;
+        const node = Object.assign(this.moment.nodes[name], facts);
+        if (this.reached.has(name)) node.height = Math.max(node.height ?? 0, this.reached.get(name) ?? 0);
     }
 
     /** @param {string} name */
@@ -82,11 +91,11 @@ class Past {
 
     /**
      * Shows why the actor has not reached a peer. If no poll has a reason, the link gets the state `otherwise`.
-     * @type {(peer: string, otherwise: Moment['links'][string]) => void}
+     * @type {(peer: string, otherwise: Moment['links'][string], polls?: Moment[]) => void}
      */
-    lose(peer, otherwise) {
+    lose(peer, otherwise, polls = this.polls) {
         const link = linkName(this.actor, peer);
-        const poll = this.polls.find(({ nodes, links }) => nodes[this.actor]?.up && links[link] && links[link] !== 'up');
+        const poll = polls.find(({ nodes, links }) => nodes[this.actor]?.up && links[link] && links[link] !== 'up');
         if (!poll && otherwise === 'up') return this.connect(peer);
 
         this.#setLink(peer, poll?.links[link] ?? otherwise);
@@ -194,7 +203,8 @@ function followLinks(past, replay, { name, messages }) {
             past.connect(from);
         } else if (lost || (withoutAnswer.includes(message) && !isAnswered)) {
             if (lost) past.turnOff(to);
-            else past.lose(to, 'up');
+            // A node that is off in a later poll may have answered before it was killed.
+            else past.lose(to, 'up', past.polls.slice(0, 1));
             past.silent.add(to);
         } else if (!past.silent.has(to) || (name !== 'COMMIT' && name !== 'IDLE')) {
             past.connect(to);

@@ -4,8 +4,10 @@ import { ask, attempt, newId, storageKey } from './ask.js';
 import { sendOrder } from './counter/driver.js';
 import { count, el, pause, put, smallest, sum, unitName } from './dom.js';
 import { amountField } from './forms.js';
+import { accountsNamed } from './lookup.js';
 import { notPaid, refusal } from './refusal.js';
 import { resultArea } from './result.js';
+import { mayRead, nameAndHome } from './rights.js';
 import { notice } from './warnings.js';
 
 const KEPT = storageKey('approved-payment');
@@ -19,7 +21,7 @@ const LOOK_MS = 500;
  *
  * Returns the form's element, and `pay`, which makes a payment as the form does.
  */
-export function payForm(names, sites, { demo, absenceOf, majorityOf, onPay, onRefusal, ...user }) {
+export function payForm(names, sites, { demo, absenceOf, lacksMajority, onPay, onApproval, onRefusal, ...user }) {
     const way = el('ol', { class: 'way', 'aria-live': 'polite', 'aria-label': 'Progress of the payment' });
     const field = (name, label, attributes) => el('label', {}, label, el('input', { name, required: true, autocomplete: 'off', ...attributes }));
     // The amount is typed in the unit of the payer.
@@ -51,10 +53,14 @@ export function payForm(names, sites, { demo, absenceOf, majorityOf, onPay, onRe
         const result = absence ? { kind: 'no', text: `Not paid, because the node ${absence}.` } : await send(payment, way, user);
         const took_ms = performance.now() - began;
 
-        const needsOthers = ['cut_off', 'too_late', 'insufficient_funds'].includes(result.answers?.[0].reason?.code);
+        if (result.approval) onApproval(result.approval);
+
+        const { reason = {} } = result.answers?.[0] ?? {};
+        const needsOthers = ['cut_off', 'too_late', 'insufficient_funds'].includes(reason.code);
         // A payment without an order number cannot have been made earlier, so a denial is final too.
         const kind = result.isDenied ? 'no' : result.kind;
-        const text = kind === 'no' ? notPaid(result.text, needsOthers && await majorityOf(site)) : result.text;
+        const cause = needsOthers && await lacksMajority(site) ? await withoutMajority(payment, site, result.text, user) : result.text;
+        const text = kind === 'no' ? notPaid(cause) : cause;
         if (payment !== newest) {
             put(earlier, `The earlier payment ${paymentText(payment)}: `, result.approval ? 'It is paid.' : text);
             return false;
@@ -84,6 +90,17 @@ export function payForm(names, sites, { demo, absenceOf, majorityOf, onPay, onRe
     if (kept) follow(kept.payment, way, kept.told);
     const element = el('section', { class: 'try' }, el('h2', {}, 'Pay'), form, el('div', { class: 'progress' }, way, earlier));
     return { element, pay };
+}
+
+/** Returns the reason for the refusal of a site that has no majority. Only that of a lack of funds mentions funds. */
+async function withoutMajority({ to }, site, text, { rights }) {
+    const alone = `${site} reaches no majority of the nodes`;
+    if (/^(Only|Insufficient) /.test(text)) return `${text} ${alone}, so Paxos cannot fetch funds from other sites.`;
+
+    const [name, home] = nameAndHome(to);
+    const named = home !== site && mayRead(rights, to) && await accountsNamed(name).catch(() => undefined);
+    if (!named || named.accounts.some((account) => nameAndHome(account)[1] === home)) return `${text} ${alone}.`;
+    return `${to} is an unknown account. ${alone}, so it cannot find out whether ${home} has just opened it.`;
 }
 
 const paymentText = ({ from, to, amount, at }) => `${from} → ${to} ${sum(amount, from)}${at ? ` at ${at}` : ''}`;

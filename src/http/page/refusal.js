@@ -38,9 +38,9 @@ export function refusal({ from, amount = '0', at }, { code, enough, message, obs
 
 /**
  * Returns a refusal for a view that has no headline to say that nothing was paid.
- * @type {(reason: string, remark?: string | false) => string}
+ * @type {(reason: string) => string}
  */
-export const notPaid = (reason, remark) => [!reason.startsWith('Not paid') && 'Not paid.', reason, remark].filter(Boolean).join(' ');
+export const notPaid = (reason) => (reason.startsWith('Not paid') ? reason : `Not paid. ${reason}`);
 
 /**
  * Returns the part of an amount that the refusing site could have taken, or '' if there is none.

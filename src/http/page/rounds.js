@@ -177,11 +177,15 @@ export class Recording {
      */
     take(now_ms) {
         const taken = [];
-        for (const replay of inOrder(this.#replays.filter(({ isTaken }) => !isTaken))) {
-            const found = replay.kind === 'round' ? this.#answersInRound(replay) : this.#answersInRecovery(replay);
-            replay.answers = found.filter((one, at) => !found.slice(at + 1).some((later) => isRepeat(one, later)));
-            if (replay.kind === 'round' && !this.#isOver(replay)) continue;
+        const pending = this.#replays.filter(({ isTaken }) => !isTaken);
 
+        // The order depends on what the answers prove.
+        for (const replay of pending) this.#matchAnswers(replay);
+        const ended = pending.filter((replay) => replay.kind === 'recovery' || this.#isOver(replay));
+
+        for (const replay of inOrder(ended)) {
+            // An earlier replay may have taken some answers.
+            const found = this.#matchAnswers(replay);
             replay.over_ms ??= now_ms;
             const hasEnded = replay.kind === 'round' ? isClosed(replay) : has(replay, 'R_BLOCKS_REQ');
             const isComplete = hasEnded && unanswered(replay).length === 0;
@@ -195,13 +199,19 @@ export class Recording {
         return taken;
     }
 
-    /** Drops all replays so far except the newest round, and that too if it is so old that its answers are gone. */
-    keepNewest() {
-        const newest = inOrder(this.#replays).filter(({ kind }) => kind === 'round').at(-1);
-        if (newest) newest.answers = this.#answersInRound(newest);
-        const isRecent = (/** @type {Replay} */ round) => !isClosed(round) || round.answers.length > 0;
-        this.#replays = newest && isRecent(newest) ? [newest] : [];
-        this.#recoveryByNode.clear();
+    /**
+     * Gives a replay its answers so far, and returns them with their repetitions.
+     * @param {Replay} replay
+     */
+    #matchAnswers(replay) {
+        const found = replay.kind === 'round' ? this.#answersInRound(replay) : this.#answersInRecovery(replay);
+        replay.answers = found.filter((one, at) => !found.slice(at + 1).some((later) => isRepeat(one, later)));
+        return found;
+    }
+
+    /** Drops all replays so far. The state of the nodes at their time was not recorded, and a killed node's votes are gone. */
+    dropAll() {
+        for (const replay of this.#replays) replay.isTaken = true;
     }
 
     /**
@@ -337,12 +347,23 @@ function continues({ own }, request) {
 }
 
 /**
- * Sorts replays by their beginnings. Those with a block keep the order of the chain, even if the clocks differ.
+ * Returns the place of a replay in the chain: the greatest height that it shows, or just below that if it makes the block.
+ * @param {Replay} replay
+ */
+function placeInChain(replay) {
+    const { kind, own, answers, rival } = replay;
+    if (kind === 'recovery') return Math.max(0, ...[...own, ...answers].map(({ last = 0 }) => last));
+
+    const height = Number(own[0].height);
+    if (answers.some(({ why }) => why === 'ahead')) return has(replay, 'COMMIT') ? height - 0.25 : height;
+    if (has(replay, 'COMMIT')) return height - 0.5;
+    return rival && has(rival, 'COMMIT') && !answers.some(endsBallot) ? height : height - 1;
+}
+
+/**
+ * Sorts replays by their places in the chain, so that no height falls from one to the next, and then by their beginnings.
  * @param {Replay[]} replays
  */
 function inOrder(replays) {
-    const byTime = [...replays].sort((one, other) => one.own[0].at_ms - other.own[0].at_ms);
-    const byHeight = byTime.filter((replay) => has(replay, 'COMMIT'))
-        .sort((one, other) => Number(one.own[0].height) - Number(other.own[0].height));
-    return byTime.map((replay) => (has(replay, 'COMMIT') && byHeight.shift()) || replay);
+    return [...replays].sort((one, other) => placeInChain(one) - placeInChain(other) || one.own[0].at_ms - other.own[0].at_ms);
 }

@@ -120,13 +120,15 @@ export class Scene {
         return [(x1 + x2) / 2, (y1 + y2) / 2];
     }
 
-    /** The label has the state of the diagram's moment, but a click changes the link as it is now. */
+    /** A click changes the link as it is now, so the label shows a cut or its end that is later than the diagram's moment. */
     #linkButton(ends, state) {
         const present = this.#state.moment.links[linkName(...ends)];
         const past = state === present ? '' : `, and ${LINK_STATES[state]} in the replay`;
         const label = `${present === 'cut' ? 'Heal' : 'Cut'} the link between ${ends[0]} and ${ends[1]}, which is ${LINK_STATES[present]}${past}`;
+        const isSwitched = (state === 'cut') !== (present === 'cut');
+        const text = isSwitched ? `now ${present === 'cut' ? 'cut' : 'healed'}` : LINK_STATES[state];
         const press = (event) => {
-            if (event.type === 'click' || event.key === 'Enter' || event.key === ' ') {
+            if ((event.type === 'click' && event.detail < 2) || event.key === 'Enter' || event.key === ' ') {
                 event.preventDefault();
                 this.#state.toggle(ends);
             }
@@ -135,9 +137,9 @@ export class Scene {
         const [x, y] = this.#middleOf(ends);
         const box = (height, name) => svg('rect', { class: name, x: x - LABEL_WIDTH / 2, y: y - height / 2, width: LABEL_WIDTH, height, rx: 4 });
         return svg('g', {
-            id: `link-${ends.join('-')}`, class: `link ${state} button`, role: 'button', tabindex: 0, 'aria-label': label,
+            id: `link-${ends.join('-')}`, class: `link ${isSwitched ? present : state} button`, role: 'button', tabindex: 0, 'aria-label': label,
             click: press, keydown: press,
-        }, svg('title', {}, label), this.#line(ends, 'touch'), box(TAP_HEIGHT, 'tap'), box(LABEL_HEIGHT, 'tag'), svg('text', { x, y }, LINK_STATES[state]));
+        }, svg('title', {}, label), this.#line(ends, 'touch'), box(TAP_HEIGHT, 'tap'), box(LABEL_HEIGHT, 'tag'), svg('text', { x, y }, text));
     }
 
     #node(name, { up, height, waiting }) {
@@ -175,6 +177,10 @@ export class Scene {
             put(this.#flights);
             line.className = '';
         }
+    }
+
+    reopenBlock() {
+        this.#chain.reopen();
     }
 
     /** Scrolls the list of steps to the current one, because it may have no room for all. The page does not scroll. */

@@ -20,7 +20,7 @@ const RESULT_WITHIN_MS = 6000;
 
 /** What a node does, or waits for. */
 function doing(name, node, nodes) {
-    if (node.state === 'unreachable') return 'Its accounts can pay again when it is back. Its log is safe on its disk.';
+    if (node.state === 'unreachable') return 'Its accounts can pay again when it is back. Its log is safe on its disk, and may have more than was seen here.';
     const missing = votersOf(nodes).filter((other) => other !== name && !node.peers_up.includes(other));
     if (node.state === 'stopped') return `It has stopped: ${node.reason}.`;
     if (node.state !== 'ready') return missing.length ? `It waits for ${list(missing)}.` : `It fetches what it missed${node.behind ? `: ${count(node.behind, 'block')}` : ''}.`;
@@ -46,7 +46,7 @@ function sessionOf(rights) {
     scene.stage.append(player.buttons);
     scene.talk.append(player.backlog);
     const theatre = el('div', { class: 'watch' }, scene.stage, scene.talk);
-    return { reader, bank: new Bank(), scene, player, theatre, finished: [], clicked_ms: 0 };
+    return { reader, bank: new Bank(), scene, player, theatre, finished: [], reached: new Map(), clicked_ms: 0 };
 }
 
 /** Returns the function that plays a replay when its turn comes. */
@@ -55,7 +55,7 @@ function showOf(replay, session) {
     const story = narrate(replay);
     // The list of blocks may move on before the replay's turn.
     const block = bank.blocks.find(({ height }) => height === story.height);
-    const steps = withMoments(replay, story.steps, block);
+    const steps = withMoments(replay, story.steps, block, session.reached);
 
     return async () => {
         if (Date.now() < session.clicked_ms + RESULT_WITHIN_MS) theatre.scrollIntoView({ block: 'nearest' });
@@ -113,11 +113,10 @@ export function watch(root, { rights, demo, site }) {
         return { moment, homes, blocks: bank.blocks, toggle: standing && toggle };
     };
 
-    /** Returns a sentence if a node has no majority, which may be the real reason for its refusal. */
-    const majorityOf = async (name) => {
+    /** Returns true if a node has no majority, which may be the real reason for its refusal. */
+    const lacksMajority = async (name) => {
         await look();
-        if (!isCutOff(name, bank.nodes)) return '';
-        return `${name} reaches no majority of the nodes, so Paxos cannot fetch funds from other sites.`;
+        return isCutOff(name, bank.nodes);
     };
 
     /** Returns the reason why a payment cannot reach this node, or ''. */
@@ -144,13 +143,15 @@ export function watch(root, { rights, demo, site }) {
         // A replay must not scroll the refusal away.
         const onRefusal = () => { session.clicked_ms = 0; };
         const mayPay = rights.debit.length > 0 && !isCashier(rights);
-        const form = mayPay && payForm(payers(rights, bank.names), bank.names, { rights, site, demo, absenceOf, majorityOf, onPay: noteClick, onRefusal });
+        const listeners = { onPay: noteClick, onApproval: (entry) => bank.noteApproval(entry), onRefusal };
+        const form = mayPay && payForm(payers(rights, bank.names), bank.names, { rights, site, demo, absenceOf, lacksMajority, ...listeners });
         root.classList.add('first');
         put(root,
             el('h1', {}, 'Paxos, live'), intro(demo), form && form.element, theatre,
             demo && el('p', { class: 'actions' }, overspendButton(bank, form), letThemPay(bank, again)),
             scene.homes, demo && outage(), others, readsAll(rights) && scene.chain);
         scene.revealStep();
+        scene.reopenBlock();
         again(LOOK_MS, look);
     })();
     return () => {

@@ -7,7 +7,9 @@ export function readDiagram() {
     const all = (selector) => [...document.querySelectorAll(`.stage ${selector}`)];
     const nodes = all('.node').map((node) => {
         const facts = [...node.querySelectorAll('.fact')].map(({ textContent }) => textContent).join();
-        const [height, log] = [/height (\d+)/, /(\d+) in log/].map((pattern) => Number(pattern.exec(facts)?.[1] ?? 0));
+        // A node that was off when the page was opened has no height.
+        const height = facts.includes('height') ? Number(/height (\d+)/.exec(facts)[1]) : null;
+        const log = Number(/(\d+) in log/.exec(facts)?.[1] ?? 0);
         return [node.dataset.node, { up: node.classList.contains('up'), height, log }];
     });
     const links = all('[data-link]').map((link) => [link.dataset.link, link.classList[1]]);
@@ -15,6 +17,19 @@ export function readDiagram() {
 }
 
 const namesIn = (text) => text.match(/\b[ABC]\b/g);
+
+/** Checks that no node is drawn lower than in any earlier step of some replays. */
+export function checkHeights(replays) {
+    const reached = {};
+    for (const { title, steps } of replays) {
+        for (const [name, , { nodes }] of steps) {
+            for (const [node, { height }] of Object.entries(nodes).filter(([, one]) => one.height !== null)) {
+                assert.ok(height >= (reached[node] ?? 0), `${node} falls from ${reached[node]} to ${height} at ${name} of "${title}"`);
+                reached[node] = height;
+            }
+        }
+    }
+}
 
 /** Checks the steps of one replay, each of which is its name, its text and its diagram. */
 export function checkDiagrams({ title, steps }) {

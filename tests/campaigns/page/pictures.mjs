@@ -16,10 +16,10 @@ const FLOATS = { harbour: 500, north: 500, station: 12, west: 500 };
 test('two sites settle a block while the third is offline', async (test) => {
     const { at } = await demo(test, '--retail');
     for (const other of ['A', 'B']) await fetch(`${at}/demo/links/${other}/C/cut`, { method: 'POST' });
-    // B takes the lead, and the page opens with the replay of this round.
-    await post(at, '/v1/transfers?wait=settled', { from: 'B', to: 'A', amount: 1 });
     const page = await open(test, `${at}/#/watch`, { timezoneId: 'UTC', locale: 'en-GB', viewport: { width: 1200, height: 708 } });
     await page.getByRole('button', { name: 'Pause' }).waitFor();
+    // B takes the lead.
+    await post(at, '/v1/transfers?wait=settled', { from: 'B', to: 'A', amount: 1 });
     await post(at, '/v1/transfers', { from: 'card-1001@A', to: 'sales@C', amount: 500, at: 'C', alone: true, reference: 'order-1' });
     await says(page.locator('.round .now'), 'COMMIT');
     for (const [label, value] of Object.entries({ From: 'card-1002@A', To: 'sales@A', Amount: '3.80' })) await page.getByLabel(label).fill(value);

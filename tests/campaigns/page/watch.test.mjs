@@ -9,7 +9,7 @@ import { Recording } from '../../../src/http/page/rounds.js';
 import { close, demo, get, open, post, says, shoot } from './bank.mjs';
 import { SOURCE } from './checkout.mjs';
 import { audit, fill, look, nextStep, PHONE, press, until } from './clerk.mjs';
-import { checkDiagrams, readDiagram } from './diagram.mjs';
+import { checkDiagrams, checkHeights, readDiagram } from './diagram.mjs';
 import { Transcript } from './transcript.mjs';
 
 after(close);
@@ -78,14 +78,21 @@ function random(seed) {
     };
 }
 
-test('the words of each replay agree with the real messages and with its diagrams, through refusals, cuts and revivals', async (test) => {
+test('the words of each replay agree with the real messages and with its diagrams, through refusals, cuts, revivals and reloads', async (test) => {
     const seed = Number(process.env.SEED ?? 1);
     const draw = random(seed);
     const { at } = await demo(test);
     const page = await open(test, at);
     await keepAllReplays(page);
-    const readReplays = await skim(page);
+    let readReplays = await skim(page);
     const transcript = new Transcript();
+
+    const reload = async () => {
+        const earlier = await readReplays();
+        await page.reload();
+        const readLater = await skim(page);
+        readReplays = async () => [...earlier, ...await readLater()];
+    };
 
     const transfer = (from, amount) => {
         const to = NODES.filter((node) => node !== from)[draw(2)];
@@ -114,6 +121,7 @@ test('the words of each replay agree with the real messages and with its diagram
             const replays = await readReplays();
             if (!await isAtRest()) return false;
             replays.forEach(checkDiagrams);
+            checkHeights(replays);
             untold = transcript.compare(replays);
             return untold.length === 0;
         }).catch((error) => assert.fail(`SEED=${seed}: ${error.message}\nNot replayed: ${JSON.stringify(untold)}`));
@@ -132,6 +140,8 @@ test('the words of each replay agree with the real messages and with its diagram
         },
         async revival(node) {
             await post(at, `/demo/nodes/${node}/kill`);
+            // The last round has votes of the killed node, which the new page cannot read.
+            if (draw(3)) await reload();
             await payAndRefuse(NODES.filter((other) => other !== node)[draw(2)]);
             await rest();
             await post(at, `/demo/nodes/${node}/revive`);
@@ -150,6 +160,50 @@ test('the words of each replay agree with the real messages and with its diagram
     for (const part of ['was made', 'found nothing', 'failed', 'caught up', 'refuses, because', 'cannot reach', 'has restarted']) {
         assert.ok(words.includes(part), `SEED=${seed} has no replay with "${part}"`);
     }
+});
+
+test('a node that catches up sees the block that the replay before it has made, and a click on a link shows at once', async (test) => {
+    const { at } = await demo(test);
+    const page = await open(test, at);
+    await page.getByRole('button', { name: 'Cut the link between A and B' }).click();
+    await says(page.locator('#link-A-B text'), 'partitioned');
+    await press(page, 'Pause');
+    await pay(page, 'A', 'C', 10);
+
+    await step(page).waitFor();
+    await page.locator('#link-B-C .tap').dblclick();
+    await says(page.locator('#link-B-C text'), 'now cut');
+    assert.deepEqual((await get(at, '/demo')).cut, [['A', 'B'], ['B', 'C']]);
+    await look(page, 'watch-now-cut');
+    await page.locator('#link-B-C .tap').click();
+    await says(page.locator('#link-B-C text'), 'connected');
+
+    await until(async () => {
+        await step(page).waitFor();
+        if ((await page.locator('.talk h2').textContent()).includes('how B caught up')) return true;
+        await nextStep(page);
+        return false;
+    });
+    assert.deepEqual((await page.evaluate(readDiagram)).nodes.A, { up: true, height: 1, log: 0 });
+});
+
+test('a node that is killed just after a payment shows that payment in its log', async (test) => {
+    const { at } = await demo(test);
+    for (const other of ['A', 'B']) await post(at, `/demo/links/${other}/C/cut`);
+    const page = await open(test, at);
+    await says(home(page, 'C'), 'offline');
+
+    // No look falls between the payment and the kill.
+    const { promise: killed, resolve } = Promise.withResolvers();
+    await page.route('**/page/now.json*', (route) => killed.then(() => route.continue()));
+    await pay(page, 'C', 'A', 7);
+    await says(page.locator('.way'), 'It is paid.');
+    await post(at, '/demo/nodes/C/kill');
+    resolve();
+
+    await says(page.locator('.home.off[data-node=C] .log'), 'C → A 7');
+    await look(page, 'watch-killed');
+    await page.unrouteAll({ behavior: 'ignoreErrors' });
 });
 
 test('a ballot without votes has failed, even if its proposer passes on the same block of the winner', () => {
@@ -290,9 +344,14 @@ test('any block can be opened, and block 0 lists the opening balances', async (t
     await says(block, /^Block 2.*A → B 2 approved/);
     await press(page, 'Previous block');
     await says(block, /^Block 1.*A → B 1 approved/);
+    await block.locator('.entry').click();
+    await says(page.locator('.payment'), 'Paid');
+    await page.goBack();
+    await says(block, /^Block 1.*A → B 1 approved/);
     await fill(page, { 'Block number': '0' });
     await press(page, 'Open');
     await says(block, /^Block 0.*A opens with 100B opens with 100C opens with 100/);
+    await says(block, /more than the tour’s 300.*also has a float at each site/);
     await look(page, 'block-0');
     await audit(page);
 
