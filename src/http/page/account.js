@@ -2,12 +2,12 @@
 // The page of an account: its balance and state, the actions on it, and its statement.
 
 import { debtText, uncollectedDebt } from './advances.js';
-import { isApproximate } from './answers.js';
+import { hasGaps, isApproximate } from './answers.js';
 import { ask, Failed, failure, newId } from './ask.js';
 import { isCard } from './counter/cards.js';
 import { CounterView } from './counter/view.js';
 import { dayOf, LOCAL_ZONE, nowMs } from './days.js';
-import { accountLink, count, el, lineUp, list, put, released, sleep, sum, unbroken } from './dom.js';
+import { accountLink, count, el, lineUp, list, placeInHistory, put, released, sleep, sum, unbroken } from './dom.js';
 import { expiryDate, packDate } from './expiry.js';
 import { taskForm } from './forms.js';
 import { holdsOf } from './holds.js';
@@ -26,6 +26,7 @@ import { notice, warn } from './warnings.js';
 /**
  * @typedef {object} StatementPage
  * @property {number} height
+ * @property {string} settled_text
  * @property {(StatementEntry & { number: number })[]} entries
  * @property {StatementEntry[]} [unsettled]
  * @property {number} [unsettled_count]
@@ -100,6 +101,17 @@ function stateForm(name, state, visit, said, changed) {
 }
 
 /**
+ * Returns the reason why a statement adds up to `excess` more than the balance, or '' if it does not.
+ * @type {(excess: bigint, page: StatementPage, account: string) => string}
+ */
+function differenceText(excess, { unsettled = [] }, account) {
+    if (!excess) return '';
+    const isOnItsWay = excess > 0n && unsettled.some(({ credit_text: credit }) => credit !== '0');
+    return isOnItsWay ? `The balance does not include ${sum(excess, account)} that arrives when its payment is settled.`
+        : `The statement differs from the balance by ${sum(excess < 0n ? -excess : excess, account)}, because it lacks recent entries of another site.`;
+}
+
+/**
  * Returns an account's statement, and `look`, which reads its newest entries if the balance has changed.
  * @type {(name: string, visit: Visit) => { element: HTMLElement, look: (balance: Balance) => Promise<(Answer | string | false)[]> }}
  */
@@ -134,7 +146,9 @@ function statementOf(name, visit) {
         next = page.next;
         older.hidden = next === null;
     };
-    older.addEventListener('click', async () => {
+    const place = placeInHistory();
+    let olderPages = 0;
+    const readOlder = async () => {
         older.disabled = true;
         put(problem);
         try {
@@ -142,17 +156,24 @@ function statementOf(name, visit) {
             settled.append(...draw(page.entries));
             turn(page);
             lineUp(statement);
+            olderPages += 1;
         } catch (error) {
             if (!(error instanceof Failed)) throw error;
             put(problem, error.message);
         }
         older.disabled = false;
+    };
+    older.addEventListener('click', async () => {
+        await readOlder();
+        place.olderPages = olderPages;
         older.focus();
     });
 
     let newest = 0;
-    const show = (/** @type {StatementPage} */ page) => {
-        put(unsettled, draw((page.unsettled ?? []).slice(0, PAGE)));
+    /** @type {(page: StatementPage, hasTotal: boolean) => void} Without `hasTotal`, the unsettled rows get no balance. */
+    const show = (page, hasTotal) => {
+        const rows = (page.unsettled ?? []).slice(0, PAGE);
+        put(unsettled, draw(hasTotal ? rows : rows.map((entry) => ({ ...entry, balance_text: undefined }))));
 
         // Keep older entries that are shown, unless there is a gap between them and the new ones.
         const news = page.entries.filter((entry) => entry.number > newest);
@@ -169,18 +190,23 @@ function statementOf(name, visit) {
     /** @type {(StatementPage & Answer) | undefined} */
     let first;
     let seenBalance = '';
+    let excess = 0n;
     const look = async (/** @type {Balance} */ balance) => {
         if (!first || first.incomplete || JSON.stringify(balance) !== seenBalance) {
             const page = await read();
             await released();
-            if (JSON.stringify(page) !== JSON.stringify(first)) show(page);
+            const before = JSON.stringify([first, String(excess)]);
+            excess = BigInt(page.unsettled?.[0]?.balance_text ?? page.settled_text) - BigInt(balance.total_text);
+            if (JSON.stringify([page, String(excess)]) !== before) show(page, !excess);
+            for (let left = first ? 0 : place.olderPages ?? 0; left > 0 && next !== null; left -= 1) await readOlder();
             first = page;
             // The statement may come from a shorter chain than the balance.
             if (page.height >= balance.height) seenBalance = JSON.stringify(balance);
         }
 
         const omitted = (first.unsettled_count ?? 0) - PAGE;
-        return [first, omitted > 0 && `${count(omitted, 'older unsettled entry is', 'older unsettled entries are')} not shown.`];
+        // While all sites are connected, the next block ends a difference.
+        return [first, hasGaps(first.incomplete) && differenceText(excess, first, name), omitted > 0 && `${count(omitted, 'older unsettled entry is', 'older unsettled entries are')} not shown.`];
     };
     return { element, look };
 }

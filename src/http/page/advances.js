@@ -31,9 +31,18 @@ export async function findFloats(site, nodes) {
 /** A browser has six connections to its node, and the counter must not wait for one. */
 const FLOATS_AT_ONCE = 3;
 
-/** The open advances on Today. Another site is asked again only after its float or its connection has changed. */
+/** The time after a change of a float in which its statement is watched, even if nobody owes it anything. */
+const WATCHED_MS = 60_000;
+
+/** The open advances on Today. Another site with a link is asked again only after its float or its link has changed. */
 export class OpenAdvances {
-    /** @type {Map<string, { version: string, lastEntry?: number, debts: Debts }>} */
+    /** The number of times that a float was seen to have a new entry. */
+    changes = 0;
+
+    /** True if a site answers although it has no link, because its advances then reach no block. */
+    canChangeUnseen = false;
+
+    /** @type {Map<string, { version: string, changedMs: number, lastEntry?: number, debts: Debts }>} */
     #byFloat = new Map();
     #site;
 
@@ -59,24 +68,32 @@ export class OpenAdvances {
                 .catch((error) => (error.isTemporary ? `The advances of ${homeOf(float)} could not be read.` : ''));
         };
         const answers = [];
+        this.canChangeUnseen = false;
         while (floats.length) answers.push(...await Promise.all(floats.splice(0, FLOATS_AT_ONCE).map(readFloat)));
         return answers;
     }
 
     /** @type {(float: string, settled: string | undefined, isConnected: boolean) => Promise<Debts>} */
     async #debtsTo(float, settled, isConnected) {
-        if (homeOf(float) === this.#site) return debtsTo(float, {});
-
-        // An advance and a repayment in one block leave the float's balance as it was, but not its statement.
+        const isOwn = homeOf(float) === this.#site;
         const known = this.#byFloat.get(float);
         const version = [settled, isConnected].join();
-        const hasMoved = async () => Boolean(known?.debts.debtors) && known?.lastEntry !== await lastEntryOf(float);
-        if (known?.version === version && !await hasMoved()) return known.debts;
+
+        // With `as_of`, another node has answered for the float's site. If that site has a link, it may respond next time.
+        const isReusable = !isOwn && known?.version === version && isConnected === (known.debts.as_of == null);
+        // An advance and a repayment between two looks leave the float's balance as it was, but not its statement.
+        const isWatched = known && (known.debts.debtors > 0 || performance.now() - known.changedMs < WATCHED_MS);
+        if (isReusable && !isWatched) return known.debts;
 
         const lastEntry = await lastEntryOf(float);
+        const hasMoved = Boolean(known) && known?.lastEntry !== lastEntry;
+        if (isReusable && !hasMoved) return known.debts;
+
         const debts = await debtsTo(float, {});
-        // With `as_of`, another node has answered for the float's site, which may respond next time.
-        if (debts.as_of == null || !isConnected) this.#byFloat.set(float, { version, lastEntry, debts });
+        const changedMs = known && (hasMoved || known.version !== version) ? performance.now() : known?.changedMs ?? -Infinity;
+        this.#byFloat.set(float, { version, changedMs, lastEntry, debts });
+        if (hasMoved) this.changes += 1;
+        if (!isOwn && !isConnected && debts.as_of == null) this.canChangeUnseen = true;
         return debts;
     }
 }

@@ -45,7 +45,24 @@ export function classify(status, body, isInDoubt) {
 export const isDenial = (status, body, isInDoubt) => !isInDoubt && [401, 403].includes(status) && body?.error?.next_step === 'person';
 
 /**
+ * Returns true if the node has passed the first attempt of a change on to no site, so that nothing was changed.
+ * @type {(reason: Reason | undefined, isInDoubt: boolean) => boolean}
+ */
+export const isUnsent = (reason, isInDoubt) => !isInDoubt && reason?.code === 'no_node';
+
+/**
+ * Returns true if an answer lacks more than the sites that have closed with everything settled.
+ * @param {Answer['incomplete']} incomplete
+ */
+export function hasGaps(incomplete) {
+    if (!incomplete) return false;
+    const { not_heard: absent, closed = [], cut_off: isCutOff, behind: isBehind } = incomplete;
+    return isCutOff || isBehind || !closed.length || absent.some((site) => !closed.includes(site));
+}
+
+/**
  * Returns true if a balance may lack what has happened at another site.
  * @param {Answer} balance
  */
-export const isApproximate = ({ sites = [], incomplete, is_outdated: isOutdated }) => Boolean(isOutdated || incomplete) || sites.some((site) => 'as_of' in site);
+export const isApproximate = ({ sites = [], incomplete, is_outdated: isOutdated }) => Boolean(isOutdated) || hasGaps(incomplete)
+    || sites.some((site) => 'as_of' in site);

@@ -86,7 +86,10 @@ interface Reason {
 
 /** The fields with which any read can say that it is incomplete. `is_outdated` stands for the header `Paxbank-Incomplete`. */
 interface Answer {
-    incomplete?: { not_heard: string[]; waiting?: string[]; cut_off: boolean; behind: boolean };
+    /** The site that has answered, and whose view the other fields are. */
+    node?: string;
+    /** `waiting` and `closed` are parts of `not_heard`. */
+    incomplete?: { not_heard: string[]; waiting?: string[]; closed?: string[]; cut_off: boolean; behind: boolean };
     is_outdated?: boolean;
     not_heard?: string[];
     sites?: { site: string; as_of?: number }[];
@@ -136,7 +139,7 @@ interface Outcome {
     reason?: Reason;
     from?: string;
     to?: string;
-    parts?: { from: string; to: string; amount_text: string; balance_text?: string }[];
+    parts?: { from: string; to: string; amount_text: string; balance_text?: string; refunded_text?: string }[];
     amount_text?: string;
     kept_text?: string;
     kept_may_be_outdated?: boolean;
@@ -166,7 +169,7 @@ interface Outcome {
 
 /** The fields that a listed payment shares with an outcome. */
 type Payment = Pick<Outcome, 'id' | 'from' | 'to' | 'at' | 'parts' | 'amount_text' | 'reference' | 'note'
-    | 'time_ms' | 'refund_of' | 'refunded_text'>;
+    | 'time_ms' | 'height' | 'refund_of' | 'refunded_text'>;
 
 interface ExpiryRule {
     accounts: string;
@@ -285,7 +288,7 @@ interface Page<Row> { rows: Row[]; next: Record<string, string> | null; warnings
 interface Csv {
     /** Its path in the API. */
     list: string;
-    /** The beginning of the file's name, if that differs. */
+    /** The beginning of the file's name, if that differs. The filters and the days follow. */
     name?: string;
     parameters: (values: Record<string, string>) => Promise<Record<string, string>>;
     /** Selects rows by their cells, where the API has no such filter. */

@@ -5,7 +5,7 @@ import { learnTime, nowMs } from './days.js';
 import { el, pause, put, sentence } from './dom.js';
 import { Failed } from './failure.js';
 import { idOf } from './ids.js';
-import { formWords, openWords, plainWords, withoutCommands, withoutFields } from './wording.js';
+import { formWords, openWords, plainWords, withoutCommands, withoutFields, withoutRawErrors } from './wording.js';
 
 export { Failed };
 
@@ -53,11 +53,12 @@ const STATUS_TEXTS = ['reason', 'text', 'trouble'];
 
 const isCashier = () => 'cashier' in document.body.dataset;
 
-/** Removes the advice for the command line from the messages in an answer. For a cashier, it also cleans the status. */
+/** Removes raw errors and the advice for the command line from an answer. An operator's status keeps that advice. */
 function cleaned(key, value) {
     if (typeof value !== 'string') return value;
-    if (key === 'message') return withoutCommands(value);
-    return STATUS_TEXTS.includes(key) && isCashier() ? withoutFields(withoutCommands(value)) : value;
+    if (key === 'message') return withoutCommands(withoutRawErrors(value));
+    if (!STATUS_TEXTS.includes(key)) return value;
+    return isCashier() ? withoutFields(withoutCommands(withoutRawErrors(value))) : withoutRawErrors(value);
 }
 
 /** The longest that an answer may take: more than any question here gives the bank. */

@@ -4,9 +4,9 @@
 // The node keeps sums for whole quarters of an hour, so the payments of the quarter that has begun are added one by one.
 
 import { dayOf, nowMs, startOf } from './days.js';
-import { el, wholeOf } from './dom.js';
+import { el } from './dom.js';
 import { badge, readPage, tile } from './list.js';
-import { nameAndHome } from './rights.js';
+import { isSale } from './sales.js';
 import { netOf, readTurnover, sumByUnit } from './turnover.js';
 import { ACCOUNTS_MAX } from './uuid.js';
 import { warningsOf } from './warnings.js';
@@ -35,7 +35,7 @@ async function readQuarter({ name, accounts }, start) {
     const { rows, next } = await readPage('payments', { from_ms: String(start), to_ms: String(start + QUARTER_MS), ...filter, unsettled: 'true' }, {}, PAYMENTS_MAX);
     if (next) return null;
 
-    return rows.filter((row) => !name || accounts.includes(nameAndHome(wholeOf(row.refund_of ? row.from : row.to)).join('@')))
+    return rows.filter((row) => isSale(row, Boolean(row.refund_of), accounts))
         .map(({ unit, time_ms, amount_text: amount, refund_of: refunded }) => ({ unit, time_ms, amount: refunded ? -BigInt(amount) : BigInt(amount) }));
 }
 

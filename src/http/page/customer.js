@@ -3,7 +3,7 @@
 
 import { accountTable, availableOf } from './accounts.js';
 import { Failed, keepTrying, newId } from './ask.js';
-import { count, el, list, put, sum, unitName } from './dom.js';
+import { count, el, list, placeInHistory, put, sum, unitName } from './dom.js';
 import { taskForm } from './forms.js';
 import { pagedList, tile } from './list.js';
 import { unfreezeWarning, withUnsettled } from './lookup.js';
@@ -35,7 +35,7 @@ async function setAll(accounts, state, visit, task) {
     // Unfreezing asks too, because one of the accounts may be a card that was lost.
     const verb = state === 'open' ? 'Unfreeze' : 'Freeze';
     const names = accounts.map(({ account }) => account);
-    const warning = state === 'open' ? await unfreezeWarning(names, visit).catch(() => '') : '';
+    const warning = state === 'open' ? await unfreezeWarning(names, visit) : '';
     await task.confirm(`${warning} ${verb} ${list(names)}?`.trim(), verb);
     const results = await Promise.allSettled(accounts.map(async (one) => {
         // A state may be set twice. An id from an earlier try would be answered without changing the account again.
@@ -69,12 +69,15 @@ function overview(accounts, visit, refresh) {
     const parameters = { accounts: accounts.map(({ account }) => account).join(), unsettled: 'true' };
     const { age, element } = pagedList({
         query,
-        refresh,
+        refresh: () => {
+            placeInHistory().page = 0;
+            refresh();
+        },
         filters: [],
         read: (_, position) => readPayments(parameters, position),
         show: (payments) => paymentTable(payments, rights),
         empty: () => 'No payments yet.',
-        csv: paymentsCsv(async () => parameters),
+        csv: { ...paymentsCsv(async () => parameters), name: `payments-${visit.rest}` },
     });
     // The totals are as old as the payments and lack the same sites, so the remarks of that list go to the top.
     return [age, element.querySelector('.notice'), tiles,

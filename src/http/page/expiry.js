@@ -2,7 +2,7 @@
 // Expiry dates and rules. A date belongs to the time zone of its rule, wherever the browser is.
 
 import { dayOf, startOf } from './days.js';
-import { moment, unitName } from './format.js';
+import { count, moment, unitName } from './format.js';
 
 export const DAY_MS = 86_400_000;
 
@@ -70,8 +70,8 @@ export const validityText = (schedule) => expiryDate(schedule) && ` It ${schedul
 
 /** @param {string | null} term Such as `3y` or `18 months`. */
 function daysOf(term) {
-    const [, count, period] = /^(\d+) *([dwmy])/.exec(term?.toLowerCase() ?? '') ?? [];
-    return count ? Number(count) * PERIOD_DAYS[period] : Infinity;
+    const [, number, period] = /^(\d+) *([dwmy])/.exec(term?.toLowerCase() ?? '') ?? [];
+    return number ? Number(number) * PERIOD_DAYS[period] : Infinity;
 }
 
 /**
@@ -93,5 +93,25 @@ export function shortenings(old, rule) {
 /** @param {ExpiryRule} rule */
 export const graceDays = (rule) => String(Number((rule.grace_ms / DAY_MS).toFixed(5)));
 
-/** @param {ExpiryRule} rule */
-export const graceText = (rule) => (rule.grace_ms === DAY_MS ? '1 day' : `${graceDays(rule)} days`);
+/**
+ * Returns a grace period in days and smaller units, such as "1 day 12 hours".
+ * @param {ExpiryRule} rule
+ */
+export function graceText({ grace_ms: ms }) {
+    const seconds = Math.round(ms / 1000);
+    const numbers = { day: seconds / 86_400, hour: seconds / 3600 % 24, minute: seconds / 60 % 60, second: seconds % 60 };
+    return Object.entries(numbers).flatMap(([unit, number]) => (number >= 1 ? count(Math.floor(number), unit) : [])).join(' ') || '0 days';
+}
+
+/** The usual names of a site's own accounts, which must not expire. */
+const SITE_ACCOUNTS = ['float', 'cash', 'sales'];
+
+/**
+ * Returns the names of the sites' own accounts that get a term from a rule, and have had none before.
+ * @type {(rule: ExpiryRule, oldRules: ExpiryRule[]) => string[]}
+ */
+export const newlyDatedNames = (rule, oldRules) => SITE_ACCOUNTS.filter((name) => {
+    const old = ruleFor(oldRules, name);
+    const isUnaffected = old && (old.after || old.accounts.length > rule.accounts.length);
+    return rule.after && ruleFor([rule], name) && !isUnaffected;
+});

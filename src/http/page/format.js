@@ -136,6 +136,21 @@ export function list(names) {
  */
 export const ungrouped = (text) => text.replace(/(?<!\d)\d{1,6}(\s+\d{1,6})+(?!\d)/g, (all) => all.replace(/\s/g, ''));
 
+/** The longest order number, in bytes. */
+const REFERENCE_MAX = 64;
+
+/**
+ * Returns the spellings of an order number that a search tries: as typed, in capitals, in small letters, and with only
+ * its first letter or those of its words as capitals. The index has only hashes, so any other would need a scan.
+ * @param {string} text
+ */
+export function letterCasesOf(text) {
+    const small = text.toLowerCase();
+    const capitalised = [/\p{L}/u, /(?<!\p{L})\p{L}/gu].map((letter) => small.replace(letter, (one) => one.toUpperCase()));
+    const spellings = new Set([text, text.toUpperCase(), small, ...capitalised]);
+    return [...spellings].filter((one) => new Blob([one]).size <= REFERENCE_MAX);
+}
+
 /** @param {string} text */
 export const namesIn = (text) => text.split(/[\s,]+/).filter(Boolean);
 

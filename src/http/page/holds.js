@@ -64,5 +64,5 @@ export function holdsOf(account, { rights, site }) {
             el('div', { class: 'actions' }, (maySpend(from) || maySpend(to)) && charge, maySpend(to) && release));
     };
 
-    return { look, element: el('section', {}, said, title, list) };
+    return { look, element: el('section', {}, title, list, said) };
 }

@@ -3,7 +3,7 @@
 
 import { ask, download, Failed, failure, RETRY_MS } from './ask.js';
 import { dayOf, monthsUpTo, nowMs, periodName } from './days.js';
-import { el, grouped, lineUp, moment, pause, put } from './dom.js';
+import { el, grouped, lineUp, moment, pause, placeInHistory, put } from './dom.js';
 import { valuesOf } from './forms.js';
 import { readOwnSite } from './sites.js';
 import { notice, warn, warningsOf } from './warnings.js';
@@ -90,7 +90,7 @@ function filterForm(fields, query, changed) {
         clearTimeout(timer);
         if (!form.isConnected || location.hash.split('?')[0] !== address || !form.checkValidity()) return;
         const chosen = new URLSearchParams(Object.entries(valuesOf(form)).filter(([, value]) => value));
-        history.replaceState(null, '', `${address}${String(chosen) && `?${chosen}`}`);
+        history.replaceState(history.state, '', `${address}${String(chosen) && `?${chosen}`}`);
         changed();
     };
     const form = el('form', { class: 'filters', role: 'search', 'aria-label': 'Filters',
@@ -153,9 +153,16 @@ async function withRows(file, isWanted) {
 }
 
 /**
+ * Returns the filters other than the days as parts of a file name.
+ * @param {Record<string, string>} values
+ */
+const scopeOf = (values) => Object.entries(values).filter(([name, value]) => value && name !== 'first' && name !== 'last')
+    .map(([name, value]) => `${name}-${value.replace(/[^\p{L}\p{N}@.-]/gu, '_').slice(0, 64)}`);
+
+/**
  * Returns a button that downloads a list for a spreadsheet.
  * @param {Csv} csv
- * @param {() => Record<string, string>} values Returns the filters, whose days `first` and `last` name the file.
+ * @param {() => Record<string, string>} values Returns the filters, which name the file. `first` and `last` are days.
  */
 export function downloadButton({ list, name = list, parameters, isWanted }, values, text = 'Download CSV') {
     const problem = el('span', { role: 'alert', hidden: true });
@@ -166,7 +173,7 @@ export function downloadButton({ list, name = list, parameters, isWanted }, valu
         problem.hidden = true;
         try {
             const path = `/v1/${list}.csv?${new URLSearchParams({ ...await parameters(chosen), for: csvDialect() })}`;
-            warn(problem, await download(path, `${name}-${days}.csv`, isWanted && ((file) => withRows(file, isWanted))));
+            warn(problem, await download(path, `${[name, ...scopeOf(chosen), days].join('-')}.csv`, isWanted && ((file) => withRows(file, isWanted))));
         } catch (error) {
             if (!(error instanceof Failed)) throw error;
             warn(problem, error.message);
@@ -190,8 +197,9 @@ export function downloadButton({ list, name = list, parameters, isWanted }, valu
  */
 export function pagedList({ filters, query, read, show, empty, csv, refresh }) {
     const [rows, warning, place] = [el('div', { class: 'rows' }), notice(), el('span', { role: 'status' })];
+    const visited = placeInHistory();
     /** @type {Record<string, string>[]} The position of each page up to the one that follows. */
-    const positions = [{}];
+    const positions = visited.positions ??= [{}];
     let [number, turns] = [0, 0];
     const turn = async (/** @type {number} */ to, isPaging = false) => {
         const mine = (turns += 1);
@@ -202,6 +210,7 @@ export function pagedList({ filters, query, read, show, empty, csv, refresh }) {
         if (mine !== turns) return;
         rows.ariaBusy = 'false';
         number = to;
+        visited.page = to;
         previous.disabled = to === 0;
         if (page instanceof Error) {
             next.disabled = true;
@@ -227,7 +236,7 @@ export function pagedList({ filters, query, read, show, empty, csv, refresh }) {
     const time = el('span');
     const age = ageLine(time, refresh ?? (() => turn(0)));
     const save = csv && downloadButton(csv, () => valuesOf(form));
-    turn(0);
+    turn(visited.page ?? 0);
     return { form, age, element: el('section', {}, form, age, warning, rows, el('p', { class: 'pager' }, previous, place, next, save)) };
 }
 

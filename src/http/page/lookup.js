@@ -2,6 +2,7 @@
 // Finds the accounts that a typed name or card number can mean. It never chooses between two customers.
 
 import { ask } from './ask.js';
+import { REPLACEMENTS_MAX } from './counter/cards.js';
 import { list, ungrouped, unitName } from './dom.js';
 import { Failed, Question } from './failure.js';
 import { readPage } from './list.js';
@@ -55,6 +56,20 @@ export async function readCondition(account, visit) {
     if (!balance.isTemporary) return {};
 
     return await listedAccount(account).catch(() => undefined) ?? {};
+}
+
+/**
+ * Returns a card, followed by the cards that have replaced it, as far as they can be read.
+ * @type {(card: string, visit: Pick<Visit, 'rights' | 'site'>) => Promise<string[]>}
+ */
+export async function withSuccessors(card, visit) {
+    const cards = [card];
+    while (cards.length <= REPLACEMENTS_MAX) {
+        const { replaced_by: successor } = await readCondition(cards[cards.length - 1], visit);
+        if (!successor || cards.includes(successor)) break;
+        cards.push(successor);
+    }
+    return cards;
 }
 
 /**

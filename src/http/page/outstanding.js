@@ -1,7 +1,8 @@
 // @ts-check
 // The outstanding balance of all cards, which the business owes its customers.
 //
-// Its report scans every account, so it is read only when Today opens, on request, and while it is incomplete.
+// Its report scans every account, so it is read only when Today opens, on request, after a float has moved, and
+// while it is incomplete.
 
 import { ask, Failed } from './ask.js';
 import { dayOf, nowMs, period } from './days.js';
@@ -104,7 +105,7 @@ function shares(lines) {
 }
 
 /**
- * Returns the tile, the function that fills it, and one that returns true if the tile is still empty or incomplete.
+ * Returns the tile, the function that fills it, and one that returns true if the tile is empty, incomplete or outdated.
  * @param {Visit} visit
  */
 export function outstandingTile({ rights, sites }) {
@@ -113,12 +114,13 @@ export function outstandingTile({ rights, sites }) {
     const element = el('section', { class: 'tile outstanding' }, el('h2', {}, 'Outstanding on cards'), button, content);
 
     let needsReading = true;
+    let isReading = false;
     const figures = async () => {
         const time = new Date(nowMs()).toLocaleString(undefined, { dateStyle: 'medium', timeStyle: 'short' });
         const { lines, answers, hasCards } = await readCards(sites);
         const warnings = warningsOf(...answers);
         element.hidden = !hasCards;
-        needsReading = warnings.length > 0;
+        needsReading ||= warnings.length > 0;
 
         const whose = readsAll(rights) ? 'all cards' : 'the cards that you may read';
         const patterns = list(cardPrefixes().map((prefix) => `${prefix}*`));
@@ -128,6 +130,7 @@ export function outstandingTile({ rights, sites }) {
 
     const read = async () => {
         button.ariaBusy = 'true';
+        isReading = true;
         needsReading = false;
         const shown = await figures().catch((error) => {
             if (!(error instanceof Failed)) throw error;
@@ -136,6 +139,8 @@ export function outstandingTile({ rights, sites }) {
         await released();
         put(content, shown);
         button.ariaBusy = 'false';
+        isReading = false;
     };
-    return { element, read, needsReading: () => needsReading };
+    const markOutdated = () => { needsReading = true; };
+    return { element, read, markOutdated, needsReading: () => needsReading && !isReading };
 }

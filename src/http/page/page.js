@@ -9,7 +9,7 @@ import { counter } from './counter.js';
 import { showRecoveredOrders } from './counter/recovery.js';
 import { customer } from './customer.js';
 import { consoleLinks } from './demo.js';
-import { countIn, el, isCharacter, put, sleep } from './dom.js';
+import { countIn, el, forgetPlaces, isCharacter, put, sleep } from './dom.js';
 import { checkbox } from './forms.js';
 import './menu.js';
 import { payment } from './payment.js';
@@ -152,6 +152,7 @@ function signOut() {
 
 function endSession() {
     token.forget();
+    forgetPlaces();
     for (const key of Object.keys(sessionStorage)) if (key.startsWith(storageKey(''))) sessionStorage.removeItem(key);
     show();
 }

@@ -58,7 +58,7 @@ function article(one, user, level) {
     const [actions, said, refundSection] = [el('div'), el('div'), el('section')];
 
     const showRefunds = async (known, made) => {
-        const { refunds, answer } = await refundsOf(known, made);
+        const { refunds, answer } = await refundsOf(known, made, user);
         await released();
         const listed = refunds.reduce((all, refund) => all + BigInt(refund.amount_text), 0n);
         // The outcome counts only settled refunds.

@@ -3,7 +3,7 @@
 
 import { ask, Failed } from './ask.js';
 import { LOCAL_ZONE, period } from './days.js';
-import { el, isAmount, smallest, typed } from './dom.js';
+import { el, isAmount, letterCasesOf, smallest, typed } from './dom.js';
 import { accountField, field, valuesOf } from './forms.js';
 import { isId } from './ids.js';
 import { pagedList, periodButtons, readPage, ROWS } from './list.js';
@@ -12,9 +12,6 @@ import { nameAndHome } from './rights.js';
 import { paymentTable } from './rows.js';
 import { till } from './till.js';
 import { ACCOUNTS_MAX, accountsOfCustomer, isUuid } from './uuid.js';
-
-/** The longest order number, in bytes. */
-const REFERENCE_MAX = 64;
 
 /**
  * Puts the rows of each payment with several payers together, and those of each refund to them.
@@ -65,18 +62,6 @@ export async function readRefunds({ id, time_ms = 0 }, filters) {
     /** @type {Answer & { payments: ListedPayment[] }} */
     const answer = await ask(`/v1/payments?${new URLSearchParams({ ...filters, from_ms, unsettled: 'true', within_ms: '2000', count: '1000' })}`);
     return { refunds: wholePayments(answer.payments.filter((row) => row.refund_of === id)), answer };
-}
-
-/**
- * Returns the spellings of an order number that a search tries: as typed, in capitals, in small letters, and with only
- * its first letter or those of its words as capitals. The index has only hashes, so any other would need a scan.
- * @param {string} text
- */
-export function letterCasesOf(text) {
-    const small = text.toLowerCase();
-    const capitalised = [/\p{L}/u, /(?<!\p{L})\p{L}/gu].map((letter) => small.replace(letter, (one) => one.toUpperCase()));
-    const spellings = new Set([text, text.toUpperCase(), small, ...capitalised]);
-    return [...spellings].filter((one) => new Blob([one]).size <= REFERENCE_MAX);
 }
 
 /**

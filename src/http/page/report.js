@@ -83,14 +83,15 @@ async function picturesOf({ first, last }, sales) {
  * Returns sentences about the sites that are off, or had to guess the time.
  * @param {PeriodReport} report
  */
-function sitesOff({ sites_off: off = {}, guessed_time: guessed = [] }) {
+function sitesOff({ node, sites_off: off = {}, guessed_time: guessed = [] }) {
     /** @type {(title: string, isSettled: boolean) => string | false} */
     const sentence = (title, isSettled) => {
         const sites = Object.entries(off).filter(([, { settled }]) => settled === isSettled);
         return sites.length > 0 && `${title}: ${list(sites.map(([name, { last_heard_ms: ms }]) => `${name} (${ms ? when(ms) : 'unknown'})`))}. `;
     };
     const guesses = guessed.length > 0 && `Sales of ${list(guessed)} may be dated into another period, because the time had to be guessed. `;
-    return [sentence('Last seen', false), sentence('Closed with everything settled', true), guesses];
+    const viewer = node && node !== document.body.dataset.site ? ` by ${node}` : '';
+    return [sentence(`Last seen${viewer}`, false), sentence('Closed with everything settled', true), guesses];
 }
 
 /**
@@ -105,7 +106,7 @@ function journalForm(filters) {
         if (!filters.reportValidity()) return 'Choose the days first.';
         const zone = Intl.DateTimeFormat().resolvedOptions().timeZone;
         const query = new URLSearchParams({ ...period(first, last || first), format, summary, zone, for: csvDialect(), within_ms: '60000' });
-        const warning = await download(`/v1/journal?${query}`, `journal-${periodName(first, last || first)}.${format}`);
+        const warning = await download(`/v1/journal?${query}`, `journal-${summary === 'true' ? 'summary-' : ''}${periodName(first, last || first)}.${format}`);
         return `Saved the journal of all accounts. ${warning}`;
     });
 }

@@ -27,6 +27,16 @@ const SITE = storageKey('shown-site');
 export const salesName = () => nameAndHome(localStorage.getItem(ACCOUNT) || till.account('sales') || till.usualSalesAccounts()[0] || '')[0];
 
 /**
+ * Returns true for a payment to one of some sales accounts, and for its refund. As in the node's turnover, a payment
+ * between two accounts with the same name is no sale. Without accounts, every payment counts.
+ * @type {(payment: { from: string, to: string }, isRefund: boolean, accounts: string[]) => boolean}
+ */
+export function isSale({ from, to }, isRefund, accounts) {
+    const [own, other] = (isRefund ? [from, to] : [to, from]).map(nameAndHome);
+    return !accounts.length || (accounts.includes(own.join('@')) && own[0] !== other[0]);
+}
+
+/**
  * Returns true if the user may read an account with this name. A node that does not respond is no reason to doubt it.
  * @param {string} name
  */

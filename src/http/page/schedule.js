@@ -6,15 +6,16 @@ import { ask, Failed, keepTrying } from './ask.js';
 import { hasPrefix } from './counter/scanner.js';
 import { LOCAL_ZONE, nowMs } from './days.js';
 import { accountLink, el, put } from './dom.js';
-import { DAY_MS, dayText, endOfDay, graceDays, graceText, ruleFor, shortenings, validityText } from './expiry.js';
-import { amountToEdit, moment, smallest, sum } from './format.js';
+import { DAY_MS, dayText, endOfDay, graceDays, graceText, newlyDatedNames, ruleFor, shortenings, validityText } from './expiry.js';
+import { amountToEdit, list, moment, smallest, sum } from './format.js';
 import { accountField, amountField, checkbox, choice, field, taskForm } from './forms.js';
+import { readPage } from './list.js';
 import { accountOf, readBalance } from './lookup.js';
 import { resultArea } from './result.js';
-import { mayRead, nameAndHome } from './rights.js';
+import { mayRead, nameAndHome, readsAll } from './rights.js';
 import { till } from './till.js';
 import { uuidIn } from './uuid.js';
-import { notice } from './warnings.js';
+import { notice, warn } from './warnings.js';
 
 /** @typedef {Record<string, string>} Values */
 
@@ -216,6 +217,14 @@ function storedRule(rules, pattern) {
     return rules.find(({ accounts }) => accounts === `${prefix}*`) ?? ruleFor(rules, prefix) ?? NEW_RULE;
 }
 
+/**
+ * Returns true if a stored rule gets packs. Its grace period must then be stated, because expired packs can pay during it.
+ * @type {(old: ExpiryRule, packs?: string) => boolean}
+ */
+const getsPacks = (old, packs) => Boolean(packs) && old !== NEW_RULE && !old.packs;
+
+const PERMANENT = 'Rules are permanent: a rule can be changed, but not removed.';
+
 /** @type {(rule: ExpiryRule) => Values} */
 const ruleValues = (rule) => ({
     after: rule.after ?? '',
@@ -248,7 +257,8 @@ function effectOnExisting({ packs, renew }) {
 }
 
 /**
- * Saves the changed fields of a rule. Asks first if cards would lose their money sooner, or a customer would get it.
+ * Saves the changed fields of a rule. Asks first if cards would lose their money sooner, a customer would get it, or
+ * the sites' own accounts would expire.
  * @type {(accounts: string, changed: Values, site: string, task: import('./task.js').Task) => Promise<ExpiryRule>}
  */
 async function saveRule(accounts, changed, site, task) {
@@ -257,13 +267,20 @@ async function saveRule(accounts, changed, site, task) {
     const { after, zone, renew, packs } = { ...ruleValues(old), ...changed };
     if (renew && packs) throw new Failed(400, 'A top-up can renew the card or expire on its own date, but not both.');
     if ((renew || packs) && !after) throw new Failed(400, `Enter the time after which a ${packs ? 'pack' : 'card'} expires.`);
+    if (getsPacks(old, packs) && !changed.grace) throw new Failed(400, 'Enter the grace period. Expired packs can pay until it ends.');
 
     const rest_to = changed.rest ? await task.oneAccount(accountOf(changed.rest, site)) : old.rest_to;
     const { grace_ms: unchanged_ms } = old === NEW_RULE && packs ? NEW_PACKS_RULE : old;
     const grace_ms = changed.grace ? Math.round(Number(changed.grace) * DAY_MS) : unchanged_ms;
     const rule = { accounts, after: after || null, zone, renew: Boolean(renew), packs: Boolean(packs), rest_to, grace_ms };
 
-    if (rest_to !== old.rest_to && isOfCustomer(rest_to, [...rules, { ...rule, accounts: accounts.replace(/@\*$/, '') }])) {
+    const asStored = { ...rule, accounts: accounts.replace(/@\*$/, '') };
+    const names = asStored.accounts.endsWith('*') ? newlyDatedNames(asStored, rules) : [];
+    if (names.length) {
+        await task.confirm(`This rule also covers ${list(names)}, so the money in each such account that a site opens would expire. `
+            + `${PERMANENT} Give card accounts a prefix of their own, such as gift-*.`, 'Set the rule anyway');
+    }
+    if (rest_to !== old.rest_to && isOfCustomer(rest_to, [...rules, asStored])) {
         const question = `${rest_to} looks like a customer’s card. Let its holder spend the funds of all expired ${accounts} accounts?`;
         await task.confirm(question, `Use ${rest_to}`);
     }
@@ -273,14 +290,29 @@ async function saveRule(accounts, changed, site, task) {
     return rule;
 }
 
+/**
+ * Returns a note if a pattern covers no account so far, which may be a typing error.
+ * @param {string} pattern
+ */
+async function noteIfUnused(pattern) {
+    const prefix = pattern.replace(/\*(@\*)?$/, '');
+    const page = prefix && await readPage('accounts', { prefix }, {}, 1).catch(() => undefined);
+    return page && !page.rows.length ? `No account begins with ${prefix} so far.` : '';
+}
+
 /** @param {Visit} visit */
 export const rulesPanel = ({ rights, site }) => whenRead(async () => {
-    const list = el('div');
+    const ruleList = el('div');
+    const aboutGrace = notice();
     let stored = await readRules();
 
     const load = () => {
         const rule = storedRule(stored.rules, pattern.value);
-        edits.show(ruleValues(rule === NEW_RULE && edits.changed.packs ? NEW_PACKS_RULE : rule), edits.changed);
+        const { changed } = edits;
+        const needsGrace = getsPacks(rule, changed.packs);
+        edits.show({ ...ruleValues(rule === NEW_RULE && changed.packs ? NEW_PACKS_RULE : rule), ...needsGrace && { grace: '' } }, changed);
+        warn(aboutGrace, needsGrace && 'Enter the grace period. Expired packs can pay until it ends, so 1 day is usual. '
+            + `This rule has ${graceText(rule)}, and a shorter period also sweeps its existing cards sooner.`);
     };
     const form = taskForm('Set the rule', [
         field('Accounts', 'accounts', { required: true, placeholder: 'gift-*', input: load }),
@@ -293,6 +325,8 @@ export const rulesPanel = ({ rights, site }) => whenRead(async () => {
     ], async ({ accounts }, _, task) => {
         const rule = await saveRule(accounts, edits.changed, site, task);
         edits.show(ruleValues(rule));
+        warn(aboutGrace);
+        if (readsAll(rights)) task.warn(await noteIfUnused(accounts));
         stored = await readRules().catch(() => stored);
         drawList();
 
@@ -301,19 +335,21 @@ export const rulesPanel = ({ rights, site }) => whenRead(async () => {
     });
     const pattern = form.querySelector('input');
     const edits = new Edits(form);
+    form.lastChild.before(aboutGrace);
     form.querySelector('[name=packs]').addEventListener('change', load);
 
     /** @param {ExpiryRule} rule */
     const editButton = (rule) => el('button', { click: () => {
         pattern.value = rule.accounts;
         edits.show(ruleValues(rule));
+        warn(aboutGrace);
     } }, `Edit ${rule.accounts}`);
-    const drawList = () => put(list, notice(stored),
+    const drawList = () => put(ruleList, notice(stored),
         stored.rules.map((rule) => el('p', {}, ruleText(rule), rights.members && editButton(rule))),
         !stored.rules.length && el('p', {}, 'No account can expire, because there is no rule.'));
 
     edits.show(ruleValues(NEW_RULE));
     drawList();
-    const hint = el('p', { class: 'hint' }, 'A rule gives dates to new cards, and leaves the dates of existing cards alone.');
-    return [list, rights.members && hint, rights.members && form];
+    const hint = el('p', { class: 'hint' }, `A rule gives dates to new cards, and leaves the dates of existing cards alone. ${PERMANENT}`);
+    return [ruleList, rights.members && hint, rights.members && form];
 });

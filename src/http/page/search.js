@@ -4,10 +4,10 @@
 
 import { keepTrying } from './ask.js';
 import { scanIn } from './counter/scanner.js';
-import { accountLink, el, isCharacter, isolated, put } from './dom.js';
+import { accountLink, el, isCharacter, isolated, letterCasesOf, put } from './dom.js';
 import { isId } from './ids.js';
 import { searchAccounts } from './lookup.js';
-import { letterCasesOf, readPayments } from './payments.js';
+import { readPayments } from './payments.js';
 import { nameAndHome } from './rights.js';
 import { addressOf, paymentTable } from './rows.js';
 import { till } from './till.js';

@@ -79,14 +79,16 @@ function condition(name, nodes) {
 export function otherSites(nodes) {
     const voters = votersOf(nodes);
     const names = Object.keys(nodes).filter((name) => !voters.includes(name)).sort(byNumber);
-    const off = names.filter((name) => nodes[name].state === 'unreachable').length;
+    const away = names.filter((name) => nodes[name].state === 'unreachable');
+    const closed = away.filter((name) => nodes[name].off?.settled);
     // A site that is offline itself cannot know whether the others are.
     const absent = Object.keys(nodes).some((name) => nodes[name].peers_up && !isCutOff(name, nodes)) ? 'offline' : 'unreachable';
     return names.length > 0 && el('section', {},
-        el('h2', {}, 'Sites without a vote ', el('small', {}, `${names.length - off} online, ${off} ${absent}`)),
+        el('h2', {}, 'Sites without a vote ', el('small', {}, `${names.length - away.length} online, ${away.length - closed.length} ${absent}`, closed.length > 0 && `, ${closed.length} closed`)),
         el('ul', { class: 'chips' }, names.map((name) => {
             const { text, kind } = condition(name, nodes);
-            return el('li', { class: kind, title: text }, name, kind !== 'good' && el('small', {}, ` ${kind === 'off' ? absent : text}`));
+            const state = closed.includes(name) ? 'closed' : kind === 'off' ? absent : text;
+            return el('li', { class: kind, title: text }, name, kind !== 'good' && el('small', {}, ` ${state}`));
         })));
 }
 
@@ -98,7 +100,7 @@ export function sites(nodes, site) {
     const others = otherSites(nodes);
     return [el('section', {}, el('h2', {}, others ? 'Voters' : 'Sites'), el('ul', { class: 'sites' }, votersOf(nodes).sort(byNumber).map((name) => {
         const [{ text, kind }, { log }] = [condition(name, nodes), nodes[name]];
-        return el('li', { class: kind === 'off' ? 'bad' : kind }, el('strong', {}, name), name === site && el('small', {}, ' this site'),
+        return el('li', { class: kind === 'off' && !nodes[name].off?.settled ? 'bad' : kind }, el('strong', {}, name), name === site && el('small', {}, ' this site'),
             el('span', {}, text, log ? `, ${count(log, 'entry', 'entries')} unsettled` : ''));
     }))), others];
 }

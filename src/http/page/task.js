@@ -1,10 +1,12 @@
 // @ts-check
 // Runs the work of a form that changes a setting, and shows its result. Orders go through the counter instead.
 
+import { isUnsent } from './answers.js';
 import { attempt, newId } from './ask.js';
 import { isCardLike } from './counter/scanner.js';
 import { Failed, Question } from './failure.js';
 import { Result, showProgress, showResult } from './result.js';
+import { nameAndHome } from './rights.js';
 import { notice } from './warnings.js';
 
 /** @typedef {(path: string, body: Record<string, unknown>) => Promise<Outcome>} Step */
@@ -33,8 +35,12 @@ export class Changes {
 
         const second = await this.#attempt(path, { ...body, at: site, id: newId() }).catch(() => undefined);
         if (second?.verdict !== 'paid') return first;
-        const others = absent.filter((other) => other !== site);
-        return { ...first, outcome: { ...first.outcome, not_heard: others, can_still_pay_text: others.length ? exposure : undefined } };
+
+        // A site that has got either freeze refuses the card.
+        const { height, not_heard: absentHere = [] } = second.outcome;
+        const others = absent.filter((other) => other !== site && (!height || absentHere.includes(other)));
+        const { outcome } = height ? second : first;
+        return { ...first, outcome: { ...outcome, not_heard: others, can_still_pay_text: others.length ? exposure : undefined } };
     }
 
     /** @type {(path: string, body: Record<string, unknown>) => Promise<Counter.Attempt>} */
@@ -44,6 +50,8 @@ export class Changes {
         this.#ids.set(key, id);
 
         const answer = await attempt(path, { id, ...body }, this.#inDoubt.has(key));
+        if (isUnsent(answer.outcome.reason, this.#inDoubt.has(key))) return unsent(answer, path, body);
+
         if (answer.verdict === 'not_paid' || answer.nextStep === 'new_id') this.#ids.delete(key);
         if (answer.verdict !== 'open') this.#inDoubt.delete(key);
         else if (answer.nextStep !== 'new_id') this.#inDoubt.add(key);
@@ -57,6 +65,17 @@ export class Changes {
     finish({ kind }) {
         if (kind !== 'no' && kind !== 'unknown') this.#ids.clear();
     }
+}
+
+/**
+ * Returns a change that has reached no site as one that was not made, with the site that it needs.
+ * @type {(answer: Counter.Attempt, path: string, body: Record<string, unknown>) => Counter.Attempt}
+ */
+function unsent(answer, path, body) {
+    const account = body.account ?? decodeURIComponent(/^\/v1\/accounts\/([^/?]+)/.exec(path)?.[1] ?? '');
+    const site = body.at ?? nameAndHome(String(account))[1];
+    const message = `Site ${site} is unreachable, so this change was not made. Try again when the site is back.`;
+    return { ...answer, verdict: 'not_paid', outcome: { ...answer.outcome, reason: { code: 'no_node', message } } };
 }
 
 export class Task {

@@ -3,7 +3,7 @@
 
 import { storageKey } from './ask.js';
 import { unitName } from './dom.js';
-import { Question } from './failure.js';
+import { Failed, Question } from './failure.js';
 import { accountsNamed, ifOpen } from './lookup.js';
 import { mayDebit, mayOpen, nameAndHome } from './rights.js';
 import { readOwnSite } from './sites.js';
@@ -35,6 +35,17 @@ async function accountsFor(role, site) {
     const { accounts } = await accountsNamed(role);
     const own = `${role}@${site}`;
     return accounts.includes(own) ? accounts : [...accounts, ...await ifOpen(own).catch(() => [])];
+}
+
+/**
+ * Fails if a new account would have the name of another site, because every form takes that name for the site's own
+ * account. A number may be a card's, even if a site has it too.
+ * @param {string} account
+ */
+async function checkIsNoSite(account) {
+    const [name, home] = nameAndHome(account);
+    if (name === home || /^\d/.test(name) || till.prefixes().some((prefix) => name.startsWith(prefix))) return;
+    if (Object.hasOwn(await readOwnSite(), name)) throw new Failed(400, `${name} is a site’s own account, and no card.`);
 }
 
 /** @param {string[]} patterns */
@@ -92,6 +103,7 @@ export const till = {
     async newAccount(text) {
         const { rights, site } = known;
         const account = text.includes('@') ? text : `${text}@${site}`;
+        await checkIsNoSite(account);
         if (!rights || till.prefixes().some((prefix) => text.startsWith(prefix))) return account;
         if (mayOpen(rights, account) && text === account && (await ifOpen(account)).length) return account;
 

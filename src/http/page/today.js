@@ -11,9 +11,9 @@ import { el, put, released, sleep } from './dom.js';
 import { badge, downloadButton, tile } from './list.js';
 import { outstandingTile } from './outstanding.js';
 import { paymentsCsv, readPayments } from './payments.js';
-import { isCashier, nameAndHome } from './rights.js';
+import { isCashier } from './rights.js';
 import { paymentTable } from './rows.js';
-import { SalesChoice } from './sales.js';
+import { isSale, SalesChoice } from './sales.js';
 import { offlineWarnings, readOwnSite, sites } from './sites.js';
 import { charts, daysOf, hoursOf, readTurnover, turnoverTiles } from './turnover.js';
 import { ACCOUNTS_MAX } from './uuid.js';
@@ -67,9 +67,7 @@ const kindOf = ({ refund_of: refunded, due, returns_sweep: returnsSweep }) => (d
  * @type {(row: { kind?: string, from?: string, to?: string }, accounts: string[]) => boolean}
  */
 function isCounted({ kind, from = '', to = '' }, accounts) {
-    if (kind !== 'payment' && kind !== 'refund') return false;
-    const own = nameAndHome(kind === 'refund' ? from : to).join('@');
-    return !accounts.length || accounts.includes(own);
+    return (kind === 'payment' || kind === 'refund') && isSale({ from, to }, kind === 'refund', accounts);
 }
 
 /**
@@ -85,12 +83,12 @@ async function readLatest(day, { accounts }) {
 }
 
 /** @type {(day: string, sales: Sales, rows: WholePayment[], rights: Rights) => unknown[]} */
-function latestList(day, { accounts, whose, where }, rows, rights) {
+function latestList(day, { accounts, site, whose, where }, rows, rights) {
     const fitsOneList = accounts.length <= ACCOUNTS_MAX;
     const address = `#/payments?${new URLSearchParams({ first: day, last: day, ...(fitsOneList && whose && { account: whose }) })}`;
     /** @type {Csv} */
-    const csv = { ...paymentsCsv(async () => paymentsOf(day, accounts)), isWanted: (row) => isCounted(row, accounts) };
-    const [download, problem] = downloadButton(csv, () => ({ first: day, last: day }));
+    const csv = { ...paymentsCsv(async () => paymentsOf(day, accounts)), name: 'sales', isWanted: (row) => isCounted(row, accounts) };
+    const [download, problem] = downloadButton(csv, () => ({ first: day, last: day, site }));
     download.id = 'download-today';
 
     return [el('h2', {}, accounts.length ? 'Latest sales ' : 'Latest payments ', el('small', {}, `${where}, last recorded first`)),
@@ -204,6 +202,7 @@ export function today(root, visit) {
     let figureReads = new Retries();
     const cardReads = new Retries();
     let isComplete = false;
+    let seenChanges = 0;
     const look = async () => {
         const nodes = await readOwnSite();
         const day = dayOf(nowMs());
@@ -213,6 +212,7 @@ export function today(root, visit) {
         const state = JSON.stringify([day, sales, Object.values(nodes).map((node) => [node.state, node.height, node.log, node.peers_up, node.reason])]);
         if (figureReads.isDue(state, isComplete)) isComplete = await draw(day, sales, nodes);
         else {
+            if (openAdvances.canChangeUnseen) floats = await openAdvances.read(nodes);
             const compared = turnover && await lastWeek.compare(sales, turnover);
             if (compared?.tile.textContent !== comparison.textContent) showComparison(compared);
         }
@@ -220,8 +220,12 @@ export function today(root, visit) {
         // A warning about a shop or a refill comes and goes without any payment.
         await showAttention(nodes);
 
+        // A repayment lowers the cards' balance, and can come some blocks after the end of an outage.
+        if (openAdvances.changes !== seenChanges) outstanding?.markOutdated();
+        seenChanges = openAdvances.changes;
+
         // The scan of all cards starts after the other figures are drawn, and nothing waits for it.
-        const links = JSON.stringify([nodes[site].state, nodes[site].peers_up, isComplete]);
+        const links = JSON.stringify([nodes[site].state, nodes[site].peers_up, isComplete, seenChanges]);
         if (root.isConnected && outstanding?.needsReading() && cardReads.isDue(links, false)) outstanding.read();
     };
 

@@ -1,60 +1,66 @@
 // @ts-check
 // Turns the caveats in an answer of the API into sentences. Every form and every view shows them through this file.
 
+import { hasGaps } from './answers.js';
 import { el, list, put, sum, unbroken, wholeOf } from './dom.js';
 
 const ownSite = () => document.body.dataset.site;
 
 /**
- * Returns a clause about the sites that have not answered. Another site may have answered without the console's own.
+ * Returns a clause about the sites that have not answered. It names the site whose view that is, unless it is this one.
  * @param {string[]} sites
+ * @param {string} [viewer] The site that has answered, if the answer names it.
+ * @param {string} [consequence] A predicate for the sites, such as "may still accept the card".
  */
-function unreachable(sites) {
-    const site = ownSite();
-    const others = sites.filter((other) => other !== site);
-    const aboutOthers = `${list(others)} ${others.length === 1 ? 'is' : 'are'} unreachable or slow`;
-    if (others.length === sites.length) return aboutOthers;
-    return others.length ? `${site} (this site) is offline, ${aboutOthers}` : `${site} (this site) is offline`;
+function unreachable(sites, viewer, consequence) {
+    const own = ownSite();
+    if ((viewer ?? own) === own && !sites.some((site) => site === own)) {
+        return `${list(sites)} ${sites.length === 1 ? 'is' : 'are'} unreachable or slow${consequence ? `, and ${consequence}` : ''}`;
+    }
+
+    const names = list(sites.map((site) => (site === own ? `${site} (this site)` : site)));
+    return `${viewer && viewer !== own ? viewer : 'Another site'} cannot reach ${names}${consequence ? `, which ${consequence}` : ''}`;
 }
 
 /** The warning for a read that has only the header `Paxbank-Incomplete`. A more specific warning replaces it. */
 const OUTDATED = 'This site is offline or catching up, so these figures may be outdated.';
 
 /** @type {(answer: Answer) => unknown[]} */
-function aboutRead({ incomplete, is_outdated: isOutdated, not_heard: absent, sites = [], as_of: asOf, float, notice: noMatch }) {
+function aboutRead({ node, incomplete, is_outdated: isOutdated, not_heard: absent, sites = [], as_of: asOf, float, notice: noMatch }) {
     const waiting = incomplete?.waiting ?? [];
     const outdatedSites = sites.filter((site) => 'as_of' in site).map(({ site }) => site);
-    const unheard = [...new Set([...incomplete?.not_heard ?? [], ...absent ?? []])].filter((site) => !waiting.includes(site));
-    const missing = unheard.filter((site) => site !== ownSite());
+    const explained = [...waiting, ...incomplete?.closed ?? []];
+    const missing = [...new Set([...incomplete?.not_heard ?? [], ...absent ?? []])].filter((site) => !explained.includes(site));
+    const isOwn = (node ?? ownSite()) === ownSite();
     return [
-        incomplete?.cut_off && 'This site is offline.',
-        incomplete?.behind && 'This node is still catching up, so recent payments may be missing.',
-        missing.length && `${unreachable(missing)}, so recent activity there may be missing.`,
-        missing.length < unheard.length && 'Recent activity at this site may be missing, because it is offline.',
+        incomplete?.cut_off && (isOwn ? 'This site is offline.' : `${node} has answered, and is offline.`),
+        incomplete?.behind && `${isOwn ? 'This node' : `${node} has answered, and`} is still catching up, so recent payments may be missing.`,
+        missing.length && `${unreachable(missing, node)}, so recent activity there may be missing${isOwn ? '' : ` from the answer of ${node}`}.`,
         waiting.length && `Payments at ${list(waiting)} are waiting for a daily limit, and may be missing.`,
         outdatedSites.length && `The balance uses the last known funds at ${list(outdatedSites)}, and may be outdated.`,
         asOf != null && `The figures of ${float} may be outdated, because its site is unreachable.`,
-        (isOutdated || incomplete) && OUTDATED,
+        (isOutdated || (isOwn && hasGaps(incomplete))) && OUTDATED,
+        !isOwn && hasGaps(incomplete) && !missing.length && !waiting.length && !incomplete?.behind && `The figures of ${node} may be outdated.`,
         noMatch,
     ];
 }
 
 /** @type {(account: AccountCondition) => unknown[]} */
 const aboutAccount = ({ account, state = 'open', expired, replaced_by: successor }) => [
-    state === 'frozen' && `${account} is frozen, so it cannot pay.`,
+    state === 'frozen' && !successor && `${account} is frozen, so it cannot pay.`,
     state === 'closed' && `${account} is closed, so it cannot pay or receive money.`,
     expired && `${account} has expired, so it cannot pay.`,
-    successor && `${account} was replaced by ${successor}.`,
+    successor && `${account} was replaced by ${successor}, so it cannot pay.`,
 ];
 
 /** @type {(outcome: Outcome) => unknown[]} */
-function aboutReach({ account, from, state, successor, replaces, reason, still_frozen: isStillFrozen, not_heard: absent = [], ...amounts }) {
+function aboutReach({ origin, account, from, state, successor, replaces, reason, still_frozen: isStillFrozen, not_heard: absent = [], ...amounts }) {
     const { can_still_pay_text: exposure, out_of_reach_text: left, out_of_reach_at: leftAt = [] } = amounts;
     const card = wholeOf(account ?? from ?? '');
     const later = successor || replaces ? 'The rest moves automatically once the connection is back.' : 'Try again later for the rest.';
     if (state) {
         return [
-            absent.length && `${unreachable(absent)}, and may ${state === 'open' ? 'not know about this yet' : `still accept ${card}`}.`,
+            absent.length && `${unreachable(absent, origin, state === 'open' ? 'may not know about this yet' : `may still accept ${card}`)}.`,
             successor && absent.length && 'Any funds there move to the new card automatically once the connection is back.',
             exposure && exposure !== '0' && `Up to ${sum(exposure, card)} can still be spent there.`,
             isStillFrozen && `${card} stays frozen, because a site that froze it has not unfrozen it. Try again later.`,
@@ -63,9 +69,9 @@ function aboutReach({ account, from, state, successor, replaces, reason, still_f
     }
     const others = absent.filter((site) => !left || !leftAt.includes(site));
     return [
-        left && `${sum(left, card)} could not be used, because ${unreachable(leftAt)}.`,
-        others.length && `${unreachable(others)}, and may have more funds of ${card}.`,
-        (left || others.length) && later,
+        left && `${sum(left, card)} could not be used, because ${unreachable(leftAt, origin).replace(/^Another /, 'another ')}.`,
+        others.length && `${unreachable(others, origin, card ? `may have more funds of ${card}` : 'may not know about this yet')}.`,
+        (left || others.length) && card && later,
         reason?.code === 'not_settled' && 'This is approved but not settled, so other sites may not know about it yet.',
     ];
 }
@@ -82,7 +88,7 @@ function aboutOutcome(outcome) {
         outcome.other_payments?.length && `Other payments with this order number were not refunded: ${list(outcome.other_payments)}.`,
         ...accounts.flatMap(aboutAccount),
         ...aboutReach(outcome),
-        outcome.outcome !== 'approved' && reason?.not_heard?.length && !['cut_off', 'refund_elsewhere', 'account_exists'].includes(reason.code ?? '') && `${unreachable(reason.not_heard)}.`,
+        outcome.outcome !== 'approved' && reason?.not_heard?.length && !['cut_off', 'refund_elsewhere', 'account_exists'].includes(reason.code ?? '') && `${unreachable(reason.not_heard, outcome.origin ?? outcome.at)}.`,
         approximate.length ? `The balance of ${list(approximate)} may be outdated, because another site is unreachable.`
             : !accounts.length && outcome.balance_incomplete && 'The balance may be outdated, because another site is unreachable.',
         owed && `${sum(owed, unit)} is owed for advances, which are repaid first.`,

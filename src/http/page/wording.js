@@ -1,7 +1,7 @@
 // @ts-check
 // Rewrites the node's messages, which are written for programmers and operators, for the people at a form.
 
-import { sentence, wholeOf } from './dom.js';
+import { sentence, wholeOf } from './format.js';
 
 /** @type {Record<string, string>} The messages that are replaced as a whole, by their codes. */
 const BY_CODE = {
@@ -9,6 +9,7 @@ const BY_CODE = {
     several: 'Several payments have this order number. Enter only the number, and choose the payment.',
     hidden_payers: 'This order was partly paid with a card that this till may not see. Enter the amount to refund.',
     other_unit: 'These accounts count in different units, so one cannot pay the other.',
+    replaced: 'This card was replaced. Use the new card.',
     expired: 'The site no longer remembers orders of that time.',
     unauthorized: 'You are no longer signed in. Reload the page, and sign in again.',
 };
@@ -38,6 +39,18 @@ const BY_FIELD = [
     [/^invalid query string: (?!the ).*/, 'A filter is not valid. Check the dates and amounts.'],
     [/ \(in `[^`]+`\)$|^(invalid query string|accounts|after|before|every|name|prefix|zone): /, ''],
 ];
+
+/** @type {[RegExp, string][]} The words of the operating system and of the network, with the addresses that they name. */
+const RAW_ERRORS = [
+    [/ Last error: .*/s, ''],
+    [/(, so nothing was sent): .*/s, '$1.'],
+    [/\S+:\d+ cannot be reached: .*|cannot communicate with \S+:\d+: .*/s, 'A site is unreachable.'],
+    [/(the connection to node \S+ was lost): .*/s, '$1.'],
+    [/ \(os error -?\d+\)/g, ''],
+];
+
+/** @param {string} text */
+export const withoutRawErrors = (text) => RAW_ERRORS.reduce((rest, rule) => rest.replace(...rule), text);
 
 const COMMAND = /\bpaxbank [a-z]|(^|[ `(])--[a-z]/;
 
@@ -93,7 +106,9 @@ export function plainWords({ code = '', message = '' }) {
  * Returns the reason why a result is still open.
  * @type {(reason: Reason, nextStep: string) => string}
  */
-export function openWords({ code = '' }, nextStep) {
+export function openWords({ code = '', message = '' }, nextStep) {
+    const [, home] = /^Node (\S+), the home site of/.exec(message) ?? [];
+    if (code === 'no_node' && nextStep !== 'person') return home ? `Site ${home} is unreachable.` : 'The site that decides is unreachable.';
     if (nextStep !== 'person') return 'The site has not decided yet.';
     return ['unauthorized', 'expired'].includes(code) ? BY_CODE[code] : 'The site cannot tell this till the result.';
 }

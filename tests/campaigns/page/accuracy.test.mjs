@@ -379,7 +379,7 @@ test('partitions', async (test) => {
             await says(atC.locator('.said:not(.past) .warning'), words);
         };
 
-        await serve('Check a balance', {}, /^The card owes 5\.00\sEUR for an offline sale/);
+        await serve('Check a balance', {}, /^The card owes 5\.00\sEUR for an offline sale\. The balance already allows for that\.$/);
         await serve('Top up', { Amount: '2' }, /^The card has repaid 2\.00\sEUR for an offline sale\. It still owes 3\.00/);
         await check(atC, 'debt-top-up');
         await serve('Top up', { Amount: '10' }, /^The card has repaid 3\.00\sEUR for an offline sale\.$/);
@@ -387,7 +387,7 @@ test('partitions', async (test) => {
 
         // The card's home lists its holds, and has not heard C.
         await atC.goto(`${consoles.C}/#/accounts/card-1002@A`);
-        await says(atC.locator('.summary .notice'), 'Recent activity at this site may be missing, because it is offline.');
+        await says(atC.locator('.summary .notice'), 'A cannot reach C (this site), so recent activity there may be missing');
         await chooseMore(atC, 'Replace a lost card');
         await fill(atC, { 'new card': '72' });
         await press(atC, 'Freeze and replace');

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 
+import { withoutRawErrors } from '../../../src/http/page/wording.js';
 import { close, demo, get, open, says } from './bank.mjs';
 import { fill, freeze, press, storedOrders, until } from './clerk.mjs';
 
@@ -116,4 +117,14 @@ test('answers to orders', async (test) => {
             await says(page.locator('.said.unknown'), advice);
         }
     });
+});
+
+test('no message has the words of the operating system', () => {
+    const refused = '127.0.0.1:4 cannot be reached: Connection refused (os error 111)';
+    for (const [raw, shown] of [
+        [refused, 'A site is unreachable.'],
+        [`Node C, the home site of c@C, is unreachable, so nothing was sent: ${refused}`, 'Node C, the home site of c@C, is unreachable, so nothing was sent.'],
+        [`No decision arrived within 4.0s. Last error: ${refused}`, 'No decision arrived within 4.0s.'],
+        ['the store has failed: No space left on device (os error 28)', 'the store has failed: No space left on device'],
+    ]) assert.equal(withoutRawErrors(raw), shown);
 });

@@ -83,14 +83,14 @@ const RULES = {
         ['the scanned card is refunded first', '[...others, ...scanned]', '[...scanned, ...others]'],
         ['a choice of payments masks their cards', 'maskedCards(cards, form.prefixes)', 'cards'],
         ['a choice of payments has their refunds', 'const refunds = refunded ?', 'const refunds = false ?'],
-        ['an empty refund asks', "!amount && 'To refund", "false && 'To refund"],
-        ['a second refund asks', '[earlier, warning,', '[warning,'],
-        ['a refund to another card asks', 'receivers.length ?', 'false ?'],
+        ['an empty refund asks', 'if (amount && !spelling', 'if (!spelling'],
+        ['a second refund asks', '&& !earlier', ''],
+        ['a refund to another card asks', '&& !reachesOther', ''],
         ['a used share is no longer the card’s', "shareOf(payment, 'from', card) - own", "shareOf(payment, 'from', card)"],
         ['a successor stands for its old card', 'hasOtherCard ? REPLACEMENTS_MAX : 0', '0'],
     ],
     'issuing.js': [
-        ['a frozen card is not sold', "known)).state === 'frozen'", 'known)) === false'],
+        ['a frozen card is not sold', "condition.state === 'frozen'", 'false'],
         ['an empty new card asks', "yield* confirm('Open without", "confirm('Open without"],
     ],
     'results.js': [
@@ -98,7 +98,7 @@ const RULES = {
         ['a load is not green', "kind: 'loaded',\n", "kind: 'yes',"],
         ['a load says whether to take cash', 'isPaidInCash(body)', 'true'],
         ['its void says whether to hand cash back', '    if (isCash) {', 'if (true) {'],
-        ['the balance of a frozen card is not shown', "balance.state === 'frozen'", 'false'],
+        ['the balance of a frozen card is not shown', "balance.state === 'frozen' || balance.replaced_by", 'false'],
         ['a refund names the successor', "toSuccessors(approval), 'to');\n    const amount = sum(approval.amount_text", "approval, 'to');\n    const amount = sum(approval.amount_text"],
         ['a successor is masked', 'known.includes(payee) ||', 'true ||'],
         ['a pay-out of zero is no success', "amount === '0'", 'false'],
@@ -158,13 +158,15 @@ test('a fast card is recognised in any layout, but no amount, order number or ty
     assert.equal(recognised('order', 'R-1042', 3), undefined);
 });
 
-test('a receipt shows at most half of a number, even in its reference', () => {
+test('a receipt shows at most half of a number, and masks a long one in its reference too', () => {
     for (const [from, reference, card, order] of [
         ['card-1005@A', 'R-1042', '•••• 05', 'R-1042'],
-        ['card-7@A', 'N-17 card-7', '••••', 'N-17 card-••••'],
-        ['gift-1234@A', 'for 001234', '•••• 34', 'for 00•••• 34'],
+        ['card-7@A', 'N-17', '••••', 'N-17'],
+        ['card-1010@A', 'A-1010', '•••• 10', 'A-1010'],
+        ['gift-123456@A', 'for 123456', '•••• 456', 'for 123456'],
+        ['gift-1234567@A', 'for 001234567', '•••• 567', 'for 00•••• 567'],
         ['card-600471601234..A@B', 'import 6004 7160 1234', '•••• 1234', 'import •••• 1234'],
-        ['card-ab12cd@A', 'AB12CD', '•••• 2cd', '•••• 2cd'],
+        ['card-ab12cde@A', 'AB12CDE', '•••• cde', '•••• cde'],
     ]) {
         const body = { id: '0'.repeat(26), from, to: 'sales@A', reference };
         const { lines } = receiptOf({ kind: 'sale', body }, { ...body, amount_text: '1' }, ['card-']);

@@ -415,3 +415,70 @@ test('a business day runs past midnight, also in the night in which the clocks c
     assert.equal(businessDayOf(Date.parse('2030-03-31T03:00Z'), '05:00'), '2030-03-31');
     assert.deepEqual(businessDay('2030-03-30', '05:00'), ['2030-03-30T04:00Z', '2030-03-31T03:00Z'].map(Date.parse));
 });
+
+test('a refund that is too large is refused before any question', () => {
+    const { type, click, movements } = counter();
+    type(`${ANN}+${BEN}\n70\tN-1\n`);
+    click('Refund an order');
+
+    const { kind, text } = type(`N-1\n${ANN}\n70.01\n`);
+    assert.deepEqual([kind, text.trim(), movements.length], ['no', 'At most 70.00 EUR of this order can be refunded.', 2]);
+});
+
+test('a refund names no shares if it is unknown which card has got an earlier one', () => {
+    const { desk, type, click } = counter();
+    type(`${ANN}+${BEN}\n70\tN-1\n`);
+    [...desk.ledger.outcomes.values()].at(-1).refunded_text = '1000';
+    click('Refund an order');
+
+    assert.match(type(`N-1\n${ANN}\n45\n`).text, /unknown which card has got the earlier refunds, so •••• 9302 and •••• 0931 may each get/);
+});
+
+test('an order number in another letter case counts only if it is the only match, and after a question', () => {
+    const refund = (orders, typed) => {
+        const { type, click } = counter();
+        for (const [card, order] of orders) type(`${card}\n9\t${order}\n`);
+        click('Refund an order');
+        return type(`${typed}\n${ANN}\n1\n`);
+    };
+
+    const { title, text } = refund([[ANN, 'WEB-7']], 'web-7');
+    assert.deepEqual([title, text.trim()], ['Refund order WEB-7?', 'No order has the number web-7, but one has WEB-7.']);
+    assert.equal(refund([[ANN, 'WEB-7'], [ANN, 'web-7']], 'web-7').title, 'Refunded 1.00 EUR');
+    assert.match(refund([[ANN, 'WEB-7'], [ANN, 'Web-7']], 'web-7').text, /No payment with this order number/);
+    assert.match(refund([[ANN, 'WEB-7'], [BEN, 'web-7']], 'web-7').text, /No payment with this order number/);
+});
+
+test('an order that is too old to be sent again says that cancelling resolves it', () => {
+    const { desk, type, click } = counter();
+    desk.perform('network', 'loses requests');
+    assert.doesNotMatch(type(`${ANN}\n9\n`).text, /resolves/);
+    desk.perform('pause', 6 * 60_000);
+    desk.perform('network', 'up');
+
+    assert.match(click('Check again').text, /^Hand nothing over\. “Cancel the order” resolves it\./);
+    assert.equal(click('Cancel the order').title, 'Cancelled');
+});
+
+test('a replaced card is called replaced, and its top-up is taken back only with the new card', () => {
+    const { desk, type, scan, click, movements } = counter();
+    desk.perform('replaceCard', [ANN, '555000111222']);
+    for (const tab of ['Check a balance', 'Pay out']) {
+        click(tab);
+        assert.equal(scan(`${ANN}\n`).title, 'This card was replaced');
+    }
+
+    click('Top up');
+    type(`${ANN}\n9\n`);
+    assert.doesNotMatch(click('Load 9.00 EUR onto the new card').text, /555000111222/);
+    assert.match(click('Print receipt').receipt, /Card •••• 1222 Balance 59\.00/);
+
+    const { id } = [...desk.ledger.outcomes.values()].at(-1);
+    click('Void with the new card');
+    scan(`${ANN}\n`);
+    assert.equal(type('9\n').title, 'Refused');
+
+    click('Refund an order');
+    assert.equal(type(`${id}\n555000111222\n9\n`).title, 'Hand back 9.00 EUR');
+    assert.deepEqual(movements, [`cash@A card-${ANN}@A 900`, 'card-555000111222@A cash@A 900']);
+});

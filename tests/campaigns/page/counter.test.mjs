@@ -266,7 +266,7 @@ test('cards, receipts and settings', async (test) => {
         await page.getByText('Name on receipts').click();
         await page.getByLabel('Shop name').pressSequentially('<b>Ann’s</b>\n');
         await submit(page, 'Take a payment', { 'Card': '7777, 1001', 'Amount': '62', 'Order number': 'W-7777' });
-        const common = ['<b>Ann’s</b>', 'Order W-•••• 77', 'Card •••• 01'];
+        const common = ['<b>Ann’s</b>', 'Order W-7777', 'Card •••• 01'];
         const sale = await printed(page, 'Print receipt');
         assertHas(sale, ...common, 'Amount 50.00', 'Balance 0.00', 'Amount 12.00', 'Balance 48.00', 'Paid 62.00');
 
@@ -591,7 +591,7 @@ test('refunds and second cards', async (test) => {
         await shows(phone, /^Paid 15\.00/);
     });
 
-    await test.test('the scanned card is refunded first, and another shop asks', async () => {
+    await test.test('the scanned card is refunded first, also at another shop', async () => {
         await submit(atA, 'Refund an order', { 'Order number': 'Z-1', 'Amount': '1' });
         await shows(atA, /15\.00\sEUR from •••• \d{4} and •••• \d{4} to sales@A/);
         await look(atA, 'choice');
@@ -600,12 +600,12 @@ test('refunds and second cards', async (test) => {
 
         await knownAtB('Z-1');
         await atB.goto(`${consoles.B}/#/counter`);
-        await submit(atB, 'Refund an order', { 'Order number': 'Z-1', 'Card': ANN, 'Amount': '1' });
-        await shows(atB, /^Refund another card\?Already refunded: 2\.00.*at most 3\.00\sEUR, and money may also go to •••• 9302/);
+        await submit(atB, 'Refund an order', { 'Order number': 'Z-1', 'Card': ANN, 'Amount': '4' });
+        await shows(atB, /^Refund another card\?Already refunded: 2\.00.*0931 \(scanned\) gets 3\.00\sEUR and •••• 9302 gets 1\.00/);
         await look(atB, 'last-card');
-        await press(atB, 'Refund 1.00 EUR');
-        await shows(atB, /^Refunded 1\.00.*Card •••• 9302/);
-        assert.deepEqual([await total(ANN), await total(BEN)], [200, 4100]);
+        await press(atB, 'Refund 4.00 EUR');
+        await shows(atB, /^Refunded 4\.00/);
+        assert.deepEqual([await total(ANN), await total(BEN)], [500, 4100]);
     });
 
     await test.test('a card that an order has listed, but not needed, gets no refund without a question', async () => {
@@ -614,7 +614,7 @@ test('refunds and second cards', async (test) => {
         await submit(atA, 'Refund an order', { 'Order number': 'Z-4', 'Card': '1009', 'Amount': '1' });
         await shows(atA, 'No payment with this order number was found.');
         await submit(atA, 'Refund an order', { 'Order number': 'Z-4', 'Card': '1020', 'Amount': '1' });
-        await shows(atA, 'The scanned card has no share left in this order, so the money goes to •••• 10.');
+        await shows(atA, /The scanned card gets nothing\. •••• 10 gets 1\.00/);
         await press(atA, 'Refund 1.00 EUR');
         await shows(atA, /^Refunded 1\.00.*Card •••• 10/);
     });

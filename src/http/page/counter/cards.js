@@ -6,6 +6,12 @@ import { list, sum, wholeOf } from '../format.js';
 import { hasShopName, nameAndHome } from '../rights.js';
 import { hasPrefix } from './scanner.js';
 
+/** The most replacements of one card that the console follows. */
+export const REPLACEMENTS_MAX = 8;
+
+/** A shorter number is a part of many order numbers by chance, and is easy to guess anyway. */
+const SECRET_LENGTH_MIN = 7;
+
 /**
  * Returns true if an account is a customer's. Any account is, unless it lacks the cards' prefix and is a site's own, or
  * has the name of a shop's account at any site.
@@ -56,17 +62,16 @@ export const maskedCards = (cards, prefixes) => list(cards.map((card) => maskedC
 export const waitingAfter = (cards) => cards.map((card) => `${card}, `).join('');
 
 /**
- * Masks the numbers of some cards in a reference, even if they are written in groups. The rest stays for a refund.
+ * Masks the long numbers of some cards in a reference, even if they are written in groups. The rest stays for a refund.
  * @type {(reference: string, cards: string[], prefixes: string[]) => string}
  */
 export function withoutNumbers(reference, cards, prefixes) {
-    const numbers = cards.map((card) => numberOf(card, prefixes).replace(/[\W_]/g, '')).filter(Boolean);
+    const numbers = cards.map((card) => numberOf(card, prefixes).replace(/[\W_]/g, ''))
+        .filter(({ length }) => length >= SECRET_LENGTH_MIN);
 
     // One number may contain another.
     return numbers.sort((one, other) => other.length - one.length).reduce((text, number) => {
-        // A very short number is a part of many order numbers by chance.
-        const pattern = number.length < 4 ? `(?<!\\d)${number}(?!\\d)` : [...number].join('[\\W_]?');
-        return text && text.replace(new RegExp(pattern, 'gi'), masked(number));
+        return text && text.replace(new RegExp([...number].join('[\\W_]?'), 'gi'), masked(number));
     }, reference);
 }
 

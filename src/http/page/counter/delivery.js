@@ -85,6 +85,10 @@ function* askCashier({ order, nextStep, outcome }, isRecovered, setup) {
     };
     if (order.isGivenUp || needsPerson) choices['Stop checking'] = 'stop';
 
+    // Looking cannot end the doubt about an order that never arrived.
+    const needsCancelling = !canSend && !needsPerson;
+    const advice = needsCancelling ? 'Hand nothing over. “Cancel the order” resolves it.' : 'Hand nothing over, and do not enter it again.';
+
     const text = [
         `${describe(order)} may have been made.`,
         outcome.reason?.message,
@@ -93,7 +97,7 @@ function* askCashier({ order, nextStep, outcome }, isRecovered, setup) {
     return yield* choose({
         kind: 'unknown',
         title: isRecovered ? 'Result unknown for an earlier order' : 'Result unknown',
-        advice: order.isGivenUp ? 'It is not cancelled yet.' : 'Hand nothing over, and do not enter it again.',
+        advice: order.isGivenUp ? 'It is not cancelled yet.' : advice,
         cards: cardLines(cardsOf(order), setup),
         warning: `${describeBriefly(order)} may have been made.${needsPerson ? ' Ask your manager.' : ''}`,
         text,
@@ -159,7 +163,7 @@ function* readOutcome(order) {
  * Returns the present state of those cards that can be read, as the answer to an order has it.
  * @type {(cards: string[]) => Counter.Script<ReceiptAccount[]>}
  */
-function* readCards(cards) {
+export function* readCards(cards) {
     const rows = [];
     for (const card of cards) {
         const balance = yield* caught(call('balance', card));

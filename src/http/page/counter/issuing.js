@@ -39,7 +39,8 @@ export function* issueCard(form) {
     if (draft.inCash) checkIsCard(form, card);
     const taken = yield* checkNumber(card, form);
     for (const known of [card, ...taken]) {
-        if ((yield* call('condition', known)).state === 'frozen') return frozenResult(known, form);
+        const condition = yield* call('condition', known);
+        if (condition.state === 'frozen') return frozenResult(known, condition, form);
     }
     if (taken.length) return { ...numberInUse(taken), actions: topUpOffers(taken, form) };
 
@@ -83,7 +84,7 @@ export function* replaceCard(form) {
 
     yield* after(`${lost} is frozen.`, openReplacement(card, lost));
     const move = change(`${pathOf(lost)}/replace?within_ms=4000`, { to: card, at: site });
-    const moved = yield* after(`${lost} is frozen, and ${card} is open.`, move);
+    const moved = yield* after(`${lost} is frozen, and ${card} exists.`, move);
 
     const endsRefill = old.refill && nameAndHome(card)[1] !== nameAndHome(lost)[1];
     const aboutRefill = endsRefill ? ' It does not get the old card’s refill, because it has another home site. Set a refill for it.' : '';
@@ -118,6 +119,11 @@ function* obstacleTo(card, old, { account: lost = '', rights }) {
     // A repeat finishes or confirms the replacement, even if the old card has expired since.
     if (old.replaced_by === card) return undefined;
     if (old.replaced_by) return refuse('Already replaced', `${lost} was already replaced`, 'If its replacement is lost too, replace that card.');
+
+    const { state = 'open', replaced_by: successor } = yield* call('condition', card);
+    if (state !== 'open') {
+        return refuse('Number in use', `${card} ${successor ? 'was replaced' : `is ${state}`}`, 'Use another number for the new card.');
+    }
     if (unitName(card) !== unitName(lost)) return refuse('Not replaced', `${card} counts in another unit than ${lost}`, 'Use another name.');
 
     const exceedsLimit = rights.most_text && [old.total_text, old.owed_text].some((one) => BigInt(one ?? 0) > BigInt(rights.most_text ?? 0));

@@ -375,6 +375,7 @@ function onPress(state, label) {
         if (action.submits) submit(state);
         else if (earlierCards(state)) state.focus = { on: 'card', appends: true };
         else if (action.draft?.card) leaveCard(state);
+        else if (action.draft?.of) awaitScan(state);
     }
 }
 

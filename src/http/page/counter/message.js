@@ -51,5 +51,9 @@ const cardLine = ({ caption, balance }) => el('p', { class: 'card' },
  */
 function withoutSuccessors(answer) {
     const rows = 'accounts' in answer ? answer.accounts : undefined;
-    return { ...answer, replaced_by: undefined, accounts: rows?.map((row) => ({ ...row, replaced_by: undefined })) };
+    const successors = rows?.map((row) => row.replaced_by) ?? [];
+
+    /** @type {<Row extends object>(row: Row) => Row} */
+    const unnamed = (row) => ('replaced_by' in row && row.replaced_by ? { ...row, replaced_by: 'a new card' } : row);
+    return { ...unnamed(answer), accounts: rows?.filter(({ account }) => !successors.includes(account)).map(unnamed) };
 }

@@ -6,8 +6,8 @@ import { amountToEdit, moment, namesIn, sum } from '../format.js';
 import { timeOf } from '../ids.js';
 import { payablePart } from '../refusal.js';
 import { mayDebit, nameAndHome } from '../rights.js';
-import { cardLines, rowOf, shopAccountsOf, waitingAfter } from './cards.js';
-import { deliver, resolveRecovered } from './delivery.js';
+import { cardLines, REPLACEMENTS_MAX, rowOf, shopAccountsOf, waitingAfter } from './cards.js';
+import { deliver, readCards, resolveRecovered } from './delivery.js';
 import { originalOf, receiptOf } from './receipt.js';
 import { readHistory, refundsText } from './refunded.js';
 import { approvedResult, cardsOf, describe, describeBriefly, isEarlier, leftToPay, refusedResult } from './results.js';
@@ -20,6 +20,8 @@ import { call, caught, choose } from './script.js';
 /** On a slow connection, a site may wait eight seconds for a visitor's funds. */
 export const PAY = '/v1/transfers?within_ms=10000';
 export const REFUND = '/v1/refunds?within_ms=8000';
+
+const REFUND_TAB = 'Refund an order';
 
 /** @type {Partial<Record<Counter.Order['kind'], string>>} The orders that the counter can void, with their buttons. */
 const VOIDS = { sale: 'Void this sale', load: 'Void this load', payOut: 'Void this pay-out' };
@@ -35,7 +37,7 @@ export function* place(order, setup) {
 function* conclude(delivery, setup) {
     // The cashier has cancelled an order that was paid meanwhile.
     if (delivery.order.isGivenUp && canVoid(delivery)) return yield* voidPayment(delivery, setup);
-    if (!isEarlier(delivery.order, delivery.outcome)) return resultOf(delivery, setup);
+    if (!isEarlier(delivery.order, delivery.outcome)) return resultOf(yield* withNewCard(delivery), setup);
 
     // The time in an id is only that of its sender's clock.
     const { order: { body }, outcome } = delivery;
@@ -43,6 +45,24 @@ function* conclude(delivery, setup) {
     const earlier = yield* caught(call('lookUp', { id: outcome.id, from, at: outcome.origin }));
     const time_ms = earlier instanceof Failed ? undefined : earlier.time_ms;
     return resultOf({ ...delivery, outcome: { ...outcome, time_ms } }, setup);
+}
+
+/**
+ * Adds the balance of the new card to the load of a replaced one.
+ * @type {(delivery: Delivery) => Counter.Script<Delivery>}
+ */
+function* withNewCard(delivery) {
+    const { order, verdict, outcome } = delivery;
+    const old = order.kind === 'load' && verdict === 'paid' && rowOf(outcome, String(order.body.to));
+    if (!old || !old.replaced_by) return delivery;
+
+    // The new card may have been lost too.
+    let [row] = yield* readCards([old.replaced_by]);
+    for (let left = REPLACEMENTS_MAX; left > 0 && row?.replaced_by; left -= 1) [row] = yield* readCards([row.replaced_by]);
+    if (!row) return delivery;
+
+    const others = outcome.accounts?.filter((one) => one !== old && one.account !== row.account) ?? [];
+    return { ...delivery, outcome: { ...outcome, accounts: [...others, { ...old, replaced_by: row.account }, row] } };
 }
 
 /**
@@ -88,6 +108,11 @@ function resultOf(delivery, setup) {
     }
     if (result.approval && mayVoid(delivery, setup)) {
         actions[String(VOIDS[order.kind])] = { script: () => confirmVoid(delivery, setup) };
+    }
+
+    // Whoever shows only the old card must not get money out of the new one.
+    if (result.approval && isForwarded(delivery) && order.kind === 'load' && setup.tabs.includes(REFUND_TAB)) {
+        actions['Void with the new card'] = { tab: REFUND_TAB, draft: { of: outcome.paid_before ?? outcome.id } };
     }
 
     const offers = verdict === 'paid' || order.isGivenUp ? {} : offersAfter(delivery, setup);
@@ -170,13 +195,18 @@ function canVoid({ order, verdict, outcome }) {
 }
 
 /**
+ * Returns true if the payee is a replaced card, which has passed the money on, and cannot pay it back.
+ * @param {Delivery} delivery
+ */
+const isForwarded = ({ order, outcome }) => Boolean(rowOf(outcome, String(order.body.to))?.replaced_by);
+
+/**
  * Returns true if the user also has the permission for that. This site's account can stand in for one of its name.
  * @type {(delivery: Delivery, setup: Counter.Setup) => boolean}
  */
 function mayVoid(delivery, { rights, site }) {
     const payee = String(delivery.order.body.to);
-    // A replaced card has passed the money on, and cannot pay it back.
-    if (rowOf(delivery.outcome, payee)?.replaced_by) return false;
+    if (isForwarded(delivery)) return false;
 
     const payers = delivery.order.kind === 'load' ? [payee] : [payee, `${nameAndHome(payee)[0]}@${site}`];
     return canVoid(delivery) && payers.some((payer) => mayDebit(rights, payer));

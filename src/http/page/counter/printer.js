@@ -13,7 +13,7 @@ let address = { whole: '', shortened: '' };
 function discard() {
     const slip = document.querySelector('.receipt');
     slip?.remove();
-    if (slip && location.href === address.shortened) history.replaceState(null, '', address.whole);
+    if (slip && location.href === address.shortened) history.replaceState(history.state, '', address.whole);
 }
 
 // On a tablet, `print` returns before the page is rendered, so the slip stays until the user goes on.
@@ -29,7 +29,7 @@ export function printSlip(slip) {
 
     // Some browsers print the address even without a margin, and that of a card or a payment has the card's number.
     const whole = location.href;
-    history.replaceState(null, '', /^#\/\w*/.exec(location.hash)?.[0] ?? location.pathname);
+    history.replaceState(history.state, '', /^#\/\w*/.exec(location.hash)?.[0] ?? location.pathname);
     address = { whole, shortened: location.href };
     print();
 }

@@ -11,6 +11,7 @@ import { call, caught } from './script.js';
  * @property {WholePayment[]} refunds The refunds that this site can list, the newest first.
  * @property {bigint} refunded The sum of all known refunds, including those that are not listed.
  * @property {bigint} [left] The refundable amount. Is absent if the payment's site has not answered.
+ * @property {string[]} [payers] The payers in their order, which a search does not report. Is absent as `left` is.
  * @property {boolean} isUnread True if no source has answered, so that the payment may have any refunds.
  */
 
@@ -37,7 +38,7 @@ export function* readHistory(payment, cards) {
     if (latest instanceof Failed || latest.outcome !== 'approved') return listed;
 
     const refunded = atLeast(listed.refunded, latest);
-    return { ...listed, refunded, left: BigInt(latest.amount_text ?? 0) - refunded, isUnread: false };
+    return { ...listed, refunded, left: BigInt(latest.amount_text ?? 0) - refunded, payers: accountsOn(latest, 'from'), isUnread: false };
 }
 
 /** @type {(refunded: bigint, payment: Payment) => bigint} */

@@ -1,12 +1,12 @@
 // @ts-check
 // The scripts that refund a payment. They ask first if the payment has a refund already, if the money may go to another
-// card than the scanned one, or if no amount was entered.
+// card than the scanned one, if the order number has another spelling, or if no amount was entered.
 
 import { Failed } from '../failure.js';
-import { list, moment, sum, wholeOf } from '../format.js';
+import { letterCasesOf, list, moment, sum, wholeOf } from '../format.js';
 import { isId } from '../ids.js';
-import { nameAndHome } from '../rights.js';
-import { maskedCards } from './cards.js';
+import { hasShopName, mayDebit, nameAndHome } from '../rights.js';
+import { maskedCard, maskedCards, REPLACEMENTS_MAX } from './cards.js';
 import { checkAmount, checkCard, checkCards, checkUnresolved } from './checks.js';
 import { place, REFUND } from './orders.js';
 import { accountsOn, isLoad, originalOf, shareOf } from './receipt.js';
@@ -20,9 +20,6 @@ import { otherDrawerReason } from './takings.js';
 /** The route of a refund that names its accounts. */
 const REFUND_TO = '/v1/transfers?within_ms=8000';
 
-/** The most replacements of one card that the counter follows. */
-const REPLACEMENTS_MAX = 8;
-
 /** The most payments of other sites that the counter checks, each of which can take two requests. */
 const SEARCHED_MAX = 25;
 
@@ -34,7 +31,7 @@ export function* refundOrder(form) {
     const { draft, site } = form;
     const money = draft.amount ? yield* checkAmount(form, 'Refund', draft.sales) : undefined;
     const cards = yield* checkCards(form, draft.sales);
-    const payment = yield* findPayment(form, cards);
+    const { payment, isRespelled } = yield* findPayment(form, cards);
 
     const reason = otherDrawerReason(payment, form, draft.cash);
     if (reason) throw new Failed(409, reason);
@@ -42,27 +39,53 @@ export function* refundOrder(form) {
     yield* checkUnresolved(original.cards);
 
     const history = yield* readHistory(payment, [...original.cards, ...cards]);
-    const scanned = yield* heldByCustomer(original.cards, cards);
-    const others = cards.length ? original.cards.filter((card) => !scanned.includes(card)) : [];
+    const holders = yield* scannedCardsFor(original.cards, cards);
+    const payers = history.payers ?? accountsOn(payment, 'from');
+    const scanned = payers.filter((card) => holders.has(card));
+    const others = cards.length && !original.isLoad ? payers.filter((card) => !holders.has(card)) : [];
 
-    // The node refunds the last payer first. It takes another order only with the refunding account, which the
-    // counter knows for its own site's sales.
-    const isOrdered = money && others.length > 0 && nameAndHome(String(payment.to))[1] === site;
-    const ofScanned = scanned.reduce((all, card) => all + leftFor(card, payment, history), 0n);
-    const mayMissCard = !isOrdered || BigInt(money.amount) > ofScanned;
-    const receivers = mayMissCard ? others.filter((card) => leftFor(card, payment, history) > 0n) : [];
-    const warning = receivers.length ? otherCardsText(form, receivers, ofScanned) : '';
-    yield* confirmRefund(payment, money?.amount, history, warning);
+    // The node refunds the last payee first. It takes another order than the payers' only with the refunding account.
+    const from = money && others.length > 0 && refundingAccount(payment, form);
+    const payees = from ? [...others, ...scanned] : payers;
+    const amount = money?.amount ?? String(leftOf(payment, history));
+    const shares = sharesOf(BigInt(amount), payees, payment, history);
+    const reachesOther = others.some((card) => !shares || shares.has(card));
+
+    yield* confirmRefund(payment, money?.amount, history, {
+        spelling: isRespelled && `No order has the number ${draft.of}, but one has ${payment.reference}.`,
+        cards: (reachesOther || payers.length > 1) && sharesText(form, shares, payees, scanned),
+        reachesOther,
+    });
 
     const id = yield* call('newId');
     const terms = { id, ...money, reference: `refund ${id}`, note: draft.reason, at: site, to_at: site };
-    if (isOrdered) {
-        const from = wholeOf(String(payment.to));
-        const body = { ...terms, from, to: [...others, ...scanned], refund_of: payment.id, alone: true };
-        return yield* place({ kind: 'refund', path: REFUND_TO, body, original }, form);
+    const named = { ...terms, amount, refund_of: payment.id, alone: true };
+    if (from) return yield* place({ kind: 'refund', path: REFUND_TO, body: { ...named, from, to: payees }, original }, form);
+
+    // Only a request that names the new card takes a load back out of it.
+    const holder = original.isLoad && holders.get(original.cards[0]);
+    if (holder && holder !== original.cards[0]) {
+        const body = { ...named, from: holder, to: payers };
+        return yield* place({ kind: 'refund', path: REFUND_TO, body, original: { ...original, cards: [holder] } }, form);
     }
+
     const body = { ...terms, of: payment.id, ...cards.length > 0 && { from: accountsOn(payment, 'from') } };
     return yield* place({ kind: 'refund', path: REFUND, body, original }, form);
+}
+
+/**
+ * Returns the account out of which this site refunds a sale, or nothing if the node must choose it. The node also waits
+ * for another site's sale that is not settled yet.
+ * @type {(payment: Payment, form: Counter.Form) => string | undefined}
+ */
+function refundingAccount({ to = '', height }, { site, rights, prefixes }) {
+    const payee = wholeOf(to);
+    if (nameAndHome(payee)[1] === site) return payee;
+    if (!height || hasPrefix(payee, prefixes)) return undefined;
+
+    // A till leaves another shop's account alone, even if it has the permission to debit it.
+    const namesake = `${nameAndHome(payee)[0]}@${site}`;
+    return (rights.till ? [namesake] : [payee, namesake]).find((account) => mayDebit(rights, account));
 }
 
 /**
@@ -70,12 +93,13 @@ export function* refundOrder(form) {
  * @type {Counter.Tab['run']}
  */
 export function* refundPayment(form) {
-    const { payment, from } = /** @type {NonNullable<Counter.Setup['refund']>} */ (form.refund);
-    const money = yield* checkAmount(form, 'Refund', from);
+    const { payment, from: account } = /** @type {NonNullable<Counter.Setup['refund']>} */ (form.refund);
+    const money = yield* checkAmount(form, 'Refund', account);
     const payers = payment.parts?.map((part) => part.from) ?? payment.from;
-    const to = form.draft.card ? yield* checkCard(form, from) : payers;
+    const successor = form.draft.card ? yield* checkCard(form, account) : undefined;
 
     const original = originalIn(form, payment);
+    const [from, to] = original.isLoad ? [successor ?? account, payers] : [account, successor ?? payers];
     yield* checkUnresolved(original.cards);
     yield* confirmRefund(payment, money.amount, yield* readHistory(payment, original.cards));
 
@@ -91,39 +115,90 @@ const originalIn = ({ prefixes, draft }, payment) => originalOf(payment, isLoad(
 // The question
 
 /**
- * Asks one question with everything that speaks against a refund. Without an amount, all that is left is refunded.
- * @type {(payment: Payment, amount: string | undefined, history: History, warning?: string) => Counter.Script<void>}
+ * Returns the most that a payment can still get back.
+ * @type {(payment: Payment, history: History) => bigint}
  */
-function* confirmRefund(payment, amount, history, warning) {
+const leftOf = (payment, { left, refunded }) => left ?? BigInt(payment.amount_text ?? 0) - refunded;
+
+/**
+ * Asks one question with everything that speaks against a refund, unless the refund is impossible. Without an amount,
+ * all that is left is refunded. The text about the `cards` is a reason to ask only if money `reachesOther` ones.
+ * @param {Payment} payment
+ * @param {string | undefined} amount
+ * @param {History} history
+ * @param {{ spelling?: string | false, cards?: string | false, reachesOther?: boolean }} [remarks]
+ * @returns {Counter.Script<void>}
+ */
+function* confirmRefund(payment, amount, history, { spelling, cards, reachesOther } = {}) {
     const earlier = refundsText(history, String(payment.to));
-    if (history.left === 0n) throw new Failed(409, `This order has already been refunded in full. ${earlier}`);
+    const left = leftOf(payment, history);
+    if (left === 0n) throw new Failed(409, `This order has already been refunded in full. ${earlier}`);
+    if (amount && BigInt(amount) > left) {
+        throw new Failed(409, `At most ${sum(left, payment.to)} of this order can be refunded. ${earlier}`.trim());
+    }
+    if (amount && !spelling && !earlier && !reachesOther) return;
 
-    const doubts = [earlier, warning, !amount && 'To refund only a part, enter its amount.'].filter(Boolean);
-    if (!doubts.length) return;
-
+    const doubts = [spelling, earlier, cards, !amount && 'To refund only a part, enter its amount.'].filter(Boolean);
     const all = `all ${history.left ? sum(history.left, payment.to) : 'that is left'}`;
     const action = `Refund ${amount ? sum(amount, payment.to) : all}`;
-    const title = warning ? 'Refund another card?' : history.refunded ? 'Refund this order again?' : `${action}?`;
-    yield* confirm(title, doubts.join(' '), action);
+    const titles = [
+        reachesOther && 'Refund another card?',
+        history.refunded > 0n && 'Refund this order again?',
+        spelling && `Refund order ${payment.reference}?`,
+    ];
+    yield* confirm(titles.find(Boolean) || `${action}?`, doubts.join(' '), action);
+}
+
+/**
+ * Divides a refund as the node does, starting with the last card. Returns nothing if that is in doubt, because it is
+ * unknown which card has got an earlier refund.
+ * @type {(amount: bigint, cards: string[], payment: Payment, history: History) => Map<string, bigint> | undefined}
+ */
+function sharesOf(amount, cards, payment, history) {
+    const shares = new Map();
+    let rest = amount;
+    for (const card of [...cards].reverse()) {
+        const left = leftFor(card, payment, history);
+        const share = left < rest ? left : rest;
+        if (share) shares.set(card, share);
+        rest -= share;
+
+        // A card that may have more left than is certain would get the rest first.
+        if (rest && left !== shareOf(payment, 'from', card) - refundedTo(card, payment, history)) return undefined;
+    }
+    return rest ? undefined : shares;
+}
+
+/**
+ * Returns the refunds that are known to have returned a card's share. A listed payment has the sum of the settled ones.
+ * @type {(card: string, payment: Payment, history: History) => bigint}
+ */
+function refundedTo(card, payment, { refunds }) {
+    const listed = refunds.reduce((all, refund) => all + shareOf(refund, 'to', card), 0n);
+    const settled = BigInt(payment.parts?.find(({ from }) => wholeOf(from) === card)?.refunded_text ?? 0);
+    return listed > settled ? listed : settled;
 }
 
 /**
  * Returns the part of a card's share in a payment that is not refunded. A refund whose card is unknown may be its own.
  * @type {(card: string, payment: Payment, history: History) => bigint}
  */
-function leftFor(card, payment, { refunds, refunded }) {
+function leftFor(card, payment, history) {
     const others = accountsOn(payment, 'from').filter((payer) => payer !== card);
-    const toOthers = others.flatMap((other) => refunds.map((refund) => shareOf(refund, 'to', other)));
-    const own = refunded - toOthers.reduce((all, amount) => all + amount, 0n);
+    const own = others.reduce((rest, other) => rest - refundedTo(other, payment, history), history.refunded);
     const left = shareOf(payment, 'from', card) - own;
     return left > 0n ? left : 0n;
 }
 
-/** @type {(form: Counter.Form, receivers: string[], ofScanned: bigint) => string} */
-function otherCardsText({ prefixes }, receivers, ofScanned) {
-    const named = maskedCards(receivers, prefixes);
-    if (!ofScanned) return `The scanned card has no share left in this order, so the money goes to ${named}.`;
-    return `The scanned card can get at most ${sum(ofScanned, receivers[0])}, and money may also go to ${named}.`;
+/** @type {(form: Counter.Form, shares: Map<string, bigint> | undefined, payees: string[], scanned: string[]) => string} */
+function sharesText({ prefixes, draft }, shares, payees, scanned) {
+    if (!shares) return `It is unknown which card has got the earlier refunds, so ${maskedCards(payees, prefixes)} may each get money.`;
+
+    const texts = [...shares].map(([card, share]) => {
+        return `${maskedCard(card, prefixes)}${scanned.includes(card) ? ' (scanned)' : ''} gets ${sum(share, card)}`;
+    });
+    const missesScanned = draft.card && !scanned.some((card) => shares.has(card));
+    return `${missesScanned ? 'The scanned card gets nothing. ' : ''}${list(texts)}.`;
 }
 
 // Finding the payment
@@ -131,40 +206,53 @@ function otherCardsText({ prefixes }, receivers, ofScanned) {
 /**
  * Returns the payment with an order number or id. A number alone is not enough, because it may also be on another
  * customer's receipt.
- * @type {(form: Counter.Form, cards: string[]) => Counter.Script<Payment>}
+ * @type {(form: Counter.Form, cards: string[]) => Counter.Script<{ payment: Payment, isRespelled?: boolean }>}
  */
 function* findPayment(form, cards) {
     const { of } = form.draft;
-    const payments = yield* candidatesFor(of, cards);
-    if (payments.length === 1 && (cards.length || payments[0].id === of.toUpperCase())) return payments[0];
+    const { payments, isRespelled } = yield* candidatesFor(of, cards);
+    if (payments.length === 1 && (cards.length || payments[0].id === of.toUpperCase())) return { payment: payments[0], isRespelled };
 
     /** @type {Record<string, Payment>} */
     const choices = {};
     for (const payment of payments) choices[yield* labelOf(form, payment)] = payment;
     const text = 'Choose the payment that is on the customer’s receipt.';
-    return yield* choose({ kind: 'question', title: '', text }, choices);
+    return { payment: yield* choose({ kind: 'question', title: '', text }, choices), isRespelled };
 }
 
 /**
  * Returns the payments that an order number and some cards can mean, or fails. Each source is slower than the one before.
- * @type {(of: string, cards: string[]) => Counter.Script<Payment[]>}
+ * @type {(of: string, cards: string[]) => Counter.Script<{ payments: Payment[], isRespelled?: boolean }>}
  */
 function* candidatesFor(of, cards) {
     // Shops that count their orders from 1 each day have used a number more often than one page can list.
     const ofCards = cards.length ? yield* paidWith(cards, yield* call('payments', of, cards)) : [];
-    if (ofCards.length) return ofCards;
+    if (ofCards.length) return { payments: ofCards };
 
     /** @type {Payment[]} */
     let known = yield* call('payments', of, []);
     if (!known.length && isId(of)) known = yield* ifApproved({ id: of });
     const local = yield* paidWith(cards, known);
-    if (local.length) return local;
+    if (local.length) return { payments: local };
 
     const { rows, absent } = yield* call('search', of);
     const news = rows.filter(({ id }) => !known.some((one) => one.id === id));
     const elsewhere = yield* paidWith(cards, news.slice(0, SEARCHED_MAX));
-    if (!elsewhere.length) throw new Failed(404, notFoundText(absent));
-    return elsewhere;
+    if (elsewhere.length) return { payments: elsewhere };
+
+    const respelled = known.length || rows.length ? [] : yield* inOtherLetterCases(of, cards);
+    if (respelled.length !== 1) throw new Failed(404, notFoundText(absent));
+    return { payments: respelled, isRespelled: true };
+}
+
+/**
+ * Returns the payments that this site knows under the other usual spellings of an order number.
+ * @type {(of: string, cards: string[]) => Counter.Script<Payment[]>}
+ */
+function* inOtherLetterCases(of, cards) {
+    const payments = [];
+    for (const spelling of letterCasesOf(of).filter((one) => one !== of)) payments.push(...yield* call('payments', spelling, []));
+    return yield* paidWith(cards, payments);
 }
 
 /** @param {string[]} absent */
@@ -189,27 +277,28 @@ function* paidWith(cards, payments) {
     const indirect = [];
     for (const payment of refundable) {
         const payers = accountsOn(payment, 'from');
-        const hasReplacedPayer = (yield* heldByCustomer(payers, cards)).length > 0;
+        const accounts = [...payers, ...accountsOn(payment, 'to')].filter((account) => !hasShopName(account));
+        const hasReplacedCard = (yield* scannedCardsFor(accounts, cards)).size > 0;
         // Only a look-up finds a card that an order has listed, but has not needed.
         const at = payment.at ?? nameAndHome(payers[0])[1];
-        if (hasReplacedPayer || (yield* ifApproved({ id: payment.id, from: cards[0], at })).length) indirect.push(payment);
+        if (hasReplacedCard || (yield* ifApproved({ id: payment.id, from: cards[0], at })).length) indirect.push(payment);
     }
     return indirect;
 }
 
 /**
- * Returns those accounts that were scanned, or whose money goes to a scanned card because it has replaced them.
- * @type {(accounts: string[], cards: string[]) => Counter.Script<string[]>}
+ * Returns the scanned card for each account that is such a card, or was replaced by one.
+ * @type {(accounts: string[], cards: string[]) => Counter.Script<Map<string, string>>}
  */
-function* heldByCustomer(accounts, cards) {
+function* scannedCardsFor(accounts, cards) {
     const hasOtherCard = cards.some((card) => !accounts.includes(card));
-    const held = [];
+    const held = new Map();
     for (const account of accounts) {
         let card = account;
         for (let left = hasOtherCard ? REPLACEMENTS_MAX : 0; left > 0 && card && !cards.includes(card); left -= 1) {
             card = (yield* call('condition', card)).replaced_by ?? '';
         }
-        if (cards.includes(card)) held.push(account);
+        if (cards.includes(card)) held.set(account, card);
     }
     return held;
 }

@@ -105,16 +105,19 @@ function briefly(text, cards, prefixes) {
 }
 
 /**
- * Returns the result for a frozen card, which offers nothing for that card, because its holder may be a thief.
- * @type {(card: string, setup: Counter.Setup) => Counter.Message}
+ * Returns the result for a frozen or replaced card, which offers nothing for that card, because its holder may be a thief.
+ * @type {(card: string, condition: Partial<AccountCondition>, setup: Counter.Setup) => Counter.Message}
  */
-export const frozenResult = (card, setup) => ({
-    kind: 'no',
-    title: 'This card is frozen',
-    advice: 'Ask a manager.',
-    cards: cardLines([card], setup),
-    text: `${card} is frozen, so it cannot pay, and the counter neither loads it nor pays it out.`,
-});
+export function frozenResult(card, { replaced_by: successor }, setup) {
+    const cards = cardLines([card], setup);
+    if (successor) {
+        const text = `${card} was replaced, so it cannot pay, and its money is on the new card.`;
+        return { kind: 'no', title: 'This card was replaced', advice: 'Ask for the new card.', cards, text };
+    }
+
+    const text = `${card} is frozen, so it cannot pay, and the counter neither loads it nor pays it out.`;
+    return { kind: 'no', title: 'This card is frozen', advice: 'Ask a manager.', cards, text };
+}
 
 // Approvals
 
@@ -185,6 +188,7 @@ function soldResult(order, approval, setup) {
     const warning = [
         refunded > 0n && `Another ${sum(refunded, String(body.to))} was paid, and has been refunded.`,
         approval.kept_may_be_outdated && 'It may have been refunded at an unreachable site.',
+        ...passedOver(order, approval, setup),
     ].filter(Boolean).join(' ');
     const common = { ...summaryOf(approval, cards, setup, warning || undefined), text };
 
@@ -194,6 +198,25 @@ function soldResult(order, approval, setup) {
 
     const title = `${sum(due, String(body.to))} left to pay`;
     return { kind: 'partial', title, advice: `Partly paid: ${paid}. Collect the rest.`, ...common };
+}
+
+/**
+ * Returns a sentence for each card of a sale that a later card has paid for, although it has funds or is blocked.
+ * @type {(order: Counter.Order, approval: Outcome, setup: Counter.Setup) => string[]}
+ */
+function passedOver({ body }, approval, { prefixes }) {
+    const listed = [body.from ?? []].flat();
+    const last = listed.map((card) => shareOf(approval, 'from', card) > 0n).lastIndexOf(true);
+
+    return listed.slice(0, Math.max(0, last)).flatMap((card) => {
+        const row = rowOf(approval, card);
+        const name = maskedCard(card, prefixes);
+        const hasPaid = shareOf(approval, 'from', card) > 0n;
+        if (row && isBlocked(row) && !hasPaid) return `${name} was skipped, because it ${blockOf(row)}`;
+        if (!row || row.available_text === '0' || !approval.out_of_reach_text) return [];
+        return hasPaid ? `${name} has paid only a part, because its other funds cannot be reached.`
+            : `${name} was skipped, because its funds cannot be reached.`;
+    });
 }
 
 /** @type {Wording} */
@@ -210,7 +233,7 @@ function loadedResult({ body }, approval, setup) {
         ...summaryOf(approval, payees, setup, forwardingOf(approval, setup)),
         text: isNew
             ? [{ account: card }, ` is open, and has ${fundsOf(approval, card) || amount}.`]
-            : `${sum(approval.amount_text, card)} was loaded.${funds(approval, payees)}`,
+            : `${sum(approval.amount_text, card)} was loaded.${funds(approval, [card].filter((one) => payees.includes(one)))}`,
     };
 }
 
@@ -254,7 +277,8 @@ function refundedResult(order, approval, setup) {
     const others = approval.other_payments?.length ? 'This order number has other payments, too.' : undefined;
     const moved = forwardingOf(approval, setup);
     const summary = summaryOf(approval, cards, setup, rest ? `${rest} stays booked as a load.` : others ?? moved);
-    const text = `${amount} was refunded to ${payeesText(approval, setup)}.${funds(approval, cards)}`;
+    const shown = wasLoad ? cards : accountsOn(approval, 'to').filter((payee) => payees.includes(payee));
+    const text = `${amount} was refunded to ${payeesText(approval, setup)}.${funds(approval, shown)}`;
 
     return { ...cashAfterRefund({ ...original, isLoad: wasLoad }, amount, payees[0]), ...summary, text };
 }
@@ -294,7 +318,7 @@ function cashAfterRefund({ isLoad: wasLoad, isCash, isVoid, rest }, amount, paye
 
 /** @type {(card: string, balance: Balance, setup: Counter.Setup) => Counter.Message} */
 export function balanceResult(card, balance, setup) {
-    if (balance.state === 'frozen') return frozenResult(card, setup);
+    if (balance.state === 'frozen' || balance.replaced_by) return frozenResult(card, balance, setup);
 
     const { available_text: available, total_text: total } = balance;
     const inTotal = total === available ? '' : ` It has ${sum(total, card)} in total.`;
@@ -322,7 +346,7 @@ export function balanceResult(card, balance, setup) {
 export function debtText(card, repaid, owed) {
     const rest = owed > 0n ? ` It still owes ${sum(owed, card)}.` : '';
     if (repaid > 0n) return `The card has repaid ${sum(repaid, card)} for an offline sale.${rest}`;
-    return owed > 0n ? `The card owes ${sum(owed, card)} for an offline sale, which comes off its balance.` : undefined;
+    return owed > 0n ? `The card owes ${sum(owed, card)} for an offline sale. The balance already allows for that.` : undefined;
 }
 
 /**
@@ -344,7 +368,10 @@ function conditionOf(outcome, cards, prefixes) {
 }
 
 /** @param {AccountCondition} account */
-const blockOf = ({ state = 'open' }) => (state === 'open' ? 'has expired.' : `is ${state}. Ask a manager.`);
+function blockOf({ state = 'open', replaced_by: successor }) {
+    if (successor) return 'was replaced. Ask for the new card.';
+    return state === 'open' ? 'has expired.' : `is ${state}. Ask a manager.`;
+}
 
 /**
  * Returns the funds of a card after an order, such as "about 5.00 EUR available", or '' if the answer lacks the card.

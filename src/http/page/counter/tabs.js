@@ -95,7 +95,7 @@ export const TABS = {
         button: 'Refund',
         fields: ['amount', 'reason', 'card'],
         required: ['amount'],
-        labels: { card: 'To a replacement card (optional)' },
+        labels: { card: 'Replacement card (optional)' },
         tone: 'voided',
         run: refundPayment,
     },

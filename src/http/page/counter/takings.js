@@ -100,7 +100,7 @@ const PLAIN = { label: 'Payment', site: '', cards: [] };
 export function activityOf({ parts, note, due, debt, refund_of: isReversal, returns_sweep: returnsSweep }, books) {
     const mark = returnsSweep ? 'expired' : due ?? debt;
     const originals = parts.map(({ from, to }) => (isReversal ? { from: to, to: from } : { from, to, note }));
-    const leavesSales = originals.every(({ from, to }) => books.sales.includes(wholeOf(from)) && !books.sales.includes(wholeOf(to)));
+    const leavesSales = originals.every(({ from }) => books.sales.includes(wholeOf(from)));
     if (leavesSales && !mark) {
         return { label: isReversal ? `${WITHDRAWAL} reversed` : WITHDRAWAL, site: nameAndHome(originals[0].from)[1], cards: [] };
     }

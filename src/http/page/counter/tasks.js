@@ -89,9 +89,10 @@ export function* topUp(form) {
     // An account's page also funds the accounts of the business, but no customer pays cash for those.
     if (form.draft.inCash) checkIsCard(form, to, load.from);
 
-    const { state, replaced_by: successor, owed_text: owed = '0' } = yield* call('condition', to);
+    const condition = yield* call('condition', to);
+    const { state, replaced_by: successor, owed_text: owed = '0' } = condition;
     if (successor) yield* confirmForwarding(form, successor, sum(load.amount, to));
-    else if (state === 'frozen') return frozenResult(to, form);
+    else if (state === 'frozen') return frozenResult(to, condition, form);
     yield* checkUnresolved([to]);
 
     const id = yield* call('newId');
@@ -142,7 +143,7 @@ export function* payOut(form) {
     const to = yield* checkShopAccount(form, 'cash');
     const from = yield* checkCard(form, to);
     const balance = yield* call('condition', from);
-    if (balance.state === 'frozen') return frozenResult(from, form);
+    if (balance.state === 'frozen') return frozenResult(from, balance, form);
     // Only an account's page gets this far with an account that is no card.
     if (!isCard(from, form.prefixes, shopAccountsOf(form))) {
         const action = `Pay out ${balance.available_text ? sum(balance.available_text, from) : 'everything'}`;

@@ -49,7 +49,12 @@ export class CounterView {
 
         this.#tabs = tabs;
         this.#buttons = titles.map((title) => {
-            const click = () => this.open(title === this.driver.state.tab && !staysOpen ? '' : title);
+            const click = () => {
+                const isOpen = title === this.driver.state.tab;
+                this.open(isOpen && !staysOpen ? '' : title);
+                // A report is read again.
+                if (isOpen && staysOpen && !TABS[title]) this.#showTab(this.driver.state);
+            };
             return el('button', { 'aria-expanded': 'false', 'data-tone': TABS[title]?.tone, click }, title);
         });
 

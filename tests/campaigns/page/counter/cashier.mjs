@@ -252,7 +252,7 @@ export class Cashier {
         const cents = this.pick([100, 300, 400]);
         yield* this.open('Refund an order');
         yield* this.type(`${order}\n${first}\n${euros(cents)}\n`);
-        if (cents > 300) yield* this.agreeToRefund('Refund another card?', masked(second), cents);
+        if (cents > 300) yield* this.agreeToRefund('Refund another card?', `${masked(first)} (scanned) gets 3.00 EUR and ${masked(second)} gets 1.00 EUR`, cents);
         this.intend('sales', first, Math.min(cents, 300));
         if (cents > 300) this.intend('sales', second, cents - 300);
         if (cents !== 300) return;
@@ -260,7 +260,7 @@ export class Cashier {
         // The first card's share is used up.
         yield* this.open('Refund an order');
         yield* this.type(`${order}\n${first}\n1.00\n`);
-        yield* this.agreeToRefund('Refund another card?', `no share left in this order, so the money goes to ${masked(second)}`, 100);
+        yield* this.agreeToRefund('Refund another card?', `The scanned card gets nothing. ${masked(second)} gets 1.00 EUR`, 100);
         this.intend('sales', second, 100);
     }
 
@@ -274,7 +274,7 @@ export class Cashier {
 
         yield* this.open('Refund an order');
         yield* this.type(`${order}\n${second}\n1.00\n`);
-        yield* this.agreeToRefund('Refund another card?', `goes to ${masked(first)}`, 100);
+        yield* this.agreeToRefund('Refund another card?', `${masked(first)} gets 1.00 EUR`, 100);
         this.intend('sales', first, 100);
     }
 
@@ -492,7 +492,7 @@ export class Cashier {
         const isPreview = tab === 'Pay out' && waits;
         assert.deepEqual([this.screen.kind, this.screen.tab === tab], ['no', isPreview]);
         assert.ok(this.screen.buttons.every((label) => label.endsWith(' another')), 'nothing is offered for this card');
-        assert.ok(this.screen.text.includes('Ask a manager') && !this.screen.text.includes(successor));
+        assert.ok(this.screen.text.includes(card === lost ? 'Ask for the new card' : 'Ask a manager') && !this.screen.text.includes(successor));
     }
 
     /** Types the name of one of the shop's own accounts where a card belongs. */

@@ -102,10 +102,13 @@ class Ledger {
     }
 
     /** Refunds the last of `to` first, which are the payers unless the request names them. */
-    refund({ of, refund_of: id = of, amount, to }) {
+    refund({ of, refund_of: id = of, amount, from, to }) {
         const payment = this.outcomes.get(id) ?? [...this.outcomes.values()].find((one) => one.reference === of);
-        const parts = to?.map((payer) => payment.parts.find(({ from }) => from === payer)) ?? [...payment.parts];
-        const available = this.funds.get(payment.to);
+        const parts = to?.map((payer) => payment.parts.find((part) => part.from === payer)) ?? [...payment.parts];
+        const source = of ? payment.to : from;
+        if (this.successors.has(source)) return refused('replaced');
+
+        const available = this.funds.get(source);
         let left = Number(amount ?? keptOf(payment));
         if (!left || left > keptOf(payment)) return refused('refund_too_large');
         if (left > available) return { ...refused('insufficient_funds', String(available)), amount_text: String(left) };
@@ -114,7 +117,7 @@ class Ledger {
             const cents = Math.min(left, keptOf(part));
             left -= cents;
             for (const one of [part, payment]) one.refunded_text = String(Number(one.refunded_text ?? 0) + cents);
-            return [payment.to, part.from, cents];
+            return [source, part.from, cents];
         });
         const approval = this.move(movements.filter(([, , cents]) => cents));
         for (const { to: payee } of approval.parts) this.forward(payee);
