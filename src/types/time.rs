@@ -30,23 +30,26 @@ pub(crate) fn parse_duration(text: &str) -> Result<Duration, &'static str> {
     Ok(YEAR * years + MONTH * span.get_months().unsigned_abs() + rest.unsigned_abs())
 }
 
-/// Formats a duration so that [`parse_duration`] reads it back: `1month 2days 3h 20m`.
+/// Formats a duration so that [`parse_duration`] reads it back: `90days 3h 20m`. It has no months or years,
+/// whose lengths vary.
 pub(crate) fn duration_text(duration: Duration) -> String {
     let mut words = Vec::new();
-    let mut rest_ms = duration.as_millis();
-    for (name, length) in [("year", YEAR), ("month", MONTH), ("day", DAY)] {
-        match rest_ms / length.as_millis() {
-            0 => {}
-            1 => words.push(format!("1{name}")),
-            count => words.push(format!("{count}{name}s")),
-        }
-        rest_ms %= length.as_millis();
+    match duration.as_millis() / DAY.as_millis() {
+        0 => {}
+        1 => words.push("1day".to_owned()),
+        count => words.push(format!("{count}days")),
     }
 
+    let rest_ms = duration.as_millis() % DAY.as_millis();
     if rest_ms > 0 || words.is_empty() {
         words.push(format!("{:#}", SignedDuration::from_millis_i128(rest_ms.cast_signed())));
     }
     words.join(" ")
+}
+
+/// Like [`duration_text`], for a sentence: `90 days 3h 20m`.
+pub(crate) fn spaced_duration_text(duration: Duration) -> String {
+    duration_text(duration).replace("day", " day")
 }
 
 /// Converts milliseconds since 1970. An id can have a later time than any calendar, which becomes the last one.
@@ -92,7 +95,7 @@ mod tests {
 
     #[test]
     fn a_formatted_duration_is_read_back() {
-        for text in ["0s", "1s 500ms", "3h 20m", "1day", "30days", "1month", "2years 1month 2days 1h 1m 1s"] {
+        for text in ["0s", "1s 500ms", "3h 20m", "1day", "30days", "90days", "800days 1h 1m 1s"] {
             assert_eq!(duration_text(parse_duration(text).unwrap()), text);
         }
     }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 
+use super::members::failed;
 use crate::client::connections::directory::unknown_node;
 use crate::client::error::{ClientError, NodeError};
 use crate::client::reading::asking::{Missed, MoreAnswers, Retry};
@@ -165,17 +166,29 @@ impl Client {
     ///
     /// # Errors
     /// [`ClientError`]; [`ClientError::Failed`] if the account for expired balances is missing, has another unit or can
-    /// expire itself.
+    /// expire itself, or if a rule gets packs and its `grace_ms` is omitted.
     pub async fn set_expiry_rule(&self, rule: ExpiryRule, deadline: Duration) -> Result<FromNode<Height>, ClientError> {
         let began = Instant::now();
         let rule = match rule.grace_ms {
-            ExpiryRule::GRACE_OMITTED => rule.completed(&self.expiry_rules(deadline).await?),
+            ExpiryRule::GRACE_OMITTED => self.complete_rule(rule, deadline).await?,
             _ => rule,
         };
 
         let ask = |within| CallBody::Expiry { rule: rule.clone(), within_ms: millis(within) };
         self.change_money(deadline.saturating_sub(began.elapsed()), ask, |levels| levels.expiry_rules.contains(&rule))
             .await
+    }
+
+    /// Fills in the omitted grace period of a rule.
+    async fn complete_rule(&self, rule: ExpiryRule, deadline: Duration) -> Result<ExpiryRule, ClientError> {
+        let home = rule.rest_to.home();
+        match rule.completed(&self.expiry_rules(deadline).await?) {
+            Ok(rule) => Ok(rule),
+            Err(error) => {
+                let node = self.able_node(deadline).await.unwrap_or(home);
+                Err(failed(node, FailureCode::BadCall, format!("{error} Set grace_ms.")))
+            }
+        }
     }
 
     /// Returns the expiry rules of the bank, ordered by their prefixes.

@@ -82,7 +82,7 @@ impl NewRule {
 
         // `null` asks for the default, whatever the stored rule has.
         rule.grace_ms = self.grace_ms.value.unwrap_or(rule.grace_ms);
-        Ok(if self.grace_ms.is_given { rule.completed(&[]) } else { rule })
+        if self.grace_ms.is_given { complete(rule, &[]) } else { Ok(rule) }
     }
 
     /// Returns the name of a setting's field, unless the request has that field.
@@ -118,6 +118,11 @@ impl NewRule {
     }
 }
 
+/// Fills in the omitted grace period of a rule.
+fn complete(rule: ExpiryRule, stored: &[ExpiryRule]) -> Result<ExpiryRule, Problem> {
+    rule.completed(stored).map_err(|error| Problem::usage(format!("{error} Send grace_ms.")))
+}
+
 /// Rules of expiry.
 #[derive(Serialize, ToSchema)]
 pub(in crate::http) struct RuleList {
@@ -147,8 +152,8 @@ pub(in crate::http) async fn get_rules(
 
 /// Sets the rule by which some accounts expire. It replaces an earlier one with the same `accounts`.
 ///
-/// A change keeps an omitted `grace_ms`, and is rejected if it omits another setting whose stored value is not the
-/// default. To reset a setting, send `null` or `false`.
+/// A change keeps an omitted `grace_ms`, but needs that field if it adds `packs`. It is rejected if it omits another
+/// setting whose stored value is not the default. To reset a setting, send `null` or `false`.
 #[utoipa::path(
     tag = "accounts",
     params(TimeoutParams),
@@ -167,7 +172,7 @@ pub(in crate::http) async fn set_rule(
     let began = Instant::now();
 
     let stored = client.expiry_rules(within / 2).await.map_err(not_possible)?;
-    let rule = rule.completed(&stored);
+    let rule = complete(rule, &stored)?;
     new.0.check_resets(&client, &stored, &rule, within / 2).await?;
 
     client.set_expiry_rule(rule.clone(), within.saturating_sub(began.elapsed())).await.map_err(not_possible)?;

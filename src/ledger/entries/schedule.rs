@@ -4,10 +4,13 @@
 //! With format level 9, a rule can also *renew* an account, which moves its end with each top-up (G2). With
 //! level 10, it can open *pack accounts*, in which each load expires on its own date (P1).
 
+use std::time::Duration;
+
 use serde::{Deserialize, Serialize};
 
 use super::calendar::{DAY_MS, Period, TIME_MAX_MS, Term, ZoneName};
 use super::level::{LEVEL_WITH_PACKS, LEVEL_WITH_RENEWALS, LEVEL_WITH_SCHEDULES};
+use crate::types::time::spaced_duration_text;
 use crate::types::{AccountId, Amount, Hasher, UnitTable};
 
 /// The time before an expiry in which a new period gets no refill (F5). It covers the last valid day even if the refill
@@ -48,6 +51,7 @@ pub struct ExpiryRule {
 
 impl ExpiryRule {
     /// The `grace_ms` that keeps the grace period of an existing rule. A new rule gets 30 days, or one day with packs.
+    /// A change that gives packs to a rule without them is rejected with this value.
     ///
     /// The value is not `u64::MAX`, because a rule that is never to sweep may have that period.
     pub const GRACE_OMITTED: u64 = u64::MAX - 1;
@@ -60,15 +64,21 @@ impl ExpiryRule {
     }
 
     /// Fills in an omitted grace period: that of the `stored` rule whose place this one takes, or else the default.
-    pub(crate) fn completed(self, stored: &[Self]) -> Self {
+    ///
+    /// # Errors
+    /// The rule gives packs to a stored one, whose period was not chosen for them (E1).
+    pub(crate) fn completed(self, stored: &[Self]) -> Result<Self, GraceRequired> {
         let old = stored.iter().find(|old| old.prefix == self.prefix).or_else(|| self.overridden_packs(stored));
         let grace_ms = match old {
             _ if self.grace_ms != Self::GRACE_OMITTED => self.grace_ms,
+            Some(old) if self.packs && !old.packs => {
+                return Err(GraceRequired { prefix: self.prefix, present: Duration::from_millis(old.grace_ms) });
+            }
             Some(old) => old.grace_ms,
             None if self.packs => PACKS_GRACE_MS,
             None => GRACE_MS,
         };
-        Self { grace_ms, ..self }
+        Ok(Self { grace_ms, ..self })
     }
 
     /// Returns the stored rule with packs from which this rule takes some or all accounts, if this rule has no term.
@@ -137,6 +147,19 @@ impl ExpiryRule {
             hasher.text("packs");
         }
     }
+}
+
+/// The error for a change that gives packs to a rule, and omits its grace period.
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "The rule for {prefix}* gets packs, so this change must state its grace period. Expired packs can pay until that \
+     period ends, which is {} now, and usually 1 day for packs. A shorter period also sweeps the rule's existing \
+     accounts sooner.",
+    spaced_duration_text(*.present)
+)]
+pub(crate) struct GraceRequired {
+    prefix: Box<str>,
+    present: Duration,
 }
 
 /// The end of an account.

@@ -8,7 +8,7 @@ use crate::ledger::{End, ExpiryRule, Refill, Schedule, ZoneName};
 use crate::output::json::time;
 use crate::types::AccountId;
 use crate::types::Unit;
-use crate::types::time::duration_text;
+use crate::types::time::spaced_duration_text;
 
 /// Returns a rule as text: `gift-* expire after 3 years; their money goes to breakage@A, 1 day after their end`.
 pub(crate) fn rule_text(rule: &ExpiryRule) -> String {
@@ -19,7 +19,7 @@ pub(crate) fn rule_text(rule: &ExpiryRule) -> String {
         Some(term) => format!("expire after {term}"),
         None => "can expire".to_owned(),
     };
-    let grace = duration_text(Duration::from_millis(rule.grace_ms)).replace("day", " day");
+    let grace = spaced_duration_text(Duration::from_millis(rule.grace_ms));
     let money = if rule.packs { "expired money" } else { "their money" };
     format!("{prefix}* {when}{}; {money} goes to {rest_to}, {grace} {AFTER_EXPIRY}", zone_text(&rule.zone))
 }

@@ -20,7 +20,7 @@ use crate::output::json::RuleJson;
 use crate::output::render::rule_text;
 use crate::types::AccountId;
 use crate::types::shell::option;
-use crate::types::time::parse_duration;
+use crate::types::time::{duration_text, parse_duration};
 
 const EXAMPLES: &str = "Examples:
   paxbank expiry                                            shows the rules
@@ -34,7 +34,8 @@ const NOTES: &str = "\
 When an account has expired, a sweep moves its remaining funds to the account in --rest-to. A rule covers only
 accounts in the unit of that account. If several rules cover an account, the one with the longest prefix applies. A
 new rule with the same --for replaces the old one, but existing accounts keep their expiry dates. A change without
---grace keeps the grace period. Before it resets any other omitted setting, the command asks, and a script needs --yes.
+--grace keeps the grace period, but one that adds --packs must state it. Before it resets any other omitted setting,
+the command asks, and a script needs --yes.
 
 With --renew, a site extends a card with each top-up, even while it is offline. The sweep of such a card therefore
 waits until every site has been online since the card expired.
@@ -116,6 +117,7 @@ impl SetRule {
         let mut left = self.deadline.start();
         let old_rules = unless_interrupted(client.expiry_rules(left()), "Nothing was changed.").await?;
         let rule = rule.completed(&old_rules);
+        let rule = rule.map_err(|error| CommandFailure::usage(format!("{error} Add --grace, such as --grace 1d.")))?;
         let is_given = |setting| self.is_given(setting);
         if let Some(resets) = client.rule_resets(&old_rules, &rule, is_given, left() / 2).await {
             confirm_resets(&resets, consent)?;
@@ -138,11 +140,12 @@ impl SetRule {
         if let Some(old) = old_rules.iter().find(|old| old.prefix == rule.prefix && **old != rule) {
             remark(format_args!("The previous rule was: {}.", rule_text(old)));
         }
-        if let Some(term) = rule.overridden_packs(&old_rules).and_then(|old| old.after) {
+        if let Some(&ExpiryRule { after: Some(term), grace_ms, .. }) = rule.overridden_packs(&old_rules) {
             remark(format_args!(
                 "This rule has no term, so new loads into {}* will never expire, and new accounts will get no packs. \
-                 To keep packs expiring, repeat the command now with --after '{term}' --packs.",
-                rule.prefix
+                 To keep packs expiring, repeat the command now with --after '{term}' --packs {}.",
+                rule.prefix,
+                option("grace", duration_text(Duration::from_millis(grace_ms)))
             ));
         }
 

@@ -178,7 +178,7 @@ async fn p10_a_rule_without_a_term_warns_that_new_loads_never_expire() {
         assert!(text.contains(&format!("new loads into {accounts} will never expire")), "{text}");
 
         let (_, advice) = text.trim_end_matches('.').split_once("now with ").unwrap();
-        assert_eq!(warning(&format!("--for '{accounts}' --grace 1h {advice}")).await, None);
+        assert_eq!(warning(&format!("--for '{accounts}' {advice}")).await, None);
     }
 }
 

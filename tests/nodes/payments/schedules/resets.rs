@@ -66,6 +66,43 @@ async fn a_new_rule_gets_30_days_of_grace_unless_it_has_packs_and_a_change_keeps
 
 #[cfg(feature = "http")]
 #[tokio::test]
+async fn e1_a_rule_that_gets_packs_must_state_its_grace_period() {
+    use crate::http::requests::{Http, bank};
+
+    let bank = bank(1_000, &["A"]).await;
+    let http = Http::of(&bank, "A").await;
+    let command = |prefix: &str, flags: &str| format!("expiry --for {prefix}-* --rest-to C --after 1y{flags}");
+    run_all(&bank, &[&command("a", " --grace 90d"), &command("b", ""), &command("c", "")]).await;
+    let before = rules(&bank).await;
+
+    let stop = ends(&bank, 2, &command("a", " --packs --yes")).await.to_string();
+    assert!(stop.contains("which is 90 days now") && stop.contains("Add --grace"), "{stop}");
+
+    let mut request = json!({ "accounts": "b-*", "rest_to": "C", "after": "1y", "packs": true });
+    let (status, answer) = http.post("/v1/expiry", &request).await;
+    assert!(status == 400 && answer.to_string().contains("Send grace_ms"), "{status} {answer}");
+
+    let mut rule = ExpiryRule::new("c-", account("C"));
+    rule.after = Some("1y".parse().unwrap());
+    rule.packs = true;
+    let error = bank.client().set_expiry_rule(rule.clone(), PATIENCE).await.unwrap_err();
+    assert!(error.to_string().contains("Set grace_ms"), "{error}");
+    assert_eq!(rules(&bank).await, before);
+
+    // Once a rule has packs, a change keeps its period again.
+    run_all(&bank, &[&command("a", " --packs --grace 90d"), &command("a", " --packs")]).await;
+    request["grace_ms"] = Value::Null;
+    assert_eq!(http.post("/v1/expiry", &request).await.0, 200);
+    rule.grace_ms = 2 * DAY_MS;
+    bank.client().set_expiry_rule(rule, PATIENCE).await.unwrap();
+
+    let after = rules(&bank).await;
+    let periods: Vec<_> = after.as_array().unwrap().iter().map(|rule| &rule["grace_ms"]).collect();
+    assert_eq!(periods, [90 * DAY_MS, DAY_MS, 2 * DAY_MS]);
+}
+
+#[cfg(feature = "http")]
+#[tokio::test]
 async fn a_changed_refill_keeps_up_to_until_that_is_ended() {
     use crate::http::requests::{Http, bank};
 
