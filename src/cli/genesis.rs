@@ -10,8 +10,8 @@ use super::{CommandFailure, Finished, Report, remark};
 use crate::cli::Output;
 use crate::cli::commands::{opened, shown};
 use crate::cli::consent::Consent;
-use crate::input::genesis_table::{GenesisTable, Renamed, ignore_flag};
-use crate::input::table::TableOptions;
+use crate::input::genesis_table::{GenesisTable, Renamed, TableError, ignore_flag};
+use crate::input::table::{TableOptions, parse_only};
 use crate::output::render::set_totals;
 use crate::types::text::{brief, printable};
 use crate::types::{FurtherUnit, NodeId, Unit, UnitTable, UnitWord};
@@ -35,7 +35,8 @@ home site, or a total that does not add up. Titles and correct totals are skippe
 
 A card whose status is not known to be good gets no balance. The command asks if a status is unknown, because it cannot
 load that card later, and before it leaves out expiry dates, which a genesis file cannot have. A script stops instead,
-unless it passes --yes. A column that --ignore-column names is not examined.
+unless it passes --yes. With --only, you say which values are good, as in paxbank open. A column that --ignore-column
+names is not examined.
 
 Exit status: 0 success, 2 usage error, an invalid row or an unanswered question.";
 
@@ -58,8 +59,12 @@ pub(super) struct MakeGenesis {
     #[arg(long, value_name = "NAME:DECIMALS")]
     unit: Option<Unit>,
     /// An additional unit and its accounts, such as 'pts-*=PTS:0'. May be repeated.
-    #[arg(long, value_name = "WORD-*=NAME:DECIMALS", value_parser = parse_further_unit)]
+    #[arg(long, value_name = "WORD-*=UNIT", value_parser = parse_further_unit)]
     further_unit: Vec<FurtherUnit>,
+    /// Give money only to the rows that have one of these values in this column, such as Status=active.
+    /// May be repeated.
+    #[arg(long, value_name = "TITLE=VALUE,...", value_parser = parse_only)]
+    only: Vec<String>,
     /// Answer all questions with yes, such as whether hidden cells are meant. A rejected file stays rejected.
     #[arg(long)]
     yes: bool,
@@ -83,10 +88,11 @@ impl MakeGenesis {
         }
 
         let name = shown(&self.file);
-        let (input, options) = opened(&self.file, &TableOptions { drops_notes: true, ..self.table.clone() })?;
-        let table = GenesisTable::read_with_options(input, &nodes, self.home, &options);
-        let mut table = table.map_err(|error| CommandFailure::usage(format!("{name}, {error}")))?;
-        table.withhold_inactive(system_clock_ms(), None, |_| false);
+        let options = TableOptions { drops_notes: true, only: self.only, ..self.table };
+        let (input, options) = opened(&self.file, &options)?;
+        let invalid = |error: TableError| CommandFailure::usage(format!("{name}, {error}"));
+        let mut table = GenesisTable::read_with_options(input, &nodes, self.home, &options).map_err(invalid)?;
+        table.withhold_inactive(system_clock_ms(), None, |_| false).map_err(invalid)?;
         let genesis = table.genesis(&nodes).map_err(|error| CommandFailure::usage(format!("--nodes: {error}")))?;
 
         report_reading(&table, "the file has each old name in a comment");
@@ -128,7 +134,7 @@ fn doubts_of_columns(table: &GenesisTable) -> Vec<String> {
         )
     };
 
-    titles.into_iter().map(date_doubt).chain(table.inactive.unknown_states()).collect()
+    titles.into_iter().map(date_doubt).chain(table.unknown_states()).collect()
 }
 
 /// Prints the warnings about a table and its first changed names on stderr. `hint` says where the other names are.

@@ -198,7 +198,7 @@ impl GenesisTable {
         let skipped = self.skipped.sentences().into_iter();
         let names = [address, self.prefixed_words_warning(), self.scanner_warning()].into_iter().flatten();
         let rows = skipped.chain(self.columns.left_out()).chain(reading).chain(self.sum_warnings());
-        rows.chain(names).chain(self.inactive.warnings())
+        rows.chain(names).chain(self.state_warnings())
     }
 
     /// Returns the error for an account of a table that [`Self::has_dotted_numbers`].

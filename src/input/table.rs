@@ -48,6 +48,7 @@ mod spellings;
 mod sum_labels;
 mod titles;
 mod totals;
+mod wanted_values;
 mod workbook;
 
 pub(crate) use amounts::{Amounts, CellAmountError};
@@ -71,6 +72,7 @@ pub(crate) use skipped::SkippedRows;
 pub(crate) use spellings::{garbled_spelling, number_spelled_by, repaired_spellings, usual_spellings};
 pub(crate) use sum_labels::SumLabel;
 pub(crate) use totals::{TotalSource, Totals, TotalsCandidate};
+pub(crate) use wanted_values::{WantedValues, parse_only};
 pub(crate) use workbook::as_text;
 use workbook::check_readable;
 

@@ -4,14 +4,15 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use super::{GenesisTable, ignore_flag};
+use super::{GenesisTable, TableError, ignore_flag};
 use crate::input::table::DateOrder;
 use crate::output::render::{set_amount, set_unit};
+use crate::types::shell::option;
 use crate::types::text::brief;
 use crate::types::{AccountId, Amount, Unit, sum};
 
 /// Number of rows or values that a message lists.
-const LISTED_MAX: usize = 20;
+pub(super) const LISTED_MAX: usize = 20;
 
 /// A cell that does not show its card to be alive.
 #[derive(Debug)]
@@ -30,59 +31,163 @@ struct InactiveRow {
     cell: StateCell,
 }
 
-/// The rows that get no money because of their state, in the order of the table.
+/// The rows whose cards are not known to be alive.
 #[derive(Debug, Default)]
-pub(crate) struct InactiveRows(Vec<InactiveRow>);
+pub(crate) struct InactiveRows {
+    /// The rows that get no money because of their state, in the order of the table.
+    rows: Vec<InactiveRow>,
+    /// The accounts of all dead rows, even of those without money.
+    dead: BTreeSet<AccountId>,
+}
 
 impl GenesisTable {
-    /// Judges the rows that have a balance or a refill, and sets the balances of the inactive ones to 0.
+    /// Judges the rows, and sets the balances of the inactive ones to 0. A row *has money* if it has a balance or a
+    /// refill.
+    ///
+    /// # Errors
+    /// `--only` matches no row with money, or a doubtful column may show that such a row is dead.
     pub(crate) fn withhold_inactive(
         &mut self,
         now_ms: u64,
         order: Option<DateOrder>,
         has_refill: impl Fn(AccountId) -> bool,
-    ) {
-        let mut by_line = self.left_out.states_by_line(now_ms, order);
-        if by_line.is_empty() {
-            return;
+    ) -> Result<(), TableError> {
+        if self.left_out.state_columns().next().is_none() {
+            return Ok(());
         }
 
-        let funded = self.accounts.iter().filter(|(account, balance)| *balance > Amount::ZERO || has_refill(*account));
-        let rows = funded.filter_map(|&(account, balance)| {
+        let mut by_line = self.left_out.states_by_line(now_ms, order);
+        let mut funded_lines = BTreeSet::new();
+        let mut inactive = InactiveRows::default();
+        for &(account, balance) in &self.accounts {
             let line = self.line_by_account[&account];
-            Some(InactiveRow { line, account, balance, cell: by_line.remove(&line)? })
-        });
-        self.inactive = InactiveRows(rows.collect());
+            let cell = by_line.remove(&line);
+            if cell.as_ref().is_some_and(|cell| cell.is_dead) {
+                inactive.dead.insert(account);
+            }
+            if balance > Amount::ZERO || has_refill(account) {
+                funded_lines.insert(line);
+                inactive.rows.extend(cell.map(|cell| InactiveRow { line, account, balance, cell }));
+            }
+        }
+        self.inactive = inactive;
+
+        self.check_filters(&funded_lines)?;
+        self.check_doubtful_columns(&funded_lines)?;
 
         let accounts: BTreeSet<_> = self.inactive.accounts().collect();
         self.take_balances(|account| accounts.contains(&account));
+        Ok(())
+    }
+
+    /// Fails if no row with money has a wanted value in all filtered columns, because that is probably a typing error.
+    fn check_filters(&self, funded_lines: &BTreeSet<u64>) -> Result<(), TableError> {
+        let filtered = || self.left_out.state_columns().filter(|(_, states)| states.is_filtered());
+        let unwanted: BTreeSet<_> = filtered().flat_map(|(_, states)| states.unwanted_lines()).collect();
+        let titles: BTreeSet<_> = filtered().map(|(title, _)| title).collect();
+        if titles.is_empty() || !funded_lines.is_subset(&unwanted) {
+            return Ok(());
+        }
+
+        let columns: Vec<_> = titles.iter().map(|title| format!("The {}.", self.left_out.values_text(title))).collect();
+        let what = format!(
+            "--only matches no row with a balance or a refill. {} Correct the values in --only.",
+            columns.join(" ")
+        );
+        Err(TableError { line: unwanted.first().copied().unwrap_or(1), what })
+    }
+
+    /// Fails if a doubtful column speaks against a row that would get money, and that has no real state.
+    fn check_doubtful_columns(&self, funded_lines: &BTreeSet<u64>) -> Result<(), TableError> {
+        // A file may have several tables, of which only some have a state column.
+        let real_columns = self.left_out.state_columns().filter(|(_, states)| states.has_states());
+        let with_states = real_columns.flat_map(|(_, states)| states.values()).flat_map(|(_, lines)| lines).copied();
+        let decided: BTreeSet<_> = with_states.chain(self.inactive.rows.iter().map(|row| row.line)).collect();
+
+        for (title, states) in self.left_out.state_columns() {
+            let lines = states.doubtful_lines(|line| funded_lines.contains(line)).into_iter();
+            if let Some(line) = lines.filter(|line| funded_lines.contains(line) && !decided.contains(line)).min() {
+                let what = format!(
+                    "this card may be dead, because the {}. Pass {} to choose the values that get money. If that \
+                     column is not about the cards, pass {}.",
+                    self.left_out.values_text(title),
+                    only_flag(title),
+                    ignore_flag(title)
+                );
+                return Err(TableError { line, what });
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns the sentences about the inactive rows, and one for each column that has made a row inactive.
+    pub(super) fn state_warnings(&self) -> Vec<String> {
+        let titles: BTreeSet<_> = self.inactive.rows.iter().map(|row| row.cell.title.as_str()).collect();
+        let columns = titles.into_iter().map(|title| {
+            let values = self.left_out.values_text(title);
+            format!("the {values}; {} chooses the values that get money", only_flag(title))
+        });
+        self.inactive.warnings().into_iter().chain(columns).collect()
+    }
+
+    /// Returns sentences about the values that are known to be neither good nor dead, if there are any.
+    pub(crate) fn unknown_states(&self) -> Option<String> {
+        let mut first_by_title = BTreeMap::new();
+        for row in self.inactive.rows.iter().filter(|row| !row.cell.is_dead) {
+            first_by_title.entry(row.cell.title.as_str()).or_insert(row);
+        }
+
+        let sentences = first_by_title.into_iter().map(|(title, InactiveRow { account, cell, .. })| {
+            let mut text = format!(
+                "Accounts such as {account} get no money, because states such as {:?} are unknown. The {}. Pass {} \
+                 to choose the values that get money.",
+                brief(&cell.value, 40),
+                self.left_out.values_text(title),
+                only_flag(title)
+            );
+            if self.left_out.state_columns().any(|(other, states)| other == title && states.has_last_dates()) {
+                text += &format!(" If the amounts are what the cards have left, pass {}.", ignore_flag(title));
+            }
+            text
+        });
+        sentences.reduce(|text, more| format!("{text} {more}"))
     }
 }
 
+/// Returns the flag that chooses the good values of a column. Only the user knows them, so it has a placeholder.
+fn only_flag(title: &str) -> String {
+    option("only", format_args!("{}=VALUE,...", brief(title, 80)))
+}
+
 impl InactiveRows {
+    /// Returns the accounts whose balances or refills are withheld.
     pub(crate) fn accounts(&self) -> impl Iterator<Item = AccountId> {
-        self.0.iter().map(|row| row.account)
+        self.rows.iter().map(|row| row.account)
+    }
+
+    pub(crate) fn is_dead(&self, account: AccountId) -> bool {
+        self.dead.contains(&account)
     }
 
     /// Returns a sentence with the number and the total of the rows, and one for each of the first rows.
-    pub(super) fn warnings(&self) -> Vec<String> {
-        if self.0.is_empty() {
+    fn warnings(&self) -> Vec<String> {
+        if self.rows.is_empty() {
             return Vec::new();
         }
 
         let mut totals = BTreeMap::new();
-        for InactiveRow { account, balance, .. } in &self.0 {
+        for InactiveRow { account, balance, .. } in &self.rows {
             let unit = Unit::of(*account);
             let (_, total) = totals.entry(unit.name().to_owned()).or_insert((unit, Amount::ZERO));
             *total = sum([*total, *balance]);
         }
         let totals: Vec<_> = totals.values().map(|(unit, total)| unit.show(*total).to_string()).collect();
 
-        let count = self.0.len();
+        let count = self.rows.len();
         let verb = if count == 1 { "is" } else { "are" };
         let mut sentences =
             vec![format!("{} is not loaded, because {count} of the accounts {verb} not active", totals.join(" and "))];
-        for InactiveRow { line, account, cell, .. } in self.0.iter().take(LISTED_MAX) {
+        for InactiveRow { line, account, cell, .. } in self.rows.iter().take(LISTED_MAX) {
             let StateCell { title, value, .. } = cell;
             sentences.push(format!("line {line}: {account} has {:?} under {:?}", brief(value, 40), brief(title, 40)));
         }
@@ -90,23 +195,6 @@ impl InactiveRows {
             sentences.push(format!("and {} more; --output json lists all", count - LISTED_MAX));
         }
         sentences
-    }
-
-    /// Returns sentences about the values that are known to be neither good nor dead, if there are any.
-    pub(crate) fn unknown_states(&self) -> Option<String> {
-        let unknown = || self.0.iter().filter(|row| !row.cell.is_dead);
-        let InactiveRow { account, cell, .. } = unknown().next()?;
-
-        let values: BTreeSet<_> = unknown().map(|row| &row.cell.value).collect();
-        let mut listed: Vec<_> =
-            values.iter().take(LISTED_MAX).map(|value| format!("{:?}", brief(value, 40))).collect();
-        listed.extend((values.len() > LISTED_MAX).then(|| "...".to_owned()));
-        Some(format!(
-            "Accounts such as {account} get no money, because their states are unknown: {}. Write active or disabled \
-             instead, or pass {} to load all cards, whatever that column says.",
-            listed.join(", "),
-            ignore_flag(&cell.title)
-        ))
     }
 
     pub(crate) fn json(&self) -> Value {
@@ -118,6 +206,6 @@ impl InactiveRows {
             set_unit(&mut json, *account);
             json
         };
-        self.0.iter().map(row).collect()
+        self.rows.iter().map(row).collect()
     }
 }

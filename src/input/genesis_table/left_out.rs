@@ -1,9 +1,10 @@
-//! Examines the columns that are neither read nor named by a flag.
+//! Examines the columns that are neither read nor named by a flag, and those that `--only` names.
 //!
 //! `states` judges those that say whether a card is alive, and `qualifiers` those that change what a balance means.
 //! This file also notices expiry dates under an unknown title, which are the only dates both past and future.
 
-use std::collections::BTreeMap;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::SignedDuration;
 use jiff::civil::Date;
@@ -11,11 +12,13 @@ use jiff::tz::TimeZone;
 
 use super::TableError;
 use super::columns::{GenesisColumnKind, is_expiry_title};
-use super::inactive::StateCell;
+use super::inactive::{LISTED_MAX, StateCell};
 use super::qualifiers::QualifierColumn;
 use super::rows::without_apostrophe;
 use super::states::{StateColumn, Verdict};
-use crate::input::table::{Cell, DateOrder, Header, TableOptions, days_in, is_damaged_date, is_never};
+use crate::input::table::{
+    Cell, DateOrder, Header, SheetReader, TableOptions, WantedValues, days_in, is_damaged_date, is_never,
+};
 use crate::types::shell::option;
 use crate::types::text::brief;
 use crate::types::time::timestamp;
@@ -37,6 +40,8 @@ pub(crate) struct LeftOutColumns {
     current: Vec<(usize, usize)>,
     /// True if the current table has a column of expiry dates that is read.
     reads_expiry: bool,
+    /// Reads the cells of filtered columns, whose values the user knows as a workbook shows them.
+    sheet: SheetReader,
 }
 
 #[derive(Debug)]
@@ -58,19 +63,30 @@ struct DateRange {
 }
 
 impl LeftOutColumns {
-    /// Begins the table below a header.
-    pub(super) fn next_table(&mut self, header: &Header<GenesisColumnKind>, options: &TableOptions) {
+    /// Begins the table below a header. Fails if that header does not fit the `--only` flags.
+    pub(super) fn next_table(
+        &mut self,
+        header: &Header<GenesisColumnKind>,
+        options: &TableOptions,
+    ) -> Result<(), String> {
         let balance_title = header.title(GenesisColumnKind::Balance).unwrap_or_default();
         self.reads_expiry = header.position(GenesisColumnKind::Expires).is_some();
+        self.sheet = SheetReader::new(options);
+
+        let mut wanted = WantedValues::by_position(header, &options.only)?;
+        let unnamed = header.unread_titles().filter(|(_, title)| !options.names_column(title));
+        let positions: BTreeSet<_> = unnamed.map(|(at, _)| at).chain(wanted.keys().copied()).collect();
 
         self.current.clear();
-        for (at, title) in header.unread_titles().filter(|(_, title)| !options.names_column(title)) {
+        for at in positions {
+            let title = header.title_at(at);
             let index = self.by_titles.entry((title.to_owned(), balance_title.to_owned())).or_insert_with(|| {
-                self.columns.push(LeftOutColumn::new(title, balance_title));
+                self.columns.push(LeftOutColumn::new(title, balance_title, wanted.remove(&at)));
                 self.columns.len() - 1
             });
             self.current.push((at, *index));
         }
+        Ok(())
     }
 
     /// Fails if a cell may be a date that cannot be decoded, because that could hide an expired card.
@@ -83,9 +99,14 @@ impl LeftOutColumns {
     ) -> Result<(), String> {
         for (at, index) in &self.current {
             let column = &mut self.columns[*index];
+            if let Some(states) = column.states.as_mut().filter(|states| states.is_filtered()) {
+                states.add(line, without_apostrophe(&self.sheet.shown_text(line, cells, *at)?))?;
+                continue;
+            }
+
             let text = cells.get(*at).map_or("", |cell| without_apostrophe(&cell.text));
             if let Some(states) = &mut column.states {
-                states.add(line, text);
+                states.add(line, text)?;
             }
             if is_never(text) {
                 continue;
@@ -117,8 +138,28 @@ impl LeftOutColumns {
 
     /// Returns the titles of the columns that say whether a card is alive.
     pub(super) fn state_titles(&self) -> impl Iterator<Item = &str> {
-        let is_judged = |column: &&LeftOutColumn| column.states.as_ref().is_some_and(|states| !states.has_regions());
-        self.columns.iter().filter(is_judged).map(|column| column.title.as_str())
+        self.state_columns().filter(|(_, states)| states.is_judged()).map(|(title, _)| title)
+    }
+
+    /// Returns the columns that may say whether a card is alive, with their titles.
+    pub(super) fn state_columns(&self) -> impl Iterator<Item = (&str, &StateColumn)> {
+        self.columns.iter().filter_map(|column| Some((column.title.as_str(), column.states.as_ref()?)))
+    }
+
+    /// Returns a clause that lists the most frequent values of one of the [`Self::state_columns`], with their counts.
+    pub(super) fn values_text(&self, title: &str) -> String {
+        let mut counts = BTreeMap::<&str, usize>::new();
+        for (_, states) in self.state_columns().filter(|(other, _)| *other == title) {
+            for (value, lines) in states.values() {
+                *counts.entry(value).or_default() += lines.len();
+            }
+        }
+        let mut counts: Vec<_> = counts.into_iter().collect();
+        counts.sort_by_key(|(_, count)| Reverse(*count));
+
+        let shown = counts.iter().take(LISTED_MAX).map(|(value, count)| format!("{:?} ({count})", brief(value, 80)));
+        let more = (counts.len() > LISTED_MAX).then(|| format!("and {} more", counts.len() - LISTED_MAX));
+        format!("column {:?} has {}", brief(title, 80), shown.chain(more).collect::<Vec<_>>().join(", "))
     }
 
     /// Returns the gravest cell of each line whose card is not known to be alive.
@@ -127,12 +168,12 @@ impl LeftOutColumns {
         let today = TimeZone::UTC.to_datetime(now.checked_add(EASTMOST).unwrap_or(now)).date();
 
         let mut by_line = BTreeMap::new();
-        for LeftOutColumn { title, states, .. } in &self.columns {
-            for (value, verdict, lines) in states.iter().flat_map(|states| states.findings(today, order)) {
+        for (title, states) in self.state_columns() {
+            for (value, verdict, lines) in states.findings(today, order) {
                 let is_dead = verdict == Verdict::Dead;
                 for line in lines {
                     if by_line.get(line).is_none_or(|earlier: &StateCell| is_dead && !earlier.is_dead) {
-                        by_line.insert(*line, StateCell { title: title.clone(), value: value.to_owned(), is_dead });
+                        by_line.insert(*line, StateCell { title: title.to_owned(), value: value.to_owned(), is_dead });
                     }
                 }
             }
@@ -161,10 +202,10 @@ pub(crate) fn ignore_flag(title: &str) -> String {
 }
 
 impl LeftOutColumn {
-    fn new(title: &str, balance_title: &str) -> Self {
+    fn new(title: &str, balance_title: &str, wanted: Option<WantedValues>) -> Self {
         Self {
             title: title.to_owned(),
-            states: StateColumn::new(title, balance_title),
+            states: StateColumn::new(title, balance_title, wanted),
             qualifiers: QualifierColumn::new(title),
             filled: 0,
             dates: Default::default(),

@@ -170,7 +170,7 @@ impl<'a> TableReader<'a> {
         self.untitled.next_table(line, &header, self.options);
         self.table.columns.add(&header);
         if !self.options.only_finds_marks {
-            self.table.left_out.next_table(&header, self.options);
+            self.table.left_out.next_table(&header, self.options).map_err(|what| TableError { line, what })?;
         }
         self.header = Some(header);
         Ok(())

@@ -2,15 +2,17 @@
 //!
 //! The title decides whether a column is judged. In a *state column*, only the values that are known to be good get
 //! money, so a word that these lists lack never costs any. A *marker column*, such as `Disabled at`, marks single rows.
+//! A *doubtful column*, such as `Wallet status`, may be about anything, so it can only stop the import.
 //!
-//! The words are in English, German, French, Spanish, Italian and Dutch.
+//! The words are in English, German, French, Spanish, Italian and Dutch. The lists are frozen, because none would ever
+//! be complete. Instead, `--only` gives the good values of a *filtered column*, to which no list applies.
 
 use std::collections::BTreeMap;
 
 use jiff::civil::Date;
 
 use super::words::{WordList, words_of};
-use crate::input::table::{DateOrder, is_between_1970_and};
+use crate::input::table::{DateOrder, WantedValues, is_between_1970_and};
 
 /// Words for a card, which may stand beside a title or begin a compound.
 const CARDS: WordList = WordList(
@@ -47,12 +49,12 @@ const REDEMPTIONS: WordList =
 
 /// Good values that are also the titles of flags.
 const ACTIVE: WordList = WordList(
-    "active enabled valid aktiv aktiviert gultig gueltig actif activee valide valable activo activa habilitado \
-     habilitada valido valida attivo attiva abilitato abilitata actief ingeschakeld geldig",
+    "active activated enabled valid aktiv aktiviert gultig gueltig actif activee valide valable activo activa \
+     habilitado habilitada valido valida attivo attiva abilitato abilitata actief ingeschakeld geldig",
 );
 
 const OTHER_GOOD: WordList = WordList(
-    "open opened unused unredeemed unspent issued publish published activated live ok inuse redeemable usable \
+    "open opened unused unredeemed unspent issued publish published available live ok inuse redeemable usable \
      offen geoffnet unbenutzt ungenutzt uneingelost ausgestellt ausgegeben veroffentlicht freigeschaltet \
      ouvert ouverte inutilise inutilisee emis emise publie publiee \
      abierto abierta emitido emitida publicado publicada activado activada vigente \
@@ -91,8 +93,8 @@ const DEGREES: WordList = WordList(
 
 const NEGATIONS: WordList = WordList("not nicht non no sin niet");
 
-const YES: WordList = WordList("yes y true ja wahr oui vrai si verdadero vero waar");
-const NO: WordList = WordList("no false nein falsch non faux falso nee onwaar");
+const YES: WordList = WordList("yes y true on ja wahr oui vrai si verdadero vero waar");
+const NO: WordList = WordList("no false off nein falsch non faux falso nee onwaar");
 
 /// Letters that are a yes or a no only in a flag. As a status, `S` may mean suspended, and `N` new.
 const YES_LETTERS: WordList = WordList("t x j o s");
@@ -124,66 +126,138 @@ enum TitleKind {
     StatusOrRegion,
     /// A title such as `Active`.
     Flag,
-    /// A title such as `Blocked`, with the verdict on the rows that it marks.
-    Marker(Verdict),
+    /// The flag `Activated`, which may have a date for a yes.
+    Activation,
+    /// A title such as `Blocked` or `Last used`, with the verdict on the rows that it marks.
+    Marker { verdict: Verdict, is_last: bool },
+    /// A title such as `Wallet status`, or such as `Billing state`, which may be a part of an address.
+    Doubtful { may_be_region: bool },
+    /// Any other title, which only a filtered column can have.
+    Other,
 }
 
-/// A state column or a marker column, with its values.
+/// A column that may say whether a card is alive, with its values.
 #[derive(Debug)]
 pub(super) struct StateColumn {
     kind: TitleKind,
     /// The verdict on a card that has paid.
     spent: Verdict,
+    /// The good values of a filtered column.
+    wanted: Option<WantedValues>,
     lines_by_value: BTreeMap<String, Vec<u64>>,
 }
 
 impl StateColumn {
-    /// Returns `None` if a column with this title is not judged. `balance_title` is that of the amounts beside it.
-    pub(super) fn new(title: &str, balance_title: &str) -> Option<Self> {
+    /// Returns `None` if the column says nothing about the cards. `balance_title` is that of the amounts beside it.
+    pub(super) fn new(title: &str, balance_title: &str, wanted: Option<WantedValues>) -> Option<Self> {
         let spent = verdict_on_spent(balance_title);
-        Some(Self { kind: kind_of(title, spent)?, spent, lines_by_value: BTreeMap::new() })
+        let kind = kind_of(title, spent);
+        let is_needed = kind != TitleKind::Other || wanted.is_some();
+        is_needed.then(|| Self { kind, spent, wanted, lines_by_value: BTreeMap::new() })
     }
 
-    pub(super) fn add(&mut self, line: u64, value: &str) {
-        match self.lines_by_value.get_mut(value) {
-            Some(lines) => lines.push(line),
-            None => drop(self.lines_by_value.insert(value.to_owned(), vec![line])),
+    pub(super) fn add(&mut self, line: u64, value: &str) -> Result<(), String> {
+        if let Some(lines) = self.lines_by_value.get_mut(value) {
+            lines.push(line);
+            return Ok(());
         }
+
+        if let Some(wanted) = &self.wanted {
+            wanted.check(value)?;
+        }
+        self.lines_by_value.insert(value.to_owned(), vec![line]);
+        Ok(())
+    }
+
+    /// Returns each value with its lines.
+    pub(super) fn values(&self) -> impl Iterator<Item = (&str, &[u64])> {
+        self.lines_by_value.iter().map(|(value, lines)| (value.as_str(), lines.as_slice()))
+    }
+
+    pub(super) fn is_filtered(&self) -> bool {
+        self.wanted.is_some()
     }
 
     /// Returns true if the rule for states explains the dates in this column.
     pub(super) fn is_marker(&self) -> bool {
-        matches!(self.kind, TitleKind::Marker(_))
+        matches!(self.kind, TitleKind::Marker { .. })
     }
 
-    /// Returns true if the column is titled `State`, but has regions instead of the states of cards.
-    pub(super) fn has_regions(&self) -> bool {
-        let is_known_word = |value: &String| value.chars().count() > 2 && state_in(value, Verdict::Good).is_some();
-        self.kind == TitleKind::StatusOrRegion && !self.lines_by_value.keys().any(is_known_word)
+    /// Returns true if the column has the date of an event that a card survives, such as its last payment.
+    pub(super) fn has_last_dates(&self) -> bool {
+        matches!(self.kind, TitleKind::Marker { is_last: true, .. })
+    }
+
+    /// Returns true if the values of this column decide which rows get money.
+    pub(super) fn is_judged(&self) -> bool {
+        self.is_filtered() || self.has_states() || self.is_marker() || self.kind == TitleKind::Activation
+    }
+
+    /// Returns true if the column has the present state of each card. An activated card may have been blocked since.
+    pub(super) fn has_states(&self) -> bool {
+        match self.kind {
+            TitleKind::Status | TitleKind::Flag => true,
+            TitleKind::StatusOrRegion => self.has_known_word(),
+            TitleKind::Activation | TitleKind::Marker { .. } | TitleKind::Doubtful { .. } | TitleKind::Other => false,
+        }
+    }
+
+    /// Returns true if a value is a state that cannot be the code of a region, as `OK` and `ON` can.
+    fn has_known_word(&self) -> bool {
+        self.values().any(|(value, _)| value.chars().count() > 2 && state_in(value, Verdict::Good).is_some())
     }
 
     /// Returns the values that are not good, each with its verdict and its lines.
     pub(super) fn findings(&self, today: Date, order: Option<DateOrder>) -> Vec<(&str, Verdict, &[u64])> {
-        if self.has_regions() {
+        if !self.is_judged() {
             return Vec::new();
         }
 
-        let values = self.lines_by_value.iter();
-        let judged = values.map(|(value, lines)| (value.as_str(), self.judge(value, today, order), lines.as_slice()));
+        let judged = self.values().map(|(value, lines)| (value, self.judge(value, today, order), lines));
         judged.filter(|(_, verdict, _)| *verdict != Verdict::Good).collect()
     }
 
+    /// Returns the lines that `--only` excludes by this column.
+    pub(super) fn unwanted_lines(&self) -> impl Iterator<Item = u64> {
+        let is_unwanted = |value: &str| self.wanted.as_ref().is_some_and(|wanted| !wanted.contains(value));
+        self.values().filter(move |(value, _)| is_unwanted(value)).flat_map(|(_, lines)| lines).copied()
+    }
+
+    /// Returns the lines that a doubtful column may show to be dead: those with a dead value, and those with an unknown
+    /// one if another row with money has a good one.
+    pub(super) fn doubtful_lines(&self, has_money: impl Fn(&u64) -> bool) -> Vec<u64> {
+        let TitleKind::Doubtful { may_be_region } = self.kind else { return Vec::new() };
+        if self.is_filtered() {
+            return Vec::new();
+        }
+
+        let has_regions = may_be_region && !self.has_known_word();
+        let judge = |value: &str| match has_regions && value.chars().count() == 2 {
+            true => Verdict::Unknown,
+            false => state_in(value, self.spent).unwrap_or(Verdict::Unknown),
+        };
+        let judged: Vec<_> = self.values().map(|(value, lines)| (judge(value), lines)).collect();
+
+        let has_good = judged.iter().any(|(verdict, lines)| *verdict == Verdict::Good && lines.iter().any(&has_money));
+        let is_doubtful = |verdict: Verdict| verdict == Verdict::Dead || verdict == Verdict::Unknown && has_good;
+        judged.into_iter().filter(|(verdict, _)| is_doubtful(*verdict)).flat_map(|(_, lines)| lines).copied().collect()
+    }
+
     fn judge(&self, value: &str, today: Date, order: Option<DateOrder>) -> Verdict {
+        let good_if = |is_good: bool| if is_good { Verdict::Good } else { Verdict::Dead };
+        if let Some(wanted) = &self.wanted {
+            return good_if(wanted.contains(value));
+        }
+
+        let is_past_date = || is_between_1970_and(today, value, order);
         match self.kind {
-            TitleKind::Marker(verdict) if is_mark(value) || is_between_1970_and(today, value, order) => verdict,
-            TitleKind::Marker(_) => Verdict::Good,
-            TitleKind::Flag if let Some(is_set) = flag_in(value) => {
-                if is_set {
-                    Verdict::Good
-                } else {
-                    Verdict::Dead
-                }
-            }
+            TitleKind::Marker { verdict, .. } if is_mark(value) => verdict,
+            TitleKind::Marker { verdict, is_last: false } if is_past_date() => verdict,
+            // Beside a face value, nothing shows how much the card has left.
+            TitleKind::Marker { .. } if self.spent == Verdict::Dead && is_past_date() => Verdict::Unknown,
+            TitleKind::Marker { .. } => Verdict::Good,
+            TitleKind::Activation if is_past_date() => Verdict::Good,
+            TitleKind::Flag | TitleKind::Activation if let Some(is_set) = flag_in(value) => good_if(is_set),
             _ => state_in(value, self.spent).unwrap_or(Verdict::Unknown),
         }
     }
@@ -196,8 +270,9 @@ fn verdict_on_spent(balance_title: &str) -> Verdict {
     by_words.into_iter().find(|(words, _)| words.occurs_in(&title)).map_or(Verdict::Unknown, |(_, verdict)| verdict)
 }
 
-fn kind_of(title: &str, spent: Verdict) -> Option<TitleKind> {
+fn kind_of(title: &str, spent: Verdict) -> TitleKind {
     let mut words = words_of(title);
+    let is_last = words.iter().any(|word| word == "last");
     // The title of a flag may end with its two values: `Active (Y/N)`.
     if let [.., one, other] = &words[..]
         && flag_in(one).zip(flag_in(other)).is_some_and(|(one, other)| one != other)
@@ -220,17 +295,37 @@ fn kind_of(title: &str, spent: Verdict) -> Option<TitleKind> {
     let is_event = |list: WordList| is_in(list) && (names_time || name.ends_with("datum"));
 
     if (is_in(DEAD) && !is_in(EXPIRY_TITLES)) || is_event(ENDINGS) {
-        Some(TitleKind::Marker(Verdict::Dead))
+        TitleKind::Marker { verdict: Verdict::Dead, is_last }
     } else if is_in(SPENT) || is_event(REDEMPTIONS) {
-        Some(TitleKind::Marker(spent))
+        TitleKind::Marker { verdict: spent, is_last }
     } else if names_time {
-        None
+        kind_of_other(&words)
     } else if REGION_TITLES.has(&name) && !names_card {
-        Some(TitleKind::StatusOrRegion)
+        TitleKind::StatusOrRegion
     } else if is_in(STATUS_TITLES) || is_in(REGION_TITLES) {
-        Some(TitleKind::Status)
+        TitleKind::Status
+    } else if is_in(WordList("activated")) {
+        TitleKind::Activation
+    } else if is_in(ACTIVE) {
+        TitleKind::Flag
     } else {
-        is_in(ACTIVE).then_some(TitleKind::Flag)
+        kind_of_other(&words)
+    }
+}
+
+/// Returns the kind of a title that is not known as a whole. Its words may be compounds, such as `WALLETSTATUS`.
+fn kind_of_other(words: &[String]) -> TitleKind {
+    let is_status = |word: &String| {
+        STATUS_TITLES.has(word) || word.contains("status") || STATUS_TITLES.iter().any(|title| word.ends_with(title))
+    };
+    let is_state = |word: &String| REGION_TITLES.has(word) || word.ends_with("state") && !word.ends_with("estate");
+
+    if words.iter().any(is_status) {
+        TitleKind::Doubtful { may_be_region: false }
+    } else if words.iter().any(is_state) {
+        TitleKind::Doubtful { may_be_region: true }
+    } else {
+        TitleKind::Other
     }
 }
 
@@ -294,13 +389,18 @@ mod tests {
     use super::Verdict::{Dead, Good, Unknown};
     use super::*;
 
-    /// Returns the verdict on each of the cells of a column, which are separated by `|`.
+    /// Returns a column whose cells are separated by `|`.
+    fn column(balance_title: &str, title: &str, cells: &str) -> Option<StateColumn> {
+        let mut column = StateColumn::new(title, balance_title, None)?;
+        for (line, cell) in (0..).zip(cells.split('|')) {
+            column.add(line, cell).unwrap();
+        }
+        Some(column)
+    }
+
     fn verdicts(balance_title: &str, title: &str, cells: &str) -> Vec<Verdict> {
         let mut verdicts = vec![Good; cells.split('|').count()];
-        let Some(mut column) = StateColumn::new(title, balance_title) else { return verdicts };
-        for (line, cell) in (0..).zip(cells.split('|')) {
-            column.add(line, cell);
-        }
+        let Some(column) = column(balance_title, title, cells) else { return verdicts };
 
         for (_, verdict, lines) in column.findings(jiff::civil::date(2027, 1, 8), None) {
             for line in lines {
@@ -348,7 +448,7 @@ mod tests {
 
     #[test]
     fn a_state_without_a_known_word_is_a_part_of_an_address() {
-        assert_all("Balance", "State", "CA|OK|NO|Maine|", Good);
+        assert_all("Balance", "State", "CA|OK|ON|NO|Maine|", Good);
         assert_all("Balance", "State code", "CA|NY", Good);
         assert_all("Balance", "Estado", "Jalisco|Sonora", Good);
         assert_all("Balance", "Card state", "CA|Maine", Unknown);
@@ -358,8 +458,9 @@ mod tests {
     #[test]
     fn only_known_good_values_get_money() {
         let good = "active|ENABLED|Valid|open|unused|issued|publish|yes|TRUE|1|gültig|g\u{fffd}ltig|Ja|émise|Sí|activa|\
-                    attivo|actief|Not redeemed|nicht eingelöst|sin usar|non utilisé";
-        let dead = "Blocked (fraud)|lost - replaced|inactive|Not active|no|0|gesperrt|Bloqu\u{fffd}e|caducada|scaduto";
+                    attivo|actief|on|Available|Not redeemed|nicht eingelöst|sin usar|non utilisé";
+        let dead =
+            "Blocked (fraud)|lost - replaced|inactive|Not active|no|0|OFF|gesperrt|Bloqu\u{fffd}e|caducada|scaduto";
         let unknown =
             "|pending|Active (on hold)|partially active|not blocked|not issued|2|-1|X|S|✗|\u{fffd}\u{fffd}\u{fffd}";
         for (cells, expected) in [(good, Good), (dead, Dead), (unknown, Unknown)] {
@@ -370,7 +471,7 @@ mod tests {
 
     #[test]
     fn a_yes_or_a_past_date_marks_its_row() {
-        for title in ["Disabled at", "blocked", "is_redeemed", "lastUsedAt", "Gesperrt am", "Cancellation date"] {
+        for title in ["Disabled at", "blocked", "is_redeemed", "usedAt", "Gesperrt am", "Cancellation date"] {
             let marks =
                 "true|Y|1|x|oui|2025-11-02 10:15:00|2027-01-08|31.01.2020 10:00 Uhr|15-03-24|1700000000|31/03/2564";
             assert_all("Amount", title, marks, Dead);
@@ -386,10 +487,7 @@ mod tests {
 
     #[test]
     fn a_stated_order_decides_whether_a_mark_is_in_the_past() {
-        let mut column = StateColumn::new("Cancelled at", "Balance").unwrap();
-        for (line, cell) in (0..).zip(["01/06/2027", "15.03.28", "06/01/2027", "12/31/2025"]) {
-            column.add(line, cell);
-        }
+        let column = column("Balance", "Cancelled at", "01/06/2027|15.03.28|06/01/2027|12/31/2025").unwrap();
 
         let findings = column.findings(jiff::civil::date(2027, 1, 8), Some(DateOrder::DayFirst));
         let marked: Vec<_> = findings.into_iter().map(|(value, ..)| value).collect();

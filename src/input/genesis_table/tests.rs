@@ -392,7 +392,7 @@ fn a_row_gets_money_only_if_its_state_is_good_whatever_other_columns_say() {
         let mut table = read(&file).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
         assert_eq!(table.columns.title_of("state"), Some(titles[1]));
 
-        table.withhold_inactive(0, None, |_| false);
+        table.withhold_inactive(0, None, |_| false).unwrap();
         let balances: Vec<_> = table.accounts().iter().map(|(_, balance)| balance.units()).collect();
         assert_eq!(balances, expected, "seed {seed}:\n{file}");
         assert_eq!(table.inactive.accounts().count(), expected.iter().filter(|balance| **balance == 0).count());

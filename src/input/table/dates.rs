@@ -14,8 +14,8 @@ use crate::types::text::brief;
 /// Texts that say that a card does not expire.
 #[rustfmt::skip]
 const NEVER: &[&str] = &[
-    "", "-", "0", "n/a", "na", "no", "none", "null", "nil", "never", "never expires", "no expiry", "no expiration",
-    "does not expire", "unlimited", NULL_MARK,
+    "", "-", "--", "0", "n/a", "na", "no", "none", "null", "nil", "never", "never expires", "no expiry",
+    "no expiration", "does not expire", "unlimited", "infinity", NULL_MARK,
 ];
 
 /// Beginnings of the days that databases write instead of none.

@@ -368,6 +368,15 @@ impl<K: Copy + PartialEq> Header<K> {
         self.read_columns().filter(|(_, column)| column.is_account()).map(|(at, _)| at)
     }
 
+    pub(super) fn titles(&self) -> &[String] {
+        &self.titles
+    }
+
+    /// Returns the title of the column at a position.
+    pub(crate) fn title_at(&self, at: usize) -> &str {
+        &self.titles[at]
+    }
+
     /// Returns the title of the column of a kind.
     pub(crate) fn title(&self, kind: K) -> Option<&str> {
         Some(&self.titles[self.position(kind)?])

@@ -74,6 +74,9 @@ pub(crate) struct TableOptions {
     /// The prefix for bare card numbers in a table of accounts.
     #[arg(skip)]
     pub prefix: String,
+    /// The `--only` flags for a table of accounts.
+    #[arg(skip)]
+    pub only: Vec<String>,
 }
 
 /// A column that the user has named.
@@ -133,6 +136,7 @@ impl TableOptions {
     pub(crate) fn check_without_header(&self) -> Result<(), String> {
         match self.chosen.first() {
             Some(ColumnChoice { title, .. }) => Err(format!("no header has the column {title:?}; correct --column")),
+            None if !self.only.is_empty() => Err("--only needs a header, such as card,balance,status".to_owned()),
             None => Ok(()),
         }
     }

@@ -3,6 +3,7 @@
 //! The line of a row has only the values of its cells. Once the column of a cell is known, its [`CellRole`] decides
 //! what the format of the cell means, and whether the cell may be merged with others.
 
+use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -104,6 +105,16 @@ impl SheetReader {
     ) -> Result<(), String> {
         let first = cells.iter().position(|cell| !cell.text.is_empty()).unwrap_or(0);
         self.read(line, cells, (first..).zip(roles.iter().copied()))
+    }
+
+    /// Returns the text that a row shows in one column, which need not be a known one.
+    pub(crate) fn shown_text(&mut self, line: u64, cells: &[Cell<'_>], column: usize) -> Result<String, String> {
+        let mut cells = Cow::Borrowed(cells);
+        if self.is_workbook() {
+            self.add_row(line);
+            self.read(line, cells.to_mut(), std::iter::once((column, CellRole::Metadata)))?;
+        }
+        Ok(cells.get(column).map_or_default(|cell| cell.text.to_string()))
     }
 
     /// Notes that a row is read, whatever its form is.

@@ -2,6 +2,7 @@
 
 mod changes;
 mod customers;
+mod dead_cards;
 mod doubts;
 mod earlier_money;
 mod funds;
@@ -36,7 +37,7 @@ use crate::cli::moment::{Moment, OtherZone, moment};
 use crate::cli::signals::Signals;
 use crate::cli::{CommandFailure, Finished, Output, remark};
 use crate::client::{AccountChange, Client, Order, OrderError, Outcome, ReadLevel, Receipt, STATUS_WITHIN};
-use crate::input::table::{DateOrder, TableOptions};
+use crate::input::table::{DateOrder, TableOptions, parse_only};
 use crate::output::render::opening_text;
 use crate::types::names::nodes_text;
 use crate::types::shell::paxbank;
@@ -52,6 +53,7 @@ const EXAMPLES: &str = "Examples:
   paxbank open cards.csv --from A      rows such as card-1@A,50: opens each card, and A loads it
   paxbank open cards.csv --from A --expect-total 77.50 --expect-rows 3      sends nothing unless both match
   paxbank open old.csv --from A --home A --prefix card-      loads the row 1001,50 into card-1001@A
+  paxbank open cards.csv --from A --only 'Status=active,on hold'      the cards with other values get no money
   paxbank open cards.xlsx --from A --update        also updates expiry dates and refills of existing cards
   paxbank open export.csv --from A --home A --column account=Id --amounts-in EUR --dry-run
                                        shows how a shop's export is read, and sends nothing";
@@ -73,7 +75,11 @@ if it would override the file's dates, or if no till could charge the cards. A s
 unless it passes --yes. A dry run reports these questions.
 
 A card that has expired, or whose status is not known to be good, is opened without its balance, and the other rows are
-loaded. An unknown status gives the exit status 1. --ignore-column loads all cards, whatever that column says.
+loaded. An unknown status gives the exit status 1, and so does a dead card that can still pay, for which the command
+prints how to freeze it. With --only, you say which values of a column are good, and all other cards count as dead.
+Letter case does not matter, a value may be empty, and one with a comma needs double quotes. A column such as
+Wallet status that seems to show dead cards rejects the file, unless --only or --ignore-column names it, or the file
+also has a plain status column.
 
 The column note becomes the note of the payment, and expires becomes the expiry date of a new or blank account. The
 columns refill to, refill every, refill from, refill start and refill next work like the flags of paxbank refill, but
@@ -115,6 +121,10 @@ pub(in crate::cli) struct OpenAccount {
     /// With a FILE: put this before each bare card number, so that 1001 becomes card-1001, as tills may require.
     #[arg(long, value_name = "TEXT", value_parser = prefixes::parse_prefix)]
     prefix: Option<String>,
+    /// With a FILE: give money only to the rows that have one of these values in this column, such as Status=active.
+    /// May be repeated.
+    #[arg(long, value_name = "TITLE=VALUE,...", value_parser = parse_only)]
+    only: Vec<String>,
     /// With a FILE: shows how each column is read, the first rows and the sum, and sends nothing.
     #[arg(long)]
     pub(in crate::cli::commands) dry_run: bool,
@@ -124,7 +134,7 @@ pub(in crate::cli) struct OpenAccount {
     same_customers: bool,
     /// With a FILE: confirm that similar names, such as 571, 000571, card-571 and 571 at another site, are other
     /// accounts.
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     distinct_spellings: bool,
     /// With a FILE: update the expiry dates and refills of existing accounts from their rows.
     #[arg(long)]
@@ -187,12 +197,13 @@ impl OpenAccount {
                     || self.update
                     || self.load_anyway
                     || self.prefix.is_some()
+                    || !self.only.is_empty()
                     || self.distinct_spellings
                     || table != TableOptions::default() =>
             {
                 Err(CommandFailure::usage(
-                    "--dry-run, --update, --load-anyway, --prefix, --same-customers and the flags for columns and \
-                     amounts are for a FILE; nothing was sent",
+                    "--dry-run, --update, --load-anyway, --prefix, --only, --same-customers and the flags for columns \
+                     and amounts are for a FILE; nothing was sent",
                 ))
             }
             AccountOrTable::Account(account) => {
@@ -260,6 +271,7 @@ impl OpenAccount {
                     may_omit_amounts: true,
                     may_name_existing_accounts: true,
                     prefix: self.prefix.unwrap_or_default(),
+                    only: self.only,
                     ..table
                 };
                 let table = opener.read(&file, &options, dry_run).await?;

@@ -52,6 +52,17 @@ async fn office_with_importer() -> Office {
 }
 
 #[tokio::test]
+async fn a_client_that_may_not_read_a_dead_card_is_told_to_check_it() {
+    let office = office_with_importer().await;
+    office.until("paxbank open card-1@A --wait settled").await;
+
+    let import = "printf '%s\\n' card,balance,status card-1,50,blocked card-2,7,active \
+                  | PAXBANK_TOKEN=pxb_of_the_importer paxbank open - --from A 2> warnings \
+                  && grep 'may not read 1 account (card-1@A)' warnings";
+    office.ok(import).await;
+}
+
+#[tokio::test]
 async fn a_blank_card_is_not_loaded_if_its_date_cannot_be_set() {
     let office = office_with_importer().await;
     office.until("paxbank open rest@A --wait settled").await;

@@ -55,7 +55,7 @@ struct Import {
 async fn the_importing_clerk_varies_every_flag_that_is_not_exempt() {
     // clap generates the help from the definition of the command.
     let mut paxbank = tokio::process::Command::new(env!("CARGO_BIN_EXE_paxbank"));
-    let help = String::from_utf8(paxbank.args(["open", "-h"]).output().await.unwrap().stdout).unwrap();
+    let help = String::from_utf8(paxbank.args(["open", "--help"]).output().await.unwrap().stdout).unwrap();
     let definitions =
         help.lines().filter_map(|line| line.strip_prefix("      --").or_else(|| line.strip_prefix("  -")?.get(5..)));
     let defined: BTreeSet<_> = definitions.filter_map(|line| line.split([' ', '[', '=']).next()).collect();

@@ -19,6 +19,7 @@ mod questions;
 mod random;
 mod separators;
 mod spellings;
+mod states;
 mod text_encodings;
 mod totals;
 mod twins;
@@ -93,8 +94,12 @@ impl Desk {
     }
 
     async fn run(&self, command: &str) -> Answer {
+        self.run_words(command.split(' ')).await
+    }
+
+    async fn run_words(&self, words: impl IntoIterator<Item = &str>) -> Answer {
         let mut paxbank = Command::new(env!("CARGO_BIN_EXE_paxbank"));
-        paxbank.args(command.split(' ')).args(["--output", "json"]).env("PAXBANK_NODES", &self.nodes);
+        paxbank.args(words).args(["--output", "json"]).env("PAXBANK_NODES", &self.nodes);
         let output = paxbank.current_dir(&self.folder).stdin(Stdio::null()).output().await.unwrap();
         let json: Value = serde_json::from_slice(&output.stdout).unwrap_or_default();
         let said = String::from_utf8(output.stderr).unwrap() + json["error"]["message"].as_str().unwrap_or_default();

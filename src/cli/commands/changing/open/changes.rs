@@ -5,6 +5,7 @@ use std::cell::Cell;
 use futures_util::StreamExt as _;
 use futures_util::stream::iter;
 
+use super::dead_cards::freeze_command;
 use super::outlook::{EarlierMoney, RowEffects, Update};
 use super::plan::{Card, cards};
 use super::schedules::{Differences, RowSchedule};
@@ -29,7 +30,7 @@ impl TableOpener {
         let foresee = async |card: Card<'_>| {
             let schedule = match self.schedules.get(&card.account) {
                 Some(schedule) => schedule,
-                None if card.balance > Amount::ZERO => &RowSchedule::default(),
+                None if card.balance > Amount::ZERO || card.is_dead => &RowSchedule::default(),
                 None => return RowEffects::default(),
             };
             let new = RowEffects {
@@ -45,7 +46,12 @@ impl TableOpener {
                 return new;
             }
             match self.present(card.account, ReadLevel::Settled).await {
-                Ok(present) => self.foresee_load(&card, self.effects_on(schedule, &present)).await,
+                Ok(present) => {
+                    let mut effects = self.effects_on(schedule, &present);
+                    let is_expired = if effects.updated.end { schedule.has_expired } else { present.is_expired };
+                    effects.freeze_command = freeze_command(&card, &present, is_expired);
+                    self.foresee_load(&card, effects).await
+                }
                 Err(error) if error.is_unknown_account() => new,
                 Err(error) => {
                     is_readable.set(false);

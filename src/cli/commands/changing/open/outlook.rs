@@ -51,6 +51,10 @@ pub(super) struct RowEffects {
     pub(super) will_be_loaded: bool,
     /// True if the account is known to be a pack account.
     pub(super) has_packs: bool,
+    /// The command that freezes the account, if its row is dead and it can still pay.
+    pub(super) freeze_command: Option<String>,
+    /// True if the row is dead, and the client may not read its account.
+    pub(super) may_still_pay: bool,
 }
 
 impl RowEffects {
@@ -71,6 +75,9 @@ impl RowEffects {
         }
         if self.earlier_money.is_some() {
             row["had_money"] = json!(true);
+        }
+        if let Some(command) = &self.freeze_command {
+            row["freeze_command"] = json!(command);
         }
         if self.first_refill > Amount::ZERO {
             set_amount(row, "first_refill", self.first_refill);
@@ -96,6 +103,8 @@ pub(super) struct Outlook<'a> {
     not_loaded: Vec<AccountId>,
     loaded_on_top: Vec<AccountId>,
     other_loads: Vec<AccountId>,
+    freeze_commands: Vec<&'a str>,
+    unread_dead_cards: Vec<AccountId>,
     is_preview: bool,
 }
 
@@ -112,6 +121,8 @@ impl<'a> Outlook<'a> {
             None => {}
         }
         self.other_loads.extend(effects.has_other_load.then_some(account));
+        self.freeze_commands.extend(effects.freeze_command.as_deref());
+        self.unread_dead_cards.extend(effects.may_still_pay.then_some(account));
 
         let Some(schedule) = schedule else { return };
         if effects.is_new && schedule.rule_end.is_some() {
@@ -171,6 +182,11 @@ impl<'a> Outlook<'a> {
                 lines.push(format!("  and {} more; --output json lists all", self.updates.len() - shown));
             }
         }
+        if !self.freeze_commands.is_empty() {
+            let count = count_text(self.freeze_commands.len());
+            lines.push(format!("{count} can still pay, although the file says not active. To stop that, run:"));
+            lines.extend(self.freeze_commands.iter().map(|command| format!("  {command}")));
+        }
         lines
     }
 
@@ -203,6 +219,12 @@ impl<'a> Outlook<'a> {
         if updatable > 0 {
             let count = count_text(updatable);
             remark(format_args!("the rows of {count} differ from the bank. To apply these rows, add --update"));
+        }
+        if !self.unread_dead_cards.is_empty() {
+            remark(format_args!(
+                "this client may not read {} whose rows are not active. Freeze those that have money",
+                list_text(&self.unread_dead_cards)
+            ));
         }
         self.warn_of_updates();
         self.warn_of_earlier_money();

@@ -27,6 +27,8 @@ pub(super) struct Card<'a> {
     pub(super) spelling: Spelling,
     /// The note of the payment that loads it.
     pub(super) note: Option<Box<str>>,
+    /// True if the row says that the card must not pay.
+    pub(super) is_dead: bool,
 }
 
 /// Returns the accounts of a table, in its order.
@@ -35,7 +37,8 @@ pub(super) fn cards(table: &GenesisTable) -> impl Iterator<Item = Card<'_>> {
         let name = table.spelling(account);
         let note = table.notes.get(account);
         let note = note.and_then(|note| fit_note(note, *balance).ok()).map(Into::into);
-        Card { account: *account, balance: *balance, name, spelling: Spelling::new(*account, name), note }
+        let is_dead = table.inactive.is_dead(*account);
+        Card { account: *account, balance: *balance, name, spelling: Spelling::new(*account, name), note, is_dead }
     })
 }
 
@@ -102,7 +105,7 @@ pub(super) fn preview(
     let accounts = if count == 1 { "account" } else { "accounts" };
     lines.push(format!("\n{count} {accounts} with {} in all{from}. Nothing was sent.", totals.join(" and ")));
     lines.extend(outlook.lines());
-    lines.extend(table.inactive.unknown_states());
+    lines.extend(table.unknown_states());
 
     let row = |(Card { account, balance, note, .. }, effects): (Card<'_>, &RowEffects)| {
         let schedule = schedules.get(&account).cloned().unwrap_or_default();

@@ -150,7 +150,7 @@ impl ScheduleReader<'_> {
         {
             schedules.entry(account).or_default().unloaded = balance;
         }
-        self.withhold_inactive(table, &mut schedules);
+        self.withhold_inactive(table, &mut schedules)?;
 
         warn_of_cells(&rows, &schedules);
         self.add_pack_ends(table, &mut schedules);
@@ -158,9 +158,9 @@ impl ScheduleReader<'_> {
         Ok(schedules)
     }
 
-    fn withhold_inactive(&self, table: &mut GenesisTable, schedules: &mut Schedules) {
+    fn withhold_inactive(&self, table: &mut GenesisTable, schedules: &mut Schedules) -> Result<(), TableError> {
         let has_refill = |account| schedules.get(&account).is_some_and(|row| row.refill.is_some() && !row.has_expired);
-        table.withhold_inactive(self.now_ms, self.date_order, has_refill);
+        table.withhold_inactive(self.now_ms, self.date_order, has_refill)?;
 
         // Such a row neither starts a refill nor stops one.
         for account in table.inactive.accounts() {
@@ -169,6 +169,7 @@ impl ScheduleReader<'_> {
                 row.names_refill = false;
             }
         }
+        Ok(())
     }
 
     /// Adds the date that each balance gets if it is loaded into a pack account now.

@@ -53,7 +53,8 @@ impl RowResult {
     }
 }
 
-/// Returns the failed rows and the totals. The exit status is the highest of all rows, and 1 for an unknown state.
+/// Returns the failed rows and the totals. The exit status is the highest of all rows, and 1 for an unknown state
+/// or a dead card that can still pay.
 pub(super) fn summary(
     rows: &[RowResult],
     table: &GenesisTable,
@@ -88,7 +89,7 @@ pub(super) fn summary(
         failures.len()
     ));
     lines.extend(outlook.lines());
-    let unknown_states = table.inactive.unknown_states();
+    let unknown_states = table.unknown_states();
     lines.extend(unknown_states.clone());
     // A repeat does not resolve a conflict, whose message has its own advice.
     if failures.iter().any(|(_, failure)| !failure.has_code(Code::CONFLICT)) {
@@ -106,6 +107,7 @@ pub(super) fn summary(
         set_unit(&mut json, payer);
     }
 
-    let status = failures.iter().map(|(_, failure)| failure.status).fold(u8::from(unknown_states.is_some()), u8::max);
+    let needs_person = unknown_states.is_some() || rows.iter().any(|row| row.effects.freeze_command.is_some());
+    let status = failures.iter().map(|(_, failure)| failure.status).fold(u8::from(needs_person), u8::max);
     Finished { report: Some(Report { human: lines.join("\n"), json }), status }
 }

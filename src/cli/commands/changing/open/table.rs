@@ -291,6 +291,10 @@ impl TableOpener {
             // The refill comes last, because its first amount depends on what was loaded.
             let loaded = if row.loaded == Some(Done::Now) { card.balance } else { Amount::ZERO };
             self.set_refill(card, present.as_ref(), loaded, &mut row.effects).await?;
+
+            if opened == Done::Before {
+                self.check_dead_card(card, &mut row.effects).await?;
+            }
             if row.effects.earlier_money == Some(EarlierMoney::NotLoaded) { Err(not_loaded(card)) } else { Ok(()) }
         };
 

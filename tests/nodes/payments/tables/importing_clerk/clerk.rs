@@ -8,12 +8,13 @@ use paxos_banking::entropy::Entropy;
 type FlagValue = fn(&mut Clerk) -> String;
 
 /// The flags of `open` that the clerk adds, changes and removes.
-pub(super) const VARIED_FLAGS: [(&str, FlagValue); 20] = [
+pub(super) const VARIED_FLAGS: [(&str, FlagValue); 21] = [
     ("home", |clerk| clerk.pick(&["A", "B", "C"]).into()),
     ("prefix", |clerk| clerk.pick(&["card-", "card-", "gift-", "GC"]).into()),
     ("from", |clerk| clerk.pick(&["A", "B"]).into()),
     ("column", |_| "account=Printed".into()),
     ("ignore-column", |_| "Shop".into()),
+    ("only", |_| "Shop=mall".into()),
     ("amounts-in", |_| "EUR".into()),
     ("decimal-mark", |_| "point".into()),
     ("date-order", |_| "day-first".into()),
