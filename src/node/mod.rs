@@ -506,6 +506,7 @@ impl Node {
             trace: self.ledger.clone().recipient(),
             recall: self.ledger.clone().recipient(),
             find_use: self.ledger.clone().recipient(),
+            hold_payers: self.ledger.clone().recipient(),
             trace_hold: self.ledger.clone().recipient(),
             search_log: self.ledger.clone().recipient(),
             other_sites: self.ledger.clone().recipient(),

@@ -13,8 +13,8 @@ use crate::actors::ledger::{
 };
 use crate::actors::message::{
     AddConditions, ChangeBank, Collect, FindUse, HaveOtherSites, IsHindered, ReadAccount, ReadBlocks, ReadHead,
-    ReadHoldTrace, ReadHolds, ReadHoldsAfter, ReadListed, ReadLog, ReadMembers, ReadReplacements, ReadTrace,
-    ReadWholeBalance, Recall, SearchLog, StopWaiting,
+    ReadHoldPayers, ReadHoldTrace, ReadHolds, ReadHoldsAfter, ReadListed, ReadLog, ReadMembers, ReadReplacements,
+    ReadTrace, ReadWholeBalance, Recall, SearchLog, StopWaiting,
 };
 use crate::actors::network::{CallShop, ReadNewcomer, ReadSent};
 use crate::actors::shared::steady::SteadyClock;
@@ -45,6 +45,7 @@ pub struct ClientPorts {
     pub log: Recipient<ReadLog>,
     pub trace: Recipient<ReadTrace>,
     pub(crate) trace_hold: Recipient<ReadHoldTrace>,
+    pub(crate) hold_payers: Recipient<ReadHoldPayers>,
     pub(crate) search_log: Recipient<SearchLog>,
     pub(crate) other_sites: Recipient<HaveOtherSites>,
     pub(crate) recall: Recipient<Recall>,

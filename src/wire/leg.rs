@@ -34,6 +34,12 @@ pub struct CallLeg {
     /// True if the answer is to have the accounts of the leg, also after a refusal.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accounts: bool,
+    /// True if the leg lists all payers of the hold that it ends, so that the site need not look for others.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) whole_hold: bool,
+    /// True if the leg repeats a refund as a void, and is a conflict while something is left of the payment.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(crate) void: bool,
     /// Present if the payment sells its payee, and is to be refused if somebody owns that card.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) sale: Option<SaleKind>,

@@ -10,7 +10,10 @@ pub const CLIENT_PROTOCOL_VERSION: u32 = 14;
 ///
 /// Each side sends the lowest and the newest version that it speaks. The connection uses the highest version that both
 /// speak, and neither side sends anything that is new in a later one.
-pub const CLIENT_PROTOCOL_NEWEST: u32 = 14;
+pub const CLIENT_PROTOCOL_NEWEST: u32 = 15;
+
+/// The first version in which a site ends a hold for all its payers, also for those that a leg leaves out (Q9).
+pub(crate) const VERSION_WITH_WHOLE_HOLDS: u32 = 15;
 
 /// The lowest version that this client offers in its `hello`. Every node speaks it or a later one, so an outdated node
 /// answers with its own versions, and the client can report that the node is the one to upgrade.

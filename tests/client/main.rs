@@ -13,6 +13,7 @@ mod export;
 mod faults;
 mod follow;
 mod history;
+mod holds;
 mod journal;
 mod node;
 mod payments;

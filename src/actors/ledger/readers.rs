@@ -12,9 +12,9 @@ use tokio::sync::oneshot;
 use super::held::HeldAction;
 use super::{LedgerActor, VIEWS_MAX};
 use crate::actors::message::{
-    AccountView, BankView, Collect, Collected, FindUse, HaveOtherSites, ReadAccount, ReadBank, ReadHoldTrace,
-    ReadHolds, ReadHoldsAfter, ReadListed, ReadLog, ReadMembers, ReadReplacements, ReadTrace, ReadUnsettled,
-    ReadWholeBalance, Recall, SearchLog,
+    AccountView, BankView, Collect, Collected, FindUse, HaveOtherSites, ReadAccount, ReadBank, ReadHoldPayers,
+    ReadHoldTrace, ReadHolds, ReadHoldsAfter, ReadListed, ReadLog, ReadMembers, ReadReplacements, ReadTrace,
+    ReadUnsettled, ReadWholeBalance, Recall, SearchLog,
 };
 use crate::actors::shared::task::next_turn;
 use crate::ledger::effect::WaitsFor;
@@ -271,6 +271,14 @@ impl Handler<ReadHoldTrace> for LedgerActor {
         let is_complete = entries.iter().all(|found| found.approval_with_details().is_some_and(is_durable));
         let writes = if is_complete { WaitsFor::Nothing } else { WaitsFor::All };
         self.reply_after(writes, reply_to, (self.core.bank().height(), entries), 1);
+    }
+}
+
+impl Handler<ReadHoldPayers> for LedgerActor {
+    type Result = MessageResult<ReadHoldPayers>;
+
+    fn handle(&mut self, ReadHoldPayers(holds): ReadHoldPayers, _: &mut Context<Self>) -> Self::Result {
+        MessageResult(holds.iter().map(|(id, listed)| self.core.payers_of_hold(*id, listed)).collect())
     }
 }
 

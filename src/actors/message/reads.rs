@@ -10,6 +10,7 @@ use std::time::Duration;
 use actix::Message as ActixMessage;
 use tokio::sync::oneshot;
 
+use crate::ledger::hold_end::HoldLookup;
 use crate::ledger::log_search::{LogExcerpt, LogQuery};
 use crate::ledger::{
     AccountState, Answer, Block, Details, Entry, Extras, Found, Held, HoldId, Members, Past, Used, WholeBalance,
@@ -152,6 +153,11 @@ pub(crate) struct ReadHoldTrace {
     pub(crate) id: TransferId,
     pub(crate) reply_to: oneshot::Sender<(Height, Vec<Found>)>,
 }
+
+/// Asks the Ledger for the payers of holds, given the id of each and some of its payers. It answers at once.
+#[derive(Debug, ActixMessage)]
+#[rtype(result = "Vec<HoldLookup>")]
+pub(crate) struct ReadHoldPayers(pub(crate) Vec<(TransferId, Vec<AccountId>)>);
 
 /// Asks the Ledger for some entries of its log. The blocks up to the height in the answer are durable.
 #[derive(Debug, ActixMessage)]

@@ -32,6 +32,7 @@ use crate::wire::delays::{self, Delay, DelayTimer};
 use crate::wire::frame::{FrameLimits, frame_of};
 use crate::wire::shortcut::{DirectReply, KeyQuestions, Shortcut, ShortcutEntrance, SocketEnds};
 use crate::wire::socket::Socket;
+use crate::wire::version::VERSION_WITH_WHOLE_HOLDS;
 
 /// Limits for the frames of a node. Silence has no limit here, because each call has its own deadline.
 pub(super) const REPLY_LIMITS: FrameLimits =
@@ -78,6 +79,8 @@ pub(in crate::client) struct NodeConnection {
     permits: Semaphore,
     /// See [`Greeting::is_distrusted`].
     is_distrusted: bool,
+    /// The newest version of the protocol that the node speaks.
+    version: u32,
     tasks: [AbortHandle; 2],
 }
 
@@ -156,8 +159,14 @@ impl NodeConnection {
             permits: Semaphore::new(CALLS_MAX),
             tasks: [read, write],
             is_distrusted: greeting.is_distrusted,
+            version: welcome.newest.max(welcome.version),
         };
         Ok((connection, greeting))
+    }
+
+    /// Returns true if the node ends a hold also for the payers that a leg leaves out (Q9).
+    pub(in crate::client) fn ends_whole_holds(&self) -> bool {
+        self.version >= VERSION_WITH_WHOLE_HOLDS
     }
 
     /// Returns the node at the other end.

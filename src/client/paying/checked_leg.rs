@@ -8,7 +8,7 @@ use crate::ledger::card_sale::SaleKind;
 use crate::ledger::payment_parts::{LeastPaid, pays};
 use crate::ledger::same_request::{LegTerms, RequestTerms};
 use crate::ledger::{Action, Details, Manner, PaymentPart, Price};
-use crate::types::{AccountId, AccountList, Amount, TransferId};
+use crate::types::{AccountId, Amount, TransferId};
 use crate::wire::client::{CallLeg, Transfer};
 use crate::wire::shortcut::KeyQuestions;
 
@@ -51,8 +51,8 @@ pub(crate) struct CheckedLeg {
     pub(crate) manner: Manner,
     pub(crate) site_choice: SiteChoice,
     pub(crate) top_up: Option<TopUp>,
-    /// All payers of the replaced hold, if this one lacks some of them.
-    pub(crate) old_payers: Option<Box<AccountList>>,
+    /// False if the leg has all payers of any hold that it ends or replaces.
+    pub(crate) may_omit_payers: bool,
     /// True if the caller has chosen the id, which the client then never replaces.
     pub(crate) is_id_given: bool,
     pub(crate) planned: Option<Box<Planned>>,
@@ -75,7 +75,7 @@ impl CheckedLeg {
             manner: Manner::default(),
             site_choice: SiteChoice::Open,
             top_up: None,
-            old_payers: None,
+            may_omit_payers: false,
             is_id_given: false,
             planned: None,
             key_questions: None,
@@ -108,6 +108,19 @@ impl CheckedLeg {
         }
         leg.from = moved(leg.from);
         leg
+    }
+
+    /// Returns the hold that the leg charges or releases, if that may have further payers (Q9).
+    pub(in crate::client) fn partly_listed_hold(&self) -> Option<TransferId> {
+        if self.may_omit_payers && !self.is_refund() { self.details.from_hold } else { None }
+    }
+
+    /// Returns the same leg with those of these payers that its site has added to it (Q9), or `None` if there are none.
+    pub(in crate::client) fn with_added_payers(&self, payers: impl IntoIterator<Item = AccountId>) -> Option<Self> {
+        self.partly_listed_hold()?;
+        let is_added = |payer: &AccountId| self.payers().all(|listed| listed.whole() != payer.whole());
+        let added: Vec<_> = payers.into_iter().filter(is_added).collect();
+        (!added.is_empty()).then(|| Self { others: [&self.others[..], &added[..]].concat(), ..self.clone() })
     }
 
     pub(in crate::client) fn opens_payee(&self) -> bool {
@@ -193,6 +206,8 @@ impl CheckedLeg {
             record: self.kind == LegKind::Record,
             payee_balance: self.top_up.is_some(),
             accounts: false,
+            whole_hold: self.details.ends_hold() && !self.may_omit_payers,
+            void: self.repeats_as_void(),
             sale: None,
         }
     }

@@ -46,10 +46,7 @@ impl Client {
         leg: &'a OneLeg,
         within: Duration,
     ) -> BoxFuture<'a, Result<CheckedLeg, OrderError>> {
-        Box::pin(async move {
-            let leg = &self.with_payers_of_holds(std::slice::from_ref(leg), within).await[0];
-            self.complete_leg(leg, leg.check(|payer| self.new_id_for(payer))?, false, within).await
-        })
+        Box::pin(async move { self.complete_leg(leg, leg.check(|payer| self.new_id_for(payer))?, false, within).await })
     }
 
     /// Checks the legs of a batch or a group.
@@ -74,7 +71,6 @@ impl Client {
             return CheckedLegs::new(legs.iter().map(check));
         }
 
-        let legs = &*self.with_payers_of_holds(legs, within).await;
         let mut checked: Vec<_> = legs.iter().map(check).collect();
         let incomplete = legs.iter().zip(&mut checked).filter(|(leg, _)| needs_bank(leg));
         let completions = incomplete.map(|(leg, result)| async move {
@@ -100,7 +96,6 @@ impl Client {
         if let LegKind::ReplaceHold(old) = leg.kind {
             if !asked.knows_hold {
                 leg.details = self.details_instead_of(old, &leg, within).await.map_err(failed_search)?;
-                leg.old_payers = self.payers_if_lacking(old, asked, within / 2).await?.map(Box::new);
             }
         } else if asked.kind.is_hold() && !leg.details.begins_hold() {
             leg.details = leg.details.held_until(self.end_of_hold(asked.id, from, within).await?);

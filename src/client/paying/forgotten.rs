@@ -212,6 +212,8 @@ impl Client {
             Fate::Made { entries, has_heard_payee } => (entries, has_heard_payee),
             Fate::Absent(absence) => return Ok(self.receipt_without_entry(id, &absence)),
         };
+        let whole = leg.with_added_payers(entries.iter().map(|entry| entry.from));
+        let leg = whole.as_ref().unwrap_or(leg);
         let entries = approving_entries(&leg.terms(), entries).ok_or(ClientError::Conflict(id))?;
         let mut parts: Vec<_> = entries.iter().map(|one| PaymentPart::new(one.from, one.to, one.amount)).collect();
 
@@ -382,6 +384,15 @@ fn approved_entries(leg: &CheckedLeg, findings: &Findings) -> Vec<Found> {
         own.min_by_key(|found| found.from != payer).cloned()
     };
     let mut entries: Vec<_> = leg.payers().filter_map(approval_of).collect();
+
+    // The site may have added payers to the end of a hold, but the first one that paid was then a listed one (Q9).
+    if leg.partly_listed_hold().is_some()
+        && let Some(own) = entries.first()
+        && (entries.contains(findings.first_entry_with(own)) || entries.iter().all(Found::only_names_payer))
+    {
+        let added: Vec<_> = findings.entries_with(own).filter(|entry| !entries.contains(entry)).cloned().collect();
+        entries.extend(added);
+    }
     entries
         .sort_by_key(|found| if let Verdict::Approved(approval) = found.verdict { Some(approval.seq) } else { None });
     entries

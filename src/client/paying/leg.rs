@@ -294,7 +294,7 @@ impl OneLeg {
             manner: *manner,
             site_choice,
             top_up,
-            old_payers: None,
+            may_omit_payers: !self.knows_hold,
             is_id_given: self.id.is_some(),
             planned: self.planned.clone(),
             key_questions: None,

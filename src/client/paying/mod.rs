@@ -18,6 +18,7 @@ mod hold_state;
 pub(super) mod holds;
 pub(crate) mod keys;
 pub(super) mod leg;
+mod old_sites;
 pub(super) mod order;
 mod payer_lists;
 pub(super) mod receipt;

@@ -70,11 +70,16 @@ impl Client {
         together: bool,
     ) -> BoxFuture<'a, ()> {
         Box::pin(async move {
-            // The site that was credited decides about refunds, whichever site a retry names.
+            // The accounts of the earlier payment count: the payers that its site has added, and the site that was
+            // credited, whichever site a retry names.
             let mut legs = Cow::Borrowed(legs);
             for (position, result) in results.iter().enumerate() {
-                if let Ok(Receipt { credited: Some(part), .. }) = result {
-                    legs.to_mut()[position].to = *part;
+                let Ok(receipt) = result else { continue };
+                if let Some(whole) = legs[position].with_added_payers(receipt.parts.iter().map(|part| part.from)) {
+                    legs.to_mut()[position] = whole;
+                }
+                if let Some(part) = receipt.credited {
+                    legs.to_mut()[position].to = part;
                 }
             }
             let legs = &*legs;

@@ -90,13 +90,13 @@ impl Client {
 
 /// Returns the leg that releases `old` before `hold` replaces it. A release is a payment of zero out of a hold.
 fn release_leg(old: TransferId, hold: &CheckedLeg) -> CheckedLeg {
-    let CheckedLeg { id, from, ref details, .. } = *hold;
+    let CheckedLeg { id, ref details, .. } = *hold;
     // The release repeats the hold's reference, so that both legs recognize a retry under a new id (L7). On a hold, a
     // reference of the kind `Payment` is only a text, and identifies no retry (K2).
     let reference = if details.reference_kind.is_payment() { None } else { details.reference.clone() };
     let release_details = Details { reference, ..Details::default() }.naming(ReferenceKind::Release);
     let manner = Manner { pays_part: false, ..hold.manner };
-    let mut release = CheckedLeg {
+    CheckedLeg {
         kind: LegKind::Transfer,
         id: release_id(id),
         amount: Amount::ZERO,
@@ -104,14 +104,7 @@ fn release_leg(old: TransferId, hold: &CheckedLeg) -> CheckedLeg {
         price: Price::Fixed,
         manner,
         ..hold.clone()
-    };
-    // The release names all payers of the old hold, also those that the new one lacks.
-    if let Some(payers) = &hold.old_payers {
-        release.from = payers.first();
-        release.others = payers.others().to_vec();
-        release = release.at_site_of(from);
     }
-    release
 }
 
 /// Returns the id of the release that goes with a new hold. A repeated request has the same one, in any process.

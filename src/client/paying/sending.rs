@@ -121,6 +121,14 @@ impl Client {
         if let [hold @ CheckedLeg { kind: LegKind::ReplaceHold(old), .. }] = legs {
             return vec![self.replace_hold(*old, hold, delivery).await];
         }
+        if legs.iter().any(|leg| self.may_need_search(leg)) {
+            return self.decide_after_search(legs, delivery).await;
+        }
+        self.decide_as_listed(legs, delivery).await
+    }
+
+    /// Like [`Client::decide_legs`], for legs that are sent as they are.
+    pub(super) async fn decide_as_listed(&self, legs: &[CheckedLeg], delivery: Delivery) -> Vec<LegResult> {
         // Requests for a node that has left the bank wait until its heir has taken over the accounts (R18).
         let has_left = |home: &NodeId| self.directory.serving_node(*home) != *home;
         let homes = legs.iter().map(|leg| leg.from.home());

@@ -13,6 +13,7 @@
 mod answers;
 mod clock;
 mod orders;
+mod shared_holds;
 mod store_outage;
 
 use std::collections::{BTreeMap, VecDeque};
@@ -59,6 +60,9 @@ struct RequestState {
 
 /// Message for a home that is not ready.
 const NOT_READY: &str = "it is not ready yet, so it has not accepted this attempt";
+
+/// Message for a site that is too old to end a whole hold, and was unreachable when the client would have searched it.
+const OLD_SITE: &str = "it has only just become reachable, so this attempt was not sent. Try again.";
 
 /// Time after the deadline in which a home may answer that a request is approved, but not settled.
 const UNSETTLED_ANSWER_WITHIN: Duration = Duration::from_millis(50);
@@ -256,8 +260,13 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
     fn connection_for_one_call(&self) -> Option<Arc<NodeConnection>> {
         let directory = &self.client.directory;
         let connection = directory.live(Some(directory.serving_node(self.home)))?;
-        let takes_all = self.chunk_len() == self.orders.len();
+        let takes_all = self.chunk_len() == self.orders.len() && self.can_decide_all(&connection);
         (takes_all && Instant::now() < self.until && !self.client.is_known_unreachable(self.home)).then_some(connection)
+    }
+
+    /// Returns false if the home would end only a part of a hold (Q9).
+    fn can_decide_all(&self, connection: &NodeConnection) -> bool {
+        connection.ends_whole_holds() || !self.ends_holds()
     }
 
     /// Returns how many of the waiting requests go into the next call.
@@ -270,6 +279,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
 
     /// Sends the waiting requests until all are decided, or until the deadline.
     async fn send_and_retry(&mut self) {
+        let may_share_holds = !self.is_group() && self.ends_holds();
         let mut in_flight = FuturesUnordered::new();
         loop {
             if std::mem::take(&mut self.needs_clock_check) {
@@ -282,7 +292,7 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
             // Send as many calls as may be in flight.
             while in_flight.len() < self.client.options.calls_in_flight && self.may_send() {
                 let Some(connection) = self.connection().await else { break };
-                let count = self.chunk_len();
+                let count = if may_share_holds { self.gather_chunk() } else { self.chunk_len() };
                 let chunk = self.waiting.drain(..count).collect();
                 in_flight.push(self.submit(connection, chunk));
             }
@@ -328,7 +338,11 @@ impl<'a, T: ClientOrder> RequestQueue<'a, T> {
         }
 
         match self.client.directory.connection(Some(self.home), self.asking_ends_at()).await {
-            Ok(connection) => Some(connection),
+            Ok(connection) if self.can_decide_all(&connection) => Some(connection),
+            Ok(_) => {
+                self.give_up(NodeError::undecided(self.home, FailureCode::NotReady, OLD_SITE));
+                None
+            }
             Err(missing) => {
                 debug!(site = %self.home, error = %missing.error, "a site is unreachable");
                 if missing.is_permanent {

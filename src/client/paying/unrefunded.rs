@@ -20,6 +20,9 @@ use crate::wire::client::{CallBody, DESCRIBED_MAX, ReplyBody};
 /// The sites that may have an unsettled refund of a payment.
 type RefundingSites = [Option<NodeId>; 2];
 
+/// The entries of an earlier payment, one for each payer, and its receipt.
+type EarlierPayment<'a> = (Vec<Transfer>, &'a mut Receipt);
+
 /// The two rounds of questions.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Round {
@@ -49,16 +52,19 @@ impl Client {
         within: Duration,
         round: Round,
     ) {
-        let mut by_site: BTreeMap<RefundingSites, Vec<(Transfer, &mut Receipt)>> = BTreeMap::new();
+        let mut by_site: BTreeMap<RefundingSites, Vec<EarlierPayment<'_>>> = BTreeMap::new();
         for (leg, result) in legs.iter().zip(results) {
             if let Ok(receipt) = result
                 && let Some(id) = receipt.id
                 && is_worth_asking(receipt, legs.len(), round)
                 && leg.can_be_refunded()
-                && leg.others.is_empty()
+                && (leg.others.is_empty() || leg.details.ends_hold() && !receipt.parts.is_empty())
                 && self.attempt.is_unresponsive(leg.to.home()) == (round == Round::Fallback)
             {
-                let earlier = Transfer(id, leg.from, leg.to, leg.amount);
+                let earlier = match leg.others.is_empty() {
+                    true => vec![Transfer(id, leg.from, leg.to, leg.amount)],
+                    false => receipt.parts.iter().map(|part| Transfer(id, part.from, part.to, part.amount)).collect(),
+                };
                 let sites = match round {
                     Round::Payees if receipt.lacks_refunds => [Some(leg.to.home()), leg.other_refunding_site()],
                     Round::Payees => [Some(leg.to.home()), None],
@@ -72,22 +78,20 @@ impl Client {
         join_all(calls.collect::<Vec<_>>()).await;
     }
 
-    async fn mark_at(
-        &self,
-        sites: RefundingSites,
-        earlier: &mut [(Transfer, &mut Receipt)],
-        within: Duration,
-        round: Round,
-    ) {
-        for chunk in earlier.chunks_mut(DESCRIBED_MAX) {
+    async fn mark_at(&self, sites: RefundingSites, earlier: &mut [EarlierPayment<'_>], within: Duration, round: Round) {
+        let entries_max = earlier.iter().map(|(entries, _)| entries.len()).max().unwrap_or(1);
+        for chunk in earlier.chunks_mut((DESCRIBED_MAX / entries_max).max(1)) {
             let mut unrefunded: Vec<_> = chunk.iter_mut().collect();
             for site in sites.into_iter().flatten() {
-                let payments = unrefunded.iter().map(|(payment, _)| *payment).collect();
+                let payments = unrefunded.iter().flat_map(|(entries, _)| entries).copied().collect();
                 let reply = self.try_once(site, Instant::now() + within, CallBody::Unrefunded { payments }).await;
                 let Ok(ReplyBody::Unrefunded(answers)) = reply else { return };
 
+                // `count` consumes all answers about a payment, which `all` would not.
                 let mut answers = answers.into_iter();
-                unrefunded.retain(|_| answers.next() == Some(true));
+                unrefunded.retain(|(entries, _)| {
+                    answers.by_ref().take(entries.len()).filter(|is_unrefunded| *is_unrefunded).count() == entries.len()
+                });
             }
 
             for (_, receipt) in unrefunded {

@@ -123,14 +123,6 @@ impl Client {
         let hold = self.directory.recent_holds.get()?.remove(id)?;
         leg.site.is_none_or(|site| site == hold.site).then_some(hold)
     }
-
-    /// Like [`Client::take_recent_hold`], for a leg that names the payee and some payers. Returns all payers.
-    pub(in crate::client) fn take_recent_payers(&self, id: TransferId, leg: &OneLeg) -> Option<AccountList> {
-        let KnownHold { payers, payee, .. } = self.take_recent_hold(id, leg)?;
-        let is_named =
-            payee == leg.to.first() && leg.from.iter().all(|named| payers.iter().any(|payer| payer == named));
-        is_named.then_some(payers)
-    }
 }
 
 #[cfg(test)]

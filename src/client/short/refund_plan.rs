@@ -26,6 +26,9 @@ const ORDER_SPAN_MS_MAX: u64 = 15 * 60 * 1_000;
 pub(crate) struct Planned {
     /// The short form of a new void, kept to plan again if another refund changes what is left.
     pub(super) void: Option<OneLeg>,
+    /// True if a void has found a first try that seems to be a partial refund. Only its site can tell, because the sale
+    /// may have been read before that try was approved.
+    pub(super) doubts_first_try: bool,
     /// The other sales with the same name that the client may refund.
     pub(in crate::client) other_payments: Vec<TransferId>,
 }
@@ -203,7 +206,11 @@ impl<'a> Planner<'a> {
         // If another refund gets ahead of a new void, `voids.rs` plans again from the short form.
         let may_be_outdated = self.is_void() && first_try.is_none() && sale.left() > Amount::ZERO;
         let void = may_be_outdated.then(|| OneLeg { lookup: Some(self.lookup.clone().into()), ..self.leg.clone() });
-        Ok(OneLeg { planned: Some(Planned { void, other_payments }.into()), ..leg })
+
+        // A void leaves nothing of its sale, unless it may skip closed payers.
+        let leaves_rest = first_try.is_some_and(|tried| tried.amount() < sale.amount) && sale.left() > Amount::ZERO;
+        let doubts_first_try = leaves_rest && self.is_void() && !self.leg.manner.pays_part;
+        Ok(OneLeg { planned: Some(Planned { void, doubts_first_try, other_payments }.into()), ..leg })
     }
 
     /// Returns the sales of the first search that finds any. The refund's own site comes first, because it may be cut

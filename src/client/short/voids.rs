@@ -1,8 +1,8 @@
 //! Repeats a *void*, which is a refund without an amount, if another refund has outdated its amount (Q3).
 //!
-//! For example, the void of a sale of 100 is planned with that amount, and an earlier attempt with the same reference
-//! then refunds 70. The site answers the void with a conflict, which would tell the cashier that nothing was refunded.
-//! So the client plans again, finds the earlier attempt, and reports its 70.
+//! For example, the void of a sale of 100 is planned with that amount. Another refund then returns 30, and an earlier
+//! attempt of the void the other 70. The site answers the void with a conflict, which would tell the cashier that
+//! nothing was refunded. So the client plans again, finds the earlier attempt, and reports its 70.
 //!
 //! Refunds only grow, so an outdated amount is too large, and the site refuses it for good (R15). A second id is sent
 //! only after such a refusal or a conflict, and has the same reference. So no void is made twice.
@@ -19,6 +19,11 @@ impl CheckedLeg {
     /// Returns true if the amount is what seemed to be left of a payment.
     pub(in crate::client) fn is_void(&self) -> bool {
         self.planned.as_ref().is_some_and(|planned| planned.void.is_some())
+    }
+
+    /// Returns true if the leg repeats an earlier refund, which its site must accept only if that was a void.
+    pub(in crate::client) fn repeats_as_void(&self) -> bool {
+        self.planned.as_ref().is_some_and(|planned| planned.doubts_first_try)
     }
 
     /// Returns true if this result of a void may be due to its amount.

@@ -160,7 +160,8 @@ impl Client {
         let leg = leg.at_site_of(entries[0].from);
 
         // The router has found the entry of only one payer.
-        let result = match leg.others.is_empty() {
+        let has_added_payers = leg.partly_listed_hold().is_some() && !entries[0].parts.is_empty();
+        let result = match leg.others.is_empty() && !has_added_payers {
             true => self.answer_to_leg(&leg, leg.id, self.with_hold_state(&leg, fate).await),
             false => self.find_entries(&leg, leg.id, delivery).await,
         };

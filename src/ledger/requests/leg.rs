@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use super::card_sale::{CardSale, SaleKind};
 use super::deadline::Deadline;
+use super::hold_end::HoldEnd;
 use super::past::{Described, Past};
 use super::request::Request;
 use super::split::Price;
@@ -88,6 +89,12 @@ pub struct Leg {
     pub tells_accounts: bool,
     /// True if the leg pays 0, and only records its reference.
     pub is_record: bool,
+    /// True if the leg is the retry of a void, which must have left nothing of its payment (Q3).
+    pub is_void: bool,
+    /// True if the client has listed all payers of the hold that the leg ends.
+    pub lists_whole_hold: bool,
+    /// The other payers of that hold (Q9).
+    pub hold_end: HoldEnd,
     /// If the reference is the key of the request: a question about that key for each payer (K4).
     pub key_questions: Vec<Described>,
     /// Present if the payment sells its payee as a new card (Q5).
@@ -110,6 +117,9 @@ impl From<Described> for Leg {
             tells_payee_balance: false,
             tells_accounts: false,
             is_record: false,
+            is_void: false,
+            lists_whole_hold: false,
+            hold_end: HoldEnd::AsListed,
             key_questions: Vec::new(),
             sale: None,
             arrived: None,
@@ -139,7 +149,8 @@ impl Leg {
 
     /// Returns all requests that the index may have a past for.
     pub(crate) fn questions_mut(&mut self) -> impl Iterator<Item = &mut Described> {
-        std::iter::once(&mut self.payment).chain(&mut self.others).chain(&mut self.key_questions)
+        let unlisted = self.hold_end.unlisted_mut().iter_mut().map(|payer| &mut payer.part);
+        std::iter::once(&mut self.payment).chain(&mut self.others).chain(&mut self.key_questions).chain(unlisted)
     }
 
     /// Returns true if the leg sells a card that existed before, unless the index shows that the order is paid.

@@ -8,6 +8,7 @@ pub(crate) mod exclusions;
 pub(super) mod float;
 pub(super) mod grounds;
 pub(super) mod guesses;
+pub(crate) mod hold_end;
 pub(super) mod leg;
 pub(crate) mod log_search;
 pub(super) mod obstacle;

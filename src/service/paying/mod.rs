@@ -2,6 +2,7 @@
 
 mod card_sales;
 pub(super) mod given_up;
+mod hold_payers;
 pub(super) mod keys;
 pub(super) mod orders;
 pub(super) mod own_client;

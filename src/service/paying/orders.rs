@@ -1,7 +1,7 @@
 //! Turns a call into an [`Order`], and sends it to the Ledger.
 //!
 //! Some orders are prepared first (`preparing.rs`). The orders of a connection reach the Ledger in the order of their
-//! arrival all the same, except for those that wait for a settlement: no sale queues behind a refund.
+//! arrival all the same, except for those that wait for a settlement or read blocks: no sale queues behind a refund.
 //!
 //! A *leg* is one payment, hold, charge, release or refund, and has a *request* for each of its payers (`parts`). A
 //! *slot* is the number of an open call on this connection. [`Reads`] has the client's rights.
@@ -15,10 +15,12 @@ use actix::{ActorFutureExt as _, AsyncContext as _, Context, WrapFuture as _};
 use futures_util::FutureExt as _;
 use tokio::time::Instant;
 
-use super::preparing::{Prepared, needed_level};
+use super::hold_payers::may_omit_payers;
+use super::preparing::{AwaitedSettlement, Prepared, needed_level};
 use crate::actors::ledger::SubmitChecked;
 use crate::actors::message::SubmitOrder;
 use crate::ledger::card_sale::CardSale;
+use crate::ledger::hold_end::HoldEnd;
 use crate::ledger::{
     AccountOrder, Allowance, Answer, Answers, Deadline, Described, Details, Leg, Manner, Opening, Order, Past, Price,
     Request, Ticket, Wait,
@@ -110,7 +112,9 @@ fn read_legs(legs: Vec<CallLeg>, wait: Wait, until: Deadline, tells_balance: boo
     check_count(legs.iter().map(|leg| leg.transfers.len()).sum())?;
     let read_leg = |leg: CallLeg| {
         let is_record = leg.record && leg.has_form_of_record();
-        let CallLeg { transfers, details, price, up_to, alone, payee_balance, accounts, sale, .. } = leg;
+        let CallLeg {
+            transfers, details, price, up_to, alone, payee_balance, accounts, sale, void, whole_hold, ..
+        } = leg;
         let mut parts = transfers.iter().zip(repeat_n(details, transfers.len())).map(|(transfer, details)| {
             let amount = if price == Price::All { Amount::new(u64::MAX) } else { transfer.3 };
             let request = Request { amount, ..transfer.request(wait) };
@@ -132,6 +136,9 @@ fn read_legs(legs: Vec<CallLeg>, wait: Wait, until: Deadline, tells_balance: boo
             tells_payee_balance: tells_balance && payee_balance,
             tells_accounts: accounts,
             is_record,
+            is_void: void,
+            lists_whole_hold: whole_hold,
+            hold_end: HoldEnd::AsListed,
             key_questions: Vec::new(),
             sale: sale.map(|kind| CardSale::new(kind).into()),
             arrived: None,
@@ -222,11 +229,16 @@ impl ClientConnection {
             self.queued.push_back(QueuedOrder { slot, order: None });
             let service = self.service.clone();
             let index = self.statements.clone();
+            let reads = may_omit_payers(&order).then(|| self.caller.reads());
             let mut prepared = Box::pin(async move {
                 if let Some(questions) = key_questions {
                     service.check_key_is_new(&index, &questions).await?;
                 }
-                service.prepare(&index, order).await
+                let prepared = service.prepare(&index, order).await;
+                match reads {
+                    Some(reads) => Box::pin(service.add_known_payers(&index, prepared?, &reads)).await,
+                    None => prepared,
+                }
             });
 
             // Most preparations wait for nothing.
@@ -282,17 +294,12 @@ impl ClientConnection {
         match prepared {
             Ok(Prepared::Ready(order)) => self.queued[position].order = Some(order),
             Ok(Prepared::AwaitsSettlement(order, settlement)) => {
-                let mut budget = None;
-                if let Some(call) = self.calls.get_mut(&slot) {
-                    call.delays.insert(Delay::Settlement);
-                    budget.clone_from(&call.budget);
-                }
-
                 self.queued.remove(position);
-                let service = self.service.clone();
-                let index = self.statements.clone();
-                let settled = async move { service.settle_for(&index, order, settlement, budget.as_ref()).await };
-                ctx.spawn(settled.into_actor(self).map(move |order, actor, ctx| actor.submit_late(slot, order, ctx)));
+                self.finish_out_of_turn(slot, order, Some(settlement), ctx);
+            }
+            Ok(Prepared::AwaitsBlocks(order)) => {
+                self.queued.remove(position);
+                self.finish_out_of_turn(slot, order, None, ctx);
             }
             Ok(Prepared::TurnedAway { requests }) => {
                 self.queued.remove(position);
@@ -312,6 +319,34 @@ impl ClientConnection {
         {
             self.submit_late(slot, Ok(order), ctx);
         }
+    }
+
+    /// Takes the slow steps of an order that has left the queue, and then sends it to the Ledger.
+    fn finish_out_of_turn(
+        &mut self,
+        slot: u32,
+        mut order: Order,
+        settlement: Option<AwaitedSettlement>,
+        ctx: &mut Context<Self>,
+    ) {
+        let mut budget = None;
+        if let Some(call) = self.calls.get_mut(&slot)
+            && settlement.is_some()
+        {
+            call.delays.insert(Delay::Settlement);
+            budget.clone_from(&call.budget);
+        }
+
+        let service = self.service.clone();
+        let index = self.statements.clone();
+        let reads = self.caller.reads();
+        let finished = async move {
+            if let Some(settlement) = settlement {
+                order = service.settle_for(&index, order, settlement, budget.as_ref()).await?;
+            }
+            if may_omit_payers(&order) { service.add_payers(&index, order, &reads).await } else { Ok(order) }
+        };
+        ctx.spawn(finished.into_actor(self).map(move |order, actor, ctx| actor.submit_late(slot, order, ctx)));
     }
 
     /// Sends an order to the Ledger, or ends its call with the failure.

@@ -36,6 +36,8 @@ pub(in crate::service) const SETTLED_WITHIN: Duration = Duration::from_secs(5);
 pub(in crate::service) enum Prepared {
     Ready(Order),
     AwaitsSettlement(Order, AwaitedSettlement),
+    /// Only the chain has the payers of a hold that the order ends.
+    AwaitsBlocks(Order),
     /// The store is down, so each request of the order gets `NotReady`.
     TurnedAway {
         requests: usize,
@@ -194,7 +196,7 @@ impl Service {
     }
 
     /// Adds what the index knows of earlier payments.
-    async fn look_up(&self, index: &Statements, legs: &mut [Leg]) -> Result<(), Failure> {
+    pub(super) async fn look_up(&self, index: &Statements, legs: &mut [Leg]) -> Result<(), Failure> {
         let parts = || legs.iter().flat_map(Leg::parts);
         let at_site = parts().find(|part| part.details.reference.is_some() && part.request.from.is_remote_part());
         let at_site = at_site.map(|part| part.request.from);

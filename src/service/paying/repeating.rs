@@ -58,7 +58,8 @@ impl ClientConnection {
                 facts.is_refill = false;
             }
             let order = match service.prepare(&index, order).await? {
-                Prepared::Ready(order) => order,
+                // The rows of a lost store have an entry for each payer, so none is added to them.
+                Prepared::Ready(order) | Prepared::AwaitsBlocks(order) => order,
                 Prepared::AwaitsSettlement(order, settlement) => {
                     service.settle_for(&index, order, settlement, None).await?
                 }

@@ -60,14 +60,33 @@ impl Service {
             return Err(failure(FailureCode::Busy, "Other searches of the chain are in progress. Try again."));
         };
         for number in (0..=span_of(height)).rev() {
-            let first = self.searches.ranges.lock().start_for(number, id);
-            let found = self.search_blocks(id, first, height.min(last_of(number))).await?;
-            let found: Vec<_> = found.into_iter().filter_map(|found| reads.visible_part(found)).collect();
+            let mut found = Vec::new();
+            let visible = |block: &Block| found.extend(traces_in(block, id).filter_map(|one| reads.visible_part(one)));
+            self.visit_span(id, number, height, visible).await?;
             if !found.is_empty() {
                 return Ok(found);
             }
         }
         Ok(Vec::new())
+    }
+
+    /// Visits the blocks that may contain an id, from `height` down, until the end of the span in which `is_found`
+    /// returns true. Waits for other searches, because an order needs the result.
+    pub(in crate::service) async fn search_until(
+        &self,
+        id: TransferId,
+        height: Height,
+        mut is_found: impl FnMut(&Block) -> bool,
+    ) -> Result<(), Failure> {
+        let _permit = self.searches.permits.acquire().await;
+        for number in (0..=span_of(height)).rev() {
+            let mut has_found = false;
+            self.visit_span(id, number, height, |block| has_found |= is_found(block)).await?;
+            if has_found {
+                break;
+            }
+        }
+        Ok(())
     }
 
     /// Reads the block of a known entry, and keeps it for the next lookup. The requests that a client retries after a
@@ -83,8 +102,17 @@ impl Service {
         Ok(block)
     }
 
-    async fn search_blocks(&self, id: TransferId, mut from: Height, last: Height) -> Result<Vec<Found>, Failure> {
-        let mut found = Vec::new();
+    /// Visits the blocks of a span that may contain an id, up to `height`.
+    async fn visit_span(
+        &self,
+        id: TransferId,
+        number: usize,
+        height: Height,
+        mut visit: impl FnMut(&Block),
+    ) -> Result<(), Failure> {
+        let mut from = self.searches.ranges.lock().start_for(number, id);
+        let last = height.min(last_of(number));
+
         let next_to_read = |from| self.searches.ranges.lock().blocks.next_to_read(id, from, last);
         while let Some(heights) = next_to_read(from) {
             let blocks = self.blocks(*heights.start(), *heights.end()).await?;
@@ -92,10 +120,10 @@ impl Service {
             from = newest.height().next();
             for block in &blocks {
                 self.searches.ranges.lock().learn(block);
-                found.extend(traces_in(block, id));
+                visit(block);
             }
         }
-        Ok(found)
+        Ok(())
     }
 }
 

@@ -117,6 +117,11 @@ impl Grants {
         self.freeze_all || any_covers(&self.freeze, account, facts)
     }
 
+    /// Returns true if the client may charge a hold of `payer` for `payee`, in a bank with these ordinary accounts.
+    pub(crate) fn may_charge_in(&self, facts: &BankFacts, payer: AccountId, payee: AccountId) -> bool {
+        any_covers(&self.debit, payer, facts) || any_covers(&self.debit, payee, facts)
+    }
+
     /// Returns true if no pattern for reading begins or ends between two accounts. Then the client may read all accounts
     /// from one to the other, or none, except for remote parts.
     pub(crate) fn reads_alike(&self, one: AccountId, other: AccountId) -> bool {

@@ -106,5 +106,5 @@ fn the_side_that_is_too_old_is_the_one_to_upgrade() {
 
     assert_eq!([check(2, 14), check(14, 0), check(14, 15)], [Ok(()), Ok(()), Ok(())]);
     assert!(check(2, 13).unwrap_err().ends_with("Upgrade the client."));
-    assert!(check(15, 16).unwrap_err().ends_with("Upgrade the node."));
+    assert!(check(16, 17).unwrap_err().ends_with("Upgrade the node."));
 }

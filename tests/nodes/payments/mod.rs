@@ -18,5 +18,6 @@ mod retries;
 mod schedules;
 mod searches;
 mod several_payers;
+mod shared_holds;
 mod tables;
 pub mod units;

@@ -267,7 +267,7 @@ async fn q4_a_charge_that_lists_one_payer_ends_the_whole_hold_although_its_site_
     let hold = id(&ends(&bank, 0, &format!("hold {LIST} shop@B 50")).await);
     let charge = format!("transfer ann@A shop@B 20 --from-hold {hold} --at A --alone --reference stay");
 
-    // The stall outlasts the search for the payers, but not the deadline of the charge.
+    // The stall ends before the deadline of the charge.
     bank.client_way("A").set(Way::HeldThere);
     let recover = async {
         sleep(Duration::from_secs(5)).await;
@@ -285,7 +285,6 @@ async fn q4_a_charge_that_lists_one_payer_ends_the_whole_hold_on_a_slow_connecti
     let (bank, _) = shop().await;
     let hold = id(&ends(&bank, 0, &format!("hold {LIST} shop@B 50")).await);
 
-    // A round trip outlasts the first search for the payers.
     bank.client_way("A").set(Way::Slow(Duration::from_millis(550)));
     ends(&bank, 0, &format!("transfer ann@A shop@B 20 --from-hold {hold} --at A --alone --deadline 60s")).await;
 

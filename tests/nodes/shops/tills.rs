@@ -98,8 +98,9 @@ async fn a_reference_of_several_payments_is_refunded_at_the_site_of_one_or_by_id
     assert_has(&several, 409, &json!({ "reason/code": "several", "reason/ids": [at_b["id"], at_c["id"]] }));
     assert_eq!(ends(&bank, 0, "refund 7 5 --reference 8 --till C --wait settled").await["from"], "C");
     bank.settled().await;
-    // The reference of the refund now says which payment is meant.
-    assert_eq!(ends(&bank, 0, "refund 7 --reference 8").await["amount"], 5);
+    // The reference of the refund now says which payment is meant. A void is another request, because 15 are left.
+    assert_eq!(ends(&bank, 0, "refund 7 5 --reference 8").await["amount"], 5);
+    assert_eq!(ends(&bank, 2, "refund 7 --reference 8").await["error"]["code"], "conflict");
 
     let rows = json!([{ "of": at_b["id"] }, { "of": "9" }, { "from": "A", "to": "C", "amount": 1, "reference": "9" }]);
     let batch = json!({ "transfers": rows, "reference": "day" });

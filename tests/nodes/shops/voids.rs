@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use paxos_banking::client::{Client, ClientOptions, Order, OrderResult};
 use paxos_banking::types::Amount;
-use serde_json::json;
+use serde_json::{Value, json};
 use tokio::time::timeout;
 
 use super::tills::{assert_has, payment, with_header};
@@ -103,4 +103,34 @@ async fn q8_a_stalled_site_is_awaited_only_by_requests_that_need_it() {
     };
     let (findings, ()) = futures_util::future::join(search, recover).await;
     assert!(findings.unwrap().heard.contains(&node("C")));
+}
+
+#[tokio::test]
+async fn q3_a_void_under_the_reference_of_a_partial_refund_is_a_conflict() {
+    let bank = bank(1_000, &["A"]).await;
+    let http = Http::of(&bank, "A").await;
+    let till = with_header(&bank, "A", "Paxbank-Till: A").await;
+    let conflict = json!({ "reason/code": "conflict" });
+
+    for (sale, http) in [("online", &http), ("counter", &till)] {
+        assert_eq!(http.post("/v1/transfers?wait=settled", &payment("B", "A", 50, sale)).await.0, 200);
+        let void = |reference: &str| json!({ "of": sale, "reference": format!("{reference} {sale}") });
+        let with = |field: &str, value: Value| {
+            let mut refund = void("part");
+            refund[field] = value;
+            refund
+        };
+
+        // The refund equals what it leaves, so no amount can tell it from a void.
+        let (_, partial) = http.post("/v1/refunds", &with("amount", json!(25))).await;
+        assert_has(&http.post("/v1/refunds", &void("part")).await, 409, &conflict);
+        assert_has(&http.post("/v1/refunds", &with("id", partial["id"].clone())).await, 409, &conflict);
+        assert_has(&http.post("/v1/refunds", &with("up_to", json!(true))).await, 200, &json!({ "rest": 25 }));
+        let batch = http.post("/v1/batches", &json!({ "transfers": [void("part")] })).await;
+        assert_has(&batch, 200, &json!({ "outcomes/0/reason/code": "conflict" }));
+
+        for _ in 0..2 {
+            assert_has(&http.post("/v1/refunds", &void("rest")).await, 200, &json!({ "amount": 25 }));
+        }
+    }
 }

@@ -6,7 +6,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use paxos_banking::actors::message::AdminCommand;
-use paxos_banking::client::{Client, HoldState, Order, Outcome, Receipt};
+use paxos_banking::client::{Client, ClientError, HoldState, Order, Outcome, Receipt};
 use paxos_banking::ledger::HomeLimits;
 use paxos_banking::types::{AccountId, Amount, NodeId};
 use tokio::time::sleep;
@@ -72,11 +72,22 @@ fn a_void_takes_what_another_site_has_left() {
 fn a_late_copy_of_a_void_repeats_the_first_try() {
     play("a_late_copy_of_a_void_repeats_the_first_try", async |world, _| {
         let till = till_after_sale(world).await;
-        // Both are planned before the first one is made.
-        let tries = [Some(Amount::new(70)), None].map(|amount| Order::refund_of("S", amount).reference("rest"));
-        let answers = till.send(&Order::batch(tries)).await.unwrap();
-        let [first, copy] = [0, 1].map(|at| answers[at].clone().unwrap());
+        // All are planned before the first one is made.
+        let refunds = [(Some(30), "part"), (Some(70), "rest"), (None, "rest")];
+        let refunds = refunds.map(|(amount, name)| Order::refund_of("S", amount.map(Amount::new)).reference(name));
+        let answers = till.send(&Order::batch(refunds)).await.unwrap();
+        let [first, copy] = [1, 2].map(|at| answers[at].clone().unwrap());
         assert_eq!((copy.amount, copy.id), (Some(Amount::new(70)), first.id));
+    });
+}
+
+#[test]
+fn a_void_that_a_partial_refund_with_its_reference_overtakes_is_a_conflict() {
+    play("a_void_that_a_partial_refund_with_its_reference_overtakes_is_a_conflict", async |world, _| {
+        let till = till_after_sale(world).await;
+        let refunds = [Some(Amount::new(70)), None].map(|amount| Order::refund_of("S", amount).reference("rest"));
+        let answers = till.send(&Order::batch(refunds)).await.unwrap();
+        assert!(matches!(answers[..], [Ok(_), Err(ClientError::Conflict(_))]), "{answers:?}");
     });
 }
 

@@ -30,7 +30,7 @@ impl<T: ClientOrder> RequestQueue<'_, T> {
         // Nodes accept or reject a call as a whole. One invalid request must not fail the others, so send them in
         // smaller calls.
         let must_split = !self.is_group()
-            && chunk.len() > 1
+            && chunk.windows(2).any(|pair| !self.share_hold(pair[0], pair[1]))
             && final_failure.is_some_and(|error| error.has_code(FailureCode::BadCall));
         self.per_call = if must_split { chunk.len() / 2 } else { self.per_call.saturating_mul(2) };
 

@@ -33,6 +33,11 @@ pub(in crate::client) trait ClientOrder: Copy {
         false
     }
 
+    /// Returns the id and the payee of the hold that the request ends, if that may have further payers (Q9).
+    fn partly_listed_hold(&self) -> Option<(TransferId, AccountId)> {
+        None
+    }
+
     fn key_questions(&self) -> Option<Arc<KeyQuestions>> {
         None
     }
@@ -94,6 +99,10 @@ impl ClientOrder for LegRequest<'_> {
         self.group_home.is_some()
     }
 
+    fn partly_listed_hold(&self) -> Option<(TransferId, AccountId)> {
+        Some((self.leg.partly_listed_hold()?, self.leg.to))
+    }
+
     fn key_questions(&self) -> Option<Arc<KeyQuestions>> {
         self.leg.key_questions.clone()
     }
@@ -115,7 +124,9 @@ impl ClientOrder for LegRequest<'_> {
         let Delivery { wait, tells_balance: balance, tells_accounts: accounts, .. } = terms.delivery;
         // A single leg is not a group. It may be left over from a group whose other legs have been answered.
         let together = orders[0].is_together() && orders.len() > 1;
-        if !balance && !accounts && orders.iter().all(|order| order.leg.is_ordinary() && order.leg.sale().is_none()) {
+        let has_no_option =
+            |Self { leg, .. }: &Self| leg.is_ordinary() && leg.sale().is_none() && !leg.repeats_as_void();
+        if !balance && !accounts && orders.iter().all(has_no_option) {
             return call_of_ordinary_legs(orders, together, terms);
         }
         let until_ms = terms.until_ms.unwrap_or(u64::MAX);

@@ -20,7 +20,7 @@ use super::{Clock, LocalBank, TransferAccounts};
 use crate::ledger::entries::encumbrances::AccountEvent;
 use crate::ledger::refusal::Refusal;
 use crate::ledger::{AccountState, Deadline, Details, Held, HoldId, Request};
-use crate::types::{AccountId, Amount};
+use crate::types::{AccountId, Amount, TransferId};
 pub(super) use lists::HoldLists;
 pub(super) use states::grounds_against_state;
 
@@ -37,7 +37,8 @@ const QUIET_MS: u64 = 60_000;
 /// The end times and the lists of payers of the open holds of this home.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub(super) struct Holds {
-    by_end_time: BTreeSet<(u64, HoldId)>,
+    /// The id comes before the payer, so that the parts of one hold are neighbours.
+    by_end_time: BTreeSet<(u64, TransferId, AccountId)>,
     /// The steady time at which this home first received the wall clock's time.
     quiet_since: Option<Deadline>,
     pub(super) lists: HoldLists,
@@ -46,22 +47,29 @@ pub(super) struct Holds {
 impl Holds {
     /// Finds the end times of all open holds.
     pub(super) fn new(local: &LocalBank) -> Self {
-        let by_end_time = local.encumbrances.holds().map(|(id, held)| (held.until_ms, id)).collect();
+        let by_end_time = local.encumbrances.holds().map(|((payer, id), held)| (held.until_ms, id, payer)).collect();
         Self { by_end_time, ..Self::default() }
     }
 
     /// Records the beginning or the end of a hold, before the event is applied to `local`.
     pub(super) fn note_event(&mut self, local: &LocalBank, event: &AccountEvent) {
         match event {
-            AccountEvent::Held(id, held) => drop(self.by_end_time.insert((held.until_ms, *id))),
-            AccountEvent::Ended(id) => {
-                if let Some(held) = local.open_hold(*id) {
-                    self.by_end_time.remove(&(held.until_ms, *id));
-                    self.lists.note_end(local, *id);
+            AccountEvent::Held((payer, id), held) => drop(self.by_end_time.insert((held.until_ms, *id, *payer))),
+            &AccountEvent::Ended(hold @ (payer, id)) => {
+                if let Some(held) = local.open_hold(hold) {
+                    self.by_end_time.remove(&(held.until_ms, id, payer));
+                    self.lists.note_end(local, hold);
                 }
             }
             AccountEvent::State(..) | AccountEvent::Replaced { .. } | AccountEvent::Debt(..) => {}
         }
+    }
+
+    /// Returns the payers of the open holds with this id and the same end time. They include all parts of that hold.
+    pub(super) fn similar_to(&self, id: TransferId, held: &Held) -> impl Iterator<Item = AccountId> {
+        let until_ms = held.until_ms;
+        let from_first = self.by_end_time.range((until_ms, id, AccountId::FIRST)..);
+        from_first.map_while(move |&(end_ms, other, payer)| ((end_ms, other) == (until_ms, id)).then_some(payer))
     }
 
     /// Starts the period of [`QUIET_MS`] in which no hold ends. Only the first call has an effect.
@@ -97,14 +105,13 @@ impl Holds {
         }
 
         let mut first: Option<(u64, HoldId)> = None;
-        for &(until_ms, hold) in &self.by_end_time {
+        for &(until_ms, id, payer) in &self.by_end_time {
             // A lag only postpones, so neither this hold nor a later one can end before `first`.
             if first.is_some_and(|(first_ms, _)| first_ms <= until_ms) {
                 break;
             }
 
-            let (_, request_id) = hold;
-            let postponed = (until_ms.saturating_add(clock.lag_ms(request_id)), hold);
+            let postponed = (until_ms.saturating_add(clock.lag_ms(id)), (payer, id));
             first = Some(first.map_or(postponed, |first| first.min(postponed)));
         }
         first

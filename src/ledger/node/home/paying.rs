@@ -1,7 +1,7 @@
 //! The entry point for payments. An *order* is one leg, or a group of legs that succeed or fail together. Each order
 //! takes these steps:
 //!
-//! 1. This file checks that the home can decide it.
+//! 1. This file checks that the home can decide it. `whole_hold.rs` adds the payers that a charge leaves out (Q9).
 //! 2. `earlier.rs` repeats the answer if its ids or its references are known (R10, R15).
 //! 3. This file *admits* it: it judges the deadline, the references and the refunds, once.
 //! 4. `attempt.rs` approves it, refuses it, or finds that it lacks money.
@@ -31,6 +31,7 @@ mod same_payment;
 pub(super) mod tracing;
 mod unanswered;
 mod waiting;
+mod whole_hold;
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -113,7 +114,8 @@ impl<'a> AdmittedOrder<'a> {
 
     /// Returns the order's request if the order is *simple*: it makes exactly one entry, whose amount is known.
     fn simple(&self) -> Option<&Described> {
-        if let [leg] = &*self.legs { leg.is_simple().then_some(&leg.payment) } else { None }
+        let [leg] = &*self.legs else { return None };
+        (leg.is_simple() && leg.hold_end.shared().is_none()).then_some(&leg.payment)
     }
 
     pub(super) fn is_alone(&self) -> bool {
@@ -235,6 +237,9 @@ impl Home {
         if self.repetitions.is_retry_of_repeated(legs) {
             return step.actions.reply_all(waiters, &Answer::Pending);
         }
+
+        let Some(legs) = self.with_whole_holds(step, legs, waiters) else { return };
+        let legs = &*legs;
 
         // No copy of a late attempt may ask for a new try once the order is given up, or has had that try (R22).
         if gives_up(legs) {

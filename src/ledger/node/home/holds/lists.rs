@@ -5,6 +5,7 @@
 
 use std::collections::BTreeMap;
 
+use crate::ledger::hold_end::HoldPayer;
 use crate::ledger::node::home::LocalBank;
 use crate::ledger::requests::payment_parts::{position_in, position_note};
 use crate::ledger::{Action, Approval, Block, Details, Found, HoldId, PaymentPart, Verdict};
@@ -81,6 +82,12 @@ impl HoldLists {
     /// Returns whether the hold of one payer has also named `other`, or `None` if the table lacks that hold.
     pub(in crate::ledger::node::home) fn names(&self, (payer, id): HoldId, other: AccountId) -> Option<bool> {
         self.with_id(id).find(|(_, list)| list.has(payer)).map(|(_, list)| list.has(other))
+    }
+
+    /// Returns all payers of the hold that names this one, or `None` if the table lacks that hold.
+    pub(in crate::ledger::node::home) fn payers(&self, (payer, id): HoldId) -> Option<Vec<HoldPayer>> {
+        let (_, list) = self.with_id(id).find(|(_, list)| list.has(payer))?;
+        Some(list.entries.iter().map(|entry| HoldPayer { account: entry.account, held: entry.amount }).collect())
     }
 
     /// Returns the entries of the holds with an id, with those details that their ends need.

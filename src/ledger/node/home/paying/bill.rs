@@ -23,7 +23,7 @@ use crate::ledger::requests::payment_parts::position_note;
 use crate::ledger::{
     AccountState, Action, Described, Details, Grounds, LEVEL_WITH_PAYMENTS_OF_NOTHING, Leg, Metadata, Price, Request,
 };
-use crate::types::{AccountId, Amount, TransferId, sum};
+use crate::types::{AccountId, Amount, Hasher, TransferId, sum};
 
 /// A payer of a bill.
 pub(in crate::ledger::node::home) struct BillPart {
@@ -197,7 +197,14 @@ impl Bill<'_> {
         let replaces = own.and_then(|part| part.details.replaces.clone());
         let note = details.until_ms.map(|_| position_note(position));
         let details = Details { reference, note, replaces, ..Details::default() }.naming(details.reference_kind);
-        PlannedEntry::new(Request { amount: Amount::ZERO, ..*request }, details)
+        let mut entry = PlannedEntry::new(Request { amount: Amount::ZERO, ..*request }, details);
+
+        // Nothing else would show that a charge has listed only payers without money in its hold (Q9).
+        let lists_no_holder = self.leg.hold_end.shared().is_some_and(|hold| !hold.lists_holder());
+        if lists_no_holder && self.named_by_hold.contains(&request.from) {
+            entry.details.from_hold = self.leg.payment.details.from_hold;
+        }
+        entry
     }
 }
 
@@ -288,7 +295,29 @@ impl Judge<'_> {
             Price::FillTo => BillPrice::FillTo { total: amount, payee_has: self.local.total_with_credits(request.to) },
         };
         let named_by_hold = self.named_by_hold(leg, &parts);
+        self.add_releases(trial, leg, &mut parts)?;
         Ok(Bill { leg, parts, price, named_by_hold })
+    }
+
+    /// Adds a release for each payer that a leg leaves out of its hold, and that still has money in it (Q9).
+    ///
+    /// The release has its own id and no reference, because the request was not that payer's, who can still use both.
+    fn add_releases(&self, trial: &mut GroupTrial, leg: &Leg, parts: &mut Vec<BillPart>) -> Result<(), Objection> {
+        let Some(hold) = leg.payment.details.from_hold else { return Ok(()) };
+        for payer in leg.hold_end.unlisted_holders() {
+            let Request { id, from, to, .. } = payer.part.request;
+            let id = id.derive(Hasher::new("paxbank unlisted payer 1").bytes(&id.to_bytes()).bytes(&hold.to_bytes()));
+            let request = Request { id, amount: Amount::ZERO, ..payer.part.request };
+            let details = Details::default().out_of(hold);
+
+            match self.check_rules(trial, &request, Some(&details), self.local.find_accounts(from, to)) {
+                Ok(()) => trial.add(&request, &details),
+                Err(Objection::Refused(grounds)) if *grounds.refusal() == Refusal::NotHeld => continue,
+                Err(objection) => return Err(objection),
+            }
+            parts.push(self.bill_part(leg, &Described { request, details, ..payer.part.clone() }));
+        }
+        Ok(())
     }
 
     /// Returns one payer's row of a bill. A charge is capped at the amount that this payer holds.
@@ -310,19 +339,21 @@ impl Judge<'_> {
         }
     }
 
-    /// Returns the payers of a charge with a reference that its hold has named, apart from the `holders`.
+    /// Returns the payers of a charge that its hold has named, apart from the `holders`.
     ///
-    /// A payer counts as named if the home has the hold's list (Q4), or else remembers that payer's entry (R10).
+    /// A payer counts as named if the leg or the home has the hold's list (Q9, Q4), or else if the home remembers that
+    /// payer's entry (R10).
     fn named_by_hold(&self, leg: &Leg, holders: &[BillPart]) -> Vec<AccountId> {
         let Described { request, details, .. } = &leg.payment;
-        if details.reference.is_none() || request.amount == Amount::ZERO {
+        if request.amount == Amount::ZERO {
             return Vec::new();
         }
         let (Some(id), Some(holder)) = (details.from_hold, holders.first()) else { return Vec::new() };
 
         let hold = (holder.request.from, id);
-        let is_named = |payer: &AccountId| {
-            self.hold_lists.names(hold, *payer).unwrap_or_else(|| self.ids.is_remembered_with(hold, *payer))
+        let is_named = |payer: &AccountId| match leg.hold_end.shared() {
+            Some(shared) => shared.listed.iter().any(|listed| listed.account == *payer),
+            None => self.hold_lists.names(hold, *payer).unwrap_or_else(|| self.ids.is_remembered_with(hold, *payer)),
         };
         let payers = leg.parts().map(|part| part.request.from);
         payers.filter(|payer| holders.iter().all(|holder| holder.request.from != *payer)).filter(is_named).collect()

@@ -288,7 +288,7 @@ impl Home {
             return Some(compared.map_or_else(Earlier::Undecided, |()| Earlier::Pending(number, position)).into());
         }
 
-        let by_reference = self.comparison().recognize_reference(leg);
+        let by_reference = self.comparison().recognize_reference(leg).map(|known| self.check_void(leg, known));
         let is_known = |Described { request, .. }: &Described| {
             self.memory.find_own(self.local.bank.balances(), (request.id, request.from)).is_some()
         };
@@ -302,6 +302,18 @@ impl Home {
             // The fast path of a new leg, which moves no large value.
             None if by_reference.is_none() => None,
             None => by_reference,
+        }
+    }
+
+    /// Makes a void a conflict if the refund with its reference has left something of the payment (Q3).
+    fn check_void(&self, leg: &Leg, known: Recognized) -> Recognized {
+        if !leg.is_void || !matches!(known.earlier, Earlier::PaidBefore(_)) {
+            return known;
+        }
+        match self.refunds().left_for(leg) {
+            Some(Amount::ZERO) => known,
+            Some(_) => Earlier::Undecided(Answer::Conflict).into(),
+            None => Earlier::Undecided(Answer::NotReady).into(),
         }
     }
 
