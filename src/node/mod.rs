@@ -511,6 +511,7 @@ impl Node {
             search_log: self.ledger.clone().recipient(),
             other_sites: self.ledger.clone().recipient(),
             conditions: self.ledger.clone().recipient(),
+            predecessors: self.ledger.clone().recipient(),
             replacements: self.ledger.clone().recipient(),
             turns_away: self.ledger.clone().recipient(),
             store_health: self.store_health.clone(),

@@ -328,7 +328,11 @@ pub(crate) fn outcome_text(outcome: &json::OutcomeJson) -> String {
             let settled = outcome.height.map(|height| format!(", settled in block {height}"));
             [Some(how), entry, settled].into_iter().flatten().collect()
         }
-        OutcomeCode::Refused => format!("refused: {}", why()),
+        OutcomeCode::Refused => {
+            let successor =
+                outcome.reason.as_ref().filter(|reason| &*reason.code == "replaced").and_then(|one| one.account);
+            format!("refused: {}{}", why(), successor.map_or_default(|new| format!(" The new card is {new}.")))
+        }
         OutcomeCode::Unknown => format!("unknown: {}", why()),
         OutcomeCode::NotSent => format!("not sent: {}", why()),
     }

@@ -48,8 +48,8 @@ use crate::actors::message::{ReadClock, StopWaiting};
 use crate::actors::shared::accept::ForwardedClient;
 use crate::actors::shared::counts::{Counted, Counts};
 use crate::actors::shared::task::Task;
-use crate::ledger::Answers;
 use crate::ledger::answers::Facts;
+use crate::ledger::{Answer, Answers};
 use crate::wire::access::Access;
 use crate::wire::access::identity::Fingerprint;
 use crate::wire::client::{Failure, FailureCode, ReplyBody, TRANSFERS_MAX, TransferOutcome};
@@ -411,7 +411,10 @@ impl ClientConnection {
             call.delays.insert(Delay::Funds);
         }
 
-        let outcome = |(number, answer, earlier_id)| {
+        let outcome = |(number, mut answer, earlier_id): (_, Answer, _)| {
+            if let Answer::Refused(grounds) = &mut answer {
+                grounds.hide_successor(|successor| self.caller.reads().may_read(successor));
+            }
             TransferOutcome::with_earlier_id(slot_and_index(number).1, answer, earlier_id)
         };
         let before = call.decided.len();

@@ -13,8 +13,8 @@ use crate::actors::ledger::{
 };
 use crate::actors::message::{
     AddConditions, ChangeBank, Collect, FindUse, HaveOtherSites, IsHindered, ReadAccount, ReadBlocks, ReadHead,
-    ReadHoldPayers, ReadHoldTrace, ReadHolds, ReadHoldsAfter, ReadListed, ReadLog, ReadMembers, ReadReplacements,
-    ReadTrace, ReadWholeBalance, Recall, SearchLog, StopWaiting,
+    ReadHoldPayers, ReadHoldTrace, ReadHolds, ReadHoldsAfter, ReadListed, ReadLog, ReadMembers, ReadPredecessors,
+    ReadReplacements, ReadTrace, ReadWholeBalance, Recall, SearchLog, StopWaiting,
 };
 use crate::actors::network::{CallShop, ReadNewcomer, ReadSent};
 use crate::actors::shared::steady::SteadyClock;
@@ -50,6 +50,7 @@ pub struct ClientPorts {
     pub(crate) other_sites: Recipient<HaveOtherSites>,
     pub(crate) recall: Recipient<Recall>,
     pub(crate) find_use: Recipient<FindUse>,
+    pub(crate) predecessors: Recipient<ReadPredecessors>,
     pub(crate) replacements: Recipient<ReadReplacements>,
     /// Persistence, which knows whether the store accepts writes.
     pub(crate) cannot_write: Recipient<IsHindered>,

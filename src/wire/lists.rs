@@ -46,6 +46,9 @@ pub struct AccountsQuery {
     /// the client applies this condition.
     #[serde(skip)]
     pub expires_before_ms: Option<u64>,
+    /// If not empty, the page has no accounts, but the cards whose place these have taken (C12).
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub(crate) replaced_by: Vec<AccountId>,
 }
 
 impl Default for AccountsQuery {
@@ -58,6 +61,7 @@ impl Default for AccountsQuery {
             contains: None,
             state: None,
             expires_before_ms: None,
+            replaced_by: Vec::new(),
         }
     }
 }
@@ -85,6 +89,9 @@ pub struct AccountsPage {
     pub accounts: Vec<ListedAccount>,
     /// Account after which the next page begins; `None` on the last page.
     pub next: Option<AccountId>,
+    /// The answer to `AccountsQuery::replaced_by`: each replaced card, and its successor.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(crate) replaced: Vec<(AccountId, AccountId)>,
     /// The reasons why entries may be missing. `None` if there is none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub gaps: Option<Gaps>,

@@ -7,7 +7,7 @@
 use actix::{Context, Handler, Message as ActixMessage};
 
 use super::LedgerActor;
-use crate::ledger::Bank;
+use crate::ledger::{Bank, Home};
 use crate::wire::access::BankFacts;
 
 /// Asks the Ledger to keep this set up to date. The set is complete once the message is answered.
@@ -27,12 +27,17 @@ impl BankFactsTracker {
     pub(super) fn update(&mut self, bank: &Bank) {
         self.looked_at = self.accounts.update(bank, self.looked_at);
     }
+
+    pub(super) fn publish_replacements(&self, core: &mut Home) {
+        self.accounts.add_replacements(&core.take_new_replacements());
+    }
 }
 
 impl Handler<KeepBankFacts> for LedgerActor {
     type Result = ();
 
     fn handle(&mut self, KeepBankFacts(accounts): KeepBankFacts, _: &mut Context<Self>) {
+        accounts.add_replacements(&self.core.replacements());
         let tracker = self.bank_facts.insert(BankFactsTracker { accounts, looked_at: 0 });
         tracker.update(self.core.bank());
     }

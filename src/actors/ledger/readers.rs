@@ -1,5 +1,6 @@
 //! Queries to the Ledger, which change nothing. Each answer waits until the state that it reveals is durable (R3),
-//! except for [`Recall`], [`FindUse`], [`HaveOtherSites`] and [`ReadReplacements`], whose answers are no outcomes.
+//! except for [`Recall`], [`FindUse`], [`HaveOtherSites`], [`ReadPredecessors`] and [`ReadReplacements`], whose answers
+//! are no outcomes.
 //!
 //! Some callers wait for a *collection*: the first phase of Paxos, which gets the unsettled logs of all nodes for the
 //! next block. A [`Ticket`] identifies such a caller in the ledger.
@@ -13,8 +14,8 @@ use super::held::HeldAction;
 use super::{LedgerActor, VIEWS_MAX};
 use crate::actors::message::{
     AccountView, BankView, Collect, Collected, FindUse, HaveOtherSites, ReadAccount, ReadBank, ReadHoldPayers,
-    ReadHoldTrace, ReadHolds, ReadHoldsAfter, ReadListed, ReadLog, ReadMembers, ReadReplacements, ReadTrace,
-    ReadUnsettled, ReadWholeBalance, Recall, SearchLog,
+    ReadHoldTrace, ReadHolds, ReadHoldsAfter, ReadListed, ReadLog, ReadMembers, ReadPredecessors, ReadReplacements,
+    ReadTrace, ReadUnsettled, ReadWholeBalance, Recall, SearchLog,
 };
 use crate::actors::shared::task::next_turn;
 use crate::ledger::effect::WaitsFor;
@@ -337,6 +338,14 @@ impl Handler<ReadReplacements> for LedgerActor {
 
     fn handle(&mut self, _: ReadReplacements, _: &mut Context<Self>) -> Self::Result {
         MessageResult((self.core.bank().height(), self.core.unsettled_replacements()))
+    }
+}
+
+impl Handler<ReadPredecessors> for LedgerActor {
+    type Result = MessageResult<ReadPredecessors>;
+
+    fn handle(&mut self, ReadPredecessors(account): ReadPredecessors, _: &mut Context<Self>) -> Self::Result {
+        MessageResult(self.core.predecessors(account))
     }
 }
 

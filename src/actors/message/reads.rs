@@ -219,6 +219,11 @@ pub(crate) struct FindUse {
 #[rtype(result = "(Height, Vec<(AccountId, AccountId)>)")]
 pub(crate) struct ReadReplacements;
 
+/// Asks the Ledger for the cards that an account has replaced.
+#[derive(Debug, ActixMessage)]
+#[rtype(result = "Vec<crate::ledger::Predecessor>")]
+pub(crate) struct ReadPredecessors(pub(crate) AccountId);
+
 /// Asks the Ledger for a new collection. A busy Ledger drops the sender.
 #[derive(Debug, ActixMessage)]
 #[rtype(result = "()")]

@@ -81,6 +81,16 @@ impl Client {
                 if let Some(part) = receipt.credited {
                     legs.to_mut()[position].to = part;
                 }
+
+                // A card that was replaced since may have paid (C12).
+                for payer in receipt.payer.into_iter().chain(receipt.parts.iter().map(|part| part.from)) {
+                    let leg = &legs[position];
+                    if leg.can_be_refunded() && leg.payers().all(|named| named.whole() != payer.whole()) {
+                        let leg = &mut legs.to_mut()[position];
+                        let named = std::mem::replace(&mut leg.from, payer);
+                        leg.others.extend((!receipt.parts.is_empty()).then_some(named));
+                    }
+                }
             }
             let legs = &*legs;
 

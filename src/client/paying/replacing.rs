@@ -74,16 +74,21 @@ impl Client {
     ) -> Result<Details, ClientError> {
         let within = (within / 4).min(LOOKUP_WITHIN);
         let open = self.open_hold(id, &[from, to], within).await.ok().flatten();
-        if let Some(hold) = open.filter(|hold| hold.from.whole() == from) {
-            return Ok(Details { note: hold.note, ..Details::default() }.held_until(hold.until_ms));
+        let open =
+            open.map(|hold| (hold.from, Details { note: hold.note, ..Details::default() }.held_until(hold.until_ms)));
+        if let Some((_, details)) = open.clone().filter(|(payer, _)| payer.whole() == from) {
+            return Ok(details);
         }
+
         let findings = self.find_from(id, from, within).await?;
         let approved = findings.found.into_iter().find(is_approved_hold);
         let first_error = findings.not_heard.into_values().min_by_key(|error| error.is_lost_store());
         match (approved, first_error) {
             // A site that was not heard may have the hold.
             (None, Some(error)) => Err(ClientError::of(error)),
-            (found, _) => Ok(found.and_then(|found| found.details).unwrap_or_default()),
+            // The payer's list also has the holds of the cards that it has replaced (C13).
+            (None, None) => Ok(open.map_or_default(|(_, details)| details)),
+            (Some(found), _) => Ok(found.details.unwrap_or_default()),
         }
     }
 }

@@ -83,6 +83,21 @@ impl Client {
         }
     }
 
+    /// Returns the cards whose place these accounts have taken, each with its successor. Prefers to ask `site`.
+    pub(crate) async fn replaced_cards(
+        &self,
+        site: Option<NodeId>,
+        accounts: Vec<AccountId>,
+        within: Duration,
+    ) -> Result<Vec<(AccountId, AccountId)>, ClientError> {
+        // A node of release 0.18.0 ignores the condition, and lists one account.
+        let query = AccountsQuery { replaced_by: accounts, count: 1, ..AccountsQuery::default() };
+        match self.ask(site, true, within, |_| CallBody::Accounts(query.clone())).await? {
+            (_, ReplyBody::Accounts(page)) => Ok(page.replaced),
+            (node, _) => Err(self.unexpected_response(node, "accounts")),
+        }
+    }
+
     /// Fails if a node lacks the last account of the previous page. That page came from a longer chain then.
     async fn check_knows(&self, node: NodeId, account: AccountId, until: Instant) -> Result<(), ClientError> {
         if !self.settled_at(node, account, until).await.is_err_and(|error| error.is_unknown_account()) {

@@ -79,6 +79,15 @@ impl Grounds {
         }
     }
 
+    /// Removes the successor from a [`Refusal::Replaced`], unless the client `may_read` that account (C15).
+    pub(crate) fn hide_successor(&mut self, may_read: impl FnOnce(AccountId) -> bool) {
+        if let Refusal::Replaced { successor } = self.0.refusal
+            && !may_read(successor)
+        {
+            self.0.refusal = Refusal::Other { code: self.0.refusal.code().into() };
+        }
+    }
+
     /// Marks the refusal of a change whose payee is its own account. Otherwise, its record would read as an opening.
     pub(in crate::ledger) fn without_payee(self) -> Self {
         let mut grounds = self.without_balance();

@@ -101,6 +101,8 @@ pub struct Leg {
     pub sale: Option<Box<CardSale>>,
     /// The time from which the budget of a till's request counts, if that has reached the node earlier (A10).
     pub arrived: Option<Deadline>,
+    /// The leg with the replaced cards that have used its id or its reference. It is looked up, and never paid (C12).
+    pub first_attempt: Option<Box<Self>>,
 }
 
 impl From<Described> for Leg {
@@ -123,6 +125,7 @@ impl From<Described> for Leg {
             key_questions: Vec::new(),
             sale: None,
             arrived: None,
+            first_attempt: None,
         }
     }
 }
@@ -131,6 +134,12 @@ impl Leg {
     /// Returns the leg of a transfer without details.
     pub(crate) fn plain(request: Request, until: Deadline) -> Self {
         Described { request, until, details: Details::default(), past: Past::default() }.into()
+    }
+
+    /// Returns the leg by which a retry is recognized.
+    #[inline]
+    pub(crate) fn as_first_sent(&self) -> &Self {
+        self.first_attempt.as_deref().unwrap_or(self)
     }
 
     /// Returns the request for each account of the list, in its order.

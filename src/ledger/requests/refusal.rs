@@ -66,7 +66,8 @@ refusals! {
     NameOfShare { account: AccountId } = "name_of_share",
     /// The `account` cannot be opened, because another account has the name of one of its site balances.
     NameTaken { account: AccountId } = "name_taken",
-    /// The account that was to be replaced, or to pay a refund, has been replaced by `successor`.
+    /// The account that was to be replaced, or to pay a refund, has been replaced by `successor`. A client that may not
+    /// read the successor gets `Other` with the same code.
     Replaced { successor: AccountId } = "replaced",
     /// The `account` that was to replace another one is frozen or closed.
     NotOpen { account: AccountId } = "not_open",
@@ -132,6 +133,11 @@ impl Refusal {
             | Self::NotOpen { account } => Some(account),
             _ => None,
         }
+    }
+
+    /// Returns true for the code `replaced`. It is [`Self::Other`] for a client that may not read the successor.
+    pub(crate) fn is_replaced(&self) -> bool {
+        self.code() == "replaced"
     }
 
     /// Returns true if the request is invalid at its site, whatever the balances are.

@@ -66,6 +66,10 @@ pub struct WholeBalance {
     /// The packs add up to `total` less `owed`, unless several sites have loads that are not settled yet.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub packs: Option<Vec<Pack>>,
+    /// The site balances of the cards that this account has replaced, where these still have money or debts. `total`,
+    /// `held` and `owed` do not include them, but [`WholeBalance::with_earlier_cards`] does.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub earlier_parts: Vec<PartBalance>,
 }
 
 /// The money of an account at one site.
@@ -137,6 +141,7 @@ impl WholeBalance {
             replaced_by: None,
             has_hidden_successor: false,
             packs: None,
+            earlier_parts: Vec::new(),
         }
     }
 
@@ -148,14 +153,38 @@ impl WholeBalance {
         }
 
         let free = sum(self.current_parts().map(|part| part.amount.checked_sub(part.held).unwrap_or_default()));
-        free.checked_sub(self.owed).unwrap_or_default()
+        free.saturating_sub(self.owed).saturating_sub(self.inherited_debt())
     }
 
     /// Returns the money at all sites, less holds and debts: 0 if the account is frozen, closed or expired. This is the
     /// amount to show to a customer.
     pub fn available(&self) -> Amount {
         let total = if self.state.is_open() && !self.is_expired { self.total } else { Amount::ZERO };
-        total.saturating_sub(self.held).saturating_sub(self.owed)
+        total.saturating_sub(self.held).saturating_sub(self.owed).saturating_sub(self.inherited_debt())
+    }
+
+    /// Returns the debts of replaced cards that their own free money does not cover.
+    fn inherited_debt(&self) -> Amount {
+        let free = sum(self.earlier_parts.iter().map(|part| part.amount.saturating_sub(part.held)));
+        sum(self.earlier_parts.iter().map(|part| part.owed)).saturating_sub(free)
+    }
+
+    /// Returns the balance to show to a customer, with the holds and the debts of the cards that the account has replaced.
+    /// Their money counts as far as it is held or covers those debts, so [`WholeBalance::available`] stays the same.
+    #[must_use]
+    pub fn with_earlier_cards(mut self) -> Self {
+        let mut uncovered = sum(self.earlier_parts.iter().map(|part| part.owed));
+        for part in std::mem::take(&mut self.earlier_parts) {
+            let cover = part.amount.saturating_sub(part.held).min(uncovered);
+            uncovered = uncovered.saturating_sub(cover);
+
+            let part = PartBalance { amount: sum([part.held, cover]), settled: Amount::ZERO, ..part };
+            self.total = sum([self.total, part.amount]);
+            self.held = sum([self.held, part.held]);
+            self.owed = sum([self.owed, part.owed]);
+            self.parts.extend((part.amount > Amount::ZERO || part.owed > Amount::ZERO).then_some(part));
+        }
+        self
     }
 
     /// Returns the money that will remain when the debts are repaid, including held money.
@@ -190,7 +219,8 @@ impl WholeBalance {
         let balance = Self::new(self.account, self.height, self.state, parts);
         let packs = balance.packs_of_closest([self]);
         let Self { replaced_by, has_hidden_successor, .. } = *self;
-        Self { not_heard: self.not_heard.clone(), replaced_by, has_hidden_successor, packs, ..balance }
+        let earlier_parts = self.earlier_parts.clone();
+        Self { not_heard: self.not_heard.clone(), replaced_by, has_hidden_successor, packs, earlier_parts, ..balance }
             .with_schedule_of(self)
     }
 
@@ -236,7 +266,12 @@ impl WholeBalance {
     fn on_chain(&self, chain: &Self, others: &[Self]) -> Self {
         let mut parts = chain.parts.clone();
         let is_usable = |answer: &&Self| answer.continues(chain) || answer.has_balances_of(chain);
+        let mut earlier_parts = chain.earlier_parts.clone();
         for answer in once(self).chain(others).filter(is_usable) {
+            for own in answer.earlier_parts.iter().filter(|part| part.spendable.is_some()) {
+                earlier_parts.retain(|part| part.account != own.account);
+                earlier_parts.push(*own);
+            }
             for own in answer.current_parts() {
                 if chain.lacks(own) && parts.iter().all(|part| part.account != own.account) {
                     parts.push(*own);
@@ -260,7 +295,8 @@ impl WholeBalance {
 
         let merged = self.with_parts(parts);
         let packs = merged.packs_of_closest(at_home.into_iter().chain(current));
-        Self { height: chain.height, state, replaced_by, packs, ..merged }.with_schedule_of(at_home.unwrap_or(chain))
+        Self { height: chain.height, state, replaced_by, packs, earlier_parts, ..merged }
+            .with_schedule_of(at_home.unwrap_or(chain))
     }
 
     /// Returns true if the chains of both answers have the same money in each part, and the same state.

@@ -199,7 +199,8 @@ impl BalanceJson {
         let own = told.parts.iter().find(|part| part.account == told.account);
         let (spendable, settled) = own.map_or_default(|own| (own.spendable, own.settled));
         let elsewhere = told.elsewhere();
-        let [total, held, owed, can_spend] = [told.total, told.held, told.owed, told.can_spend()].map(Some);
+        let shown = told.clone().with_earlier_cards();
+        let [total, held, owed, can_spend] = [shown.total, shown.held, shown.owed, told.can_spend()].map(Some);
         Self {
             total,
             total_text: total.map(Digits),
@@ -213,7 +214,7 @@ impl BalanceJson {
             owed_text: owed.map(Digits),
             can_spend,
             can_spend_text: can_spend.map(Digits),
-            sites: SiteJson::all(told),
+            sites: SiteJson::all(&shown),
             state: Some(told.state).filter(|state| !state.is_open()),
             schedule: AccountScheduleJson::new(told.expires_ms, told.is_expired, told.refill.as_ref())
                 .with_packs(told.packs.as_deref(), told.zone.as_ref()),

@@ -18,6 +18,9 @@ pub fn refusal_text(grounds: &Grounds, unit: Unit) -> String {
     explain_refusal(grounds, &Outcome::Refused(grounds.clone()).into(), unit)
 }
 
+/// The message for a lost card. It lacks the new number, because a thief may be showing the card (C15).
+const REPLACED: &str = "The card was replaced. Use the new card, or reopen the old one first.";
+
 /// The advice for an account that has expired.
 pub(crate) const EXTEND_ADVICE: &str = "Extend it with paxbank expire.";
 
@@ -70,6 +73,7 @@ impl Explanation<'_> {
             Refusal::CutOff { total, .. } => self.offline(*total),
             Refusal::TooLate => self.too_late(),
             Refusal::AccountExpired { account } => self.expired(*account),
+            Refusal::Frozen if self.only_payer().is_some_and(|payer| payer.replaced_by.is_some()) => REPLACED.into(),
             Refusal::Frozen => {
                 let frozen = self.only_payer().filter(|payer| payer.state == AccountState::Frozen);
                 let payer = frozen.map_or_else(|| "The account".to_owned(), |payer| payer.account.to_string());
@@ -81,9 +85,8 @@ impl Explanation<'_> {
             Refusal::Closed { account: None } => {
                 "One of the accounts is closed. Use another account, or run paxbank reopen.".into()
             }
-            Refusal::Replaced { successor } => {
-                format!("The card was replaced by {successor}. Use the new card, or reopen the old one first.")
-            }
+            Refusal::Replaced { .. } => REPLACED.into(),
+            Refusal::Other { .. } if self.refusal.is_replaced() => REPLACED.into(),
             Refusal::NotOpen { account } => {
                 format!("The new card is frozen or closed. Reopen {account}, or choose another account.")
             }

@@ -111,6 +111,7 @@ impl Reads {
         let fit_details = |details: Option<&mut Details>| {
             if let Some(details) = details {
                 details.leave_out_above(level);
+                details.successor.take_if(|successor| !self.may_read(**successor));
             }
         };
 
@@ -122,11 +123,15 @@ impl Reads {
                 *balance = balance.with_parts(readable.copied().collect());
                 let hidden = balance.replaced_by.take_if(|successor| !self.may_read(*successor));
                 balance.has_hidden_successor |= hidden.is_some();
-                balance.packs.take_if(|_| !self.may_read(balance.account.whole()));
+                balance.refill_moved_to.take_if(|successor| !self.may_read(*successor));
+                if !self.may_read(balance.account.whole()) {
+                    balance.packs = None;
+                    balance.earlier_parts.clear();
+                }
             }
             ReplyBody::ShutOut(left) => {
                 left.frozen.retain(|account| self.may_read(*account));
-                left.successors.retain(|account, _| self.may_read(*account));
+                left.successors.retain(|account, successor| self.may_read(*account) && self.may_read(*successor));
                 left.holds.retain(|hold| self.may_read_hold(hold));
                 left.debts.retain(|debt| self.may_read(debt.float));
             }
@@ -139,16 +144,26 @@ impl Reads {
             ReplyBody::Traces { traces, .. } => {
                 for found in traces {
                     fit_details(found.details.as_mut());
+                    self.hide_successor(found.from, &mut found.to);
+                    self.hide_successor(found.to, &mut found.from);
+                    if let Verdict::Refused(grounds) = &mut found.verdict {
+                        grounds.hide_successor(|successor| self.may_read(successor));
+                    }
                 }
             }
             ReplyBody::Statement(page) => {
                 for entry in &mut page.entries {
                     fit_details(entry.details.as_mut());
+                    if let Some(other) = &mut entry.other {
+                        self.hide_successor(page.account, other);
+                    }
                 }
             }
             ReplyBody::Payments(page) => {
                 for one in &mut page.payments {
                     fit_details(Some(&mut one.details));
+                    self.hide_successor(one.from, &mut one.to);
+                    self.hide_successor(one.to, &mut one.from);
                 }
             }
             ReplyBody::Referred(found) | ReplyBody::ReferredPage { entries: found, .. } => {
@@ -157,6 +172,15 @@ impl Reads {
                 }
             }
             _ => {}
+        }
+    }
+
+    /// Shows the `other` side of a lost card's entry as that card itself, if it is a successor that the client may not
+    /// read (C15).
+    fn hide_successor(&self, card: AccountId, other: &mut AccountId) {
+        let (Self::Some(.., facts) | Self::Simulated(_, facts)) = self else { return };
+        if facts.may_have_replaced(card, *other) && !self.may_read(*other) {
+            *other = card.whole();
         }
     }
 

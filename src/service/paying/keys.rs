@@ -52,7 +52,7 @@ impl Service {
 
     /// Finds the entry for which an account has used a key, in the log of this node or in its chain. With
     /// `or_waiting`, fails if a waiting order has the key.
-    async fn find_use(
+    pub(super) async fn find_use(
         &self,
         index: &Statements,
         account: AccountId,

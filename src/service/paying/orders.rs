@@ -142,6 +142,7 @@ fn read_legs(legs: Vec<CallLeg>, wait: Wait, until: Deadline, tells_balance: boo
             key_questions: Vec::new(),
             sale: sale.map(|kind| CardSale::new(kind).into()),
             arrived: None,
+            first_attempt: None,
         })
     };
 

@@ -66,8 +66,11 @@ impl Service {
     pub(super) fn needs_preparation(&self, order: &Order) -> bool {
         let is_plain = match order {
             Order::Legs { legs, together } => {
-                !together && legs.iter().all(|leg| leg.level() == LEVEL_FIRST && !leg.needs_card_history())
+                !together
+                    && legs.iter().all(|leg| leg.level() == LEVEL_FIRST && !leg.needs_card_history())
+                    && !self.has_successor_in(legs)
             }
+            Order::Transfers(requests, _) => !self.names_successor(requests),
             Order::Account(order) => order.state().is_none() && order.details.is_empty(),
             _ => true,
         };
@@ -85,6 +88,9 @@ impl Service {
         if !self.has_room_for_names(&order) {
             self.allow_level(LEVEL_WITH_EXTENDED_NAMES).await?;
         }
+        if let Order::Transfers(requests, until) = order {
+            order = Box::pin(self.with_first_attempts(index, requests, until)).await?;
+        }
         if let Order::Account(order) = &mut order {
             if order.successor().is_some() {
                 self.allow_level(LEVEL_WITH_SUCCESSORS).await?;
@@ -99,6 +105,9 @@ impl Service {
         }
         let settlement = match (order.new_state(), &mut order) {
             (_, Order::Legs { legs, together }) => {
+                if self.has_successor_in(legs) {
+                    Box::pin(self.add_earlier_holders(legs, *together)).await?;
+                }
                 for leg in legs.iter_mut() {
                     self.ask_about_key(leg);
                 }
@@ -243,6 +252,9 @@ impl Service {
     /// Fills in `past` for the requests that have a reference or are refunds. With `durable`, the answer of the index
     /// includes the blocks up to that height.
     async fn look_up_at(&self, index: &Statements, legs: &mut [Leg], durable: Option<Height>) -> Result<(), Failure> {
+        if self.has_successor_in(legs) {
+            Box::pin(self.add_first_attempts(index, legs)).await?;
+        }
         if legs.iter().any(|leg| leg.payment.details.is_refund()) {
             Box::pin(self.find_sales(index, legs)).await?;
         }
@@ -250,7 +262,12 @@ impl Service {
     }
 
     /// Like [`Service::look_up_at`], but takes the accounts of refunds as they are.
-    async fn look_up_past(&self, index: &Statements, legs: &mut [Leg], durable: Option<Height>) -> Result<(), Failure> {
+    pub(super) async fn look_up_past(
+        &self,
+        index: &Statements,
+        legs: &mut [Leg],
+        durable: Option<Height>,
+    ) -> Result<(), Failure> {
         let needs_index = |details: &Details| details.reference.is_some() || details.is_refund();
         let concerned = legs.iter_mut().filter(|leg| needs_index(&leg.payment.details));
         let mut asked: Vec<_> = concerned.flat_map(Leg::questions_mut).collect();

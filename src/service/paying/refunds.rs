@@ -1,7 +1,8 @@
 //! Prepares refunds for the Ledger, in two steps:
 //!
 //! - [`Service::find_sales`] finds the accounts of the refunded payment. The customer may have a new card that has
-//!   replaced the one that paid (C5), or return the goods at another shop (C6).
+//!   replaced the one that paid (C5), or return the goods at another shop (C6). A load of a lost card is
+//!   refunded out of the new one (C14).
 //! - [`Service::settlement_for_refunds`] asks for a settlement if the payment is unknown here, because it may be in the
 //!   log of another site (R15, A4).
 //!
@@ -33,14 +34,22 @@ impl Service {
         for (old, new) in pairs {
             unsettled.add(old, new);
         }
-        let queries = refunds.iter().flat_map(|leg| sale_queries(leg)).collect();
-        let question = |reply_to| Question::Payers(queries, unsettled, reply_to);
-        let mut answers = self.ask_for_order(index, question, Some(height)).await?.into_iter();
+        let mut queries = Vec::new();
+        for leg in &refunds {
+            let predecessors = self.predecessors(leg.payment.request.from).await?;
+            queries.extend(sale_queries(leg, predecessors.iter().map(|one| one.old).collect()));
+        }
+        let asked = queries.clone();
+        let question = |reply_to| Question::Payers(asked, unsettled, reply_to);
+        let answers = self.ask_for_order(index, question, Some(height)).await?;
+
+        let mut answers = queries.into_iter().zip(answers);
         for leg in refunds {
             // Each part has one answer: the account that it names, and the accounts that this one has replaced.
-            let mut payers: Vec<_> = answers.by_ref().take(leg.parts().count()).collect();
-            for (query, possible_payers) in sale_queries(leg).zip(&mut payers) {
-                self.add_own_sales(&query, possible_payers).await?;
+            let mut payers = Vec::new();
+            for (query, mut possible_payers) in answers.by_ref().take(leg.parts().count()) {
+                self.add_own_sales(&query, &mut possible_payers).await?;
+                payers.push(possible_payers);
             }
             assign_payers(leg, &payers);
             if leg.parts().any(|part| part.details.is_for_other_shop()) {
@@ -52,8 +61,8 @@ impl Service {
 
     /// Adds the payments that this node has approved, and that its index may lack.
     async fn add_own_sales(&self, query: &SaleQuery, payers: &mut [PossiblePayer]) -> Result<(), Failure> {
-        let has_no_choice =
-            |only: &PossiblePayer| only.payee.map_or(!query.is_of_any_shop, |payee| payee == query.from);
+        let has_one_payee = !query.is_of_any_shop && query.replaced.is_empty();
+        let has_no_choice = |only: &PossiblePayer| only.payee.map_or(has_one_payee, |payee| payee == query.from);
         if matches!(payers, [only] if has_no_choice(only)) {
             return Ok(());
         }
@@ -104,8 +113,8 @@ impl Service {
         let (_, found) = self.ports.recall.send(Recall(ids)).await.map_err(|_| stopped())?;
         let mut found = found.into_iter();
         let is_unknown = |leg: &&Leg| {
-            let is_paid =
-                |found: &Found| matches!(found.verdict, Verdict::Approved(_)) && found.to == leg.payment.request.from;
+            let payee = leg.payment.details.refunded_payee(leg.payment.request.from);
+            let is_paid = |found: &Found| matches!(found.verdict, Verdict::Approved(_)) && found.to == payee;
             // `count` consumes all answers for this leg, which `any` would not.
             found.by_ref().take(leg.parts().count()).flatten().filter(is_paid).count() == 0
         };
@@ -118,10 +127,12 @@ impl Service {
     }
 }
 
-fn sale_queries(leg: &Leg) -> impl Iterator<Item = SaleQuery> {
-    leg.parts().filter_map(|Described { request, details, .. }| {
+/// Returns a query for each part of a refund whose payer has `replaced` these cards.
+fn sale_queries(leg: &Leg, replaced: Vec<AccountId>) -> impl Iterator<Item = SaleQuery> {
+    leg.parts().filter_map(move |Described { request, details, .. }| {
         let is_of_any_shop = leg.manner.is_alone && !details.has_terms();
-        Some(SaleQuery { payment: details.refund_of?, from: request.from, to: request.to, is_of_any_shop })
+        let replaced = if details.has_terms() { Vec::new() } else { replaced.clone() };
+        Some(SaleQuery { payment: details.refund_of?, from: request.from, to: request.to, is_of_any_shop, replaced })
     })
 }
 

@@ -156,6 +156,7 @@ impl Answerer {
             }
             CallBody::Refer { reference, options } => self.referred(&reference, options, reads).await,
             CallBody::Unrefunded { payments } => self.unrefunded(&payments, reads).await,
+            CallBody::Accounts(query) if !query.replaced_by.is_empty() => self.replaced_cards(&query.replaced_by).await,
             CallBody::Accounts(query) => self.accounts(query, reads.clone()).await,
             CallBody::Payments(query) => self.payments(query, reads.clone()).await,
             CallBody::Report(call) => self.report(call, reads).await,

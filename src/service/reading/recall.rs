@@ -28,7 +28,15 @@ impl Service {
             State::Baby | State::Zombie => (Condition::Starting, Vec::new()),
             State::Ready => {
                 let cannot_write = self.ports.cannot_write.send(IsHindered).await.map_err(|_| stopped())?;
-                let (condition, found) = self.ports.recall.send(Recall(ids)).await.map_err(|_| stopped())?;
+                let (condition, mut found) =
+                    self.ports.recall.send(Recall(ids.clone())).await.map_err(|_| stopped())?;
+
+                // A charge or a retry that names a new card must reach the site at which the old one has used the id.
+                for ((id, part), found) in ids.into_iter().zip(&mut found).filter(|(_, found)| found.is_none()) {
+                    for old in self.predecessors(part).await?.iter().filter_map(|one| one.old.at(part.home()).ok()) {
+                        *found = self.approval_of(id, old).await?.or(found.take());
+                    }
+                }
                 (if cannot_write { Condition::CannotWrite } else { condition }, found)
             }
         };

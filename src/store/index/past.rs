@@ -100,7 +100,7 @@ impl ChainIndex {
         names.into_iter().filter_map(|name| self.newest_of(name)).collect()
     }
 
-    fn newest_of(&self, name: AccountId) -> Option<Cursor> {
+    pub(super) fn newest_of(&self, name: AccountId) -> Option<Cursor> {
         let account = self.accounts.number(name)?;
         let (_, newest) = self.accounts.nth(account as usize)?;
         Some(Cursor { account, at: EntryLocation { number: newest.entries(), position: newest.last() } })

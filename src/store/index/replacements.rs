@@ -2,13 +2,19 @@
 //! old account's payments can go to the new one.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::io;
 
 use serde::{Deserialize, Serialize};
 
-use crate::types::AccountId;
+use super::book::ChainIndex;
+use super::past::Cursor;
+use crate::types::{AccountId, Amount};
 
 /// Number of replaced accounts in which the payment of a refund is searched.
 const SEARCHED_MAX: usize = 16;
+
+/// Number of an account's first entries that show whether it was blank when it replaced another.
+const FIRST_ENTRIES: u64 = 64;
 
 /// The accounts that each account has replaced, the oldest first.
 #[derive(Clone, Default, Serialize, Deserialize)]
@@ -35,5 +41,33 @@ impl Replacements {
             next += 1;
         }
         found.split_off(1)
+    }
+}
+
+impl ChainIndex {
+    /// Returns true if `new` has had money, or has replaced another card, before it replaced `old` (C12).
+    pub(super) fn is_merger(&self, old: AccountId, new: AccountId) -> io::Result<bool> {
+        let newest = self.parts_of(new).into_iter().filter_map(|part| self.newest_of(part)).collect();
+
+        // The position and the time of the replacement, and of the other entries that count.
+        let mut replacements = Vec::new();
+        let mut uses = Vec::new();
+        for Cursor { account, mut at } in self.seek_number(newest, FIRST_ENTRIES + 1)? {
+            while at.number > 0 {
+                let found = self.find(account, at)?;
+                let details = self.read_entry(at.position, false)?.details_with_row();
+                let is_replacement = details.is_some_and(|(row, _)| row.replaces_payer());
+                if is_replacement && found.entry.other.is_some_and(|other| other.whole() == old) {
+                    replacements.push((at.position, found.time_ms()));
+                } else if is_replacement || found.entry.credit > Amount::ZERO {
+                    uses.push((at.position, found.time_ms()));
+                }
+                at = found.previous;
+            }
+        }
+
+        // The replacement by an offline site is settled after the payments that other sites have made since.
+        let (position, time_ms) = replacements.into_iter().min().unwrap_or((u64::MAX, u64::MAX));
+        Ok(uses.iter().any(|(used_at, used_ms)| *used_at < position && *used_ms <= time_ms))
     }
 }

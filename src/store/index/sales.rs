@@ -10,12 +10,15 @@ use super::replacements::Replacements;
 use crate::types::{AccountId, Amount, TransferId};
 
 /// A refund as its client has named it.
+#[derive(Clone)]
 pub(crate) struct SaleQuery {
     pub(crate) payment: TransferId,
     pub(crate) from: AccountId,
     pub(crate) to: AccountId,
     /// True if the payee may have been another part of `from`, or the account of that name at another home.
     pub(crate) is_of_any_shop: bool,
+    /// The cards that `from` has replaced, one of which may have got the payment (C14).
+    pub(crate) replaced: Vec<AccountId>,
 }
 
 impl SaleQuery {
@@ -23,7 +26,9 @@ impl SaleQuery {
     pub(crate) fn fits_payee(&self, payee: AccountId) -> bool {
         let is_other_part = payee.whole() == self.from.whole();
         let is_namesake = payee.name() == self.from.whole().name();
-        payee == self.from || self.is_of_any_shop && (is_other_part || is_namesake)
+        payee == self.from
+            || self.replaced.contains(&payee.whole())
+            || self.is_of_any_shop && (is_other_part || is_namesake)
     }
 }
 
@@ -46,7 +51,8 @@ impl ChainIndex {
             return Ok(payers);
         }
 
-        for payee in self.accounts_of_shops(query.from).filter(|payee| query.fits_payee(*payee)) {
+        let replaced = query.replaced.iter().flat_map(|old| self.parts_of(*old));
+        for payee in replaced.chain(self.accounts_of_shops(query.from)).filter(|payee| query.fits_payee(*payee)) {
             if self.mark_payers_of(payee, query.payment, &mut payers)? {
                 break;
             }

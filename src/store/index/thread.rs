@@ -59,6 +59,12 @@ pub(crate) enum Question {
     Past(Vec<PastQuery>, oneshot::Sender<Result<Vec<Past>, Failure>>),
     /// The possible payers for each refund, given the replacements that no block has yet.
     Payers(Vec<SaleQuery>, Replacements, oneshot::Sender<Result<Vec<Vec<PossiblePayer>>, Failure>>),
+    /// True if `new` was in use before it replaced `old`.
+    Merger {
+        old: AccountId,
+        new: AccountId,
+        reply_to: oneshot::Sender<Result<bool, Failure>>,
+    },
     Charge(EndedHold, oneshot::Sender<Result<HoldRows, Failure>>),
     /// The sum of the refunds of each entry.
     Refunded(Vec<RepeatedEntry>, oneshot::Sender<Result<Vec<Amount>, Failure>>),
@@ -211,6 +217,7 @@ impl Worker {
             Question::Payers(queries, unsettled, reply_to) => {
                 self.reply(reply_to, |index| queries.iter().map(|one| index.find_payers(one, &unsettled)).collect())
             }
+            Question::Merger { old, new, reply_to } => self.reply(reply_to, |index| index.is_merger(old, new)),
             Question::Charge(hold, reply_to) => self.reply(reply_to, |index| index.find_charge(&hold)),
             Question::Refunded(entries, reply_to) => {
                 self.reply(reply_to, |index| entries.iter().map(|one| index.refunded_of(one)).collect())
@@ -407,6 +414,7 @@ impl Question {
             Self::Statement(statement) => statement.fail(failure),
             Self::Past(_, reply_to) => drop(reply_to.send(Err(failure))),
             Self::Payers(.., reply_to) => drop(reply_to.send(Err(failure))),
+            Self::Merger { reply_to, .. } => drop(reply_to.send(Err(failure))),
             Self::Charge(_, reply_to) => drop(reply_to.send(Err(failure))),
             Self::Refunded(_, reply_to) => drop(reply_to.send(Err(failure))),
             Self::Referred(.., reply_to) => drop(reply_to.send(Err(failure))),
@@ -424,6 +432,7 @@ impl Question {
             Self::Statement(Statement { reply_to, .. }) => reply_to.is_closed(),
             Self::Past(_, reply_to) => reply_to.is_closed(),
             Self::Payers(.., reply_to) => reply_to.is_closed(),
+            Self::Merger { reply_to, .. } => reply_to.is_closed(),
             Self::Charge(_, reply_to) => reply_to.is_closed(),
             Self::Refunded(_, reply_to) => reply_to.is_closed(),
             Self::Referred(.., reply_to) => reply_to.is_closed(),
@@ -449,6 +458,7 @@ impl Question {
             | Self::Refunded(..)
             | Self::Refunds(..)
             | Self::HaveRefunds(..)
+            | Self::Merger { .. }
             | Self::Scan(..) => Height(0),
         }
     }

@@ -65,7 +65,7 @@ impl ChainIndex {
     }
 
     /// Moves the cursors back to the newest entries with a number below `before`, by a binary search for the position.
-    fn seek_number(&self, mut cursors: Vec<Cursor>, before: u64) -> io::Result<Vec<Cursor>> {
+    pub(super) fn seek_number(&self, mut cursors: Vec<Cursor>, before: u64) -> io::Result<Vec<Cursor>> {
         if entry_count(&cursors) < before {
             return Ok(cursors);
         }

@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use crate::ledger::Bank;
 use crate::types::{AccountId, NodeId, UnitTable};
 
-/// The format level, the units, the departed nodes and the ordinary accounts (S1) of a bank.
+/// The format level, the units, the departed nodes, the replaced cards and the ordinary accounts (S1) of a bank.
 ///
 /// Rights are checked before the bank is asked, and a name alone does not show whose money it is. So the ledger keeps
 /// these facts up to date for them. All clones share them.
@@ -25,6 +25,14 @@ pub struct BankFacts {
     level: Arc<AtomicU8>,
     /// The nodes that have left the bank.
     left: watch::Sender<BTreeSet<NodeId>>,
+    replacements: watch::Sender<ReplacedCards>,
+}
+
+/// The accounts that were ever on either side of a replacement. The sets serve only for lookups.
+#[derive(Debug, Default)]
+struct ReplacedCards {
+    old: hashbrown::HashSet<AccountId, foldhash::fast::RandomState>,
+    new: hashbrown::HashSet<AccountId, foldhash::fast::RandomState>,
 }
 
 impl BankFacts {
@@ -36,6 +44,28 @@ impl BankFacts {
     /// Returns the format level of the chain that the ledger has applied.
     pub(crate) fn level(&self) -> u8 {
         self.level.load(Ordering::Relaxed)
+    }
+
+    /// Returns true if one of these accounts may have replaced another.
+    pub(crate) fn has_successor_among<'a>(&self, accounts: impl IntoIterator<Item = &'a AccountId>) -> bool {
+        let cards = self.replacements.borrow();
+        !cards.new.is_empty() && accounts.into_iter().any(|account| cards.new.contains(&account.whole()))
+    }
+
+    /// Returns true if `new` may have taken the place of `old`.
+    pub(crate) fn may_have_replaced(&self, old: AccountId, new: AccountId) -> bool {
+        let cards = self.replacements.borrow();
+        cards.old.contains(&old.whole()) && cards.new.contains(&new.whole())
+    }
+
+    /// Adds replacements, each as the old and the new account.
+    pub(crate) fn add_replacements(&self, pairs: &[(AccountId, AccountId)]) {
+        if !pairs.is_empty() {
+            self.replacements.send_modify(|cards| {
+                cards.old.extend(pairs.iter().map(|(old, _)| old.whole()));
+                cards.new.extend(pairs.iter().map(|(_, new)| new.whole()));
+            });
+        }
     }
 
     pub(super) fn has_left(&self, node: NodeId) -> bool {

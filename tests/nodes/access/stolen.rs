@@ -248,7 +248,7 @@ async fn t6_money_follows_the_replacement_of_a_shop_only_within_its_limit() {
     let settle = "for each in 1 2 3 4; do paxbank settle; done";
     let top_up = |amount: u64| format!("paxbank transfer B card-old@south {amount}; {settle}");
     office.until(&format!("{} && paxbank status | grep 'north has used 70 of 200'", has(70))).await;
-    office.fails("paxbank transfer card-old@south B 70 --for $(cat load)", "replaced by card-new@A").await;
+    office.fails("paxbank transfer card-old@south B 70 --for $(cat load)", "The new card is card-new@A").await;
 
     // A voter forwards while the north is closed, and leaves half of the allowance for sales.
     office.nodes.remove("north").unwrap().terminate().await;

@@ -86,9 +86,10 @@ pub(in crate::cli::commands) async fn ask(
     zone: &Zone,
     within: Duration,
 ) -> Result<Finished, CommandFailure> {
-    let (heard, gaps) = client.balance_with_gaps(account, read, within).await?;
+    let (mut heard, gaps) = client.balance_with_gaps(account, read, within).await?;
 
     let form = json::BalanceJson::whole(&heard, read);
+    heard.told = heard.told.with_earlier_cards();
     let told = &heard.told;
     let schedule = schedule_text(told.expires_ms, told.is_expired, told.refill.as_ref(), zone);
     let human = match is_for_terminal() {

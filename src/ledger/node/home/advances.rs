@@ -16,6 +16,7 @@ use super::LocalBank;
 use super::own_entry::OwnEntry;
 use super::paying::bill::{Bill, Division, divide};
 use super::schedules::valid_credits;
+use crate::ledger::node::home::successors::CardLineage;
 use crate::ledger::{AdvanceAlso, DebtMark, DebtsPage, Details, Float, LEVEL_WITH_ADVANCES, Leg, Obstacle};
 use crate::types::{AccountId, Amount, SumError, TransferId, sum};
 pub(super) use repay::{DebtCover, Repayments};
@@ -241,7 +242,8 @@ impl Floats {
         }
 
         // A node that has taken over another node's accounts can have several parts of one account (R18).
-        let parts = local.usable_parts(local.bank.whole_of(payer));
+        let lineage = CardLineage::of(local, payer);
+        let parts = local.usable_parts(local.bank.whole_of(payer)).chain(lineage.earlier_parts(local));
         let owed = sum(parts.map(|(part, _)| local.own_debts().between(part, lender.float)));
         backing_of(local, payer, funds).min(lender.limit.saturating_sub(owed.saturating_sub(funds.repaid)))
     }

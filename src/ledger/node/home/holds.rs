@@ -16,6 +16,7 @@ mod states;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::own_entry::OwnEntry;
+use super::successors::CardLineage;
 use super::{Clock, LocalBank, TransferAccounts};
 use crate::ledger::entries::encumbrances::AccountEvent;
 use crate::ledger::refusal::Refusal;
@@ -197,16 +198,20 @@ pub(super) fn holds_about(local: &LocalBank, account: AccountId) -> Vec<(HoldId,
 }
 
 /// Returns the first `count` holds after `after` that an account pays or gets at any site, by payer and id. For a
-/// remote part, returns those of its site only.
+/// remote part, returns those of its site only. The holds of replaced cards count too (C11).
 pub(super) fn holds_after(
     local: &LocalBank,
     account: AccountId,
     after: Option<HoldId>,
     count: usize,
 ) -> Vec<(HoldId, Held)> {
-    let is_wanted = |part: &AccountId| *part == account || local.bank.whole_of_remote_part(account).is_none();
+    let is_wanted =
+        |part: &AccountId| part.home() == account.home() || local.bank.whole_of_remote_part(account).is_none();
+    let lineage = CardLineage::of(local, account);
+    let parts = local.usable_parts(account).chain(lineage.earlier_parts(local));
+
     let mut holds = BTreeMap::new();
-    for part in local.usable_parts(account).map(|(part, _)| part).filter(is_wanted) {
+    for part in parts.map(|(part, _)| part).filter(is_wanted) {
         let settled = local.bank.marks().holds_after(part, after).filter(|((from, _), _)| !local.is_home_of(*from));
         holds.extend(settled.take(count).chain(local.encumbrances.holds_after(part, after).take(count)));
     }

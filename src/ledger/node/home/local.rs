@@ -50,6 +50,8 @@ pub(super) struct LocalBank {
     /// The format level to which this home raises the chain (L12).
     target_level: Option<u8>,
     tables: IgnoredInEq<LogTables>,
+    /// The replacements that the node has not published to its connections yet, each as the old and the new account.
+    pub(super) unpublished: IgnoredInEq<Vec<(AccountId, AccountId)>>,
 }
 
 impl LocalBank {
@@ -67,6 +69,7 @@ impl LocalBank {
             log_entries_max,
             target_level: None,
             tables: IgnoredInEq::default(),
+            unpublished: IgnoredInEq::default(),
         };
         local.mark_all_parts_shared();
         local

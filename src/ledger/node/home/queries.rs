@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::advances::FloatFault;
 use super::clock::SavedTime;
+use super::successors::CardLineage;
 use super::{Home, Tracing, holds, successors};
 use crate::ledger::requests::log_search::{LogExcerpt, LogQuery};
 use crate::ledger::{
     AccountState, AllowanceNotice, Answer, Backlogs, Bank, DebtsPage, Details, Entry, Extras, Found, Held, HoldId,
-    Operation, Pack, Past, Refill, Request, SiteAllowance, Unresolved, Used, WholeBalance, ZoneName,
+    Operation, Pack, Past, Predecessor, Refill, Request, SiteAllowance, Unresolved, Used, WholeBalance, ZoneName,
 };
 use crate::types::{AccountId, Amount, NodeId, Seq, TransferId};
 
@@ -75,6 +76,7 @@ impl Home {
             refill_moved_to,
             zone,
             replaced_by,
+            earlier_parts: CardLineage::of(&self.local, account).earlier_balances(&self.local),
             ..balance
         }
     }
@@ -99,9 +101,9 @@ impl Home {
         self.local.state_of(account)
     }
 
-    /// Returns the holds that an account pays or gets at any site, as far as this node knows them.
+    /// Returns the holds that an account and the cards that it has replaced pay or get, as far as this node knows them.
     pub fn holds_about(&self, account: AccountId) -> Vec<(HoldId, Held)> {
-        holds::holds_about(&self.local, account)
+        CardLineage::of(&self.local, account).cards().flat_map(|card| holds::holds_about(&self.local, card)).collect()
     }
 
     /// Returns the first `count` holds after `after` that an account pays or gets at any site, by payer and id. For a
@@ -148,6 +150,20 @@ impl Home {
     /// Returns the accounts that the unsettled log has emptied, each with the account that replaces it.
     pub(crate) fn unsettled_replacements(&self) -> Vec<(AccountId, AccountId)> {
         successors::unsettled_replacements(&self.local)
+    }
+
+    pub(crate) fn predecessors(&self, account: AccountId) -> Vec<Predecessor> {
+        CardLineage::of(&self.local, account).describe(&self.local)
+    }
+
+    /// Returns each replaced part with its successor.
+    pub(crate) fn replacements(&self) -> Vec<(AccountId, AccountId)> {
+        self.local.encumbrances.successors().collect()
+    }
+
+    /// Returns those of [`Home::replacements`] that may be new since the last call.
+    pub(crate) fn take_new_replacements(&mut self) -> Vec<(AccountId, AccountId)> {
+        std::mem::take(&mut self.local.unpublished.0)
     }
 
     /// Returns the format level that new entries may use.

@@ -15,7 +15,7 @@ use super::LocalBank;
 use super::schedules::expired_account_grounds;
 use crate::ledger::refusal::Refusal;
 use crate::ledger::requests::log_search::LogKey;
-use crate::ledger::{AccountOrder, Grounds, Leg, Price};
+use crate::ledger::{AccountOrder, AccountState, Grounds, Leg, Price};
 use crate::types::{AccountId, Amount};
 pub(super) use dates::{InheritedDate, unconfirmed_date, writes_date_of};
 pub(super) use forward::{ForwardQueue, Succession, funded_parts};
@@ -61,6 +61,18 @@ pub(super) fn receiver_for(local: &LocalBank, old: AccountId) -> Option<AccountI
     let exists = |new: &AccountId| local.usable_place(*new).is_some() && local.bank.units().is_one_unit(old, *new);
     let takes_all = |new: &AccountId| !local.takes_no_money(*new, Amount::new(u64::MAX), local.wall_ms);
     last_successor(local, old).filter(exists).filter(takes_all)
+}
+
+/// Returns the account whose state decides whether a payee can be paid (C11). That is its last successor if a refund
+/// passes through a closed card, or if the money would stay on a lost card because the successor is closed.
+pub(super) fn judged_payee(local: &LocalBank, payee: AccountId, is_refund: bool) -> AccountId {
+    let is_closed = |account: AccountId| local.state_of(account) == AccountState::Closed;
+    let successor = match is_refund && is_closed(payee) {
+        true => receiver_for(local, payee),
+        // Paying into a lost card is how its debt is written off.
+        false => last_successor(local, payee).filter(|new| is_closed(*new) && !local.has_debts(payee)),
+    };
+    successor.unwrap_or(payee)
 }
 
 /// Returns true if the account is frozen or closed without the successor that an order names. An earlier approval under

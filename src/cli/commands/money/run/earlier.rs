@@ -16,7 +16,8 @@ use super::end::End;
 use super::lines::TransferLine;
 use super::slice::{Homes, Slice};
 use crate::cli::remark;
-use crate::client::{Client, StatusReport};
+use crate::client::{Client, ClientError, StatusReport};
+use crate::ledger::Details;
 use crate::types::{AccountId, NodeId, nodes_text};
 use crate::wire::client::ReferOptions;
 
@@ -81,6 +82,37 @@ impl ReferenceSearch {
         self.unreachable.borrow_mut().insert(site);
         self.missed.borrow_mut().insert(site);
         None
+    }
+
+    /// Returns the cards whose place these accounts have taken, as `site` knows them, or else another site.
+    pub(super) async fn replaced_cards(
+        &self,
+        site: NodeId,
+        accounts: BTreeSet<AccountId>,
+    ) -> Vec<(AccountId, AccountId)> {
+        if accounts.is_empty() {
+            return Vec::new();
+        }
+
+        let site = serving_site(&self.client, site);
+        let asked = (!self.unreachable.borrow().contains(&site)).then_some(site);
+        match self.client.replaced_cards(asked, accounts.into_iter().collect(), self.within).await {
+            Ok(pairs) => pairs,
+            // A node without an index accepts no references either.
+            Err(ClientError::Failed(_)) => Vec::new(),
+            Err(_) => {
+                self.missed.borrow_mut().insert(site);
+                Vec::new()
+            }
+        }
+    }
+
+    /// Returns the payee, if a part has used the reference in `key`. A client that may pay but not read gets `assumed`.
+    pub(super) async fn payee_if_used(&self, part: AccountId, key: &Details, assumed: AccountId) -> Option<AccountId> {
+        let is_reachable = !self.unreachable.borrow().contains(&serving_site(&self.client, part.home()));
+        let is_used = is_reachable && matches!(self.client.find_use(part, key, self.within).await, Ok(Some(_)));
+        let paid = self.at_home(key.reference.as_deref()?, &[part.whole()]).await;
+        paid.map(|paid| paid.first().to).or(is_used.then_some(assumed))
     }
 
     /// Prints a warning if a search has missed a site since the last warning.

@@ -10,6 +10,7 @@ use std::time::Duration;
 use tempfile::SpooledTempFile;
 
 use super::balancing::LineFlags;
+use super::lost_cards::PaidRow;
 use super::metadata::LinesWithMetadata;
 use super::references::check_unique;
 use super::repeats::{LineNumbers, Repeats};
@@ -61,6 +62,8 @@ pub(super) struct TransferLines {
     count: u64,
     left: u64,
     numbers: LineNumbers,
+    /// The rows that were paid with a card that was replaced since, by their line numbers.
+    pub(super) paid_rows: BTreeMap<u64, PaidRow>,
     flags: LineFlags,
 }
 
@@ -259,6 +262,7 @@ impl Checked {
                 count: self.count,
                 left: self.count,
                 numbers: self.series.count()?,
+                paid_rows: BTreeMap::new(),
                 flags: self.flags,
             })
         };
@@ -328,7 +332,7 @@ impl TransferLines {
     }
 
     fn read(&mut self) -> io::Result<TransferLine> {
-        let SpooledLine { number, triplet, mut details, others, series_key } = SpooledLine::read(&mut self.spool)?;
+        let SpooledLine { number, mut triplet, mut details, others, series_key } = SpooledLine::read(&mut self.spool)?;
 
         let mut series = None;
         if let (Some(key), Some(name)) = (series_key, self.flags.name()) {
@@ -339,6 +343,11 @@ impl TransferLines {
                 details.reference = named_reference(name, triplet.to, place.number).map_err(io::Error::other)?;
             }
             series = Some(place);
+        }
+
+        if let Some(paid) = self.paid_rows.get(&number) {
+            triplet = paid.triplet;
+            details.reference.clone_from(&paid.reference);
         }
 
         let balancing = self.flags.balancing(triplet, &details, others);

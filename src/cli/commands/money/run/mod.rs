@@ -4,6 +4,7 @@
 //! - a run is remembered by the ledger alone, through its references: `naming` asks for a name, and `series` makes
 //!   references of it
 //! - `conflicts` compares a line with the payment that has its reference, and `earlier` finds that before sending
+//! - `lost_cards` finds the rows that were paid with a card that was replaced since
 //! - `preview` shows the checked lines instead, for `--dry-run`
 //! - `replay` runs the tables of `paxbank members lost` that have more than payments
 //! - `simulated` sends a file without printing, for the simulation
@@ -16,6 +17,7 @@ mod credits;
 mod earlier;
 mod end;
 mod lines;
+mod lost_cards;
 mod metadata;
 mod naming;
 mod pay_outs;
@@ -56,7 +58,7 @@ use crate::types::NodeId;
 use balancing::LineFlags;
 use book::HistoryWriter;
 use earlier::ReferenceSearch;
-use lines::{Checked, TransferLine, TransferLines, invalid_line};
+use lines::{Checked, TransferLine, TransferLines, invalid_line, temp_file_error};
 use naming::missing_name;
 use preview::Preview;
 pub(in crate::cli) use replay::repeat_approvals;
@@ -171,6 +173,8 @@ impl RunFile {
         let unprotected = checked.first_unprotected();
         let total = checked.count;
         let mut lines = checked.into_lines(&shown)?;
+        let homes = self.homes(client.clone(), search);
+        self.recognize_lost_cards(&homes, &mut lines).await?;
         let group = if self.together { Some(together::all(&client, &mut lines, within).await?) } else { None };
 
         // The mistakes in the file come first, so that the command which is suggested here works.
@@ -181,7 +185,6 @@ impl RunFile {
         }
         self.consent(output).confirm_reading(&doubts)?;
 
-        let homes = self.homes(client, search);
         let finished = match (preview, group) {
             (Some(preview), Some(group)) => preview.show_group(&homes, group).await,
             (Some(preview), None) => preview.show(&homes, lines).await?,
@@ -215,6 +218,14 @@ impl RunFile {
             remark(format_args!("the rest of the lines cannot be read back from the temporary files: {error}"));
         }
         Ok(results.finish(total, began.elapsed().as_secs_f64()))
+    }
+
+    /// A site follows replaced cards by itself, unless the reference has the card's name, or the row is not sent.
+    async fn recognize_lost_cards(&self, homes: &Homes, lines: &mut TransferLines) -> Result<(), CommandFailure> {
+        if self.flags.name().is_none() && !self.dry_run {
+            return Ok(());
+        }
+        homes.recognize_lost_cards(lines).await.map_err(|error| temp_file_error(&error))
     }
 
     fn consent(&self, output: Output) -> Consent {

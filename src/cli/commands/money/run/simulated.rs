@@ -50,6 +50,7 @@ pub async fn run_file(
     let (checked, search) = command.check(&client, text.as_bytes(), options, "the file").await?;
     let mut lines = checked.into_lines("the file")?;
     let homes = command.homes(client, search);
+    command.recognize_lost_cards(&homes, &mut lines).await?;
 
     let mut output = RunOutput { lines: Vec::new() };
     if command.together {

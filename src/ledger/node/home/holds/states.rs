@@ -7,6 +7,7 @@ use std::collections::BTreeSet;
 
 use super::holds_about;
 use crate::ledger::node::home::LocalBank;
+use crate::ledger::node::home::successors::CardLineage;
 use crate::ledger::refusal::Refusal;
 use crate::ledger::{AccountState, Grounds};
 use crate::types::{AccountId, Amount};
@@ -31,9 +32,13 @@ pub(in crate::ledger::node::home) fn grounds_against_state(
     }
 
     // Holds in favour of the account count too, because a closed account could no longer charge them.
-    let has_money =
-        || local.whole_spendable(account, &BTreeSet::new()) > Amount::ZERO || !holds_about(local, account).is_empty();
-    (state == AccountState::Closed && (has_money() || local.has_debts(account))).then(|| refused(Refusal::NotEmpty))
+    let is_in_use = |card| {
+        local.whole_spendable(card, &BTreeSet::new()) > Amount::ZERO
+            || !holds_about(local, card).is_empty()
+            || local.has_debts(card)
+    };
+    let is_refused = state == AccountState::Closed && CardLineage::of(local, account).cards().any(is_in_use);
+    is_refused.then(|| refused(Refusal::NotEmpty))
 }
 
 #[cfg(test)]

@@ -70,6 +70,10 @@ impl LocalBank {
                 }
             }
             &AccountEvent::State(account, _) | &AccountEvent::Replaced { part: account, .. } => {
+                if let AccountEvent::Replaced { successor, .. } = event {
+                    self.unpublished.0.push((account, successor));
+                }
+
                 // The copy in the book is computed from the new state.
                 self.encumbrances.apply(event);
                 return self.cache_state(account);
@@ -101,6 +105,7 @@ impl LocalBank {
         }
 
         let states: Vec<_> = rebuilt.states().collect();
+        self.unpublished.0 = rebuilt.successors().collect();
         self.encumbrances = rebuilt;
         for (account, _) in states {
             self.cache_state_of_whole(account);

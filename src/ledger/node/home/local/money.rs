@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use crate::ledger::chain::accounts::Place;
 use crate::ledger::node::home::LocalBank;
+use crate::ledger::node::home::successors::{CardLineage, receiver_for};
 use crate::ledger::requests::log_search::LogKey;
 use crate::ledger::{Action, Debts, Operation, PartBalance, Request, WholeBalance};
 use crate::types::{AccountId, Amount, NodeId, sum};
@@ -28,14 +29,14 @@ impl LocalBank {
     }
 
     /// Returns what an account can spend at all sites except `not_heard`. Adds the money that this home has sent to
-    /// other sites in unsettled entries (S7), and subtracts the debts (A6).
+    /// other sites in unsettled entries (S7), and subtracts the debts (A6), also those of replaced cards (C11).
     pub(in crate::ledger::node::home) fn whole_spendable(
         &self,
         account: AccountId,
         not_heard: &BTreeSet<NodeId>,
     ) -> Amount {
         let mut free = Amount::ZERO;
-        let mut owed = Amount::ZERO;
+        let mut owed = CardLineage::of(self, account).uncovered_debt(self, not_heard);
         for (part, at) in self.usable_parts(account) {
             free = sum([free, self.book.rebalanced(part)]);
             if !not_heard.contains(&self.bank.home_of(part)) {
@@ -100,12 +101,19 @@ impl LocalBank {
     }
 
     /// Returns the money of an account at all sites, less its debts. It includes this home's unsettled payments to its
-    /// parts elsewhere, or two refills in a row would both pay the same shortfall (L17).
+    /// parts elsewhere, or two refills in a row would both pay the same shortfall (L17). All cards of a customer
+    /// count together, whichever of them is named (C11).
     pub(in crate::ledger::node::home) fn total_with_credits(&self, account: AccountId) -> Amount {
-        let entries = self.entries_with(&LogKey::Account(account.whole())).map(|(operation, _)| operation);
-        let credits = self.credits_elsewhere_in(entries, |_| true).remove(&self.bank.whole_of(account));
-        let balance = self.whole_balance(account);
-        sum([balance.total, credits.unwrap_or_default()]).saturating_sub(balance.owed)
+        let mut total = Amount::ZERO;
+        let mut owed = Amount::ZERO;
+        for card in CardLineage::of(self, receiver_for(self, account).unwrap_or(account)).cards() {
+            let entries = self.entries_with(&LogKey::Account(card.whole())).map(|(operation, _)| operation);
+            let credits = self.credits_elsewhere_in(entries, |_| true).remove(&self.bank.whole_of(card));
+            let balance = self.whole_balance(card);
+            total = sum([total, balance.total, credits.unwrap_or_default()]);
+            owed = sum([owed, balance.owed]);
+        }
+        total.saturating_sub(owed)
     }
 
     /// Returns the unsettled payments to those parts at other sites that `is_wanted` selects, summed by account. Moves
@@ -136,7 +144,7 @@ impl LocalBank {
         credits
     }
 
-    fn part_balance(&self, part: AccountId) -> PartBalance {
+    pub(in crate::ledger::node::home) fn part_balance(&self, part: AccountId) -> PartBalance {
         let site = self.bank.home_of(part);
         let settled = self.bank.balance(part).unwrap_or_default();
         let in_chain =
@@ -210,12 +218,27 @@ impl LocalBank {
     /// it also counts a debt whose repayment is still in the log.
     #[inline]
     pub(in crate::ledger::node::home) fn may_owe(&self, account: AccountId) -> bool {
+        self.is_debtor(account) || self.may_inherit_debts(account)
+    }
+
+    /// Like [`Self::may_owe`], for the cards that an account has replaced (C11).
+    #[inline]
+    pub(in crate::ledger::node::home) fn may_inherit_debts(&self, account: AccountId) -> bool {
+        let has_debtors = || !self.bank.marks().debts().is_empty() || !self.own_debts().is_empty();
+        self.encumbrances.has_successors()
+            && has_debtors()
+            && CardLineage::of(self, account).predecessors().any(|old| self.is_debtor(old))
+    }
+
+    #[inline]
+    fn is_debtor(&self, account: AccountId) -> bool {
         self.bank.marks().debts().has_debtor(account) || self.own_debts().has_debtor(account)
     }
 
-    /// Returns how much all parts of an account owe, as far as this node knows.
+    /// Returns how much all parts of an account owe, as far as this node knows, and what it must pay for replaced cards.
     pub(in crate::ledger::node::home) fn known_debts(&self, account: AccountId) -> Amount {
-        sum(self.usable_parts(account).map(|(part, _)| self.owed_by(part)))
+        let inherited = CardLineage::of(self, account).uncovered_debt(self, &BTreeSet::new());
+        sum(self.usable_parts(account).map(|(part, _)| self.owed_by(part)).chain([inherited]))
     }
 
     /// Returns true if a part of an account owes money, or if the account is owed some.
@@ -231,9 +254,14 @@ impl LocalBank {
         account: AccountId,
         not_heard: &BTreeSet<NodeId>,
     ) -> Amount {
-        let silent = self.usable_parts(account).filter(|(part, _)| not_heard.contains(&self.bank.home_of(*part)));
+        let is_silent = |(part, _): &(AccountId, Place)| not_heard.contains(&self.bank.home_of(*part));
+        let silent = self.usable_parts(account).filter(is_silent);
         let owed = sum(silent.filter_map(|(part, at)| self.owed_by(part).checked_sub(self.part_spendable(part, at))));
-        self.whole_spendable(account, not_heard).checked_sub(owed).unwrap_or_default()
+
+        let lineage = CardLineage::of(self, account);
+        let inherited =
+            sum(lineage.earlier_parts(self).filter(is_silent).map(|(part, at)| self.unfunded_debt(part, at)));
+        self.whole_spendable(account, not_heard).saturating_sub(sum([owed, inherited]))
     }
 
     /// Returns the portion of a part's debts for which it neither has money, nor gets any from this home's log.

@@ -25,6 +25,7 @@ use super::rules::{Judge, Judgement, Objection};
 use super::{AdmittedOrder, pay_out};
 use crate::ledger::node::home::advances::{Advance, Funding};
 use crate::ledger::node::home::references::ClaimVerdict;
+use crate::ledger::node::home::successors::{CardLineage, Succession};
 use crate::ledger::node::home::{ArrivalNumber, TransferAccounts};
 use crate::ledger::refusal::Refusal;
 use crate::ledger::{Action, Answer, Described, Details, Grounds, Leg, Price, Request, Split};
@@ -343,7 +344,8 @@ impl Judge<'_> {
         Attempt::Approved(plan)
     }
 
-    /// Returns what a payer can spend here, if the other sites that were heard send their money.
+    /// Returns what a payer can spend here, if the other sites that were heard send their money, and forward that of
+    /// the cards that it has replaced.
     fn reachable(&self, bills: &[Bill<'_>], payer: AccountId, not_heard: &BTreeSet<NodeId>) -> Amount {
         let mut has = self.local.whole_spendable(payer, not_heard);
         if !not_heard.is_empty() {
@@ -352,7 +354,11 @@ impl Judge<'_> {
         }
 
         let has = has.max(self.local.spendable(payer).unwrap_or_default());
-        pay_out::cap_after_debts(self.local, bills, payer, has, not_heard)
+        let has = pay_out::cap_after_debts(self.local, bills, payer, has, not_heard);
+
+        // The money of a limited site's replacement may take days to arrive (T6).
+        let is_confirmed = |step: Succession| !self.limited.is_unconfirmed(self.local, step.old, step.new);
+        sum([has, CardLineage::along(self.local, payer, is_confirmed).unforwarded(self.local, not_heard)])
     }
 
     /// Returns what each payer needs here to pay its bills without the other payers, whose money may be at a site that
@@ -422,7 +428,8 @@ impl Judge<'_> {
             let mut spent = if leg.price.is_fixed() { sum([balance.owed, advance]) } else { Amount::ZERO };
 
             let is_silent = |site| site != self.local.me && silent.is_none_or(|silent| silent.contains(&site));
-            for part in balance.parts.iter().filter(|part| is_silent(part.site)) {
+            let earlier = CardLineage::of(self.local, account).earlier_balances(self.local);
+            for part in balance.parts.iter().chain(&earlier).filter(|part| is_silent(part.site)) {
                 let there = sum([part.free(), self.local.book.rebalanced(part.account)]);
                 let amount = there.saturating_sub(spent);
                 spent = spent.saturating_sub(there);

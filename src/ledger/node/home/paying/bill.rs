@@ -258,7 +258,10 @@ impl Judge<'_> {
         let mut parts = Vec::new();
         let mut passed_over = None;
         for described in requests {
-            let part = self.bill_part(leg, described);
+            let mut part = self.bill_part(leg, described);
+            if let Some((_, released)) = trial.renewed_hold(self.local, &part.request, &part.details) {
+                part.request.amount = part.request.amount.min(released);
+            }
             let accounts = self.local.find_accounts(part.request.from, part.request.to);
             match self.check_rules(trial, &part.request, Some(&part.details), accounts) {
                 Ok(()) => {
@@ -286,6 +289,11 @@ impl Judge<'_> {
         let most = sum(parts.iter().map(|part| part.request.amount));
         if details.ends_hold() && most < request.amount {
             return Err(Objection::Refused(self.local.grounds(request.from, Refusal::MoreThanHeld)));
+        }
+
+        // A replaced card cannot raise its hold.
+        if details.begins_hold() && most < request.amount && !leg.may_pay_less() {
+            return Err(Objection::Refused(self.local.grounds(request.from, Refusal::Frozen)));
         }
 
         // A refund is smaller if it has passed over a closed account.
@@ -382,9 +390,10 @@ pub(in crate::ledger::node::home) fn divide(
     let mut division = Division::default();
     let mut turnover: BTreeMap<AccountId, Turnover> = BTreeMap::new();
     let mut debtors = Debtors::default();
+    let card_of = |part| successors::receiver_for(local, part).unwrap_or_else(|| local.bank.whole_of(part));
 
     for (position, bill) in bills.iter().enumerate() {
-        let payee = local.bank.whole_of(bill.leg.payment.request.to);
+        let payee = card_of(bill.leg.payment.request.to);
         let price = bill.price(turnover.get(&payee).copied().unwrap_or_default());
         let mut left = price;
         let mut amounts = Vec::with_capacity(bill.parts.len());
@@ -406,9 +415,9 @@ pub(in crate::ledger::node::home) fn divide(
                     receiver.set(sum([receiver.now, amount]));
                 }
                 debtors.credit(local, &part.request, amount);
-                let of_payee = turnover.entry(local.bank.whole_of(*to)).or_default();
+                let of_payee = turnover.entry(card_of(*to)).or_default();
                 of_payee.credited = sum([of_payee.credited, amount]);
-                let of_payer = turnover.entry(local.bank.whole_of(*from)).or_default();
+                let of_payer = turnover.entry(card_of(*from)).or_default();
                 of_payer.debited = sum([of_payer.debited, amount]);
             }
         }

@@ -12,6 +12,7 @@ use super::patience::{Stage, Stages, hedge_time};
 use super::pending::{PendingOrder, TimeLimits};
 use super::{AdmittedOrder, Waiter};
 use crate::ledger::node::home::advances::{DebtCover, usable_payers};
+use crate::ledger::node::home::successors::CardLineage;
 use crate::ledger::node::home::{ArrivalNumber, Home, Step};
 use crate::ledger::refusal::Refusal;
 use crate::ledger::{
@@ -32,6 +33,9 @@ pub(in crate::ledger::node::home) struct CompleteCollection<'a> {
 impl Home {
     /// Makes the first attempt at an order.
     pub(super) fn attempt_new(&mut self, step: &mut Step, order: AdmittedOrder<'_>, waiters: &[Waiter]) {
+        // An earlier order of the batch may have paid a lost card, whose successor now spends the money.
+        self.forward_due(step);
+
         // Open the payees' parts in advance, because no opening may come between the entries of a group (L6).
         for (_, part) in order.parts() {
             self.open_payee(step, &part.request);
@@ -290,7 +294,9 @@ impl Home {
         // A pay-out leaves money for the account's debts. Send it to the indebted parts now, because their sites do not
         // request money of a frozen account (A6).
         for payer in order.legs.iter().flat_map(Leg::emptied) {
-            self.cover_debts(step, DebtCover::new(&self.local, payer, payer, Amount::ZERO));
+            for debtor in CardLineage::of(&self.local, payer).cards() {
+                self.cover_debts(step, DebtCover::new(&self.local, payer, debtor, Amount::ZERO));
+            }
         }
 
         for waiter in waiters {

@@ -191,15 +191,21 @@ impl Home {
                 let unheard = Some(self.links.unheard());
                 let out_of_reach = self.judge().out_of_reach(leg, payers.into_iter(), unheard, unheard);
                 let not_heard = pay_out::missed_sites(&self.local, leg, unheard);
-                let is_held = self.is_held(leg, &earlier);
-                let credited = self.known_ids().other_credited_part(leg, &entries);
-                let missed = Split { out_of_reach, not_heard, is_held, credited, ..Split::default() };
+
+                // The client looks for refunds under the accounts that were paid, which may be lost cards (C12).
+                let first = leg.as_first_sent();
+                let [named, paid] = [leg, first].map(|one| one.payment.request);
+                let is_held = self.is_held(first, &earlier);
+                let credited = self.known_ids().other_credited_part(first, &entries);
+                let credited = credited.or((paid.to != named.to).then_some(paid.to));
+                let used_by = (paid.from != named.from).then_some(paid.from);
+                let missed = Split { out_of_reach, not_heard, is_held, credited, used_by, ..Split::default() };
                 let facts = self.facts_of_approval(leg, waiter, &entries, earlier.own_entry(), missed);
 
                 // Clients look up a payment under another id by its reference.
                 let is_same_id = matches!(earlier, Earlier::Approved(_));
                 let repeated = if is_same_id {
-                    self.references.refundable_entries(&self.local, leg, entries, credited)
+                    self.references.refundable_entries(&self.local, first, entries, credited)
                 } else {
                     Vec::new()
                 };
@@ -236,8 +242,9 @@ impl Home {
     ) -> Option<Facts> {
         let Earlier::PaidBefore(Used { from, .. }) = earlier else { return facts };
         let (paid, split) = facts.map_or((None, None), |facts| (facts.paid, facts.split));
-        let used_by = Some(*from).filter(|part| !self.local.is_home_of(*part));
-        Facts::new(paid, Split { used_by, ..split.map_or_default(|split| *split) })
+        let split = split.map_or_default(|split| *split);
+        let used_by = Some(*from).filter(|part| !self.local.is_home_of(*part)).or(split.used_by);
+        Facts::new(paid, Split { used_by, ..split })
     }
 
     /// Answers a request that is decided, or that this home cannot decide.
@@ -280,6 +287,7 @@ impl Home {
 
     /// Returns the fate of a leg, or `None` if it is new for all its payers.
     fn recognize(&mut self, leg: &Leg) -> Option<Recognized> {
+        let leg = leg.as_first_sent();
         let pending = leg.parts().find_map(|part| self.pending.find(part.request.from, part.request.id));
         if let Some((number, position)) = pending
             && let Some(pending) = self.pending.get(number)

@@ -10,6 +10,7 @@ use std::collections::BTreeSet;
 
 use super::bill::Bill;
 use crate::ledger::node::home::LocalBank;
+use crate::ledger::node::home::successors::CardLineage;
 use crate::ledger::{LeftBehind, Leg, Price};
 use crate::types::{AccountId, Amount, NodeId, sum};
 
@@ -32,9 +33,12 @@ pub(super) fn cap_after_debts(
     if is_emptied() { has.min(local.left_after_debts(payer, not_heard)) } else { has }
 }
 
-/// Returns the holds and the debts of the payers of a pay-out, if they have any.
+/// Returns the holds and the debts of the payers of a pay-out and of the cards that they have replaced, if any.
 pub(super) fn left_behind(local: &LocalBank, leg: &Leg) -> Option<LeftBehind> {
-    let balances: Vec<_> = leg.emptied().map(|payer| local.whole_balance(payer)).collect();
+    let lineages: Vec<_> = leg.emptied().map(|payer| CardLineage::of(local, payer)).collect();
+    let cards: BTreeSet<_> =
+        lineages.iter().flat_map(CardLineage::cards).map(|card| local.bank.whole_of(card)).collect();
+    let balances: Vec<_> = cards.into_iter().map(|card| local.whole_balance(card)).collect();
     let held = sum(balances.iter().map(|one| one.held));
     let owed = sum(balances.iter().map(|one| one.owed));
     Some(LeftBehind { held, owed }).filter(|left| *left != LeftBehind::default())

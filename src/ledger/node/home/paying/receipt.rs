@@ -7,6 +7,7 @@ use super::bill::least_accepted;
 use super::{Waiter, pay_out};
 use crate::ledger::node::home::Home;
 use crate::ledger::node::home::advances::usable_payers;
+use crate::ledger::node::home::successors::{CardLineage, is_replaced};
 use crate::ledger::refusal::Refusal;
 use crate::ledger::requests::answers::Facts;
 use crate::ledger::{Grounds, Leg, PayerBalance, PaymentPart, Price, ReceiptAccount, Request, Split, WholeBalance};
@@ -77,8 +78,15 @@ impl Home {
     fn balance_of(&self, accounts: impl IntoIterator<Item = AccountId>) -> PayerBalance {
         let mut left = Amount::ZERO;
         let mut is_incomplete = false;
+        // A lost card may be listed before its successor, and then counts by itself.
+        let mut has_lost_card = false;
         for account in accounts.into_iter().filter(|account| !self.local.has_expired(*account)) {
-            let balance = self.local.whole_balance(account);
+            let mut balance = self.local.whole_balance(account);
+            if !has_lost_card {
+                balance.earlier_parts = CardLineage::of(&self.local, account).earlier_balances(&self.local);
+                balance = balance.with_earlier_cards();
+            }
+            has_lost_card |= is_replaced(&self.local, account);
             left = sum([left, balance.total_less_debts()]);
             is_incomplete |= self.misses_site_of(&balance);
         }

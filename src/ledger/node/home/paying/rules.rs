@@ -3,7 +3,7 @@
 //! An *order* is one leg, or a group of legs that succeed or fail together. *Grounds* are a refusal with the state on
 //! which it was decided.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::attempt::Attempt;
 use super::known_ids::KnownIds;
@@ -20,6 +20,8 @@ use crate::types::{AccountId, Amount, sum};
 pub(in crate::ledger::node::home) struct GroupTrial {
     ended_holds: BTreeSet<HoldId>,
     new_holds: usize,
+    /// The sum that each payer has paid out of holds, or has held anew.
+    spent: BTreeMap<AccountId, Amount>,
 }
 
 impl GroupTrial {
@@ -27,6 +29,30 @@ impl GroupTrial {
     pub(in crate::ledger::node::home) fn add(&mut self, request: &Request, details: &Details) {
         self.ended_holds.extend(details.from_hold.map(|id| (request.from, id)));
         self.new_holds += usize::from(details.begins_hold());
+        if details.ends_hold() || details.begins_hold() {
+            let spent = self.spent.entry(request.from).or_default();
+            *spent = sum([*spent, request.amount]);
+        }
+    }
+
+    /// If a request extends or lowers a hold of a replaced card, returns the successor, and the most that the card may
+    /// hold again. A larger hold needs the successor as a payer, because a thief may have made the first one (C13).
+    pub(super) fn renewed_hold(
+        &self,
+        local: &LocalBank,
+        request: &Request,
+        details: &Details,
+    ) -> Option<(AccountId, Amount)> {
+        if !details.begins_hold() || self.ended_holds.is_empty() {
+            return None;
+        }
+        let successor = successors::receiver_for(local, request.from)?;
+
+        let ended = self.ended_holds.iter().filter(|(from, _)| *from == request.from);
+        let ended = ended.filter_map(|id| local.open_hold(*id)).filter(|held| held.to == request.to);
+        let spent = self.spent.get(&request.from).copied().unwrap_or_default();
+        let released = sum(ended.map(|held| held.amount)).saturating_sub(spent);
+        (released > Amount::ZERO).then_some((successor, released))
     }
 }
 
@@ -101,12 +127,13 @@ impl Judge<'_> {
         passes
     }
 
-    /// Returns true if another part of the payer may have a debt. Its own part repays before anything is decided (A6).
+    /// Returns true if another part of the payer may have a debt, or a card that it has replaced. Its own part repays
+    /// before anything is decided (A6).
     #[inline]
     fn may_owe_elsewhere(&self, request: &Request, accounts: TransferAccounts) -> bool {
         // Only a block marks a part as shared.
         let may_be_shared = self.local.in_chain(accounts.from).is_none_or(|from| self.local.book.is_shared(from));
-        may_be_shared && self.local.may_owe(request.from)
+        if may_be_shared { self.local.may_owe(request.from) } else { self.local.may_inherit_debts(request.from) }
     }
 
     /// Returns true if a request would spend funds that its payer owes at another site (A12).
@@ -169,8 +196,12 @@ impl Judge<'_> {
             return refused(Refusal::SiteLimit);
         }
 
+        let successors = self.with_successors(trial, request, details, accounts);
+        let (judged, judged_accounts) =
+            successors.as_ref().map_or((request, accounts), |(one, accounts)| (one, *accounts));
+
         // A refund out of a replaced card gets a refusal that names the successor, instead of a plain "frozen" (C5).
-        if let Some(refusal) = holds::restriction(self.local, self.clock, request, details, accounts) {
+        if let Some(refusal) = holds::restriction(self.local, self.clock, judged, details, judged_accounts) {
             let is_frozen_refund = refusal == Refusal::Frozen && details.is_some_and(Details::is_refund);
             if is_frozen_refund && let Some(grounds) = successors::grounds_against_refund_from(self.local, request.from)
             {
@@ -181,7 +212,7 @@ impl Judge<'_> {
 
         // An approval of a lost store is judged by its first time (R19).
         let time_ms = || self.ids.repetitions.repeated_ms(request.from, request.id).unwrap_or(self.local.wall_ms);
-        if let Some(grounds) = schedules::grounds_if_expired(self.local, time_ms, request, details, accounts) {
+        if let Some(grounds) = schedules::grounds_if_expired(self.local, time_ms, judged, details, judged_accounts) {
             return Err(Objection::Refused(grounds));
         }
 
@@ -211,6 +242,28 @@ impl Judge<'_> {
 
         // A full log comes last, because a refusal needs no room in it.
         self.local.has_room().ok_or(Objection::NotNow(Answer::Busy))
+    }
+
+    /// Returns the request with the successors whose states and dates count in place of its replaced accounts, or `None`
+    /// if it cannot have any.
+    #[inline]
+    fn with_successors(
+        &self,
+        trial: &GroupTrial,
+        request: &Request,
+        details: Option<&Details>,
+        accounts: TransferAccounts,
+    ) -> Option<(Request, TransferAccounts)> {
+        let local = self.local;
+        if !local.encumbrances.has_successors() || local.are_plain(accounts) || details.is_some_and(Details::ends_hold)
+        {
+            return None;
+        }
+
+        let renewed = details.and_then(|details| trial.renewed_hold(local, request, details));
+        let from = renewed.map_or(request.from, |(successor, _)| successor);
+        let to = successors::judged_payee(local, request.to, details.is_some_and(Details::is_refund));
+        Some((Request { from, to, ..*request }, local.find_accounts(from, to)))
     }
 
     /// Returns true if one of the next blocks may open an account.

@@ -10,6 +10,7 @@ use crate::ledger::node::home::own_entry::is_of_home;
 use crate::ledger::node::home::paying::bill::name_closed_payee;
 use crate::ledger::node::home::paying::rules::Objection;
 use crate::ledger::node::home::schedules::{expired_account_grounds, with_reversed_mark};
+use crate::ledger::node::home::successors::judged_payee;
 use crate::ledger::refusal::Refusal;
 use crate::ledger::requests::split::refund_part_id;
 use crate::ledger::{Action, Answer, Described, Details, Entry, Leg, Memory, Operation, Paid, Request, SettledAt};
@@ -96,7 +97,8 @@ impl<'a> Refunds<'a> {
             }
 
             // A partial refund skips a closed or expired account, and gives its share to nobody else.
-            if leg.manner.pays_part && self.local.takes_no_money(refund.request.to, amount, self.local.wall_ms) {
+            let payee = judged_payee(self.local, refund.request.to, true);
+            if leg.manner.pays_part && self.local.takes_no_money(payee, amount, self.local.wall_ms) {
                 closed = Some(refund.request);
                 continue;
             }

@@ -9,7 +9,7 @@ use super::mistimed::has_uncovered_debt;
 use crate::ledger::chain::accounts::Place;
 use crate::ledger::chain::bank::packs::{Loads, moves_between_accounts, payee_needing_date};
 use crate::ledger::kind::TransferKind;
-use crate::ledger::node::home::LocalBank;
+use crate::ledger::node::home::{LocalBank, successors};
 use crate::ledger::{Action, Details, End, PackMark, Schedule};
 use crate::types::{AccountId, Amount, NodeId, sum};
 
@@ -57,9 +57,11 @@ pub(in crate::ledger::node::home) fn with_reversed_mark(
     refunded: PackMark,
 ) -> Option<Details> {
     let (from, to, _) = action.parts();
+    let loaded = details.refunded_payee(from).whole();
+    let has_the_pack = loaded == from.whole() || successors::last_successor(local, loaded) == Some(from.whole());
     let (reversed, part) = match refunded {
         // Another account refunds the load in place of its payee, which keeps the pack (C6).
-        PackMark::Load(_) if details.refunded_payee(from).whole() != from.whole() => return None,
+        PackMark::Load(_) if !has_the_pack => return None,
         PackMark::Load(date) => (Schedule::Unload(date), from),
         PackMark::Unload(date) => (Schedule::Load(date), to),
     };

@@ -1,18 +1,39 @@
-//! A card together with all cards that it has replaced.
+//! A card together with all cards that it has replaced (C11). Changes nothing.
+//!
+//! Only free money moves to a new card. Holds, debts and the money at an offline site stay on the lost one, so a
+//! decision that read only the new card would, for example, let it spend what its owner owes.
 
 use std::collections::BTreeSet;
 
-use super::{Succession, successor_of};
-use crate::ledger::node::home::LocalBank;
-use crate::types::AccountId;
+use super::{Succession, is_replaced, successor_of};
+use crate::ledger::chain::accounts::Place;
+use crate::ledger::node::home::{LocalBank, holds};
+use crate::ledger::requests::log_search::LogKey;
+use crate::ledger::{Action, Details, PartBalance, Predecessor};
+use crate::types::{AccountId, Amount, NodeId, sum};
+
+/// The most predecessors that count, the nearest first. Thousands of cards may have been merged into one account.
+const PREDECESSORS_MAX: usize = 64;
 
 /// A card and its *predecessors*, which are the cards that it has replaced, directly or through other cards.
 pub(in crate::ledger::node::home) struct CardLineage {
+    card: AccountId,
     /// Each replacement comes before those that lead to its old card.
     replacements: Vec<Succession>,
 }
 
 impl CardLineage {
+    /// Returns the lineage of an account. A replaced account stands alone, because its last successor answers for its
+    /// predecessors.
+    #[inline]
+    pub(in crate::ledger::node::home) fn of(local: &LocalBank, account: AccountId) -> Self {
+        let is_named = local.encumbrances.has_successors() && local.encumbrances.parts_naming(account).next().is_some();
+        if !is_named || is_replaced(local, account) {
+            return Self { card: account, replacements: Vec::new() };
+        }
+        Self::along(local, account, |_| true)
+    }
+
     /// Returns the lineage of an account, along the replacements for which `is_followed` returns true.
     pub(in crate::ledger::node::home) fn along(
         local: &LocalBank,
@@ -20,30 +41,104 @@ impl CardLineage {
         is_followed: impl Fn(Succession) -> bool,
     ) -> Self {
         let card = local.bank.whole_of(account);
-        let mut replacements = Vec::new();
+        let mut replacements: Vec<Succession> = Vec::new();
 
-        // Each account has one successor, so a circle can only lead back to the card itself.
-        let mut unvisited = Vec::new();
+        // A breadth-first search, with `replacements` as its queue.
         let mut next = Some(card);
+        let mut visited = 0;
         while let Some(new) = next {
-            for old in direct_predecessors(local, new) {
-                if old != card && is_followed(Succession { old, new }) {
+            for part in local.encumbrances.parts_naming(new) {
+                if replacements.len() == PREDECESSORS_MAX {
+                    break;
+                }
+
+                // Several sites may have named the same successor, and a circle leads back to the card itself.
+                let old = local.bank.whole_of(part);
+                let is_known = old == card || replacements.iter().any(|known| known.old == old);
+                if !is_known && successor_of(local, old) == Some(new) && is_followed(Succession { old, new }) {
                     replacements.push(Succession { old, new });
-                    unvisited.push(old);
                 }
             }
-            next = unvisited.pop();
+            next = replacements.get(visited).map(|step| step.old);
+            visited += 1;
         }
-        Self { replacements }
+        Self { card, replacements }
     }
 
     pub(in crate::ledger::node::home) fn replacements(&self) -> &[Succession] {
         &self.replacements
     }
+
+    pub(in crate::ledger::node::home) fn predecessors(&self) -> impl Iterator<Item = AccountId> {
+        self.replacements.iter().map(|step| step.old)
+    }
+
+    /// Returns the card, and then its predecessors.
+    pub(in crate::ledger::node::home) fn cards(&self) -> impl Iterator<Item = AccountId> {
+        std::iter::once(self.card).chain(self.predecessors())
+    }
+
+    /// Returns the parts of the predecessors.
+    pub(in crate::ledger::node::home) fn earlier_parts(
+        &self,
+        local: &LocalBank,
+    ) -> impl Iterator<Item = (AccountId, Place)> {
+        self.predecessors().flat_map(move |old| local.usable_parts(old))
+    }
+
+    /// Returns the predecessors' debts that their own funds do not cover, at all sites except `not_heard`.
+    pub(in crate::ledger::node::home) fn uncovered_debt(
+        &self,
+        local: &LocalBank,
+        not_heard: &BTreeSet<NodeId>,
+    ) -> Amount {
+        let (funds, owed) = self.funds_and_debts(local, not_heard);
+        owed.saturating_sub(funds)
+    }
+
+    /// Returns the money that all sites except `not_heard` have yet to forward to the card.
+    pub(in crate::ledger::node::home) fn unforwarded(&self, local: &LocalBank, not_heard: &BTreeSet<NodeId>) -> Amount {
+        let (funds, owed) = self.funds_and_debts(local, not_heard);
+        funds.saturating_sub(owed)
+    }
+
+    /// The funds include the unsettled payments to other sites, or a debt that the card has just paid would count twice.
+    fn funds_and_debts(&self, local: &LocalBank, not_heard: &BTreeSet<NodeId>) -> (Amount, Amount) {
+        let heard = || self.earlier_parts(local).filter(|(part, _)| !not_heard.contains(&local.bank.home_of(*part)));
+        let funds = sum(heard().flat_map(|(part, at)| [local.part_spendable(part, at), local.in_transit_to(part)]));
+        (funds, sum(heard().map(|(part, _)| local.owed_by(part))))
+    }
+
+    /// Returns the balances of the predecessors' parts that have money or debts.
+    pub(in crate::ledger::node::home) fn earlier_balances(&self, local: &LocalBank) -> Vec<PartBalance> {
+        let balances = self.earlier_parts(local).map(|(part, _)| {
+            let balance = local.part_balance(part);
+            PartBalance { amount: sum([balance.amount, local.in_transit_to(part)]), ..balance }
+        });
+        balances.filter(|part| part.amount > Amount::ZERO || part.owed > Amount::ZERO).collect()
+    }
+
+    /// Returns the predecessors with the facts that the preparation of an order needs.
+    pub(in crate::ledger::node::home) fn describe(&self, local: &LocalBank) -> Vec<Predecessor> {
+        let describe = |&Succession { old, new }: &Succession| {
+            let paid_holds = holds::holds_about(local, old).into_iter().filter(|((from, _), _)| from.whole() == old);
+            let holds = paid_holds.map(|(id, _)| id).collect();
+            Predecessor { old, new, holds, is_merged_in_log: is_merged_in_log(local, old, new) }
+        };
+        self.replacements.iter().map(describe).collect()
+    }
 }
 
-/// Returns the accounts whose place an account has taken.
-fn direct_predecessors(local: &LocalBank, new: AccountId) -> BTreeSet<AccountId> {
-    let naming = local.encumbrances.parts_naming(new).map(|part| local.bank.whole_of(part));
-    naming.filter(|old| successor_of(local, *old) == Some(new)).collect()
+/// Returns true if the log has a payment of `new`, or another replacement by it, before it replaces `old`.
+fn is_merged_in_log(local: &LocalBank, old: AccountId, new: AccountId) -> bool {
+    let mut is_used = false;
+    for (operation, details) in local.entries_with(&LogKey::Account(new)) {
+        let is_replacement = details.is_some_and(Details::replaces_payer);
+        if is_replacement && operation.account().whole() == old {
+            return is_used;
+        }
+        is_used |=
+            is_replacement || matches!(operation.action, Action::Transfer { amount, .. } if amount > Amount::ZERO);
+    }
+    false
 }

@@ -1,0 +1,205 @@
+//! Lets an order that names a new card find the holds and the payments of the cards that it has replaced (C12, C13).
+//!
+//! For example, Ann pays order 7, loses her card, and the till repeats the order with her new number. The Ledger looks
+//! for the reference under the payer, and would find nothing. So the leg gets a copy with the old card, by which the
+//! Ledger answers it as a retry. That copy is never paid.
+//!
+//! A *leg* is one payment, hold, charge, release or refund, and has a request for each of its payers (`parts`).
+
+use crate::actors::index::Statements;
+use crate::actors::message::{ReadPredecessors, Recall};
+use crate::ledger::{Deadline, Described, Found, Leg, Order, Predecessor, Request, Verdict};
+use crate::service::reading::questions::Answerer;
+use crate::service::{Service, stopped};
+use crate::store::index::Question;
+use crate::types::{AccountId, PAYERS_MAX, TransferId};
+use crate::wire::client::{AccountsPage, Failure, LIST_PAGE_MAX, ReplyBody};
+
+impl Service {
+    /// Returns true if one of these requests names an account that may have replaced another.
+    pub(super) fn names_successor<'a>(&self, requests: impl IntoIterator<Item = &'a Request>) -> bool {
+        self.ports.facts().has_successor_among(requests.into_iter().flat_map(|request| [&request.from, &request.to]))
+    }
+
+    pub(super) fn has_successor_in(&self, legs: &[Leg]) -> bool {
+        self.names_successor(legs.iter().flat_map(Leg::parts).map(|part| &part.request))
+    }
+
+    pub(in crate::service) async fn predecessors(&self, account: AccountId) -> Result<Vec<Predecessor>, Failure> {
+        if !self.ports.facts().has_successor_among([&account]) {
+            return Ok(Vec::new());
+        }
+        self.ports.predecessors.send(ReadPredecessors(account)).await.map_err(|_| stopped())
+    }
+
+    /// Returns the approval of an id for a part at this site, if the Ledger remembers one.
+    pub(in crate::service) async fn approval_of(
+        &self,
+        id: TransferId,
+        part: AccountId,
+    ) -> Result<Option<Found>, Failure> {
+        let (_, mut found) = self.ports.recall.send(Recall(vec![(id, part)])).await.map_err(|_| stopped())?;
+        Ok(found.pop().flatten().filter(|found| matches!(found.verdict, Verdict::Approved(_))))
+    }
+
+    /// Adds a replaced card to the payers of each leg that ends its hold in the name of its successor. A new hold of
+    /// the same group gets that payer too, so that it can reserve the released money, which is not forwarded yet.
+    pub(super) async fn add_earlier_holders(&self, legs: &mut [Leg], together: bool) -> Result<(), Failure> {
+        let mut holders = Vec::new();
+        for leg in legs {
+            if let Some(hold) = leg.payment.details.from_hold {
+                let payers: Vec<_> = leg.payers().map(|part| part.request.from).collect();
+                for new in payers {
+                    for Predecessor { old, holds, .. } in self.predecessors(new).await? {
+                        let Ok(old) = old.at(new.home()) else { continue };
+                        // The leg may be a retry, whose hold has ended.
+                        if holds.contains(&(old, hold))
+                            || self.approval_of(hold, old).await?.is_some_and(|one| one.is_hold)
+                        {
+                            insert_payer(leg, old, new);
+                            holders.push((old, new, leg.payment.request.to));
+                        }
+                    }
+                }
+            } else if together && leg.payment.details.begins_hold() {
+                let payee = leg.payment.request.to;
+                for &(old, new, _) in holders.iter().filter(|(.., to)| *to == payee) {
+                    insert_payer(leg, old, new);
+                }
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns plain transfers as an order, which has legs only if one of them repeats a payment of a replaced card.
+    pub(super) async fn with_first_attempts(
+        &self,
+        index: &Statements,
+        requests: Vec<Request>,
+        until: Deadline,
+    ) -> Result<Order, Failure> {
+        for request in requests.iter().filter(|request| self.names_successor([*request])) {
+            if self.first_attempt(index, &Leg::plain(*request, until)).await?.is_some() {
+                let legs = requests.iter().map(|request| Leg::plain(*request, until)).collect();
+                return Ok(Order::Legs { legs, together: false });
+            }
+        }
+        Ok(Order::Transfers(requests, until))
+    }
+
+    /// Gives each leg that repeats a payment of a replaced card its first form.
+    pub(super) async fn add_first_attempts(&self, index: &Statements, legs: &mut [Leg]) -> Result<(), Failure> {
+        for leg in legs.iter_mut().filter(|leg| self.names_successor(leg.parts().map(|part| &part.request))) {
+            let Some(mut first) = self.first_attempt(index, leg).await? else { continue };
+            self.look_up_past(index, std::slice::from_mut(&mut first), None).await?;
+            leg.first_attempt = Some(first.into());
+        }
+        Ok(())
+    }
+
+    /// Returns the leg with the replaced cards that have paid or received its id or its reference, if there are any.
+    async fn first_attempt(&self, index: &Statements, leg: &Leg) -> Result<Option<Leg>, Failure> {
+        let mut first = Leg { first_attempt: None, ..leg.clone() };
+        let mut has_old_card = false;
+        for payer in leg.payers() {
+            let Some((paid_by, paid_to)) = self.earlier_accounts(index, leg, payer).await? else { continue };
+            let named = payer.request.from;
+            let is_old_payer = self.has_taken_place(index, paid_by, named).await?;
+            if !is_old_payer && paid_by.whole() != named.whole() {
+                continue;
+            }
+
+            for Described { request, .. } in first.parts_mut() {
+                if is_old_payer && request.from == named {
+                    request.from = paid_by.whole().at(named.home()).unwrap_or(named);
+                    has_old_card = true;
+                }
+                if self.has_taken_place(index, paid_to, request.to).await? {
+                    request.to = paid_to;
+                    has_old_card = true;
+                }
+            }
+        }
+        Ok(has_old_card.then_some(first))
+    }
+
+    /// Returns the payer and the payee of the entry for which a payer, or else one of its predecessors, has used the id
+    /// or the reference of a leg.
+    async fn earlier_accounts(
+        &self,
+        index: &Statements,
+        leg: &Leg,
+        Described { request, details, .. }: &Described,
+    ) -> Result<Option<(AccountId, AccountId)>, Failure> {
+        let mut payers = vec![request.from];
+        payers.extend(
+            self.predecessors(request.from).await?.iter().filter_map(|one| one.old.at(request.from.home()).ok()),
+        );
+        payers.retain(|payer| *payer == request.from || leg.payers().all(|listed| listed.request.from != *payer));
+
+        for payer in payers {
+            if let Some(found) = self.approval_of(request.id, payer).await? {
+                return Ok(Some((found.from, found.to)));
+            }
+            if details.reference.is_some()
+                && let Some(used) = self.find_use(index, payer, details.clone(), false).await?
+            {
+                return Ok(Some((used.from, used.to)));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Returns true if only blank cards lead from `old` to `card`. After a merger, the two may be different customers
+    /// who owe the same fee.
+    async fn has_taken_place(&self, index: &Statements, old: AccountId, card: AccountId) -> Result<bool, Failure> {
+        if old.whole() == card.whole() {
+            return Ok(false);
+        }
+
+        let predecessors = self.predecessors(card).await?;
+        let mut last = old.whole();
+        while let Some(&Predecessor { old, new, is_merged_in_log, .. }) =
+            predecessors.iter().find(|one| one.old == last)
+        {
+            let question = |reply_to| Question::Merger { old, new, reply_to };
+            let height = self.account(new).await?.height;
+            if is_merged_in_log || index.is_ok() && self.ask_for_order(index, question, Some(height)).await? {
+                return Ok(false);
+            }
+            last = new;
+        }
+        Ok(last == card.whole())
+    }
+}
+
+impl Answerer {
+    /// Returns the cards whose place these accounts have taken, each with its successor.
+    pub(in crate::service) async fn replaced_cards(&self, accounts: &[AccountId]) -> Result<ReplyBody, Failure> {
+        let mut replaced = Vec::new();
+        for &new in accounts.iter().take(LIST_PAGE_MAX) {
+            for Predecessor { old, .. } in self.service.predecessors(new).await? {
+                if self.service.has_taken_place(&self.statements, old, new).await? {
+                    replaced.push((old, new));
+                }
+            }
+        }
+        Ok(ReplyBody::Accounts(AccountsPage { replaced, ..AccountsPage::default() }))
+    }
+}
+
+/// Lists `old` just before `new` among the payers of a leg, unless it is listed already.
+fn insert_payer(leg: &mut Leg, old: AccountId, new: AccountId) {
+    let mut parts: Vec<_> = leg.parts().cloned().collect();
+    let Some(position) = parts.iter().position(|part| part.request.from == new) else { return };
+    if leg.payment.details.is_refund() || parts.len() == PAYERS_MAX || parts.iter().any(|part| part.request.from == old)
+    {
+        return;
+    }
+
+    let mut part = parts[position].clone();
+    part.request.from = old;
+    parts.insert(position, part);
+    leg.payment = parts.remove(0);
+    leg.others = parts;
+}
