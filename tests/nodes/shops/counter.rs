@@ -25,7 +25,7 @@ async fn run(bank: &mut Bank, name: &'static str) {
     bank.run_with(name, &arguments).await;
 }
 
-async fn bank() -> Bank {
+pub(super) async fn bank() -> Bank {
     let mut bank = Bank::prepared(Stores::Redb, 0).await;
     for name in NAMES {
         run(&mut bank, name).await;
@@ -37,7 +37,7 @@ async fn bank() -> Bank {
 }
 
 /// Cuts or mends the lines of C, and waits until all sites have noticed.
-async fn set_line(bank: &Bank, is_up: bool) {
+pub(super) async fn set_line(bank: &Bank, is_up: bool) {
     bank.set_around("C", if is_up { Way::Open } else { Way::Cut });
     for name in ["A", "B"] {
         bank.until(name, |status| status.peers_up.contains(&node("C")) == is_up).await;
@@ -46,7 +46,7 @@ async fn set_line(bank: &Bank, is_up: bool) {
 }
 
 /// Waits until the accounts have these totals, and owe nothing.
-async fn until_totals(bank: &Bank, totals: &[(&str, u64)]) {
+pub(super) async fn until_totals(bank: &Bank, totals: &[(&str, u64)]) {
     for (account, total) in totals {
         let mut last = Value::Null;
         let reached = timeout(PATIENCE, async {
@@ -66,7 +66,7 @@ fn refund(shop: &str, to: &str, amount: u64, sale: &Value) -> String {
     )
 }
 
-async fn refusal(bank: &Bank, command: &str) -> Value {
+pub(super) async fn refusal(bank: &Bank, command: &str) -> Value {
     ends(bank, 1, command).await["reason"].take()
 }
 

@@ -9,6 +9,7 @@ mod example_till;
 #[cfg(target_os = "linux")]
 mod failover;
 mod lines;
+mod lost_cards;
 #[cfg(target_os = "linux")]
 mod nat;
 mod needs;

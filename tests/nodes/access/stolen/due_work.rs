@@ -119,3 +119,17 @@ async fn reopening_a_replaced_card_asks_without_naming_a_successor_that_the_clie
     office.ok("paxbank open secret@B --wait settled; paxbank replace card-1@A secret@B --at A; paxbank settle").await;
     office.until("{ till reopen card-1@A 2>&1 || true; } | grep 'card-1@A was replaced by another card'").await;
 }
+
+#[tokio::test]
+async fn c15_a_client_that_may_not_read_the_new_card_never_gets_its_number() {
+    let office = Office::start().await;
+    office.ok("paxbank open secret@B --wait settled; paxbank replace card-1@A secret@B --at A; paxbank settle").await;
+    let for_office = office.ok("paxbank transfer card-1@A A --all 2>&1 || true").await;
+    assert!(for_office.contains("The card was replaced. ") && for_office.contains("is secret@B."), "{for_office}");
+
+    office.until("till balance card-1@A | grep frozen").await;
+    let refused = office.ok("till transfer card-1@A sales@north --all --output json || true").await;
+    assert!(refused.contains("\"replaced\"") && refused.contains("The card was replaced."), "{refused}");
+    let read = office.ok("till balance card-1@A --output json; till statement card-1@A; till payments").await;
+    assert!(!refused.contains("secret") && !read.contains("secret"), "{refused} {read}");
+}

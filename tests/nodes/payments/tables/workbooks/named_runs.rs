@@ -333,3 +333,23 @@ async fn a_hidden_column_of_accounts_or_references_needs_no_yes_but_a_doubtful_r
     desk.assert_refuses_text(MARCH, file, "line 3 is read as a part of the text in quotes").await;
     desk.assert_accepts_text(&format!("{MARCH} --yes"), file).await;
 }
+
+#[tokio::test]
+async fn c12_a_file_that_is_exported_again_with_a_new_card_pays_no_row_twice() {
+    let (bank, desk) = bank().await;
+    for command in ["upgrade", "transfer A old@A 50.00 --open", "open new@A"] {
+        desk.assert_accepts_text(command, "").await;
+    }
+    let file = |card: &str| format!("{card} B 20.00\nA {card} 4.00\nA {card} 1.00\n");
+    desk.read(MARCH, &file("old@A")).await.assert_rows(0, &["paid"; 3]);
+    desk.assert_accepts_text("replace old@A new@A", "").await;
+
+    desk.read(MARCH, &file("new@A")).await.assert_rows(0, &["before"; 3]);
+    desk.read(MARCH, "A new@A 5.00\n").await.assert_rows(1, &["conflict"]);
+    desk.read(MARCH, &(file("new@A") + "A new@A 2.00\n")).await.assert_rows(0, &["before", "before", "before", "paid"]);
+
+    // The payments to the old card belong to its own rows.
+    desk.read(MARCH, "A old@A 4.00\nA new@A 4.00\n").await.assert_rows(0, &["before", "paid"]);
+    bank.settled().await;
+    assert_eq!(desk.balance("new@A").await, 4_100);
+}
