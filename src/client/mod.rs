@@ -173,9 +173,9 @@ pub use sites::payer::parts_at;
 
 pub use crate::ledger::refusal::Refusal;
 pub use crate::ledger::{
-    Debt, DebtMark, DebtsPage, Details, DetailsError, DueMark, End, ExpiryRule, HoldState, LeftBehind, Metadata,
-    MetadataError, Obstacle, Pack, PartBalance, PayerBalance, PaymentPart, Period, ReceiptAccount, Refill, Term,
-    WholeBalance, ZoneName,
+    CardRefill, Debt, DebtMark, DebtsPage, Details, DetailsError, DueMark, End, ExpiryRule, HoldState, LeftBehind,
+    Metadata, MetadataError, Obstacle, Pack, PartBalance, PayerBalance, PaymentPart, Period, ReceiptAccount, Refill,
+    RefillObstacle, Term, WholeBalance, ZoneName,
 };
 pub use crate::wire::client::{
     AccountsPage, AccountsQuery, Balance, CursorError, Gaps, Hold, HoldPage, LastHeard, ListedAccount, ListedPayment,

@@ -307,7 +307,8 @@ impl Order<AccountChange> {
     /// `old` can be refunded to `new`.
     ///
     /// Any site can decide the order. With [`Order::settled`], all reachable sites have moved their money. The receipt
-    /// then has the `balance` of `new`, the unreachable sites (`not_heard`), and their funds (`out_of_reach`).
+    /// then has the `balance` of `new`, the unreachable sites (`not_heard`), and their funds (`out_of_reach`). Check
+    /// its `affected_refills`, because the order is approved even if a refill cannot follow the card.
     pub fn replace(old: AccountId, new: AccountId) -> Self {
         Self::of(AccountChange { successor: Some(new), ..Self::set_state(old, AccountState::Frozen).legs })
     }

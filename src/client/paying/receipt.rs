@@ -9,7 +9,8 @@ use crate::client::Refusal;
 use crate::client::error::{Outcome, Unknown, Why};
 use crate::client::short::Till;
 use crate::ledger::{
-    AccountState, AdvanceAdvice, HoldState, LeftBehind, Obstacle, PayerBalance, PaymentPart, ReceiptAccount, Split,
+    AccountState, AdvanceAdvice, CardRefill, HoldState, LeftBehind, Obstacle, PayerBalance, PaymentPart,
+    ReceiptAccount, Split,
 };
 use crate::types::{AccountId, Amount, NodeId, TransferId, sum};
 
@@ -48,7 +49,7 @@ pub enum OrderResult {
 /// | Payment in part, or by several payers | `paid`, `rest`, `parts`, `balances`, `out_of_reach` |
 /// | Retry of an approved order | `paid_before`, `id_known`, `refunded`, `kept`, `kept_may_be_outdated`, `hold_state`, `may_be_charged`, `until_ms`, `state` |
 /// | Top-up or refund | `payee_balance`, `other_payments` |
-/// | Change of an account | `not_heard`, `can_still_pay`, `still_frozen`, `left_behind`, `swept` |
+/// | Change of an account | `not_heard`, `can_still_pay`, `still_frozen`, `left_behind`, `affected_refills`, `swept` |
 /// | Refusal | `obstacle`, `would_suffice`, `payable`, `waiting`, `ids_from_ms`, `site_clock_ms` |
 /// | Unknown result | `not_heard`, `payer` |
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -129,6 +130,9 @@ pub struct Receipt {
     pub state: Option<AccountState>,
     /// The holds and debts that remain with an account that was emptied or replaced.
     pub left_behind: Option<LeftBehind>,
+    /// After a replacement, the refills that cannot follow the card, and those that the new card pays. Empty if the client
+    /// may not read the old account.
+    pub affected_refills: Vec<CardRefill>,
     /// Further detail on a refusal by a site that is offline, such as why it made no advance.
     pub obstacle: Option<Obstacle>,
     /// The way to an advance, if `obstacle` alone would suggest a wrong one.
@@ -224,6 +228,7 @@ impl Receipt {
             until_ms: None,
             state: None,
             left_behind: None,
+            affected_refills: Vec::new(),
             obstacle: None,
             advice: None,
             waiting: BTreeSet::new(),

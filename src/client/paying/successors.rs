@@ -42,6 +42,7 @@ impl Client {
             receipt.left_behind =
                 Some(LeftBehind { held: left.held, owed: left.owed }).filter(|left| *left != LeftBehind::default());
             receipt.not_heard.extend(left.not_heard);
+            receipt.affected_refills = left.affected_refills;
         }
 
         let successor = self.read_once_at(site, new, ReadLevel::Local).await;

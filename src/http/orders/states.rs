@@ -90,8 +90,8 @@ pub(in crate::http) struct NewSuccessor {
 ///
 /// Freezes the account, repays its advances, and moves the rest to the new account, whose `balance` is returned.
 /// Unreachable sites (`not_heard`) move their funds when they reconnect. Later credits and debts are forwarded too,
-/// until the old account is reopened. The new account gets the old one's expiry date if that is later, unless a limited
-/// site decides the request. Requires permission to freeze the old account, and to debit both.
+/// until the old account is reopened. An unused new account gets the old one's expiry date. Refills follow the card,
+/// except those in `stranded_refills`. Requires permission to freeze the old account, and to debit both.
 #[utoipa::path(
     tag = "accounts",
     params(("account" = AccountId, Path, description = "The old account."), SettleParams, AnyKey),

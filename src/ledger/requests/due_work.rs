@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Deserializer, Serialize};
 
+use super::card_refill::CardRefill;
 use crate::types::{AccountId, NodeId};
 
 /// The sweeps and refills of one home that are due, and are not made yet.
@@ -36,6 +37,10 @@ pub struct DueWork {
     /// lacks the later expiry date of the old one (C10). `sweeps` counts all of them.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unconfirmed: Vec<(AccountId, AccountId)>,
+    /// Up to 100 refills that cannot follow a replaced card, each after the old and the new card (C17). `refills` counts
+    /// all of them.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub stranded: Vec<(AccountId, AccountId, CardRefill)>,
     /// The periods in which this shop may have renewed accounts of any home for too short a time (E8).
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub(crate) lags: Vec<ClockLag>,
@@ -69,6 +74,8 @@ impl DueWork {
         }
         self.mistimed.retain(|(account, _)| is_kept(*account));
         self.unconfirmed.retain(|(old, new)| is_kept(*old) && is_kept(*new));
+        self.stranded
+            .retain(|(old, new, refill)| is_kept(*old) && is_kept(*new) && refill.account.is_some_and(&is_kept));
     }
 }
 
@@ -106,8 +113,8 @@ pub enum OverdueReason {
     /// The source of the refill is frozen, closed or expired.
     #[error("its payer is frozen, closed or expired")]
     SourceNotOpen,
-    /// The account is replaced, and its refill cannot move to the successor.
-    #[error("it is replaced, and its refill cannot move; stop it, and set one for the new account")]
+    /// The account or the source is replaced, and the refill cannot follow. [`DueWork::stranded`] lists these refills.
+    #[error("it or its payer is replaced, and its refill cannot follow; stop the refill, or set a new one")]
     Replaced,
     /// The home is a limited site, which makes no refills, and keeps half of its entries for sales.
     #[error("the limits of its home site do not allow it")]

@@ -1,6 +1,7 @@
 //! Requests of clients, and the answers that a node gives them.
 
 pub(crate) mod answers;
+pub(super) mod card_refill;
 pub(crate) mod card_sale;
 pub(super) mod deadline;
 pub(super) mod due_work;

@@ -75,6 +75,8 @@ pub struct AccountOrder {
     pub past: Past,
     /// The largest sum that the client may move to a successor, or have refilled.
     pub most: Option<Amount>,
+    /// True if the index has payments of the successor, which then keeps a later expiry date (C9).
+    pub(crate) is_successor_used: bool,
 }
 
 impl AccountOrder {
@@ -90,7 +92,14 @@ impl AccountOrder {
         };
         let details =
             Details { reference: texts.reference, successor: texts.successor, ..Details::default() }.naming(kind);
-        Self { operation: Operation { id, action }, wait, details, past: Past::default(), most: None }
+        Self {
+            operation: Operation { id, action },
+            wait,
+            details,
+            past: Past::default(),
+            most: None,
+            is_successor_used: false,
+        }
     }
 
     /// Returns the order that changes the end or the refill of an account, or that `opens` it with an end.

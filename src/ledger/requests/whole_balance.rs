@@ -16,6 +16,7 @@ use serde::{Deserialize, Serialize};
 use crate::ledger::entries::calendar::ZoneName;
 use crate::ledger::entries::entry::AccountState;
 use crate::ledger::entries::schedule::Refill;
+use crate::ledger::requests::card_refill::CardRefill;
 use crate::ledger::requests::pack::Pack;
 use crate::types::{AccountId, Amount, Height, NodeId, Seq, sum};
 
@@ -52,6 +53,9 @@ pub struct WholeBalance {
     /// The account that has replaced this one, and has its refill now.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub refill_moved_to: Option<AccountId>,
+    /// For a replaced account: the refills that cannot follow it, and those that its successor pays. At most 1,000.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub affected_refills: Vec<CardRefill>,
     /// The time zone of the rule by which the account or its packs expire.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub zone: Option<ZoneName>,
@@ -137,6 +141,7 @@ impl WholeBalance {
             is_expired: false,
             refill: None,
             refill_moved_to: None,
+            affected_refills: Vec::new(),
             zone: None,
             replaced_by: None,
             has_hidden_successor: false,
@@ -241,7 +246,8 @@ impl WholeBalance {
     fn with_schedule_of(self, other: &Self) -> Self {
         let Self { expires_ms, is_expired, refill_moved_to, .. } = *other;
         let zone = other.zone.clone().or(self.zone);
-        Self { expires_ms, is_expired, refill: other.refill.clone(), refill_moved_to, zone, ..self }
+        let affected_refills = other.affected_refills.clone();
+        Self { expires_ms, is_expired, refill: other.refill.clone(), refill_moved_to, affected_refills, zone, ..self }
     }
 
     /// Adds the unsettled entries from the answers of other sites, which may have any heights.

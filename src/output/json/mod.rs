@@ -53,7 +53,7 @@ pub(crate) use next_step::{Purpose, Vantage};
 pub(crate) use node::OverdueJson;
 pub(crate) use node::{MemberJson, SettledJson, SiteOffJson, StatusJson};
 pub(crate) use payment::{HeldMoney, OutcomeCode, OutcomeJson};
-pub(crate) use reach::ReachJson;
+pub(crate) use reach::{ReachJson, StrandedRefillJson};
 pub(crate) use reason::ReasonJson;
 pub(crate) use report::ReportLineJson;
 pub(crate) use schedules::{AccountScheduleJson, RuleJson, ScheduleNotesJson, SweepJson};

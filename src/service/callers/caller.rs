@@ -123,6 +123,10 @@ impl Reads {
                 *balance = balance.with_parts(readable.copied().collect());
                 let hidden = balance.replaced_by.take_if(|successor| !self.may_read(*successor));
                 balance.has_hidden_successor |= hidden.is_some();
+                balance.affected_refills.retain_mut(|refill| {
+                    refill.account.take_if(|account| !self.may_read(*account));
+                    refill.account.is_some() || refill.obstacle.is_some()
+                });
                 balance.refill_moved_to.take_if(|successor| !self.may_read(*successor));
                 if !self.may_read(balance.account.whole()) {
                     balance.packs = None;

@@ -9,6 +9,9 @@ use crate::store::index::{Question, Statement};
 use crate::types::{AccountId, Amount, Height};
 use crate::wire::client::{Failure, StatementQuery};
 
+/// Time limit for reading the history of a successor.
+const SUCCESSOR_HISTORY_WITHIN: std::time::Duration = std::time::Duration::from_millis(500);
+
 impl Service {
     /// Adds the settled history of its card to each sale that needs one.
     pub(super) async fn read_card_histories(&self, index: &Statements, legs: &mut [Leg]) -> Result<(), Failure> {
@@ -19,6 +22,13 @@ impl Service {
             }
         }
         Ok(())
+    }
+
+    /// Returns true if the index shows that a card has been in use. A lost card must be stopped even if the index fails
+    /// or is behind, so only the card's state counts then (C9).
+    pub(super) async fn has_payments(&self, index: &Statements, card: AccountId) -> bool {
+        let history = tokio::time::timeout(SUCCESSOR_HISTORY_WITHIN, self.card_history(index, card)).await;
+        index.is_ok() && matches!(history, Ok(Ok(history)) if history.is_none_or(|(_, history)| !history.is_unsold()))
     }
 
     /// Returns `None` if this node has no index, or if the history is too long.

@@ -92,8 +92,9 @@ impl Service {
             order = Box::pin(self.with_first_attempts(index, requests, until)).await?;
         }
         if let Order::Account(order) = &mut order {
-            if order.successor().is_some() {
+            if let Some(successor) = order.successor() {
                 self.allow_level(LEVEL_WITH_SUCCESSORS).await?;
+                order.is_successor_used = Box::pin(self.has_payments(index, successor.whole())).await;
             }
             // An end needs a rule, which has raised the level.
             if order.schedule().and_then(Schedule::refill).is_some() {

@@ -137,7 +137,8 @@ impl Audit {
             return;
         }
         let is_forwarded = details.replaces.is_some() && details.refund_of.is_none();
-        let may_pass = details.debt.is_none() && self.passages.contains(&to.whole());
+        // Forwarded money also goes to an expired successor, whose home sweeps it.
+        let may_pass = is_forwarded || details.debt.is_none() && self.passages.contains(&to.whole());
         for account in (!may_pass).then_some(to).into_iter().chain((!is_forwarded).then_some(from)) {
             let ends = self.ends_at(entry.origin, account);
             let has_end = !ends.is_empty();

@@ -235,6 +235,8 @@ impl ChainOfShops {
         let homes = [self.dice.pick(&sites()), self.dice.pick(&sites())];
         let old = self.open("gift", homes[0], TOTAL).await;
         let new = self.open("gift", homes[1], 0).await;
+        // A blank card would expire together with the old one (C9).
+        self.change(Order::expire(new, End::Never)).await;
         self.sell(old, shop(), 2).await;
         let end_ms = now_ms() + 6_000;
         self.change(Order::expire(old, End::At(end_ms))).await;

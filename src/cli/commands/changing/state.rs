@@ -58,13 +58,14 @@ The old account is frozen. Each site repays the account's advances from its site
 new account. Offline sites, which the command lists, do so when they reconnect. Until the old account is reopened,
 later top-ups, refunds, released holds and debts are forwarded too. Its payments can be refunded to the new account.
 
-The new account gets the old one's expiry date if that is later, or none if the old one had none. If the new account
-does not exist yet, the command checks the old one, and asks you to open the new one only if nothing else is in the way.
+An unused new account gets exactly the old one's expiry date, and any other keeps its own if that is later. Packs keep
+their dates, and refills into and out of the old account continue with the new one. If the new account does not exist
+yet, the command checks the old one, and asks you to open the new one only if nothing else is in the way.
 
 The command is safe to repeat. It requires permission to freeze the old account, and to debit both accounts.
 
-Exit status: 0 success, 1 refused and nothing frozen, 2 usage error, 3 no node reachable and nothing sent, 4 outcome
-unknown or not settled in time.";
+Exit status: 0 success, 1 refused and nothing frozen, or replaced but a refill cannot follow, 2 usage error, 3 no node
+reachable and nothing sent, 4 outcome unknown or not settled in time.";
 
 /// Replaces a lost card.
 #[derive(Args)]
@@ -227,12 +228,23 @@ impl StateArgs {
                     *message = with_steps(message);
                 }
             }
-            for line in moved.into_iter().chain(remark) {
+            for line in moved.into_iter().chain(remark).chain(refill_lines(&reach)) {
                 report.human.push_str(&format!("\n{line}"));
             }
         }
-        Ok(if reach.is_incomplete() { Finished { status: 4, ..finished } } else { finished })
+
+        Ok(match finished.status {
+            _ if reach.is_incomplete() => Finished { status: 4, ..finished },
+            0 if !reach.stranded_refills.is_empty() => Finished { status: 1, ..finished },
+            _ => finished,
+        })
     }
+}
+
+/// Returns the lines about the refills that a replacement affects.
+fn refill_lines(reach: &ReachJson) -> impl Iterator<Item = String> {
+    let following = reach.now_refills.iter().map(|account| format!("The new card now refills {account}."));
+    following.chain(reach.stranded_refills.iter().map(|refill| refill.message.clone()))
 }
 
 /// Returns the advice for a lost card that cannot be replaced, because it has expired.

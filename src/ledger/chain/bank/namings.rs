@@ -1,5 +1,5 @@
 //! When each successor was named, and whether its expiry date has changed since. A voter needs both to pass on the date
-//! of a card that a limited site has replaced (C10).
+//! of a card that a limited site has replaced (C10). The time also tells whether a refill has missed a period since (C17).
 //!
 //! No block depends on these facts. Checkpoints of earlier releases lack them, and a person then sets the date.
 
@@ -32,6 +32,11 @@ impl Bank {
         self.namings.0.get(&(new, old)).filter(|naming| !naming.is_redated).map(|naming| naming.time_ms)
     }
 
+    /// Returns the time at which `new` was first named as the successor of `old`.
+    pub(in crate::ledger) fn named_ms(&self, old: AccountId, new: AccountId) -> Option<u64> {
+        self.namings.0.get(&(new, old)).map(|naming| naming.time_ms)
+    }
+
     pub(in crate::ledger) fn namings(&self) -> impl Iterator<Item = Naming> {
         self.namings.0.values().copied()
     }
@@ -43,7 +48,8 @@ impl Bank {
 
     /// Records the replacements and the changes of dates in a block, which may be older than this state.
     pub(super) fn learn_namings(&mut self, block: &Block) {
-        if block.level() < LEVEL_WITH_SUCCESSORS || self.expiry_rules().is_empty() {
+        if block.level() < LEVEL_WITH_SUCCESSORS || self.expiry_rules().is_empty() && self.schedules.refills.is_empty()
+        {
             return;
         }
 

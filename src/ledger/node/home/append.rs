@@ -94,6 +94,7 @@ impl Home {
         step.settle |= self.limits.settle_at_entries.is_some_and(|limit| self.local.book.len() >= limit);
 
         if let Some(event) = ScheduleEvent::of(operation, Some(self.clock.date_ms()), details) {
+            self.forwarding.note_renewal(&self.local, &event);
             self.local.apply_schedule(event);
         }
         if let Some(event) = PackEvent::of(operation, step.repeated_ms.or(Some(self.clock.date_ms())), details) {

@@ -172,7 +172,7 @@ impl Home {
             // The block of this entry puts the next refill on the agenda.
             NextStep::Refill(entry) => _ = self.append_own(step, entry),
             NextStep::MoveRefill(entries) => {
-                for entry in *entries {
+                for entry in entries {
                     self.append_own(step, entry);
                 }
             }
@@ -301,7 +301,14 @@ impl Home {
             Some((succession.old, succession.new))
         };
 
+        let stranded = |at| {
+            let moving = successors::RefillMove::of(&self.local, self.local.bank.balances().name_at(at))?;
+            let refill = moving.report(&self.local, &self.limited, self.bank_ms());
+            refill.obstacle.map(|_| (moving.succession.old, moving.succession.new, refill))
+        };
+
         DueWork {
+            stranded: self.agenda.stranded().filter_map(stranded).collect(),
             lags: self.clock.long_lags(),
             unconfirmed: self.agenda.unconfirmed().filter_map(replacement).collect(),
             ..self.agenda.due_work(&self.local, self.clock.now(), self.bank_ms())

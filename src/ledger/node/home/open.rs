@@ -181,7 +181,7 @@ impl Home {
     /// none, because the lost change of the date is repeated separately, unless a later change has overruled it (R19).
     fn inherited_date(&self, order: &AccountOrder) -> Option<InheritedDate> {
         let is_repetition = self.repetitions.repeated_ms(order.account(), order.operation.id).is_some();
-        if is_repetition { None } else { InheritedDate::of(&self.local, &self.limited, order) }
+        if is_repetition { None } else { InheritedDate::of(&self.local, &self.limited, &self.links, order) }
     }
 
     /// Returns what became of an earlier request with the same id or reference, or `None` if the order is new.

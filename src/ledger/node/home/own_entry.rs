@@ -5,7 +5,7 @@
 
 use super::{Clock, LocalBank};
 use crate::ledger::entries::entry::EXPIRY_ID;
-use crate::ledger::{Action, Details, Entry, HoldId};
+use crate::ledger::{Action, Details, Entry, HoldId, Schedule};
 use crate::types::{AccountId, Amount, Hasher, NodeId, Seq, TransferId};
 
 /// An entry that a home makes by itself. It gets its id when it is appended.
@@ -53,6 +53,12 @@ impl OwnEntry {
 
     pub(super) fn with_details(self, details: Details) -> Self {
         Self { details: Some(details), ..self }
+    }
+
+    /// Adds a date or a refill to the details.
+    pub(super) fn with_schedule(mut self, schedule: Option<Schedule>) -> Self {
+        self.details.get_or_insert_default().schedule = schedule.map(Box::new);
+        self
     }
 
     /// Returns the id of this entry, if it is the next one in the log.

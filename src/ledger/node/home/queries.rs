@@ -37,7 +37,8 @@ impl Home {
 
     /// Returns the balance of an account at all sites. It has no parts if the account does not exist.
     pub fn whole_balance(&self, account: AccountId) -> WholeBalance {
-        let balance = self.balance_without_packs(account);
+        let affected_refills = successors::affected_refills(&self.local, &self.limited, account, self.bank_ms());
+        let balance = WholeBalance { affected_refills, ..self.balance_without_packs(account) };
 
         // The loads must be as recent as the total.
         let knows_log = self.local.mode.knows_own_balances();

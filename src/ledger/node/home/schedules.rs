@@ -22,6 +22,7 @@ mod packs;
 mod renewals;
 mod stopped_renewals;
 
+use super::successors::{self, CardLineage};
 use super::{LocalBank, TransferAccounts};
 use crate::ledger::refusal::Refusal;
 use crate::ledger::{AccountOrder, Action, Details, End, Grounds, Operation, Request, Schedule};
@@ -47,12 +48,13 @@ pub(super) fn grounds_if_expired(
         return None;
     }
 
-    let has_expired = |account| local.expires_ms(account).is_some_and(|expires_ms| expires_ms <= time_ms());
-    if has_expired(request.from) {
+    let has_passed = |expires_ms: Option<u64>| expires_ms.is_some_and(|expires_ms| expires_ms <= time_ms());
+    if has_passed(local.expires_ms(request.from)) {
         return Some(local.grounds(request.from, Refusal::AccountExpired { account: None }).without_balance());
     }
 
-    let is_refused = has_expired(request.to) && local.takes_no_money(request.to, request.amount, time_ms());
+    let is_refused =
+        has_passed(local.payee_expires_ms(request.to)) && local.takes_no_money(request.to, request.amount, time_ms());
     is_refused.then(|| expired_account_grounds(local, request.to))
 }
 
@@ -83,7 +85,8 @@ pub(super) fn complete(
         }
         (Action::Open { .. }, Some(Schedule::End(End::Never))) if rule().is_none() => (None, None),
         (Action::Transfer { .. }, Some(Schedule::Refill(new))) => {
-            let old = local.refill_of(account);
+            // A period that was paid to a predecessor is not paid again.
+            let old = CardLineage::of(local, account).cards().find_map(|card| local.refill_of(card));
             let completed = match repeated_ms {
                 Some(first_ms) => new.repeating(old, first_ms, now_ms()),
                 None => new.following(old, now_ms()),
@@ -113,6 +116,16 @@ pub(super) fn grounds_against(local: &LocalBank, order: &AccountOrder) -> Option
 
     if let Action::Open { .. } = order.operation.action {
         return local.bank.expiry_rule_for(account).is_none().then(|| because(Refusal::NoExpiryRule));
+    }
+
+    // A replaced card must not change its successor's date, or get a refill that its successor would pay (C9, C17).
+    let successor = match schedule {
+        Schedule::End(_) => successors::successor_of(local, account),
+        Schedule::Refill(_) => successors::successor_of(local, payee),
+        _ => None,
+    };
+    if let Some(successor) = successor {
+        return Some(because(Refusal::Replaced { successor }));
     }
 
     Some(match schedule {

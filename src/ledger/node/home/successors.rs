@@ -1,13 +1,16 @@
 //! Replaced accounts (C1 to C4). A freeze can name a *successor*, such as the new card for a lost one. From then on,
 //! each site uses the old account's money to pay its debts, and *forwards* the rest to the successor.
 //!
-//! This file decides the request, `forward.rs` moves the money, and `dates.rs` passes on the expiry date. `rivals.rs`
-//! finds the cards that were replaced twice, and `lineage.rs` answers questions about a card with its predecessors.
+//! This file decides the request, `forward.rs` moves the money, and `terms.rs` dates that money. `dates.rs` passes on
+//! the expiry date, and `refills.rs` the refills. `rivals.rs` finds the cards that were replaced twice, and `lineage.rs`
+//! answers questions about a card with its predecessors.
 
 mod dates;
 mod forward;
 mod lineage;
+mod refills;
 mod rivals;
+mod terms;
 
 use std::collections::BTreeSet;
 
@@ -20,6 +23,7 @@ use crate::types::{AccountId, Amount};
 pub(super) use dates::{InheritedDate, unconfirmed_date, writes_date_of};
 pub(super) use forward::{ForwardQueue, Succession, funded_parts};
 pub(super) use lineage::CardLineage;
+pub(super) use refills::{RefillMove, affected_refills};
 pub(super) use rivals::split_cards;
 
 /// The most entries that one transfer to a successor needs: the opening of a part, and the transfer itself.
@@ -56,11 +60,10 @@ pub(super) fn last_successor(local: &LocalBank, account: AccountId) -> Option<Ac
     Some(last)
 }
 
-/// Returns the last successor of an account, if it can be paid. Blocks do not check successors (L1).
+/// Returns the last successor of an account, if a client can pay it.
 pub(super) fn receiver_for(local: &LocalBank, old: AccountId) -> Option<AccountId> {
-    let exists = |new: &AccountId| local.usable_place(*new).is_some() && local.bank.units().is_one_unit(old, *new);
-    let takes_all = |new: &AccountId| !local.takes_no_money(*new, Amount::new(u64::MAX), local.wall_ms);
-    last_successor(local, old).filter(exists).filter(takes_all)
+    let new = Succession::of(local, old)?.new;
+    (!local.takes_no_money(new, Amount::new(u64::MAX), local.wall_ms)).then_some(new)
 }
 
 /// Returns the account whose state decides whether a payee can be paid (C11). That is its last successor if a refund

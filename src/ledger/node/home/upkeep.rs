@@ -128,11 +128,25 @@ impl Home {
             self.cover_debts(step, succession.cover_by_old(&self.local, &self.links, part));
             self.forward_part(step, succession, part);
         }
+        self.pass_renewal(step, succession);
 
         if let Some(left) = succession.left_for_debts(&self.local) {
             for part in funded_parts(&self.local, succession.new) {
                 self.cover_debts(step, succession.cover_by_new(&self.local, &self.links, part, left));
             }
+        }
+    }
+
+    /// Renews the successor after a top-up of the old account, unless the forwarded money has done that (C16).
+    fn pass_renewal(&mut self, step: &mut Step, succession: Succession) {
+        let Some(renewed_ms) = self.forwarding.renewed_ms(succession.old) else { return };
+        let Some(entry) = succession.bare_renewal(&self.local, renewed_ms, self.clock.date_ms()) else { return };
+
+        let part = entry.action.account();
+        if self.local.has_room_for(FORWARDING_ENTRIES_MAX)
+            && (self.local.usable_place(part).is_some() || self.open_part(step, self.clock.id_of_now(), part))
+        {
+            self.append_own(step, entry);
         }
     }
 
@@ -151,7 +165,17 @@ impl Home {
         if let Some(here) = succession.part_to_open(&self.local, &self.links) {
             self.open_part(step, self.clock.id_of_now(), here);
         }
-        self.append_own(step, succession.transfer(&self.local, part, portion));
+
+        // Each pack needs its own entry. What finds no room in the log is forwarded after the next block.
+        let renewed_ms = self.forwarding.renewed_ms(succession.old);
+        let mut left = portion;
+        while self.local.has_room()
+            && let Some(entry) = succession.next_transfer(&self.local, part, left, renewed_ms, self.clock.date_ms())
+        {
+            let (.., amount) = entry.action.parts();
+            left = left.saturating_sub(amount);
+            self.append_own(step, entry);
+        }
     }
 }
 

@@ -27,8 +27,10 @@ async fn e7_a_limited_shop_sweeps_beyond_its_limit_and_diverts_no_refill() {
     let plan = "paxbank open card-5@A --wait settled; paxbank open card-6@A --wait settled
         paxbank refill card-5@A --to 40 --from A --every year; paxbank settle";
     office.ok(plan).await;
-    office.until("till replace card-5@A card-6@A").await;
-    office.until("paxbank doctor | grep 'refills not paid: 1, such as card-5@A: it is replaced'").await;
+    office.until("{ till replace card-5@A card-6@A || true; } | grep 'repeat this replacement at head office'").await;
+    office
+        .until("paxbank doctor | grep 'The refill of card-5@A does not follow the card, because only a limited'")
+        .await;
     office.ok("paxbank replace card-5@A card-6@A").await;
     office.until("paxbank balance card-6@A --output json | jq -e '.total == 40 and .refill.total == 40'").await;
 }

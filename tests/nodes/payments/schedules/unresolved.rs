@@ -120,3 +120,49 @@ async fn a6_a_debt_that_nothing_will_repay_is_listed_with_the_payment_of_the_lat
     until(&bank, "debts float@C", |page| page["owed"] == 30).await;
     assert_eq!(succeeds(&bank, "balance paid@A --read fresh").await["total"], 100 - 15 - 12);
 }
+
+#[tokio::test]
+async fn c17_replace_names_the_refills_that_follow_and_fails_for_one_that_cannot() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    let setup = [
+        "open card-2@A",
+        "open card-3@B",
+        "open today@A",
+        "transfer A card-1@A 50 --open --wait settled",
+        "refill today@A --to 5 --from card-1@A --every year",
+    ];
+    run_all(&bank, &setup).await;
+
+    assert_eq!(succeeds(&bank, "replace card-1@A card-2@A").await["now_refills"], json!(["today@A"]));
+    until(&bank, "balance today@A", |balance| balance["refill"]["from"] == "card-2@A").await;
+
+    let replaced = ends(&bank, 1, "replace card-2@A card-3@B").await;
+    assert_eq!([&replaced["outcome"], &replaced["stranded_refills"][0]["code"]], ["approved", "other_home"]);
+    assert_eq!(succeeds(&bank, "balance card-3@B --read fresh").await["total"], 45);
+
+    let report = until(&bank, "doctor", |report| !messages(report, "due_work_fails").is_empty()).await;
+    let [message] = messages(&report, "due_work_fails")[..] else { panic!("{report}") };
+    assert!(message.starts_with("card-2@A was replaced by card-3@B. The refill of today@A"), "{message}");
+
+    follow(&bank, message, "stop it: ").await;
+    assert_eq!(succeeds(&bank, "replace card-2@A card-3@B").await["stranded_refills"], Value::Null);
+}
+
+#[tokio::test]
+async fn c9_only_a_card_that_was_never_used_gets_an_earlier_date() {
+    let bank = Bank::start(Stores::Redb, 1_000).await;
+    let setup = [
+        "expiry --for card-* --after 90y --rest-to A",
+        "open card-1@A --expires 2099-01-01",
+        "open card-2@A",
+        "transfer A card-3@A 5 --open --wait settled",
+        "transfer card-3@A A 5 --wait settled",
+        "replace card-1@A card-2@A",
+    ];
+    run_all(&bank, &setup).await;
+    assert_eq!(succeeds(&bank, "balance card-2@A").await["valid_through"], "2099-01-01");
+
+    let own_date = succeeds(&bank, "balance card-3@A").await["valid_through"].clone();
+    run_all(&bank, &["replace card-2@A card-3@A"]).await;
+    assert_eq!(succeeds(&bank, "balance card-3@A").await["valid_through"], own_date);
+}

@@ -1,10 +1,11 @@
-//! Lists the card replacements that need a person's decision (C1, C10, T6).
+//! Lists the card replacements that need a person's decision (C1, C10, C17, T6).
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::CheckResults;
 use crate::client::{Fault, StatusReport};
 use crate::ledger::SplitCard;
+use crate::output::json::StrandedRefillJson;
 use crate::types::shell::paxbank;
 use crate::types::{AccountId, NodeId};
 
@@ -29,6 +30,12 @@ pub(super) fn check_all(report: &StatusReport, findings: &mut CheckResults) {
             paxbank("replace").arg(old).arg(new)
         );
         findings.warning(Fault::DueWorkFails, "bank", message, None);
+    }
+
+    for (old, new, refill) in levels().flat_map(|levels| &levels.due.stranded) {
+        if let Some(StrandedRefillJson { message, .. }) = StrandedRefillJson::of(refill) {
+            findings.warning(Fault::DueWorkFails, "bank", format!("{old} was replaced by {new}. {message}"), None);
+        }
     }
 
     let waiting: BTreeSet<_> = levels().flat_map(|levels| &levels.unresolved.confirmations).collect();

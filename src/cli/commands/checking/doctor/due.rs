@@ -36,6 +36,7 @@ pub(super) fn check(status: &Status, findings: &mut CheckResults) {
         // Mistimed and unconfirmed accounts have their own findings, and are the example only if there is no other.
         let has_own_finding = |why: OverdueReason| match why {
             OverdueReason::Unconfirmed => !due.unconfirmed.is_empty(),
+            OverdueReason::Replaced => due.stranded.len() as u64 == overdue.count,
             _ => why.is_mistimed(),
         };
         if overdue.count > 0 && !overdue.example.is_some_and(|(_, why)| has_own_finding(why)) {

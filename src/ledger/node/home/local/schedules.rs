@@ -3,6 +3,8 @@
 //!
 //! A change in the log overrides the chain, because it will be settled after everything that the chain has now.
 
+use std::collections::BTreeSet;
+
 use crate::ledger::chain::bank::packs::{Loads, PackEvent};
 use crate::ledger::chain::bank::schedules::{EndRecord, ScheduleEvent, Schedules};
 use crate::ledger::node::home::{LocalBank, successors};
@@ -21,6 +23,22 @@ impl LocalBank {
         }
     }
 
+    /// Like [`Self::expires_ms`], for a payee. Money for a replaced account also has the end of its last successor.
+    pub(in crate::ledger::node::home) fn payee_expires_ms(&self, part: AccountId) -> Option<u64> {
+        let of_successor = successors::last_successor(self, part).and_then(|new| self.expires_ms(new));
+        self.expires_ms(part).into_iter().chain(of_successor).min()
+    }
+
+    /// Returns the last change of an account's end.
+    pub(in crate::ledger::node::home) fn end_record(&self, account: AccountId) -> Option<EndRecord> {
+        self.unsettled_schedules.ends.get(&account).or_else(|| self.bank.schedules().ends.get(&account)).copied()
+    }
+
+    /// Returns the time of the entry that has set an account's end.
+    pub(in crate::ledger::node::home) fn dated_ms(&self, account: AccountId) -> Option<u64> {
+        self.end_record(account).map(|EndRecord(_, entry_ms)| entry_ms)
+    }
+
     /// Returns true if an account has expired by the time of this node.
     pub(in crate::ledger::node::home) fn has_expired(&self, part: AccountId) -> bool {
         self.expires_ms(part).is_some_and(|expires_ms| expires_ms <= self.wall_ms)
@@ -29,7 +47,7 @@ impl LocalBank {
     /// Returns true if an account cannot be paid this amount at `time_ms`, because it is closed or has expired. An end
     /// does not refuse money that only passes through: to a successor, or to a float that the part owes (E3).
     pub(in crate::ledger::node::home) fn takes_no_money(&self, part: AccountId, amount: Amount, time_ms: u64) -> bool {
-        let has_expired = || self.expires_ms(part).is_some_and(|expires_ms| expires_ms <= time_ms);
+        let has_expired = || self.payee_expires_ms(part).is_some_and(|expires_ms| expires_ms <= time_ms);
         let passes_through = || successors::receiver_for(self, part).is_some() || self.pays_debt(part, amount);
         self.state_of(part) == AccountState::Closed || has_expired() && !passes_through()
     }
@@ -53,6 +71,18 @@ impl LocalBank {
     /// Returns the refill of an account, which may be stopped.
     pub(in crate::ledger::node::home) fn refill_of(&self, account: AccountId) -> Option<&Refill> {
         self.unsettled_schedules.refills.get(&account).or_else(|| self.bank.refill_of(account))
+    }
+
+    /// Returns the accounts whose running refills are paid by one of these accounts. Reads all refills.
+    pub(in crate::ledger::node::home) fn accounts_refilled_by(
+        &self,
+        sources: &BTreeSet<AccountId>,
+    ) -> BTreeSet<AccountId> {
+        let is_paid = |refill: &Refill| !refill.is_stopped && sources.contains(&self.bank.whole_of(refill.source));
+        let refills = self.bank.schedules().refills.entries().chain(self.unsettled_schedules.refills.entries());
+        let paid = refills.filter(|(_, refill)| is_paid(refill)).map(|(account, _)| account);
+        // The log may have changed a settled refill.
+        paid.filter(|account| self.refill_of(*account).is_some_and(is_paid)).collect()
     }
 
     /// Applies the event of an entry that is in the log.

@@ -181,11 +181,13 @@ impl Agenda {
 
         // The accounts whose state or expiry date has changed.
         let mut changed = Vec::new();
+        let mut replaced = BTreeSet::new();
         for (entry, _, details) in block.entries() {
             match entry.operation.action {
                 Action::Set { account, .. } => {
                     self.note_change(local, account);
                     changed.push(account);
+                    replaced.extend(successors::is_replaced(local, account).then(|| local.bank.whole_of(account)));
                 }
                 // The end of a hold frees money at its site.
                 Action::Transfer { from, .. } | Action::Hold { from, .. }
@@ -202,6 +204,14 @@ impl Agenda {
             {
                 self.note_money(local, to);
             }
+        }
+
+        // Refills follow a replacement at once, because one that waits may miss a period (C17).
+        if !replaced.is_empty() && !local.bank.schedules().refills.is_empty() {
+            for account in local.accounts_refilled_by(&replaced) {
+                self.note_refill(local, account);
+            }
+            self.next_turn_ms = 0;
         }
 
         // Record a late expiry date before the sweep is scheduled, because it moves the grace period.
@@ -330,7 +340,8 @@ impl Agenda {
 
     fn note_refill(&mut self, local: &LocalBank, account: AccountId) {
         if let Some((refill, at)) = local.refill_of(account).zip(local.own_place(account)) {
-            let must_move = !refill.is_stopped && successors::is_replaced(local, account);
+            let is_replaced = |card| successors::is_replaced(local, card);
+            let must_move = !refill.is_stopped && (is_replaced(account) || is_replaced(refill.source));
             self.add(if must_move { 0 } else { refill.next_ms }, Chore::Refill(at));
         }
     }
@@ -502,6 +513,11 @@ impl Agenda {
     /// Returns some of the successors that wait for the confirmation of a replacement (C10).
     pub(in crate::ledger::node::home) fn unconfirmed(&self) -> impl Iterator<Item = Place> {
         self.hindered.unconfirmed()
+    }
+
+    /// Returns some of the accounts whose refills cannot follow a replaced card (C17).
+    pub(in crate::ledger::node::home) fn stranded(&self) -> impl Iterator<Item = Place> {
+        self.hindered.stranded()
     }
 
     /// Returns the work that is due at `voters_ms`.

@@ -11,7 +11,7 @@ use super::{Agenda, EarlySales, LoadsEnd, Timing, packs};
 use crate::ledger::chain::accounts::Place;
 use crate::ledger::node::home::limited::LimitedSites;
 use crate::ledger::node::home::own_entry::OwnEntry;
-use crate::ledger::node::home::successors::InheritedDate;
+use crate::ledger::node::home::successors::{CardLineage, InheritedDate, RefillMove};
 use crate::ledger::node::home::{Clock, LocalBank, successors};
 use crate::ledger::{AccountState, Details, DueMark, ExpiryRule, OverdueReason, Refill, Schedule};
 use crate::types::{AccountId, Amount, NodeId, sum};
@@ -51,8 +51,8 @@ pub(in crate::ledger::node::home) enum NextStep {
         valid: Amount,
     },
     Refill(OwnEntry),
-    /// The entries that give the refill of a replaced account to its successor.
-    MoveRefill(Box<[OwnEntry; 2]>),
+    /// The entries that put a successor in the place of a refill's account or source.
+    MoveRefill(Vec<OwnEntry>),
     PassDate(InheritedDate),
 }
 
@@ -126,6 +126,9 @@ impl ChoreJudge<'_> {
 
         if let Some(why) = self.reason_against_sweeps(rule) {
             return NextStep::Hindered(why);
+        }
+        if rule.renew && self.awaits_renewal(account) {
+            return NextStep::Hindered(OverdueReason::MoneyElsewhere);
         }
 
         // Ask the other sites for their money once, and then sweep whatever has arrived.
@@ -203,6 +206,14 @@ impl ChoreJudge<'_> {
         (due_ms > self.voters_ms).then_some(NextStep::Later(due_ms))
     }
 
+    /// Returns true if a predecessor has a later date, and money whose forwarding may renew the account (C16).
+    fn awaits_renewal(&self, account: AccountId) -> bool {
+        let local = self.local;
+        CardLineage::of(local, account)
+            .predecessors()
+            .any(|old| local.expires_ms(old) > local.expires_ms(account) && local.unheld_funds(old) > Amount::ZERO)
+    }
+
     /// Returns the next step in giving a successor the date of the card that a limited site has replaced (C10).
     pub(in crate::ledger::node::home) fn pass_date(&self, account: AccountId) -> NextStep {
         match InheritedDate::for_limited_site(self.local, self.limited, account, self.voters_ms) {
@@ -243,8 +254,10 @@ impl ChoreJudge<'_> {
         let Some(refill) = local.refill_of(account).filter(|refill| !refill.is_stopped) else {
             return NextStep::Nothing;
         };
-        if successors::is_replaced(local, account) {
-            return self.move_refill(account, refill);
+        match RefillMove::of(local, account) {
+            Some(moving) if self.can_move(&moving, account, refill) => return NextStep::MoveRefill(moving.entries()),
+            None if !successors::is_replaced(local, account) => {}
+            _ => return NextStep::Hindered(OverdueReason::Replaced),
         }
 
         if refill.is_mistimed(self.voters_ms) {
@@ -287,6 +300,9 @@ impl ChoreJudge<'_> {
                 };
             }
         }
+        if here < lacks && self.awaits_forwarding(source) {
+            return NextStep::Hindered(OverdueReason::MoneyElsewhere);
+        }
         if here < least {
             return NextStep::Hindered(OverdueReason::SourceEmpty);
         }
@@ -308,12 +324,22 @@ impl ChoreJudge<'_> {
     /// Returns the amount that an account lacks of the total of its refill.
     fn shortfall(&self, account: AccountId, at: Place, refill: &Refill) -> Amount {
         let local = self.local;
-        let (has, owed) = if local.book.is_shared(at) {
-            let balance = local.whole_balance(account);
-            (sum([balance.total, self.credits.get(&account).copied().unwrap_or_default()]), balance.owed)
+        let at_all_sites = |card| {
+            let balance = local.whole_balance(card);
+            (sum([balance.total, self.credits.get(&card).copied().unwrap_or_default()]), balance.owed)
+        };
+        let (mut has, mut owed) = if local.book.is_shared(at) {
+            at_all_sites(account)
         } else {
             (sum([local.book.spendable(at), local.encumbrances.held_of(account)]), local.owed_by(account))
         };
+
+        // Holds, debts and the money of an offline site stay on the cards that the account has replaced (C17).
+        for old in CardLineage::of(local, account).predecessors() {
+            let (old_has, old_owed) = at_all_sites(old);
+            has = sum([has, old_has]);
+            owed = sum([owed, old_owed]);
+        }
 
         // Sales that have overtaken the refill belong to the new period, and must not be refilled in it (F2).
         let spent: i128 = self.early_sales.iter().map(|sales| sales.spent(at, refill, self.voters_ms)).sum();
@@ -339,29 +365,16 @@ impl ChoreJudge<'_> {
         sources.take_while(|source| visited.insert(*source)).all(|source| source != account)
     }
 
-    /// Decides on the refill of a replaced account (E6). It keeps its next time, so no period is paid twice.
-    fn move_refill(&self, old: AccountId, refill: &Refill) -> NextStep {
+    fn can_move(&self, moving: &RefillMove<'_>, account: AccountId, refill: &Refill) -> bool {
+        self.can_refill(refill.source, account) && moving.obstacle(self.local, self.limited, self.voters_ms).is_none()
+    }
+
+    /// Returns true if a site that is heard is about to forward money to a source. A refill with `up_to` would otherwise
+    /// pay too little for a whole period.
+    fn awaits_forwarding(&self, source: AccountId) -> bool {
         let local = self.local;
-        let can_take = |new: &AccountId| {
-            [old, *new].into_iter().all(|account| self.can_refill(refill.source, account))
-                && !local.has_packs(*new)
-                && local.refill_of(*new).is_none_or(|own| own.is_stopped)
-                && self.limited.may_move_refill(local, old, *new)
-        };
-        let Some(new) = successors::receiver_for(local, old).filter(can_take) else {
-            return NextStep::Hindered(OverdueReason::Replaced);
-        };
-
-        // Wait until the old account's money is forwarded, because the successor's next refill must count it.
-        if local.whole_spendable(old, self.not_heard) > Amount::ZERO {
-            return NextStep::Hindered(OverdueReason::MoneyElsewhere);
-        }
-
-        let change = |account, schedule: Schedule| {
-            let details = Details { schedule: Some(schedule.into()), ..Details::default() };
-            OwnEntry::transfer(account, refill.source, Amount::ZERO).with_details(details)
-        };
-        NextStep::MoveRefill([change(new, Schedule::Refill(refill.clone())), change(old, Schedule::StopRefill)].into())
+        let lineage = CardLineage::along(local, source, |step| self.limited.may_move_refill(local, step.old, step.new));
+        lineage.unforwarded(local, self.not_heard) > Amount::ZERO
     }
 
     /// Returns true if both accounts are distinct, belong to this home, and have the same unit. Blocks do not check

@@ -8,7 +8,7 @@ use crate::ledger::chain::accounts::Place;
 use crate::ledger::node::home::LocalBank;
 use crate::ledger::{DueWork, Overdue, OverdueReason};
 
-/// The most accounts that a status lists for a repair (E8), and for a confirmation (C10).
+/// The most accounts that a status lists for a repair (E8), for a confirmation (C10), and for a new refill (C17).
 const LISTED_MAX: usize = 100;
 
 /// The hindered accounts. Each kind of problem has its own table, so that a frequent kind cannot hide a rare one.
@@ -89,6 +89,11 @@ impl Hindered {
     /// Returns the successors whose replacements a status lists.
     pub(super) fn unconfirmed(&self) -> impl Iterator<Item = Place> {
         self.unconfirmed.iter().copied().take(LISTED_MAX)
+    }
+
+    /// Returns the accounts whose refills a status lists, because they cannot follow a replaced card.
+    pub(super) fn stranded(&self) -> impl Iterator<Item = Place> {
+        self.refills.iter().filter(|(_, why)| **why == OverdueReason::Replaced).map(|(at, _)| *at).take(LISTED_MAX)
     }
 
     /// Returns true if a refill is due, and waits for its source.

@@ -23,7 +23,8 @@ pub(in crate::ledger::node::home) fn with_load_date(
     now_ms: impl FnOnce() -> u64,
 ) -> Option<Details> {
     let [_, payee] = action.accounts();
-    if !local.has_packs(*payee) {
+    let is_forwarded_pack = |details: &Details| details.replaces_payer() && details.pack_mark().is_some();
+    if !local.has_packs(*payee) || details.is_some_and(is_forwarded_pack) {
         return None;
     }
 
@@ -37,16 +38,20 @@ pub(in crate::ledger::node::home) fn with_load_date(
     Some(Details { schedule: Some(load.into()), ..details.cloned().unwrap_or_default() })
 }
 
-/// Returns the end of the present term, or the last date of the account that the payee replaces if that is later (P9).
+/// Returns the end of the present term, or the last date of the account whose place the payee takes (P9).
 fn date_of_load(local: &LocalBank, account: AccountId, details: Option<&Details>, now_ms: u64) -> End {
     // A time before the bank's first entry is wrong, so this site's own clock may know better (P13).
     let is_wrong = Some(now_ms) < local.bank.first_entry_ms();
     let start_ms = if is_wrong { now_ms.max(local.wall_ms) } else { now_ms };
     let term = local.bank.expiry_rule_for(account).and_then(|rule| rule.end_of_term(start_ms)).unwrap_or(End::Never);
 
-    let replaced = details.and_then(|details| details.replaces.as_deref());
-    let inherited = replaced.and_then(|old| local.last_date_of(*old));
-    inherited.filter(|date| date.latest_ms() > term.latest_ms()).unwrap_or(term)
+    let Some(&old) = details.and_then(|details| details.replaces.as_deref()) else { return term };
+    match local.last_date_of(old).filter(|date| *date != End::OF_ADVANCES) {
+        // A card without packs can be topped up after its date, and that money must not expire at once.
+        Some(date) if successors::is_replaced(local, old) && !local.has_expired(old) => date,
+        Some(date) if date.latest_ms() > term.latest_ms() => date,
+        _ => term,
+    }
 }
 
 /// Returns the details of a refund with the mark that reverses the `refunded` one, if its account has packs (P5).

@@ -4,7 +4,7 @@
 
 use crate::ledger::entries::calendar::{DAY_MS, TIME_MAX_MS};
 use crate::ledger::kind::TransferKind;
-use crate::ledger::node::home::LocalBank;
+use crate::ledger::node::home::{LocalBank, successors};
 use crate::ledger::{Action, Bank, Details, Schedule};
 use crate::types::{AccountId, Amount};
 
@@ -36,9 +36,10 @@ pub(in crate::ledger::node::home) fn with_renewal(
     let account = local.bank.whole_of(loaded_part(action, details)?);
     let end_ms = local.bank.expiry_rule_for(account)?.renewed_end_ms(time_ms)?;
 
-    // Money that only passes through an expired account, to a debt or a successor, must not revive it (E3).
+    // Money that only passes through an expired account to a debt must not revive it (E3). A replaced account is
+    // renewed even after its date, so that it has a date to pass on (C16).
     let has_expired = local.expires_ms(account).is_some_and(|expires_ms| expires_ms <= time_ms);
-    if has_expired && !details.is_some_and(Details::ends_hold) {
+    if has_expired && !details.is_some_and(Details::ends_hold) && successors::receiver_for(local, account).is_none() {
         return None;
     }
 

@@ -1,3 +1,4 @@
+mod following;
 mod last_period;
 mod packs;
 mod renewal;

@@ -255,7 +255,10 @@ impl Home {
         self.local.drop_settled_schedules();
         for event in ScheduleEvent::all_in(block) {
             self.local.cache_end(event.part);
+            self.forwarding.note_renewal(&self.local, &event);
         }
+        self.forwarding.drop_overruled_renewals(&self.local);
+
         let timing =
             Timing { local: &self.local, limited: &self.limited, clock: &self.clock, voters_ms: self.bank_ms() };
         self.agenda.note_block(timing, block);

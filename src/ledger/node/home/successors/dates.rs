@@ -1,7 +1,7 @@
-//! Keeps a replacement from shortening the life of a card's money (C9, C10). Changes nothing.
+//! Keeps a replacement from changing the life of a card's money (C9, C10). Changes nothing.
 //!
-//! For example, a lost card is valid for three more years, and the rule gives new cards two months. The site that
-//! decides the replacement then gives the old date to the new card, the *successor*.
+//! For example, a lost card is valid for three more years, or for two more days, and the rule gives new cards two months.
+//! The site that decides the replacement then gives the old date to the new card, the *successor*.
 //!
 //! A limited site may change no date, so one voter writes it instead. The replacement still is *unconfirmed* until a
 //! site without limits repeats it.
@@ -10,11 +10,12 @@ use std::iter::once;
 
 use super::{CardLineage, Succession, is_replaced, last_successor, successor_of};
 use crate::ledger::chain::bank::schedules::EndRecord;
-use crate::ledger::node::home::LocalBank;
 use crate::ledger::node::home::limited::LimitedSites;
 use crate::ledger::node::home::own_entry::OwnEntry;
 use crate::ledger::node::home::schedules::is_dated_by_rule;
-use crate::ledger::{AccountOrder, AccountState, Details, End, Schedule};
+use crate::ledger::node::home::{Links, LocalBank};
+use crate::ledger::requests::log_search::LogKey;
+use crate::ledger::{AccountOrder, AccountState, Action, End, Schedule};
 use crate::types::{AccountId, Amount};
 
 /// The change of a successor's expiry date that is written together with a replacement.
@@ -31,20 +32,27 @@ impl InheritedDate {
     pub(in crate::ledger::node::home) fn of(
         local: &LocalBank,
         limited: &LimitedSites,
+        links: &Links,
         order: &AccountOrder,
     ) -> Option<Self> {
         let named = local.bank.whole_of(order.successor()?);
         let old = local.bank.whole_of(order.account());
+        let end = local.last_date_of(old)?;
         let new = match successor_of(local, old) {
             // The voters would reject the entry, which would block the log of this site (E2).
             _ if limited.is_limited() => return None,
+            // A site without a quorum cannot know that the successor is blank.
+            None if !links.is_cut_off(local) && !order.is_successor_used && is_blank(local, named) => {
+                let differs = end != End::from(local.expires_ms(named));
+                return (differs && end.latest_ms() > local.wall_ms).then(|| Self::new(local, named, end))?;
+            }
             None => named,
             Some(_) if limited.is_unconfirmed(local, old, named) => last_successor(local, old)?,
             // The first replacement has set the date, and a repeat must not undo a later change.
             Some(_) => return None,
         };
 
-        Self::if_later(local, new, local.last_date_of(old)?, local.wall_ms)
+        Self::if_later(local, new, end, local.wall_ms)
     }
 
     /// Returns the date that a voter gives to an account which a limited site has made a successor (C10).
@@ -60,10 +68,11 @@ impl InheritedDate {
 
     fn if_later(local: &LocalBank, new: AccountId, end: End, now_ms: u64) -> Option<Self> {
         let is_later = end.latest_ms() > local.expires_ms(new)?.max(now_ms);
-        if !is_later || local.state_of(new) == AccountState::Closed {
-            return None;
-        }
+        if is_later && local.state_of(new) != AccountState::Closed { Self::new(local, new, end) } else { None }
+    }
 
+    /// Returns `None` if the account can have no date.
+    fn new(local: &LocalBank, new: AccountId, end: End) -> Option<Self> {
         let part = if local.is_home_of(new) { new } else { new.at(local.me).ok()? };
         let rest_to = local.bank.expiry_rule_for(new)?.rest_to;
         (local.bank.whole_of(part) == new).then_some(Self { part, rest_to, end })
@@ -71,9 +80,22 @@ impl InheritedDate {
 
     /// Returns the entry, which is the same as for any other change of a date (E2).
     pub(in crate::ledger::node::home) fn entry(self) -> OwnEntry {
-        let details = Details { schedule: Some(Schedule::End(self.end).into()), ..Details::default() };
-        OwnEntry::transfer(self.part, self.rest_to, Amount::ZERO).with_details(details)
+        OwnEntry::transfer(self.part, self.rest_to, Amount::ZERO).with_schedule(Some(Schedule::End(self.end)))
     }
+}
+
+/// Returns true if a card has no money, debt, packs, refill, predecessor or unsettled payment, and nobody has chosen its
+/// date. An earlier date then takes nothing from its owner.
+fn is_blank(local: &LocalBank, card: AccountId) -> bool {
+    let balance = local.whole_balance(card);
+    let mut logged = local.entries_with(&LogKey::Account(card));
+
+    balance.total.max(balance.owed) == Amount::ZERO
+        && logged.all(|(operation, _)| matches!(operation.action, Action::Open { .. }))
+        && !local.has_packs(card)
+        && local.refill_of(card).is_none()
+        && CardLineage::of(local, card).replacements().is_empty()
+        && local.end_record(card).is_none_or(|record| is_dated_by_rule(&local.bank, card, record))
 }
 
 /// Returns true if this node is the one voter that passes a date on to an account: its home, or else the first voter.

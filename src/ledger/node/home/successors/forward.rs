@@ -7,14 +7,15 @@
 //! The *successor* of an account has taken its place, like a new card for a lost one. A *part* is the money of an
 //! account at one site. Each site moves its own parts, by its chain and its log. None waits for a site that is off.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::{receiver_for, successor_of};
+use super::{is_replaced, last_successor, successor_of};
+use crate::ledger::chain::bank::schedules::ScheduleEvent;
 use crate::ledger::kind::TransferKind;
 use crate::ledger::node::home::advances::DebtCover;
 use crate::ledger::node::home::own_entry::OwnEntry;
 use crate::ledger::node::home::{Links, LocalBank};
-use crate::ledger::{Block, Details};
+use crate::ledger::{AccountState, Block, Details, Schedule};
 use crate::types::{AccountId, Amount, sum};
 
 /// The most unfinished accounts that are examined after one block. The bound is needed because unpaid debts accumulate
@@ -30,6 +31,8 @@ pub(in crate::ledger::node::home) struct ForwardQueue {
     unfinished: BTreeSet<AccountId>,
     /// The unfinished account with which the next retry begins.
     next: Option<AccountId>,
+    /// The dates to which top-ups have just renewed the `due` accounts (C16).
+    renewals: BTreeMap<AccountId, u64>,
 }
 
 impl ForwardQueue {
@@ -47,6 +50,38 @@ impl ForwardQueue {
         if local.encumbrances.has_successors() && successor_of(local, account).is_some() {
             self.due.insert(local.bank.whole_of(account));
         }
+    }
+
+    /// Records the renewal in a top-up of a replaced account, until a change of its successor's date overrules it.
+    pub(in crate::ledger::node::home) fn note_renewal(&mut self, local: &LocalBank, event: &ScheduleEvent) {
+        let account = || local.bank.whole_of(event.part);
+        match event.schedule {
+            Schedule::Renewal(end_ms) if is_replaced(local, event.part) => {
+                let latest_ms = self.renewals.entry(account()).or_default();
+                *latest_ms = end_ms.max(*latest_ms);
+                self.due.insert(account());
+            }
+            Schedule::End(_) => self.renewals.retain(|old, _| last_successor(local, *old) != Some(account())),
+            _ => {}
+        }
+    }
+
+    /// Drops the renewals of a block that a change of the date in the log overrules, because that is settled later. The
+    /// date that an unsettled replacement has written overrules none.
+    pub(in crate::ledger::node::home) fn drop_overruled_renewals(&mut self, local: &LocalBank) {
+        let is_redated = |new: AccountId| {
+            let events =
+                local.log_with_details().filter_map(|(entry, details)| ScheduleEvent::of(entry, None, details));
+            let mut changes = events.filter(|event| matches!(event.schedule, Schedule::End(_)));
+            local.has_unsettled_end(new) && changes.any(|change| local.bank.whole_of(change.part) == new)
+        };
+        let is_settled = |old: AccountId| local.bank.marks().successors_of(old).next().is_some();
+        self.renewals.retain(|old, _| !is_settled(*old) || !last_successor(local, *old).is_some_and(is_redated));
+    }
+
+    /// Returns the date to which top-ups have renewed an account since it was last examined.
+    pub(in crate::ledger::node::home) fn renewed_ms(&self, old: AccountId) -> Option<u64> {
+        self.renewals.get(&old).copied()
     }
 
     /// Queues all replaced accounts, after the state was recomputed.
@@ -82,6 +117,7 @@ impl ForwardQueue {
 
     /// Keeps an account for a retry if it still has debts, or money at this site.
     pub(in crate::ledger::node::home) fn note_examined(&mut self, local: &LocalBank, old: AccountId) {
+        self.renewals.remove(&old);
         if successor_of(local, old).is_some() && (local.has_debts(old) || !funded_parts(local, old).is_empty()) {
             self.unfinished.insert(old);
         } else {
@@ -95,7 +131,7 @@ impl ForwardQueue {
         local: &LocalBank,
     ) -> impl Iterator<Item = (AccountId, AccountId)> {
         let funded = self.unfinished.iter().filter(|old| !funded_parts(local, **old).is_empty());
-        funded.filter_map(|old| Some((*old, receiver_for(local, *old)?)))
+        funded.filter_map(|old| Some((*old, Succession::of(local, *old)?.new)))
     }
 }
 
@@ -107,9 +143,13 @@ pub(in crate::ledger::node::home) struct Succession {
 }
 
 impl Succession {
-    /// Returns `None` if an account is not replaced, or if its last successor cannot be paid.
+    /// Returns `None` if an account is not replaced, or if its last successor is closed. An expired successor counts,
+    /// because the money must be swept with its own (E6).
     pub(in crate::ledger::node::home) fn of(local: &LocalBank, old: AccountId) -> Option<Self> {
-        Some(Self { old, new: receiver_for(local, old)? })
+        let new = last_successor(local, old)?;
+        // Blocks do not check successors (L1).
+        let exists = local.usable_place(new).is_some() && local.bank.units().is_one_unit(old, new);
+        (exists && local.state_of(new) != AccountState::Closed).then_some(Self { old, new })
     }
 
     /// Returns the payments out of a `part` of the old account for its debts (C2).

@@ -107,6 +107,8 @@ impl Search<'_> {
     }
 
     async fn check_renewal(&self, account: AccountId, renewal: Renewal) -> Result<Vec<Finding>, ClientError> {
+        // The top-up of a replaced card has renewed its successor (C16).
+        let account = self.balance(account).await?.replaced_by.unwrap_or(account);
         let Some(rule) = rule_of(self.rules, account) else { return Ok(Vec::new()) };
         let Some(right_ms) = renewal.right_end_ms(rule).filter(|ms| *ms > self.bank_ms) else { return Ok(Vec::new()) };
 

@@ -343,7 +343,7 @@ fn forwarded_packs(sites: &mut Sites, card: &str) -> Vec<(u64, u64)> {
 }
 
 #[test]
-fn p9_each_site_and_each_replacement_passes_the_last_date_on() {
+fn p9_each_site_and_each_replacement_keeps_the_dates_of_the_packs() {
     run_with_packs(|sites| {
         // The later pack is only in the log of B when A replaces the card.
         transfer(sites, LATER, 4, ["pool@B", ANN_AT_B], 30);
@@ -355,7 +355,25 @@ fn p9_each_site_and_each_replacement_passes_the_last_date_on() {
         assert_eq!(forwarded_packs(sites, "packs-new@A"), [(FIRST, 50), (SECOND, 30)]);
 
         assert_eq!(send(at(sites, "A", LATER), replace(8, "packs-new@A", "packs-newer@A")), "approved");
-        assert_eq!(forwarded_packs(sites, "packs-newer@A"), [(SECOND, 80)]);
+        assert_eq!(forwarded_packs(sites, "packs-newer@A"), [(FIRST, 50), (SECOND, 30)]);
+    });
+}
+
+#[test]
+fn p9_forwarded_packs_get_no_new_term_and_the_earliest_count_as_spent() {
+    run_with_packs(|sites| {
+        const NEW: &str = "packs-new@A";
+        transfer(sites, LATER, 4, ["pool@A", ANN], 5);
+        transfer(sites, LATER, 5, [ANN, "pool@A"], 20);
+
+        let now_ms = LATER + DAY_MS;
+        assert_eq!(send(at(sites, "A", now_ms), order(6, NEW, None)), "approved");
+        assert_eq!(send(at(sites, "A", now_ms), replace(7, ANN, NEW)), "approved");
+        transfer(sites, now_ms, 8, ["pool@A", ANN], 2);
+        assert_eq!(forwarded_packs(sites, NEW), [(FIRST, 30), (SECOND, 5), (SECOND + DAY_MS, 2)]);
+
+        work(sites, FIRST + GRACE);
+        assert_eq!(swept(sites), 30);
     });
 }
 
@@ -379,8 +397,8 @@ fn p9_refunds_of_the_old_card_get_its_last_date_and_other_loads_get_the_term() {
 }
 
 #[test]
-fn p9_forwarded_money_gets_the_later_of_the_term_and_an_ordinary_cards_date() {
-    for (end, expected) in [(End::At(END), TOMORROW), (End::At(SECOND), SECOND), (End::Never, u64::MAX)] {
+fn p9_forwarded_money_keeps_an_ordinary_cards_date() {
+    for (end, expected) in [(End::At(END), END), (End::At(SECOND), SECOND), (End::Never, u64::MAX)] {
         run_with_packs(|sites| {
             open_with_short_term(sites, &["packs-new@A"]);
             assert_eq!(set(at(sites, "A", NOON), 4, "gift-1@A", Schedule::End(end)), "approved");

@@ -1,6 +1,6 @@
 use super::*;
 use crate::ledger::node::home::schedules::is_possible_renewal;
-use crate::ledger::{Action, DebtMark, DueMark, LEVEL_WITH_METADATA, LEVEL_WITH_RENEWALS};
+use crate::ledger::{Action, DebtMark, DueMark, LEVEL_WITH_METADATA, LEVEL_WITH_RENEWALS, SiteLimits};
 
 /// The end that a load at `NOON` gives.
 const RENEWED: u64 = NOON + 10 * DAY_MS + DAY_MS / 2;
@@ -185,4 +185,97 @@ fn g4_a_limited_site_renews_only_with_a_load_and_by_a_present_or_replaced_rule()
             assert!(!is_possible_renewal(bank, &load, &details, NOON, RENEWED), "{details:?}");
         }
     });
+}
+
+const NEW: &str = "gift-3@A";
+
+/// Replaces `gift-1@A` by a blank card, which gets the date `END`. Only these sites learn of it.
+fn replace_first_card(sites: &mut Sites, heard: &[&str]) {
+    assert_eq!(send(at(sites, "A", NOON), order(100, NEW, None)), "approved");
+    assert_eq!(send(at(sites, "A", NOON), replace(101, "gift-1@A", NEW)), "approved");
+    settle(sites, heard);
+    settle(sites, heard);
+    assert_eq!(sites.running("A").expires_ms(account(NEW)), Some(END));
+}
+
+fn new_end(sites: &mut Sites) -> Option<u64> {
+    for _ in 0..3 {
+        settle(sites, &NODES);
+    }
+    sites.running("C").bank().expires_ms(account(NEW))
+}
+
+#[test]
+fn c16_a_top_up_of_the_old_card_renews_its_successor_even_after_the_old_date() {
+    for (site, payee) in [("A", "gift-1@A"), ("B", "gift-1@A"), ("B", "gift-1..A@B")] {
+        run_renewing(|sites| {
+            replace_first_card(sites, &NODES);
+            assert_eq!(set(at(sites, "A", NOON), 2, NEW, Schedule::End(End::At(RENEWED))), "approved");
+            settle(sites, &NODES);
+
+            let later = NOON + 5 * DAY_MS;
+            at(sites, "A", later);
+            let pool = format!("pool@{site}");
+            assert_eq!(pay_to(at(sites, site, later), 3, &pool, payee, Details::default()), "approved");
+            assert_eq!(new_end(sites), Some(RENEWED + 5 * DAY_MS), "{site}, {payee}");
+        });
+    }
+}
+
+#[test]
+fn c16_a_top_up_that_an_offline_site_has_spent_renews_the_successor() {
+    run_renewing(|sites| {
+        assert_eq!(pay_to(at(sites, "B", NOON), 2, "pool@B", "gift-1..A@B", Details::default()), "approved");
+        assert_eq!(pay(at(sites, "B", NOON), 3, "gift-1..A@B", 21, Details::default()), "approved");
+        replace_first_card(sites, &["A", "C"]);
+        assert_eq!(new_end(sites), Some(RENEWED));
+    });
+}
+
+#[test]
+fn c16_only_a_top_up_overrules_a_later_change_of_the_successors_date() {
+    run_renewing(|sites| {
+        assert_eq!(pay(at(sites, "A", NOON), 2, "gift-1@A", 9, Details::default().held_until(u64::MAX)), "approved");
+        replace_first_card(sites, &NODES);
+        assert_eq!(load(sites, "A", 3, NOON + 1), "approved");
+        assert_eq!(set(at(sites, "A", NOON + 2), 4, NEW, Schedule::End(End::At(END))), "approved");
+        assert_eq!(new_end(sites), Some(END));
+
+        let charge = Details::default().out_of(2.into());
+        assert_eq!(pay(at(sites, "A", NOON + 3), 5, "gift-1@A", 1, charge), "approved");
+        assert_eq!((new_end(sites), total(sites, NEW)), (Some(END), 50));
+
+        // This top-up does not change the date of the old card.
+        assert_eq!(load(sites, "A", 6, NOON + 4), "approved");
+        assert_eq!(new_end(sites), Some(RENEWED));
+    });
+}
+
+#[test]
+fn c16_the_block_of_a_top_up_undoes_no_change_of_the_date_that_is_still_in_the_log() {
+    run_renewing(|sites| {
+        replace_first_card(sites, &NODES);
+        assert_eq!(load(sites, "A", 2, NOON + 1), "approved");
+        sites.settle(&["B", "A"]);
+
+        assert_eq!(set(at(sites, "A", NOON + 2), 3, NEW, Schedule::End(End::At(END))), "approved");
+        assert_eq!(new_end(sites), Some(END));
+    });
+}
+
+#[test]
+fn c16_the_voters_accept_what_a_limited_site_forwards_to_a_card_with_another_rule() {
+    for (renew, expected) in [(true, NOON + DAY_MS + DAY_MS / 2), (false, END)] {
+        run_renewing(|sites| {
+            let after = Some(Term::new(1, Period::Day));
+            sites.change("A", Change::Expiry(ExpiryRule { prefix: "gift-3".into(), after, ..rule(renew) }));
+            let limits = SiteLimits { parts: vec!["*@*".parse().unwrap()], daily: vec!["1000".into()], entries: 100 };
+            sites.limit("B", limits);
+            replace_first_card(sites, &NODES);
+
+            assert_eq!(pay_to(at(sites, "B", NOON), 2, "pool@B", "gift-1..A@B", Details::default()), "approved");
+            assert_eq!((new_end(sites), total(sites, NEW)), (Some(expected), 51));
+            assert_eq!(sites.running("B").log().len(), 0);
+        });
+    }
 }

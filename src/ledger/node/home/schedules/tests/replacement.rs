@@ -43,6 +43,101 @@ fn c9_the_successor_gets_the_later_date_at_once_at_any_site() {
     }
 }
 
+const BLANK: &str = "gift-3@A";
+
+/// The date that the rule gives to an account which is opened at `NOON`.
+const TERM: End = End::At(NOON + DAY_MS + DAY_MS / 2);
+
+/// Runs a test in which `OLD` expires at `END`, and `BLANK` has just been opened.
+fn run_with_blank_card(test: impl Fn(&mut Sites)) {
+    run(|sites| {
+        assert_eq!(send(at(sites, "A", NOON), order(100, BLANK, None)), "approved");
+        end_first_card(sites);
+        test(sites);
+    });
+}
+
+#[test]
+fn c9_a_blank_successor_gets_an_earlier_date_and_the_old_date_cannot_be_changed() {
+    for (site, part) in [("A", OLD), ("C", "gift-1..A@C")] {
+        run_with_blank_card(|sites| {
+            assert_eq!(send(at(sites, site, NOON), replace(2, part, BLANK)), "approved");
+            assert_eq!(set(at(sites, site, NOON), 3, part, Schedule::End(End::Never)), "replaced");
+            settle(sites, &NODES);
+            assert_eq!(NODES.map(|site| end_at(sites, site, BLANK)), [End::At(END); 3]);
+        });
+    }
+}
+
+#[test]
+fn c9_a_successor_that_may_be_in_use_keeps_its_later_date() {
+    type Use = fn(&mut Home, &mut AccountOrder);
+    let uses: [Use; 6] = [
+        |_, order| order.is_successor_used = true,
+        |home, _| _ = set(home, 2, BLANK, Schedule::Refill(daily(0))),
+        |home, _| _ = set(home, 2, BLANK, Schedule::End(End::At(LATER))),
+        |home, _| _ = send(home, replace(2, "gift-4@A", BLANK)),
+        |home, _| {
+            let mut load = payment(2, "pool@A", 1, Details::default()).request;
+            load.to = account(BLANK);
+            home.submit([(ticket(0), load)]);
+        },
+        |home, _| {
+            home.set_link(node("B"), false);
+            home.set_link(node("C"), false);
+        },
+    ];
+
+    for (index, put_to_use) in uses.into_iter().enumerate() {
+        run_with_blank_card(|sites| {
+            let home = at(sites, "A", NOON);
+            assert_eq!(send(home, order(101, "gift-4@A", None)), "approved");
+            let mut replacement = replace(3, OLD, BLANK);
+            put_to_use(home, &mut replacement);
+
+            assert_eq!(send(home, replacement), "approved");
+            assert!(end_at(sites, "A", BLANK).ms() >= TERM.ms(), "{index}");
+        });
+    }
+}
+
+#[test]
+fn c9_neither_a_limited_site_nor_a_confirmation_shortens_a_date() {
+    run_with_blank_card(|sites| {
+        limit_c(sites);
+        assert_eq!(send(at(sites, "C", NOON), replace(2, "gift-1..A@C", BLANK)), "approved");
+        work(sites, NOON + 1_000);
+        assert_eq!(send(at(sites, "A", NOON + 10_000), replace(3, OLD, BLANK)), "approved");
+        assert_eq!(end_at(sites, "A", BLANK), TERM);
+    });
+}
+
+#[test]
+fn e6_money_that_reaches_the_old_card_after_its_successor_has_expired_is_swept() {
+    run_with_blank_card(|sites| {
+        assert_eq!(send(at(sites, "A", NOON), replace(2, OLD, BLANK)), "approved");
+        settle(sites, &["A", "C"]);
+        work_with(sites, END + GRACE, 0, &["A", "C"]);
+        assert_eq!(total(sites, "gift-rest@C"), 30);
+
+        at(sites, "B", END + GRACE);
+        work(sites, END + 2 * GRACE);
+        assert_eq!([total(sites, OLD), total(sites, "gift-rest@C")], [0, 50]);
+    });
+}
+
+#[test]
+fn e6_the_old_card_takes_no_top_up_after_its_successor_has_expired() {
+    run(|sites| {
+        assert_eq!(send(at(sites, "A", NOON), replace(1, OLD, NEW)), "approved");
+        set_end(sites, 2, NEW, End::At(END));
+
+        let mut top_up = payment(3, "pool@A", 1, Details::default()).request;
+        top_up.to = account(OLD);
+        assert_eq!(outcomes(&at(sites, "A", END).submit([(ticket(0), top_up)])), ["account_expired"]);
+    });
+}
+
 #[test]
 fn c9_a_repeated_replacement_undoes_no_later_change_of_the_date() {
     run(|sites| {
