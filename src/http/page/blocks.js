@@ -119,14 +119,13 @@ export class Chain {
 }
 
 /**
- * Returns the reason why a demo begins with more money than the tour, or nothing if it has no other accounts.
+ * Returns the reason why a demo begins with more money than the tour, or nothing if it has no floats.
  * @param {Opening[]} openings
  */
 function beyondTour(openings) {
-    const others = openings.map(({ account = '' }) => account).filter((account) => !/^(.+)@\1$/.test(account));
-    const floats = 'a float at each site, out of which the site lends while it is offline';
-    const more = others.every((account) => account.startsWith('float@')) ? floats : `cards, cash and ${floats}`;
-    return others.length > 0 && el('p', {}, `This is more than the tour’s 300, which is only in the sites’ own accounts. The demo also has ${more}.`);
+    const reason = 'The demo also has a float at each site, out of which the site lends while it is offline, and money for cards.';
+    const hasFloats = openings.some(({ account }) => account?.startsWith('float@'));
+    return hasFloats && el('p', {}, `This is more than the tour’s 300, which counts only the sites’ own accounts. ${reason}`);
 }
 
 /**

@@ -55,8 +55,7 @@ export function payForm(names, sites, { demo, absenceOf, lacksMajority, onPay, o
 
         if (result.approval) onApproval(result.approval);
 
-        const { reason = {} } = result.answers?.[0] ?? {};
-        const needsOthers = ['cut_off', 'too_late', 'insufficient_funds'].includes(reason.code);
+        const needsOthers = ['cut_off', 'too_late', 'insufficient_funds'].includes(result.answers?.[0].reason?.code);
         // A payment without an order number cannot have been made earlier, so a denial is final too.
         const kind = result.isDenied ? 'no' : result.kind;
         const cause = needsOthers && await lacksMajority(site) ? await withoutMajority(payment, site, result.text, user) : result.text;

@@ -117,7 +117,7 @@ test('two shops', async (test) => {
 
     await test.test('a replacement into the number of a lost card changes nothing', async () => {
         await admin('open card-3004@north');
-        await admin('replace card-3003@north --to card-3004@north');
+        await admin('replace card-3003@north card-3004@north');
         await office.goto(`${hq.at}/#/accounts/${ANN}`);
         await chooseMore(office, 'Replace a lost card');
         await fill(office, { 'new card': 'card-3003@north' });
