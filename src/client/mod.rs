@@ -160,6 +160,8 @@ pub use reading::findings::Findings;
 #[cfg(feature = "cli")]
 pub(crate) use reading::journal::{Coverage, GUESSED_TIME, MovementPages};
 pub use reading::pages::{ChainPages, LogPages};
+#[cfg(feature = "cli")]
+pub(crate) use reading::periods::PeriodCheck;
 pub use reading::reads::FromNode;
 pub use reading::report::{PeriodReport, ReportLine, ReportQuery};
 pub(crate) use reading::settling::PriorSettlement;

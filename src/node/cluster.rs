@@ -21,6 +21,7 @@ use actix::{Actor, Addr, Context, Handler, Message as ActixMessage};
 use tokio::sync::oneshot;
 
 use crate::actors::Board;
+use crate::actors::board::Absences;
 use crate::actors::message::{Happened, NodeEvent, Outgoing};
 use crate::client::Client;
 use crate::ledger::effect::HaltReason;
@@ -173,7 +174,8 @@ impl Cluster {
         let failed = |error| ClusterError::Store { node: id, error };
         let store = self.config.store.open_patiently(id, &self.disks[&id], STORE_WAIT).await.map_err(failed)?;
         let ClusterConfig { genesis, limits, timing, .. } = self.config.clone();
-        let board = Board::new(id, genesis.nodes(), store.describe(), Some(address_of(id))).start();
+        let board = Board::new(id, genesis.nodes(), store.describe(), Some(address_of(id)));
+        let board = board.with_absences(Absences::default()).start();
         let store: Box<dyn StoreHost> = match self.config.store {
             StoreAddress::Memory => Box::new(InlineStore(store)),
             _ => Box::new(StoreThread::spawn(store).map_err(failed)?),

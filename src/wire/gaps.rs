@@ -5,7 +5,6 @@
 //! restore (B8).
 
 use std::collections::BTreeSet;
-use std::ops::Range;
 
 use serde::{Deserialize, Serialize};
 
@@ -14,19 +13,14 @@ use super::status::{State, Status};
 use super::wall_clock_ms;
 use crate::types::{NodeId, nodes_text, unresponsive_text};
 
-const HOUR_MS: u64 = 3_600_000;
-const DAY_MS: u64 = 24 * HOUR_MS;
-
-/// The offset of every time zone is a multiple of this time.
-const ZONE_STEP_MS: u64 = HOUR_MS / 4;
-
 /// The reasons why an answer may lack entries that were approved a while ago.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 #[non_exhaustive]
 pub struct Gaps {
-    /// Sites whose entries may be missing: those to which the answering node has no link, those in `waiting`, and
-    /// shops that still have to replay sales that a restore has lost.
+    /// Sites whose entries may be missing: those to which the answering node has no link, those in `waiting`,
+    /// shops that still have to replay sales that a restore has lost, and sites that were not heard since the end of
+    /// the period.
     pub not_heard: BTreeSet<NodeId>,
     /// Limited sites whose entries wait for their limits. The answering node may be one of them.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
@@ -40,9 +34,15 @@ pub struct Gaps {
     /// The connected sites that a till's read has not asked, because its site is offline or its time was over.
     #[serde(skip)]
     pub(crate) unasked: BTreeSet<NodeId>,
-    /// The absent shops that had stopped with everything settled, and that `--closed` would therefore accept.
+    /// The connected sites whose logs were not settled after the end of the period, by their own clocks (V11).
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) unconfirmed: BTreeSet<NodeId>,
+    /// The shops in `not_heard` that have stopped with everything settled. They may have restarted offline (V10).
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub closed: BTreeSet<NodeId>,
+    /// True if the reader is a command that would accept the closed shops with `--closed`.
     #[serde(skip)]
-    pub(crate) closed: BTreeSet<NodeId>,
+    pub(crate) can_accept_closed: bool,
     /// The node reaches no majority, so no block settles its own entries either.
     pub is_cut_off: bool,
     /// The node knows that it lacks blocks, or has not caught up since its start.
@@ -60,28 +60,31 @@ impl Gaps {
         let is_cut_off = !unlinked.is_empty() && !status.are_a_majority(peers_up.iter().chain([node]));
         let is_behind = *behind > 0 || *state != State::Ready;
         let not_heard = unlinked.iter().chain(&waiting).chain(&replaying).copied().collect();
-        let gaps = Self { not_heard, waiting, replaying, is_cut_off, is_behind, ..Self::default() };
+
+        // Sales that wait for a limit or a replay are missing, however their shop has stopped.
+        let mut closed = &(&unlinked - &waiting) - &replaying;
+        closed.retain(|site| status.is_closed(*site));
+
+        let gaps = Self { not_heard, waiting, replaying, closed, is_cut_off, is_behind, ..Self::default() };
         (gaps != Self::default()).then_some(gaps)
     }
 
-    /// Like [`Gaps::of`], for an answer about the time from `from_ms` until now. A site that has stopped in that time
-    /// with everything settled is no gap, if it did so today (V10).
-    #[doc(hidden)]
-    pub fn since(status: &Status, from_ms: u64) -> Option<Self> {
-        Self::during(status, &(from_ms..u64::MAX))
-    }
+    /// Like [`Gaps::of`], for an answer about a period that ends at `end_ms`. A running period needs every site
+    /// connected. One that has ended needs every log settled after the end, whether its site is connected or not (V11).
+    pub(crate) fn until(status: &Status, end_ms: u64) -> Option<Self> {
+        let mut gaps = Self::of(status).unwrap_or_default();
+        let unsettled = status.sites_unsettled_before(end_ms);
 
-    /// Like [`Gaps::of`], for an answer about a period. An absent site is no gap if its entries of that period are
-    /// known to be settled.
-    pub(crate) fn during(status: &Status, period_ms: &Range<u64>) -> Option<Self> {
-        Self::of(status)?.limited_to(&status.sites_unsettled_in(period_ms))
-    }
+        gaps.not_heard.retain(|site| [&gaps.waiting, &gaps.replaying, &unsettled].iter().any(|set| set.contains(site)));
+        gaps.closed.retain(|site| unsettled.contains(site));
+        gaps.is_cut_off &= !unsettled.is_empty();
 
-    /// Removes the absent sites other than these. Returns `None` if no gap is left.
-    pub(crate) fn limited_to(mut self, unsettled: &BTreeSet<NodeId>) -> Option<Self> {
-        self.not_heard.retain(|site| [&self.waiting, &self.replaying, unsettled].iter().any(|set| set.contains(site)));
-        self.is_cut_off &= !unsettled.is_empty();
-        (self != Self::default()).then_some(self)
+        // Without a majority, no log can be collected, and `is_cut_off` says so for all sites.
+        if status.has_passed(end_ms) && !gaps.is_cut_off {
+            gaps.unconfirmed = &unsettled - &gaps.not_heard;
+            gaps.not_heard.extend(unsettled);
+        }
+        (gaps != Self::default()).then_some(gaps)
     }
 
     /// Like [`Gaps::of`], for an answer about the chain alone. That lacks nothing while other sites are merely off.
@@ -93,7 +96,7 @@ impl Gaps {
     #[doc(hidden)]
     pub fn text(&self, node: NodeId) -> String {
         let mut clauses = Vec::new();
-        let explained = [&self.waiting, &self.replaying, &self.slow, &self.unasked];
+        let explained = [&self.waiting, &self.replaying, &self.slow, &self.unasked, &self.unconfirmed];
         let unlinked = explained.into_iter().fold(self.not_heard.clone(), |rest, sites| &rest - sites);
         if !unlinked.is_empty() || self.is_behind || self.not_heard.is_empty() {
             clauses.push(self.text_about_links(node, &unlinked));
@@ -105,6 +108,13 @@ impl Gaps {
             let sites = nodes_text(&self.unasked);
             clauses.push(format!("node {node} has not asked {sites}, so the newest entries made there may be missing"));
         }
+        if !self.unconfirmed.is_empty() {
+            clauses.push(format!(
+                "entries of {} may be missing, because a slow clock or connection has not confirmed the end of the \
+                 period there",
+                nodes_text(&self.unconfirmed)
+            ));
+        }
         if !self.waiting.is_empty() {
             clauses.push(format!("{}, and are not settled", waiting_text(&self.waiting)));
         }
@@ -113,13 +123,19 @@ impl Gaps {
                 .push(format!("sales of {} that a restore has lost are not replayed yet", nodes_text(&self.replaying)));
         }
         if !self.closed.is_empty() {
-            let sites = self.closed.iter().map(|site| site.as_str()).collect::<Vec<_>>().join(",");
-            clauses.push(format!(
-                "{} stopped with everything settled, so add --closed {sites} if nothing was sold there since",
-                nodes_text(&self.closed)
-            ));
+            clauses.push(self.text_about_closed_shops());
         }
         clauses.join("; ")
+    }
+
+    fn text_about_closed_shops(&self) -> String {
+        let stopped = format!("{} stopped with everything settled", nodes_text(&self.closed));
+        if !self.can_accept_closed {
+            return stopped;
+        }
+
+        let sites = self.closed.iter().map(|site| site.as_str()).collect::<Vec<_>>().join(",");
+        format!("{stopped}, so add --closed {sites} if nothing was sold there since")
     }
 
     fn text_about_links(&self, node: NodeId, unlinked: &BTreeSet<NodeId>) -> String {
@@ -148,61 +164,16 @@ impl Status {
         self.last_heard(site).is_some_and(|last| last.is_closed)
     }
 
-    /// Returns the sites, including this node, that may have entries of a period which the node's chain lacks.
-    pub(crate) fn sites_unsettled_in(&self, period_ms: &Range<u64>) -> BTreeSet<NodeId> {
-        // A shop that has stopped before the period's last day may have opened again without a connection (V10).
-        let last_day_ms = start_of_last_day(period_ms, self.clock_ms.unwrap_or_else(wall_clock_ms));
-        let settled_before_ms = |site| self.levels.as_ref()?.settled_before_ms.get(&site).copied();
-        let is_settled = |site| {
-            let needed_ms = if self.is_closed(site) { last_day_ms } else { period_ms.end };
-            settled_before_ms(site) >= Some(needed_ms) || site == self.node && self.log == Some(0)
-        };
-        self.homes.keys().copied().filter(|site| !self.heirs.contains_key(site) && !is_settled(*site)).collect()
-    }
-}
-
-/// Returns the start of a period's last day, or of today if the period has not ended.
-///
-/// A query has no time zone, but a period of whole days begins and ends at the caller's midnight. If its two edges
-/// disagree, the later start counts, so that a doubt leads to a warning. If neither can be a midnight, days are in UTC.
-fn start_of_last_day(period_ms: &Range<u64>, now_ms: u64) -> u64 {
-    let Range { start, end } = *period_ms;
-    let last_ms = end.saturating_sub(1).min(now_ms);
-    let start_of_day = |midnight_ms: u64| {
-        let time_of_day_ms = (last_ms % DAY_MS + DAY_MS - midnight_ms % DAY_MS) % DAY_MS;
-        last_ms.saturating_sub(time_of_day_ms)
-    };
-
-    // If summer time ends within the period, days that are counted from its start would leave a last day of one hour.
-    let has_extra_hour = end.saturating_sub(start) % DAY_MS == HOUR_MS;
-    let edges = (!has_extra_hour).then_some(start).into_iter().chain([end]);
-    let midnights = edges.filter(|edge_ms| edge_ms.is_multiple_of(ZONE_STEP_MS));
-    midnights.map(start_of_day).max().unwrap_or_else(|| start_of_day(0)).max(start)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn ms(time: &str) -> u64 {
-        let time = format!("2027-{time}:00Z").parse::<jiff::Timestamp>().unwrap();
-        time.as_millisecond().cast_unsigned()
+    /// Returns true if a period that ends at `end_ms` has ended by the clock in this status.
+    pub(crate) fn has_passed(&self, end_ms: u64) -> bool {
+        end_ms <= self.clock_ms.unwrap_or_else(wall_clock_ms)
     }
 
-    #[test]
-    fn v10_the_last_day_of_a_period_begins_at_the_midnight_of_its_caller() {
-        for (period, from, to, now, expected) in [
-            ("a past month", "03-01 00:00", "04-01 00:00", "04-09 09:00", "03-31 00:00"),
-            ("the current month", "03-01 00:00", "04-01 00:00", "03-17 09:00", "03-17 00:00"),
-            ("a future month", "03-01 00:00", "04-01 00:00", "02-17 09:00", "03-01 00:00"),
-            ("an evening in New York", "01-01 05:00", "02-01 05:00", "01-17 02:00", "01-16 05:00"),
-            ("up to a day of 23 hours in Berlin", "02-28 23:00", "03-28 22:00", "04-09 09:00", "03-27 23:00"),
-            ("beyond a day of 25 hours in Berlin", "09-30 22:00", "11-30 23:00", "12-09 09:00", "11-29 23:00"),
-            ("up to noon", "03-01 00:00", "03-17 12:00", "04-09 09:00", "03-17 00:00"),
-            ("an afternoon", "03-17 14:07", "03-17 18:00", "04-09 09:00", "03-17 14:07"),
-            ("any two times", "03-16 09:07", "03-18 09:07", "03-17 09:08", "03-17 00:00"),
-        ] {
-            assert_eq!(start_of_last_day(&(ms(from)..ms(to)), ms(now)), ms(expected), "{period}");
-        }
+    /// Returns the sites, including this node, that have or may still make entries which are dated before `end_ms`, and
+    /// which the node's chain lacks.
+    pub(crate) fn sites_unsettled_before(&self, end_ms: u64) -> BTreeSet<NodeId> {
+        let mark_ms = |site: &NodeId| self.levels.as_ref()?.settled_before_ms.get(site).copied();
+        let members = self.homes.keys().copied().filter(|site| !self.heirs.contains_key(site));
+        members.filter(|site| mark_ms(site) < Some(end_ms)).collect()
     }
 }

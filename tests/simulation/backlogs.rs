@@ -37,7 +37,7 @@ async fn check_all_name(bank: &Shops, expected: &BTreeSet<NodeId>) {
         let Ok(ReplyBody::Status(status)) = accesses[0].service.answer(CallBody::Status).await else {
             bank.0.fail(&format!("{id} has no status"))
         };
-        let gaps = Gaps::since(&status, 0).unwrap_or_default();
+        let gaps = Gaps::of(&status).unwrap_or_default();
         if gaps.waiting != *expected || !gaps.not_heard.is_superset(expected) {
             bank.0.fail(&format!("T7: entries of {expected:?} wait, and {id} reports {gaps:?}"));
         }

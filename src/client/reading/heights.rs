@@ -8,12 +8,15 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::asking::MoreAnswers;
-use crate::client::{Client, ClientError};
+use crate::client::Client;
 use crate::types::{Height, NodeId};
 use crate::wire::client::{CallBody, ReplyBody, State, Status};
 
 /// Time limit for the nodes to report their heights.
 const HEIGHTS_WITHIN: Duration = Duration::from_secs(1);
+
+/// The lag from which a node's clock counts as slow, in milliseconds.
+const SLOW_CLOCK_MS: u64 = 3_000;
 
 /// The statuses of the nodes that responded.
 #[derive(Default)]
@@ -24,10 +27,12 @@ impl Heights {
         self.0.values().max_by_key(|status| status.height)
     }
 
-    /// Returns the node with the longest chain. Among equals, prefers one that is ready, votes, and has the most links.
+    /// Returns the node with the longest chain. Among equals, prefers one that is ready, votes, has the most links, and
+    /// has no slow clock.
     pub(super) fn longest(&self) -> Option<NodeId> {
         let rank = |status: &&Status| {
-            (status.height, status.state == State::Ready, !status.is_shop(status.node), status.peers_up.len())
+            let is_ready = status.state == State::Ready;
+            (status.height, is_ready, !status.is_shop(status.node), status.peers_up.len(), self.is_on_time(status))
         };
         // A zombie is catching up, but has a chain to read.
         let is_serving = |status: &&Status| matches!(status.state, State::Ready | State::Zombie);
@@ -38,7 +43,7 @@ impl Heights {
     pub(super) fn settler(&self, at: Option<NodeId>) -> Option<&Status> {
         let rank = |status: &&Status| {
             let is_able = status.state == State::Ready && status.can_settle();
-            (is_able, !status.is_shop(status.node), status.peers_up.len())
+            (is_able, !status.is_shop(status.node), status.peers_up.len(), self.is_on_time(status))
         };
         self.0.values().filter(|status| at.is_none_or(|at| at == status.node)).max_by_key(rank)
     }
@@ -66,6 +71,19 @@ impl Heights {
                 }
             }
         }
+    }
+
+    /// Returns the median of the voters' clocks, so that one wrong clock among three changes nothing.
+    pub(super) fn voters_clock_ms(&self) -> Option<u64> {
+        let voters = self.0.values().filter(|status| !status.is_shop(status.node));
+        let mut clocks_ms: Vec<_> = voters.filter_map(|status| status.clock_ms).collect();
+        clocks_ms.sort_unstable();
+        clocks_ms.get(clocks_ms.len() / 2).copied()
+    }
+
+    /// Returns false for a node with a slow clock, which dates the marks of all sites too early (V11).
+    fn is_on_time(&self, status: &Status) -> bool {
+        status.clock_ms.map(|clock_ms| clock_ms.saturating_add(SLOW_CLOCK_MS)) >= self.voters_clock_ms()
     }
 
     /// Returns the sites whose guesses of the time affect a period. Only a voter itself knows of its own guesses (D7).
@@ -101,20 +119,6 @@ impl Client {
     pub(crate) async fn learn_heights(&self, deadline: Duration) -> Heights {
         // All pages of a till come from the chain of its own site.
         if self.attempt.budget.is_some() { Heights::default() } else { self.read_heights(deadline).await }
-    }
-
-    /// Returns the status of a node, with all that `heights` knows about settled logs.
-    ///
-    /// Read it before the books of a period, so that these have all entries that the status shows as settled.
-    pub(super) async fn status_for_books(
-        &self,
-        node: NodeId,
-        heights: &Heights,
-        within: Duration,
-    ) -> Result<Status, ClientError> {
-        let mut status = self.status_of(node, within).await?;
-        heights.add_settled_times(&mut status);
-        Ok(status)
     }
 
     /// Asks the nodes for their heights, and waits only 500 ms for those that the others cannot reach (A7).

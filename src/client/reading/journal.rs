@@ -62,7 +62,7 @@ impl Client {
         let empty_period = || CallBody::Journal(JournalCall { seen, ..JournalCall::default() });
         let node = self.ask_any(Some(longest), empty_period, page_within).await?.node;
         let call = JournalCall { from_ms: period_ms.start, to_ms: period_ms.end, seen, after: None };
-        let status = self.status_for_books(node, &heights, page_within).await?;
+        let status = self.status_for_books(node, &heights, period_ms.end, page_within).await?;
         self.movements_at(&status, &heights, call, page_within).await
     }
 
@@ -79,7 +79,7 @@ impl Client {
         let coverage = Coverage {
             node: status.node,
             height: page.height,
-            gaps: Gaps::during(status, &period_ms),
+            gaps: Gaps::until(status, period_ms.end),
             sites_off: status.unlinked_sites().into_iter().map(|site| (site, status.last_heard(site))).collect(),
             guessed_time: heights.sites_that_guessed(status, &period_ms),
             period_ms,

@@ -26,5 +26,6 @@ mod in_time;
 #[cfg(feature = "cli")]
 pub(super) mod journal;
 pub(super) mod pages;
+pub(super) mod periods;
 pub(super) mod settling;
 mod till_balance;

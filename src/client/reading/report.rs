@@ -116,12 +116,8 @@ impl Client {
         query: &ReportQuery,
         page_within: Duration,
     ) -> Result<FromNode<PeriodReport>, ClientError> {
-        let (node, heights) = match query.unsettled {
-            true => (self.own_site(page_within).await?, Heights::default()),
-            false => self.node_with_longest_chain(page_within).await?,
-        };
-
-        let status = self.status_for_books(node, &heights, page_within).await?;
+        let (node, heights) = self.node_for_books(query.unsettled, page_within).await?;
+        let status = self.status_for_books(node, &heights, query.period_ms.end, page_within).await?;
         let filter = NameFilter::new(query, status.homes.keys().chain(status.heirs.keys()));
         let tally = match self.tally_pages(node, query, &filter, page_within).await {
             Ok(tally) => tally,
@@ -132,7 +128,7 @@ impl Client {
                 .map_err(|other| if other.has_code(FailureCode::BadCall) { error } else { other })?,
         };
 
-        let gaps = Gaps::during(&status, &query.period_ms);
+        let gaps = Gaps::until(&status, query.period_ms.end);
         let sites_off = status.unlinked_sites().into_iter().map(|site| (site, status.last_heard(site))).collect();
         let units = self.directory.units.table();
         let lines: Vec<_> = units.iter().flat_map(|unit| tally.lines(query, &filter, &units, unit)).collect();

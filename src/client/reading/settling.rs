@@ -16,9 +16,7 @@ use crate::wire::client::{CallBody, FailureCode, ReplyBody, State};
 pub(crate) struct PriorSettlement {
     /// The height from which a chain has the collected entries.
     height: Height,
-    /// The sites that may have had unsettled entries of the period before the settlement.
-    unsettled: BTreeSet<NodeId>,
-    /// The sites among them whose logs were not collected.
+    /// The sites that may have unsettled entries of the period, and whose logs were not collected.
     missed: BTreeSet<NodeId>,
     /// True if the node could not collect any log, although some may be needed.
     was_skipped: bool,
@@ -43,16 +41,11 @@ impl PriorSettlement {
         let is_only_absent = |site: &NodeId| !all.waiting.contains(site) && !all.replaying.contains(site);
         all.not_heard.retain(|site| !(self.accepted.contains(site) && is_only_absent(site)));
         all.closed = all.not_heard.intersection(&self.closed).copied().filter(is_only_absent).collect();
+        all.can_accept_closed = !all.closed.is_empty();
 
         // The node may have reconnected since, but its chain need not have the other logs yet.
         all.is_behind |= self.was_skipped && all == Gaps::default();
         *gaps = (all != Gaps::default()).then_some(all);
-    }
-
-    /// Like [`Self::add_gaps`], for a list or a statement, in which a node counts every absent site as a gap.
-    pub(crate) fn add_gaps_of_list(&self, gaps: &mut Option<Gaps>, height: Height) {
-        *gaps = gaps.take().and_then(|gaps| gaps.limited_to(&self.unsettled));
-        self.add_gaps(gaps, height);
     }
 }
 
@@ -95,7 +88,7 @@ impl Client {
 
         let closed: BTreeSet<_> = status.unlinked_sites().into_iter().filter(|site| status.is_closed(*site)).collect();
         let accepted = stayed_closed.iter().copied().filter(|site| closed.contains(site)).collect();
-        let unsettled = &status.sites_unsettled_in(period_ms) - &accepted;
+        let unsettled = &status.sites_unsettled_before(period_ms.end) - &accepted;
 
         let can_settle = status.state == State::Ready && status.can_settle();
         let (height, not_heard) = if can_settle {
@@ -111,7 +104,7 @@ impl Client {
 
         let missed = &not_heard & &unsettled;
         let was_skipped = !can_settle && !unsettled.is_empty();
-        Ok(PriorSettlement { height, unsettled, missed, was_skipped, closed, accepted })
+        Ok(PriorSettlement { height, missed, was_skipped, closed, accepted })
     }
 
     /// Makes a node collect all logs. Returns the height of its chain, and the sites that did not respond.

@@ -91,20 +91,11 @@ impl Client {
 
         // Later pages have only older payments, so the first page determines what the totals cover.
         let mut query = PaymentsQuery { count: LIST_PAGE_MAX as u64, ..query.clone() };
+        let check = self.check_period(query.to_ms, false, page_within).await?;
         let FromNode { node, told: mut page } = self.list_payments(&query, page_within).await?;
-        let mut gaps = page.gaps.take();
-
-        // A list counts every absent site as a gap, even one whose payments of the period are settled.
-        if gaps.is_some()
-            && let Ok(status) = self.status_for_books(node, &self.learn_heights(page_within).await, page_within).await
-        {
-            gaps = Gaps::during(&status, &(query.from_ms..query.to_ms));
-            if status.height > page.height {
-                query.seen = status.height;
-                page = self.list_payments(&query, page_within).await?.told;
-            }
-        }
         let height = page.height;
+        let mut gaps = page.gaps.take();
+        check.correct(&mut gaps, height);
 
         loop {
             groups.add_page(page.payments, &self.directory.units.table())?;

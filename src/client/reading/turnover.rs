@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use super::heights::Heights;
 use crate::client::{Client, ClientError, FromNode};
 use crate::wire::client::{CallBody, ReplyBody, TurnoverPage, TurnoverQuery};
 
@@ -14,6 +15,21 @@ impl Client {
     /// have no index.
     #[doc(hidden)]
     pub async fn turnover(
+        &self,
+        query: &TurnoverQuery,
+        deadline: Duration,
+    ) -> Result<FromNode<TurnoverPage>, ClientError> {
+        let answer = self.turnover_once(query, deadline).await?;
+        if answer.told.gaps.as_ref().is_none_or(|gaps| gaps.unconfirmed.is_empty()) {
+            return Ok(answer);
+        }
+
+        // The node has not collected the logs of some connected sites since the end of the period.
+        self.status_for_books(answer.node, &Heights::default(), query.period_ms().end, deadline).await?;
+        self.turnover_once(query, deadline).await
+    }
+
+    async fn turnover_once(
         &self,
         query: &TurnoverQuery,
         deadline: Duration,

@@ -271,11 +271,15 @@ async fn statement_page(
             (statement.settled, Some(statement.unsettled))
         }
         (true, Some(_)) => (client.own_statement_page(&query, within_ms.0).await?, None),
-        (false, before) => {
-            if before.is_some() {
-                // Another node may have answered the previous page. One that is behind would skip entries.
-                client.learn_heights(within_ms.0).await;
-            }
+        (false, None) => {
+            let check = client.check_period(query.to_ms, false, within_ms.0).await?;
+            let mut first = client.statement_page(&query, within_ms.0).await?;
+            check.correct(&mut first.told.gaps, first.told.height);
+            (first, None)
+        }
+        (false, Some(_)) => {
+            // Another node may have answered the previous page. One that is behind would skip entries.
+            client.learn_heights(within_ms.0).await;
             (client.statement_page(&query, within_ms.0).await?, None)
         }
     };

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::{IntoParams, ToSchema};
 
 use super::metadata::MetadataFilter;
-use crate::client::{AccountsQuery, Client, CursorError, FromNode, PaymentCursor, PaymentsQuery};
+use crate::client::{AccountsQuery, Client, CursorError, FromNode, PaymentCursor, PaymentsQuery, PeriodCheck};
 use crate::http::callers::clients::HttpCaller;
 use crate::http::requests::answer::{NumberParam, Problem, Problems};
 use crate::http::requests::queries::{Queries, QueryParams, TimeParam, query_flag};
@@ -271,7 +271,15 @@ pub(in crate::http) async fn list_payments(
     if let Some(PaymentCursor { height, .. }) = query.before {
         check_in_chain(&client, "before", height, within).await?;
     }
-    let FromNode { node, told: page } = client.list_payments(&query, within).await?;
+
+    // Tills look up single sales by their times, and must not wait for a settlement.
+    let check = match query.before.is_none() && !query.unsettled {
+        true => client.check_period(query.to_ms, false, within).await?,
+        false => PeriodCheck::default(),
+    };
+    let FromNode { node, told: mut page } = client.list_payments(&query, within).await?;
+    check.correct(&mut page.gaps, page.height);
+
     let payments = page.payments.iter().map(ListedPaymentJson::from).collect();
     let next = page.next;
     let incomplete = GapsJson::of(node, page.gaps.as_ref());

@@ -82,8 +82,8 @@ pub(in crate::http) struct ReportResponse {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     guessed_time: Vec<NodeId>,
-    /// Present if entries may be missing: the node lacks blocks, or cannot reach a site that may have unsettled entries
-    /// of the period.
+    /// Present if entries may be missing: the node lacks blocks, a site was not heard since the end of the period, or
+    /// a site is unreachable while the period is running.
     #[serde(skip_serializing_if = "Option::is_none")]
     incomplete: Option<GapsJson>,
     /// The lines that have a balance or a payment, ordered by unit and then by name.

@@ -64,11 +64,14 @@ pub(in crate::http) async fn download_statement(
     let period_ms = period(from_ms.unwrap_or_default(), to_ms.unwrap_or(TimeParam(u64::MAX)))?;
 
     let client = caller.client().await?;
-    let statement = match unsettled {
+    let check = client.check_period(period_ms.end, unsettled, table.within_ms.0).await?;
+    let mut statement = match unsettled {
         true => client.site_statement(*account, period_ms, table.within_ms.0).await?,
         false => client.whole_statement(*account, period_ms, table.within_ms.0).await?,
     };
     drop(client);
+    let first_page = &mut statement.head.told;
+    check.correct(&mut first_page.gaps, first_page.height);
 
     let mut response = attachment("statement", statement.head.node, statement.head.told.gaps.as_ref());
     let csv = StatementCsv { dialect, unit: Unit::of(*account), zone, metadata_columns };

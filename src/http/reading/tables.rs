@@ -13,7 +13,7 @@ use utoipa::{IntoParams, ToSchema};
 
 use super::lists::{AccountConditions, PaymentConditions};
 use super::metadata::{MetadataColumns, MetadataFilter};
-use crate::client::{AccountsQuery, FromNode, Gaps, PaymentsQuery};
+use crate::client::{AccountsQuery, FromNode, Gaps, PaymentsQuery, PeriodCheck};
 use crate::http::callers::clients::HttpCaller;
 use crate::http::requests::answer::{Problem, Problems};
 use crate::http::requests::queries::{Queries, QueryParams};
@@ -137,7 +137,14 @@ pub(in crate::http) async fn download_payments(
         let zone = zone.clone();
         let columns = columns.clone();
         async move {
-            let FromNode { node, told: page } = caller.client().await?.list_payments(&query, within).await?;
+            let client = caller.client().await?;
+            let check = match query.before {
+                None => client.check_period(query.to_ms, query.unsettled, within).await?,
+                Some(_) => PeriodCheck::default(),
+            };
+            let FromNode { node, told: mut page } = client.list_payments(&query, within).await?;
+            check.correct(&mut page.gaps, page.height);
+
             let rows = lines(page.payments.iter().map(|payment| dialect.payment_row(payment, &zone, &columns)));
             let next = page.next.map(|before| PaymentsQuery { before: Some(before), ..query });
             Ok(TablePart { node, gaps: page.gaps, rows, next })

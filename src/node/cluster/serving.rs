@@ -13,7 +13,7 @@ use crate::actors::Board;
 use crate::client::{Client, ClientOptions, locked};
 use crate::ledger::Genesis;
 use crate::node::Node;
-use crate::node::simulated::{AcceptConnection, BUFFER_BYTES, Feeding, SimulatedListener};
+use crate::node::simulated::{AcceptConnection, BUFFER_BYTES, Feeding, SimulatedListener, share_time};
 use crate::types::NodeId;
 
 /// The queue of new connections of each node, by its address. Clones share the queues.
@@ -35,6 +35,7 @@ impl ClientQueues {
         board.do_send(node.summary().clone());
         tokio::task::spawn_local(async move {
             let Some(first) = streams.recv().await else { return };
+            share_time(&node, &board);
             let listener = match SimulatedListener::start_with(&node, genesis.into(), &board, Feeding::All) {
                 Ok(listener) => listener,
                 Err(error) => return error!(node = %node.id(), "cannot create an index to serve clients: {error}"),

@@ -49,7 +49,7 @@ impl Answerer {
         if let Sellers::Account(account) = query.of {
             self.service.check_reads_parts(account, reads).await?;
         }
-        let gaps = Gaps::during(&self.service.board_status().await?, &query.period_ms());
+        let gaps = Gaps::until(&self.service.board_status().await?, query.period_ms().end);
         let height = self.service.chain_height().await?;
         let units = self.service.ports.facts().units().clone();
         let mut response = self.scan(Scan::turnover(query.clone(), units, Box::new(reads.clone())), height).await?;

@@ -11,8 +11,10 @@ use crate::common::commands::{ends, succeeds};
 use crate::common::preload::PreloadedLibrary;
 use crate::common::process::{PATIENCE, Place};
 use crate::common::proxy::Way;
+use crate::http::requests::Http;
 
 const BOOKS: [&str; 4] = ["report", "journal", "clearing", "payments --group-by till"];
+const QUARTER_MS: u64 = 15 * 60_000;
 const ALWAYS: &str = "--from 2000-01-01 --to 2099-12-31";
 
 /// Returns the flags of a period that ends with the present second, once that is over.
@@ -96,6 +98,57 @@ async fn v11_a_site_without_entries_counts_as_settled_after_any_voter_has_collec
     for list in ["payments", "statement A"] {
         assert!(bank.shell(&format!("paxbank {list} --from 2000-01-01 --csv")).await.status.success());
     }
+}
+
+/// Checks that all routes with a period lack exactly these sites.
+async fn assert_routes_lack(http: &Http, to_ms: u64, sites: &[&str]) {
+    let period = format!("from_ms={}&to_ms={to_ms}", to_ms - QUARTER_MS);
+    let not_heard = if sites.is_empty() { Value::Null } else { json!(sites) };
+    for route in ["turnover?", "report?", "payments?", "payments/totals?group_by=till&", "accounts/A/statement?"] {
+        let (status, body) = http.get(&format!("/v1/{route}{period}")).await;
+        assert_eq!((status, &body["incomplete"]["not_heard"]), (200, &not_heard), "{route}: {body}");
+    }
+    for route in ["report.csv", "journal", "payments.csv", "accounts/A/statement.csv"] {
+        let download = http.curl(&format!("/v1/{route}?{period}"), &["--include"]).output().await.unwrap();
+        let text = String::from_utf8(download.stdout).unwrap();
+        assert!(text.contains(" 200") && text.contains("paxbank-incomplete") != sites.is_empty(), "{route}: {text}");
+    }
+}
+
+#[tokio::test]
+async fn v11_a_connected_site_is_missing_from_a_period_until_its_own_clock_has_passed_the_end() {
+    let clocks = PreloadedLibrary::new();
+    clocks.set_clock("C", -40 * 60);
+    let mut bank = Bank::prepared(Stores::Redb, 1_000).await;
+    bank.places.insert("C", Place { environment: clocks.environment("C"), ..Place::default() });
+    for name in ["A", "B", "C"] {
+        let arguments = [bank.arguments(name), vec!["--http-listen=127.0.0.1:0".to_owned()]].concat();
+        bank.run_with(name, &arguments).await;
+    }
+    bank.all_ready().await;
+
+    // No site has made an entry, so only a collection shows that their logs are empty.
+    let http = Http::of(&bank, "A").await;
+    let last_quarter_ms = wall_clock_ms() / QUARTER_MS * QUARTER_MS;
+    assert_routes_lack(&http, last_quarter_ms - 4 * QUARTER_MS, &[]).await;
+    assert_routes_lack(&http, last_quarter_ms + 4 * QUARTER_MS, &[]).await;
+
+    // The next sale at C would still be dated into these periods.
+    assert_routes_lack(&http, last_quarter_ms - QUARTER_MS, &["C"]).await;
+    let period = end_period().await;
+    for book in ["report", "payments --unsettled --closed C"] {
+        assert_eq!(ends(&bank, 4, &format!("{book} {period}")).await["incomplete"]["not_heard"], json!(["C"]));
+    }
+    let last_second = period.rsplit(' ').next().unwrap();
+    for read in [format!("payments {period}"), format!("statement A {period}"), format!("balance A --at {last_second}")]
+    {
+        assert_eq!(succeeds(&bank, &read).await["incomplete"]["not_heard"], json!(["C"]), "{read}");
+    }
+    let at_c = Http::of(&bank, "C").await.get(&format!("/v1/report?from_ms=0&to_ms={last_quarter_ms}")).await.1;
+    assert!(at_c["incomplete"].is_object(), "{at_c}");
+
+    clocks.set_clock("C", 0);
+    assert_lack(&bank, &period, &[]).await;
 }
 
 #[tokio::test]

@@ -149,18 +149,19 @@ async fn v10_head_office_knows_which_shops_have_stopped_with_everything_settled(
     bank.ok("transfer A sales@S 10 --at S").await;
     bank.nodes.remove("S").unwrap().terminate().await;
     bank.all_ready().await;
-    let night = bank.json(&format!("{REPORT} --site S")).await;
-    assert_eq!(
-        json!([night["incomplete"], night["sites_off"]["S"]["settled"], night["totals"][0]["credits"]]),
-        json!([null, true, 10])
-    );
-    for command in [REPORT, "status", "doctor"] {
-        bank.ends(command, 0, ": stopped with everything settled at 20").await;
+    let night = bank.json_with_status(&format!("{REPORT} --site S"), 4).await;
+    let gaps = &night["incomplete"];
+    assert_eq!(json!([gaps["not_heard"], gaps["closed"]]), json!([["S"], ["S"]]), "it may have restarted offline");
+    assert_eq!(json!([night["sites_off"]["S"]["settled"], night["totals"][0]["credits"]]), json!([true, 10]));
+    assert_eq!(bank.json("payments").await["incomplete"]["closed"], json!(["S"]));
+    for (command, status) in [(REPORT, 4), ("status", 0), ("doctor", 0)] {
+        bank.ends(command, status, ": stopped with everything settled at 20").await;
     }
-    let later = bank.json_with_status("report --from 2099-01-01 --to 2099-01-01", 4).await;
-    assert_eq!(later["incomplete"]["not_heard"], json!(["S"]), "it may have started without a line");
+
+    // The shop was heard after the end of an earlier period.
+    bank.ok("report --from 2020-01-01 --to 2020-12-31").await;
     for book in ["report", "journal", "clearing", "payments --group-by a", "payments --csv", "statement A --csv"] {
-        let command = format!("{book} --from 2099-01-01 --to 2099-01-01");
+        let command = format!("{book} --from 2020-01-01 --to 2099-01-01");
         bank.ends(&command, 4, "add --closed S if nothing was sold there since").await;
         bank.ends(&format!("{command} --closed T"), 4, "--closed S").await;
         let accepted = bank.ends(&format!("{command} --closed T,S"), 0, "").await;
@@ -182,6 +183,18 @@ async fn v10_head_office_knows_which_shops_have_stopped_with_everything_settled(
     for (command, status) in [(REPORT, 4), ("status", 0), ("doctor", 0)] {
         bank.ends(command, status, "Z, and may have unsettled entries").await;
     }
+}
+
+#[tokio::test]
+async fn v11_a_shop_learns_that_another_shop_was_heard_after_the_end_of_a_period() {
+    let mut bank = Shops::start().await;
+    for shop in ["S", "T"] {
+        bank.add(shop).await;
+    }
+    bank.all_ready().await;
+
+    let at_shop = format!("report --from 2020-01-01 --to 2020-12-31 --unsettled --nodes {}", bank.at["S"][1]);
+    assert_eq!(bank.json(&at_shop).await["node"], "S");
 }
 
 #[tokio::test]

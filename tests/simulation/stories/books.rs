@@ -1,7 +1,7 @@
 //! A report that claims to be complete has every sale that the final books have for its period (V11).
 //!
-//! Sites sell, go offline and restart, while one clock at a time is fast or slow, and is then corrected. Only the sales
-//! that were made after a report are excused.
+//! Sites sell, go offline and restart, while one clock at a time is fast or slow, and is then corrected. A sale that was
+//! made after a report is excused only if the period was still running, or if a clock has been set back since.
 
 use std::cell::Cell;
 use std::collections::{BTreeMap, BTreeSet};
@@ -54,8 +54,8 @@ struct Claim {
     end_ms: u64,
     /// The number of sales in the report.
     reported: i128,
-    /// The number of sales that had been made by then.
-    made: usize,
+    /// The number of sales that had been made when the claim stopped to hold. `None` while it holds for all sales.
+    made: Option<usize>,
 }
 
 struct Run {
@@ -89,6 +89,12 @@ impl Run {
         let site = self.dice.pick(&[0, 1, 2]);
         let lead_ms = self.dice.pick(&LEADS_MS);
         let is_allowed = WRONG_CLOCK.get().is_none() && (lead_ms > 0 || self.offline.is_none());
+        if is_allowed && lead_ms < 0 {
+            for claim in &mut self.claims {
+                claim.made.get_or_insert(self.sales.len());
+            }
+        }
+
         WRONG_CLOCK.set(is_allowed.then_some((site, lead_ms)));
         sleep(NEWS_WITHIN).await;
     }
@@ -130,6 +136,7 @@ impl Run {
 
     async fn read_report(&mut self) {
         let end_ms = now_ms() + 10_000 - self.dice.pick(&[0, 10_000, 30_000]) - self.dice.below(20_000);
+        let is_running = end_ms > now_ms();
         let mut query = ReportQuery::new(1..end_ms);
         query.contains = Some("shop".into());
 
@@ -139,7 +146,7 @@ impl Run {
         }
         self.counts.add_many(COMPLETE, self.offline.is_some().into());
         let reported = report.lines.iter().map(|line| line.sums.credits).sum();
-        self.claims.push(Claim { end_ms, reported, made: self.sales.len() });
+        self.claims.push(Claim { end_ms, reported, made: is_running.then_some(self.sales.len()) });
     }
 
     fn check_claims(&self) {
@@ -153,7 +160,8 @@ impl Run {
         }
 
         for claim in &self.claims {
-            let in_books = self.sales[..claim.made].iter().filter(|id| dates_ms[id] < claim.end_ms).count();
+            let made = claim.made.unwrap_or(self.sales.len());
+            let in_books = self.sales[..made].iter().filter(|id| dates_ms[id] < claim.end_ms).count();
             if claim.reported != i128::try_from(in_books).unwrap() {
                 self.bank.0.fail(&format!("V11: the final books have {in_books} sales for {claim:?}"));
             }

@@ -16,6 +16,7 @@ use super::{Absences, Board};
 use crate::actors::message::{Collected, Happened, LinkChanged};
 use crate::ledger::Block;
 use crate::types::{Height, NodeId};
+use crate::wire::clock::test_clock_offset_ms;
 
 /// The largest difference between two readings of a clock that is no jump. A peer's reading is up to a second old when
 /// it is sent, and the network adds its delay.
@@ -98,6 +99,13 @@ impl Absences {
         let sites_ms = time_of(site)?;
         Some(own_ms.min(sites_ms))
     }
+
+    /// Returns a time that the clock of another shop has passed at a moment, if this node is a shop. Shops do not hear
+    /// each other's clocks, but all connected ones follow the time of the voters (D7).
+    fn other_shops_clock_ms(&self, me: NodeId, voters: &BTreeSet<NodeId>, moment: Instant) -> Option<u64> {
+        let earliest_ms = voters.iter().filter_map(|voter| self.earlier_clock_ms(me, *voter, moment)).min()?;
+        Some(earliest_ms.saturating_sub(JITTER_MS))
+    }
 }
 
 /// The marks.
@@ -173,6 +181,11 @@ impl Board {
     pub(in crate::actors::board) fn record_clocks(&mut self, own_ms: u64, peer_clock: Option<(NodeId, u64)>) {
         let me = self.status.node;
         let at = Instant::now();
+
+        // All nodes of a demo read one clock, so they know of its jumps before their peers report them.
+        let is_shared = test_clock_offset_ms().is_some();
+        let peer_clock = peer_clock.map(|(peer, ms)| (peer, if is_shared { own_ms } else { ms }));
+
         self.change_absences(|absences| {
             for (site, ms) in [(me, own_ms)].into_iter().chain(peer_clock) {
                 absences.record_clock(me, site, Reading { ms, at });
@@ -187,9 +200,16 @@ impl Handler<LogsSettled> for Board {
     fn handle(&mut self, LogsSettled { requested, collected }: LogsSettled, _: &mut Context<Self>) {
         let me = self.status.node;
         let sites: BTreeSet<_> = self.status.homes.keys().copied().collect();
+        let voters = self.voters.clone();
+        let is_shop = |node: &NodeId| !voters.is_empty() && !voters.contains(node);
+
         self.change_absences(|absences| {
             for site in sites.difference(&collected.not_heard) {
-                if let Some(before_ms) = absences.earlier_clock_ms(me, *site, requested) {
+                let clock_ms = match is_shop(&me) && is_shop(site) && *site != me {
+                    true => absences.other_shops_clock_ms(me, &voters, requested),
+                    false => absences.earlier_clock_ms(me, *site, requested),
+                };
+                if let Some(before_ms) = clock_ms {
                     absences.advance_mark(*site, SettledMark { before_ms, height: collected.height });
                 }
             }

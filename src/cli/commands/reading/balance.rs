@@ -66,8 +66,13 @@ impl ShowBalance {
         let client = self.nodes.client()?;
         let account = client.full_name(self.account, self.deadline.deadline).await?;
         if let Some(at) = self.at {
-            let heard = client.whole_balance_at(account, self.zone.of(&at).1, self.deadline.deadline).await?;
-            return Ok(past_report(&heard, &at).with_gaps(client.settled_gaps(heard.node).await).into());
+            let end_ms = self.zone.of(&at).1;
+            let check = client.check_period(end_ms, false, self.deadline.deadline).await?;
+            let heard = client.whole_balance_at(account, end_ms, self.deadline.deadline).await?;
+
+            let mut gaps = client.settled_gaps(heard.node).await.map(|gaps| gaps.told);
+            check.correct(&mut gaps, heard.told.height);
+            return Ok(past_report(&heard, &at).with_gaps(gaps.map(|told| FromNode { node: heard.node, told })).into());
         }
         let read = match self.read {
             ReadLevelArg::Local => ReadLevel::Local,

@@ -18,7 +18,7 @@ use crate::cli::commands::{DeadlineArgs, NodesArgs};
 use crate::cli::csv::{CsvArgs, Dialect};
 use crate::cli::moment::{PeriodArgs, Zone};
 use crate::cli::{CommandFailure, Finished, Output};
-use crate::client::{Client, FromNode, ListedPayment, PaymentCursor, PaymentsQuery};
+use crate::client::{Client, FromNode, ListedPayment, PaymentCursor, PaymentsQuery, PeriodCheck};
 use crate::ledger::metadata::MetadataKeys;
 use crate::output::json;
 use crate::output::render::{details_text, refunds_text, transfer_text};
@@ -124,20 +124,25 @@ impl ListPayments {
 
         let within = self.deadline.deadline;
         // The rest of a list is older than its first page, whose exit status has covered it.
-        let settlement = match self.before {
-            Some(_) => None,
-            None => self.closed.settle_for_list(&client, &self.period, csv, self.unsettled, within).await?,
-        };
+        let mut settlement = None;
+        let mut check = PeriodCheck::default();
+        if self.before.is_none() {
+            settlement = self.closed.settle_for_list(&client, &self.period, csv, self.unsettled, within).await?;
+            check = client.check_period(conditions.to_ms, conditions.unsettled, within).await?;
+        }
 
         let gaps_of_books = OnceCell::new();
         let fetch = async |next: Option<PaymentCursor>, count| {
             let query = PaymentsQuery { before: next.or(self.before), count, ..conditions.clone() };
             let FromNode { node, told: mut page } = client.list_payments(&query, within).await?;
+            if next.is_none() {
+                check.correct(&mut page.gaps, page.height);
+            }
             if page.payments.is_empty() && next.is_none() && page.gaps.is_none() {
                 self.warn_of_unknown_accounts(&client).await;
             }
             if let (Some(settlement), None) = (&settlement, next) {
-                settlement.add_gaps_of_list(&mut page.gaps, page.height);
+                settlement.add_gaps(&mut page.gaps, page.height);
                 gaps_of_books.get_or_init(|| page.gaps.clone());
             }
             Ok(ListPage { node, height: page.height, rows: page.payments, next: page.next, gaps: page.gaps })

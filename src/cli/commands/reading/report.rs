@@ -29,10 +29,10 @@ columns refills and breakage (the funds of expired accounts) work the same way, 
 --unsettled, two more columns show the credits and debits that are not settled yet.
 
 The command first settles the payments of all reachable sites, if there is a quorum. If payments may still be missing,
-stderr says why and lists the sites (incomplete in JSON). An absent site does not count as missing if it was settled
-after the period's end, or if it stopped with everything settled on the period's last day or today. For a shop that
-stopped earlier, use --closed. Stderr also shows the last contact with each offline site (sites_off), and the sites that
-had to estimate the time of sales (guessed_time).
+stderr says why and lists the sites (incomplete in JSON). A period that has ended is complete only if every site was
+heard after its end, by that site's clock, and a running one needs every site connected. For a shop that has stayed
+closed, use --closed. Stderr also shows the last contact with each offline site (sites_off), and the sites that had to
+estimate the time of sales (guessed_time).
 
 Exit status: 0 success, 2 usage error, 3 no node could answer, 4 the report was printed, but is incomplete.";
 

@@ -76,13 +76,15 @@ impl ShowStatement {
         let within = self.deadline.deadline;
         self.account = client.full_name(ShortName(self.account), within).await?;
         let settlement = self.closed.settle_for_list(&client, &self.period, dialect, self.unsettled, within).await?;
+        let check = client.check_period(period.end, self.unsettled.is_wanted, within).await?;
         let mut statement = match self.unsettled.is_wanted {
             true => client.site_statement(self.account, period, within).await?,
             false => client.whole_statement(self.account, period, within).await?,
         };
+        let page = &mut statement.head.told;
+        check.correct(&mut page.gaps, page.height);
         if let Some(settlement) = &settlement {
-            let page = &mut statement.head.told;
-            settlement.add_gaps_of_list(&mut page.gaps, page.height);
+            settlement.add_gaps(&mut page.gaps, page.height);
         }
 
         // Only the current holds are known.

@@ -19,11 +19,11 @@ south$ paxbank debts float
 float@south  is owed 4.00 EUR ...
 ";
 
-/// Both shops settle as they shut down, so the books at head office are complete.
+/// Both shops settle as they shut down, so the books at head office are complete while they stay closed.
 const CLOSE: &str = "\
 north$ kill $! && wait $!
 south$ kill $! && wait $!
-hq$ paxbank report --from 2000-01-01 --to 2099-12-31 --contains sales
+hq$ paxbank report --from 2000-01-01 --to 2099-12-31 --contains sales --closed north,south
 paxbank: north: stopped with everything settled at ...
 paxbank: south: stopped with everything settled at ...
 account       before  credits  debits  advances  after
@@ -155,7 +155,7 @@ async fn the_recipe_of_a_chain_of_shops() {
     let doctor = bakery.ok("hq", "paxbank doctor").await;
     assert!(doctor.contains("north is offline: stopped with everything settled") && !doctor.contains("--no-new-bank"));
     bakery.follow(REOPEN).await;
-    let own_books = bakery.ok("south", "paxbank report --from 2000-01-01 --to 2099-12-31").await;
+    let own_books = bakery.ok("south", "paxbank report --from 2000-01-01 --to 2099-12-31 --closed north").await;
     assert!(own_books.contains("sales@south") && !own_books.contains("sales@north"), "{own_books}");
 
     let start = setup.lines().find_map(|line| line.strip_prefix("hq$ paxbank node ")).unwrap();
