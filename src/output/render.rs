@@ -363,7 +363,9 @@ pub(crate) fn rest_text(outcome: &json::OutcomeJson) -> String {
     let sites = || crate::types::nodes_text(&split.out_of_reach_at);
     let out_of_reach = split.out_of_reach.map(|amount| format!("; {} out of reach at {}", unit.show(amount), sites()));
     let held = split.held.map(|held| format!("; {} held", unit.show(held)));
-    let owed = split.owed.map(|owed| format!("; {} owed for advances, which are paid first", unit.show(owed)));
+    // No site takes the debt of one payer of a list from the others.
+    let fate = if split.parts.is_empty() { "are paid first" } else { "are not repaid yet" };
+    let owed = split.owed.map(|owed| format!("; {} owed for advances, which {fate}", unit.show(owed)));
     let missed = Some(&outcome.reach.not_heard).filter(|sites| outcome.is_chosen && !sites.is_empty());
     let missed =
         missed.map(|sites| format!("; {UNREACHABLE}: {}, where more may have been paid in", nodes_text(sites)));

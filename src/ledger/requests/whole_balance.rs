@@ -197,6 +197,13 @@ impl WholeBalance {
         self.total.saturating_sub(self.owed)
     }
 
+    /// Returns how much of the `debt` of a part neither the account nor `other_funds` can cover. The funds count for the
+    /// debts in the order of the parts, so that they count only once.
+    pub(crate) fn uncovered_debt(&self, part: AccountId, debt: Amount, other_funds: Amount) -> Amount {
+        let earlier_debts = self.parts.iter().take_while(|other| other.account != part).map(|other| other.owed);
+        debt.saturating_sub(sum([self.total, other_funds]).saturating_sub(sum(earlier_debts)))
+    }
+
     /// Returns the last day on which the account is valid, as `YYYY-MM-DD`, or `None` if it has no end.
     pub fn valid_through(&self) -> Option<String> {
         self.zone.as_ref()?.last_day_before(self.expires_ms?)

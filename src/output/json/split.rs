@@ -48,7 +48,8 @@ pub(crate) struct SplitJson {
     /// `held` as a text.
     #[serde(skip_serializing_if = "Option::is_none")]
     held_text: Option<Digits>,
-    /// After a pay-out or a replacement: the debts that other sites have not collected yet. They are paid first.
+    /// After a pay-out or a replacement: the debts that other sites have not collected yet. Money stays behind
+    /// for them. If one payer of a list cannot cover its debt, `paxbank doctor` prints the repayment.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub(crate) owed: Option<Amount>,
     /// `owed` as a text.

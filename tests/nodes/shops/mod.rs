@@ -15,6 +15,7 @@ mod nat;
 mod needs;
 mod paid_twice;
 pub mod parts;
+mod pay_outs;
 mod receipts;
 mod resales;
 pub mod tills;

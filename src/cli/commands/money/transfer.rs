@@ -3,6 +3,7 @@
 use std::sync::OnceLock;
 use std::time::Duration;
 
+use crate::cli::commands::shared::debt_advice;
 use crate::cli::commands::shared::giving_up::{explain_giving_up, give_up_command};
 use crate::cli::commands::shared::metadata::MetadataArgs;
 use crate::cli::commands::shared::quorum::advice_on_quorum;
@@ -97,7 +98,7 @@ pub(in crate::cli) struct MakeTransfer {
     fill_to: Option<TypedAmount>,
     /// Instead of a fixed amount, pay everything that the account can spend at all sites. This also empties a frozen
     /// account if the client may freeze it, and refunds of its payments can then go to the payee.
-    #[arg(long, conflicts_with_all = ["amount", "fill_to", "up_to"])]
+    #[arg(long, conflicts_with_all = ["amount", "fill_to"])]
     all: bool,
     /// Pay as much of the amount as the account has, and print the amount still due. A refund skips closed accounts.
     #[arg(long)]
@@ -181,7 +182,7 @@ impl MakeTransfer {
             (None, Some(_)) => Price::FillTo,
             (None, None) => Price::All,
         };
-        let manner = Manner { pays_part: self.up_to, is_alone: self.alone };
+        let manner = Manner { pays_part: self.up_to && !self.all, is_alone: self.alone };
         let details = Details { refund_of, from_hold, metadata: self.metadata.for_payment()?, ..Details::default() };
         let leg = OneLeg::new(self.from.0, self.to.0, Amount::new(u64::MAX));
         let mut leg = OneLeg { id, site, payee_site, price, manner, details, opens_payee: self.open, ..leg };
@@ -299,6 +300,12 @@ pub(in crate::cli::commands) async fn ask<T>(
         && approval.height.is_none()
     {
         advice.extend(advice_on_quorum(client, approval.origin).await);
+    }
+    if let Ok(receipt) = &result
+        && order.price == Price::All
+    {
+        let payers: Vec<_> = order.payers().map(|payer| payer.whole()).collect();
+        debt_advice::print_after_pay_out(client, &payers, receipt, prepared.delivery.left()).await;
     }
 
     let mut finished = match (result, details.reference.as_deref()) {

@@ -1,4 +1,4 @@
-//! Advises how to settle the debts that their accounts cannot cover (A6), for `paxbank debts` and `paxbank doctor`.
+//! Advises how to settle the debts that their accounts cannot cover (A6), for `debts`, `doctor` and pay-outs.
 //!
 //! For example, an order lists a bonus and then a plan, and the bonus borrows 15 that it has spent elsewhere. Without
 //! the outage, the plan would have paid those 15, so the advice is a payment from the plan.
@@ -7,12 +7,14 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
+use futures_util::future::join_all;
 use futures_util::stream::iter;
 use tokio::time::timeout;
 
-use crate::client::{Client, ClientError, DebtMark, DebtsPage, DueMark, Findings, Payer};
-use crate::ledger::{Found, Verdict};
-use crate::types::shell::paxbank;
+use crate::cli::remark;
+use crate::client::{Client, ClientError, DebtMark, DebtsPage, DueMark, Findings, Payer, ReadLevel, Receipt};
+use crate::ledger::{Found, Verdict, WholeBalance};
+use crate::types::shell::{ShellCommand, paxbank};
 use crate::types::{AccountId, Amount, TransferId, Unit, sum};
 use crate::wire::client::StatementEntry;
 
@@ -26,15 +28,58 @@ pub(in crate::cli::commands) async fn for_page(
     within: Duration,
 ) -> BTreeMap<AccountId, String> {
     let advise = async |(&part, &amount): (&AccountId, &Amount)| {
-        // A client that cannot read the history still learns of the debt.
-        let commands = timeout(within, settling_commands(client, part, amount, within)).await;
-        let advice = match commands.ok().and_then(Result::ok).filter(|commands| !commands.is_empty()) {
-            Some(commands) => format!("To settle it: {}", commands.join("; ")),
+        let advice = match repayment(client, part, amount, within).await {
+            Some(commands) => format!("To settle it: {commands}"),
             None => write_off(None, part, amount),
         };
         (part, advice)
     };
     iter(&page.uncovered).map(advise).buffered(READS_IN_FLIGHT).collect().await
+}
+
+/// Prints how to repay the debts for which a pay-out from a list of `payers` has left money behind (L18).
+pub(in crate::cli::commands) async fn print_after_pay_out(
+    client: &Client,
+    payers: &[AccountId],
+    receipt: &Receipt,
+    within: Duration,
+) {
+    // A receipt that was found by its reference lists no debts.
+    let may_owe = receipt.was_paid_before() || receipt.left_behind.is_some_and(|left| left.owed > Amount::ZERO);
+    if payers.len() < 2 || !receipt.is_approved() || !may_owe {
+        return;
+    }
+
+    let reads = join_all(payers.iter().map(|payer| client.whole_balance(*payer, ReadLevel::Local, within))).await;
+    let balances: Vec<_> = reads.into_iter().flatten().map(|read| read.told.with_earlier_cards()).collect();
+    let unheld = |balance: &WholeBalance| balance.total_less_debts().saturating_sub(balance.held);
+    let keepers: Vec<_> = balances.iter().filter(|one| unheld(one) > Amount::ZERO).map(|one| one.account).collect();
+    let mut kept = sum(balances.iter().map(unheld));
+
+    for balance in &balances {
+        for part in &balance.parts {
+            let amount = balance.uncovered_debt(part.account, part.owed, Amount::ZERO).min(kept);
+            if amount == Amount::ZERO {
+                continue;
+            }
+            kept = kept.saturating_sub(amount);
+
+            let commands = repayment(client, part.account, amount, within).await;
+            let commands = commands.unwrap_or_else(|| payment_command(&keepers, part.account, amount).to_string());
+            remark(format_args!(
+                "{} was not paid out, because {} cannot cover a debt. To settle it: {commands}",
+                Unit::of(part.account).show(amount),
+                balance.account
+            ));
+        }
+    }
+}
+
+/// Returns the commands with which the later payers of its orders repay a debt. Returns `None` if there are none, or if
+/// the client cannot read the history.
+async fn repayment(client: &Client, part: AccountId, amount: Amount, within: Duration) -> Option<String> {
+    let commands = timeout(within, settling_commands(client, part, amount, within)).await.ok()?.ok()?;
+    (!commands.is_empty()).then(|| commands.join("; "))
 }
 
 /// Returns the sentence with the payment that writes off a debt. Without a `payer`, the reader chooses one.
@@ -132,11 +177,17 @@ fn payers_after(findings: &Findings, part: AccountId) -> Vec<AccountId> {
 
 impl Settlement {
     fn command(&self, payers: &[AccountId], part: AccountId) -> String {
-        let list: Vec<_> = payers.iter().map(AccountId::to_string).collect();
-        let has_several_homes = payers.iter().any(|payer| payer.home() != payers[0].home());
-
-        let payment = paxbank("transfer").arg(list.join(",")).arg(part).arg(Unit::of(part).typed(self.amount));
-        let payment = payment.option_if("at", has_several_homes.then(|| part.home()));
-        payment.option("reference", format_args!("debt-{}", self.advance)).to_string()
+        payment_command(payers, part, self.amount)
+            .option("reference", format_args!("debt-{}", self.advance))
+            .to_string()
     }
+}
+
+/// Returns the command with which a list of payers pays into a site balance that owes.
+fn payment_command(payers: &[AccountId], part: AccountId, amount: Amount) -> ShellCommand {
+    let list: Vec<_> = payers.iter().map(AccountId::to_string).collect();
+    let has_several_homes = payers.iter().any(|payer| payer.home() != payers[0].home());
+
+    let payment = paxbank("transfer").arg(list.join(",")).arg(part).arg(Unit::of(part).typed(amount));
+    payment.option_if("at", has_several_homes.then(|| part.home()))
 }

@@ -20,6 +20,7 @@ use crate::ledger::node::home::successors::CardLineage;
 use crate::ledger::{AdvanceAlso, DebtMark, DebtsPage, Details, Float, LEVEL_WITH_ADVANCES, Leg, Obstacle};
 use crate::types::{AccountId, Amount, SumError, TransferId, sum};
 pub(super) use repay::{DebtCover, Repayments};
+pub(super) use uncovered::uncovered_debts;
 
 /// The money that one payer of a payment borrows.
 pub(super) struct Advance {
@@ -310,7 +311,10 @@ impl Floats {
             debtors: debtors as u64,
             advanced: since_start(&self.advanced),
             repaid: since_start(&self.repaid),
-            uncovered: debts.iter().filter_map(|debt| Some((debt.account, uncovered::amount(local, debt)?))).collect(),
+            uncovered: debts
+                .iter()
+                .filter_map(|debt| Some((debt.account, uncovered::amount(local, debt.account, debt.amount)?)))
+                .collect(),
             debts,
             next,
             ..page

@@ -4,6 +4,8 @@
 //! site chooses by the balances: it has several payers, or one of `--up-to`, `--fill-to` and `--all`. Lines with
 //! `--alone` are sent in the same way.
 
+use std::collections::BTreeSet;
+
 use clap::Args;
 
 use super::conflicts::total_note;
@@ -19,7 +21,7 @@ use crate::types::{AccountId, Amount, NodeId, Unit};
 /// The flags that apply to each line.
 #[derive(Args, Clone, Debug, Default)]
 pub(super) struct LineFlags {
-    /// Pay as much of each amount as its payers have.
+    /// Pay as much of each amount as its payers have. With --all, take what is reachable.
     #[arg(long, conflicts_with = "history")]
     up_to: bool,
     /// Top each payee up to TOTAL, for a file without amounts. If TOTAL is omitted, each line's amount is its total.
@@ -27,8 +29,11 @@ pub(super) struct LineFlags {
     #[expect(clippy::option_option, reason = "clap's form of a flag with an optional value")]
     fill_to: Option<Option<TypedAmount>>,
     /// Pay everything that each payer can spend, for a file without amounts.
-    #[arg(long, conflicts_with_all = ["history", "up_to", "fill_to"])]
+    #[arg(long, conflicts_with_all = ["history", "fill_to"])]
     all: bool,
+    /// With --all, the unreachable sites that have sold and loaded nothing since their last contact.
+    #[arg(long, value_name = "SITE,...", value_delimiter = ',', requires = "all")]
+    closed: Vec<NodeId>,
     /// The site that approves each line that names no site, as in paxbank transfer [default: the payer's home site].
     #[arg(long, value_name = "NODE", conflicts_with = "history")]
     at: Option<NodeId>,
@@ -89,13 +94,24 @@ impl LineFlags {
         }
     }
 
+    /// Returns true if each line must pay all that its payers have, and not only what is reachable.
+    pub(super) fn must_empty_payers(&self) -> bool {
+        self.all && !self.up_to
+    }
+
+    /// Returns the first of these sites that `--closed` does not name.
+    pub(super) fn first_open_site(&self, sites: &BTreeSet<NodeId>) -> Option<NodeId> {
+        sites.iter().copied().find(|site| !self.closed.contains(site))
+    }
+
     /// Returns true if each line pays exactly its amount.
     pub(super) fn has_exact_amounts(&self) -> bool {
         self.price().is_fixed() && !self.up_to
     }
 
     fn manner(&self) -> Manner {
-        Manner { pays_part: self.up_to, is_alone: self.alone }
+        // To the ledger, every pay-out takes only what is reachable.
+        Manner { pays_part: self.up_to && !self.all, is_alone: self.alone }
     }
 
     /// Adds the amount and the reference of the flags to a line. Returns its further payers, or why it cannot be paid.

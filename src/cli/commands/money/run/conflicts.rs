@@ -72,6 +72,10 @@ impl EarlierPayment {
         sum(self.entries.iter().map(|entry| entry.amount))
     }
 
+    pub(super) fn amount_of(&self, payer: AccountId) -> Amount {
+        sum(self.entries.iter().filter(|entry| entry.from.whole() == payer).map(|entry| entry.amount))
+    }
+
     pub(super) fn refunded(&self) -> Amount {
         sum(self.entries.iter().filter_map(|entry| entry.refunded))
     }

@@ -62,6 +62,10 @@ pub(super) enum HeldBackReason {
     Unsettled(NodeId),
     /// The line would empty its payers, but one of them has funds at this site, which is unreachable.
     OutOfReach(NodeId),
+    /// The line would empty its payers, but this site is unreachable, and may have loaded them or lent to them.
+    Unreachable(NodeId),
+    /// The line would empty a card, but this site still has money of a card that it has replaced.
+    NotForwarded(NodeId),
     /// An earlier row of its series was refused, or is a conflict.
     FailedSeries,
     /// An earlier row of its series may still be paid.
@@ -88,6 +92,11 @@ const CONFLICT: &str = "conflict";
 const NOT_ALLOWED: &str = FailureCode::BadCall.name();
 
 impl HeldBackReason {
+    /// Returns true if the line's own site has responded, but its pay-out might have been incomplete.
+    pub(super) fn is_about_pay_out(self) -> bool {
+        matches!(self, Self::OutOfReach(_) | Self::Unreachable(_) | Self::NotForwarded(_))
+    }
+
     fn why(self) -> String {
         match self {
             Self::Home(home) => format!("its home site {home} did not decide an earlier line in time"),
@@ -96,6 +105,8 @@ impl HeldBackReason {
                 format!("it needs the money of an earlier line, which has not arrived from {site}")
             }
             Self::OutOfReach(site) => format!("its payer has funds at {site}, which is unreachable"),
+            Self::Unreachable(site) => format!("{site} is unreachable, and may have loaded its payer or lent to it"),
+            Self::NotForwarded(site) => format!("the funds of its payer's earlier card have not arrived from {site}"),
             Self::FailedSeries => "an earlier row with the same payer and payee has failed".to_owned(),
             Self::UndecidedSeries => "an earlier row with the same payer and payee is not decided".to_owned(),
             Self::Interrupt => "the run was interrupted".to_owned(),

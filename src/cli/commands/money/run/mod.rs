@@ -60,6 +60,7 @@ use book::HistoryWriter;
 use earlier::ReferenceSearch;
 use lines::{Checked, TransferLine, TransferLines, invalid_line, temp_file_error};
 use naming::missing_name;
+use pay_outs::Outages;
 use preview::Preview;
 pub(in crate::cli) use replay::repeat_approvals;
 use results::Results;
@@ -78,6 +79,7 @@ const EXAMPLES: &str = "Examples:
   paxbank run plans.csv --fill-to --reference plan-2027-01      fills each payee up to its amount, once
   paxbank run sales.csv --at B --alone          B approves each line locally, even offline
   paxbank run guests.csv --all --reference pay-out      empties each payer; the columns are from and to
+  paxbank run tills.csv --all --up-to --reference sweep-01-31      takes what is reachable, even if a site is not
   printf '(A, B, 4)\\n(B, C, 12)   # comments are allowed\\n' | paxbank run -
   paxbank run transfers.txt --window 10000      faster, but does not keep the order of the file
   paxbank run transfers.txt --history run.jsonl; paxbank check-history run.jsonl";
@@ -101,7 +103,7 @@ put the list in quotes: \"promo-ann@A,ann@A\". Below a header, spaces can also s
 If a site decides nothing within --deadline, its remaining lines are not sent. Neither are lines that debit an account
 which an undecided line would credit or debit, or that credit an account which it would debit. Without --window, a
 line is also held back if it needs money that an offline site has approved for an earlier line. All other lines are
-sent.
+sent. With --all, no line is sent while any site is unreachable, unless you add --closed, --up-to or --alone.
 
 Exit status: 0 every line is paid, 1 a line was refused or is a conflict, or --all has left money behind, 2 usage
 error or unconfirmed question, 3 no node reachable, or other lines not sent or not checked, 4 the outcome of a line is
@@ -211,6 +213,7 @@ impl RunFile {
 
         let began = Instant::now();
         let mut results = Results::new(output, progress(total, "transfers"), history);
+        results.must_empty_payers = self.flags.must_empty_payers();
         if let Some(group) = group {
             homes.send_group(group, signals.next(), &mut results).await;
         } else if let Err(error) = Sender::new(homes, lines, self.window.get()).send(signals.next(), &mut results).await
@@ -285,7 +288,7 @@ impl RunFile {
     }
 
     fn homes(&self, client: Client, search: ReferenceSearch) -> Homes {
-        Homes { client, within: self.deadline.deadline, flags: self.flags.clone(), search }
+        Homes { client, within: self.deadline.deadline, flags: self.flags.clone(), search, outages: Outages::default() }
     }
 }
 

@@ -1,12 +1,13 @@
-//! Keeps `paxbank run --all` from leaving money behind unnoticed.
+//! Makes each pay-out of `paxbank run --all` complete, or holds it back.
 //!
-//! A pay-out takes only the funds that its site can reach, and uses up its reference. A repeated line gets its first
-//! answer and pays nothing more, even if a site with more of the payer's money has reconnected since.
+//! A pay-out takes only the funds that its site can reach, and uses up its reference. An unreachable site may have
+//! loaded the card or lent to it, even if the card has never paid there. A repeated line gets its first answer and pays
+//! nothing more, so a retry looks for money that the pay-out has missed.
 
-use std::collections::BTreeSet;
+use std::cell::RefCell;
+use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::StreamExt as _;
-use futures_util::future::join_all;
 use futures_util::stream::iter;
 
 use super::conflicts::LOOKUPS_IN_FLIGHT;
@@ -15,93 +16,235 @@ use super::end::{End, HeldBackReason};
 use super::lines::TransferLine;
 use super::slice::{Homes, Slice};
 use super::stretches::site_of;
-use crate::client::{ClientError, PayerBalance, ReadLevel, Receipt};
-use crate::ledger::Price;
-use crate::types::{AccountId, Amount, NodeId, sum};
+use crate::cli::commands::shared::debt_advice;
+use crate::client::{ClientError, DebtMark, FromNode, PayerBalance, ReadLevel, Receipt};
+use crate::ledger::{Details, PartBalance, Price, WholeBalance};
+use crate::types::{AccountId, Amount, Height, NodeId, sum};
 use crate::wire::client::FailureCode;
 
+/// The most settlements to wait for while reachable sites forward the money of a replaced card to a payer.
+const FORWARDING_SETTLEMENTS_MAX: usize = 4;
+
+/// The deciding sites that have missed a site which `--closed` does not name, each with all sites that it has missed.
+/// The run does not ask again, because each further line would wait for a settlement of its own.
+#[derive(Default)]
+pub(super) struct Outages(RefCell<BTreeMap<NodeId, BTreeSet<NodeId>>>);
+
 impl Homes {
-    /// Holds back the pay-outs whose payers have funds at an unreachable site, and returns the other lines.
-    pub(super) async fn skip_out_of_reach(&self, slice: &Slice, mut lines: Vec<usize>) -> Vec<usize> {
-        if self.flags.price() != Price::All || self.flags.is_local() {
+    /// Ends the pay-outs that might be incomplete without sending them, and returns the other lines.
+    pub(super) async fn skip_incomplete_pay_outs(&self, slice: &Slice, mut lines: Vec<usize>) -> Vec<usize> {
+        if !self.flags.must_empty_payers() || self.flags.is_local() {
             return lines;
         }
 
         let site_of_line = |index: usize| site_of(&slice.lines[index]);
-        for site in lines.iter().map(|index| site_of_line(*index)).collect::<BTreeSet<_>>() {
-            // The fast path: one settlement shows that all sites are reachable, and no balance is read.
-            let unreachable = &self.unreachable_from(site).await;
-            if unreachable.is_empty() {
-                continue;
-            }
-
-            let unsent =
-                lines.iter().copied().filter(|index| site_of_line(*index) == site && !slice.may_have_arrived(*index));
-            let read = async |index: usize| (index, self.site_with_funds(&slice.lines[index], unreachable).await);
-            let mut reads = iter(unsent).map(read).buffered(LOOKUPS_IN_FLIGHT);
-            while let Some((index, found)) = reads.next().await {
-                let Some(unreachable_site) = found else { continue };
-                let order = if slice.is_group { 0..slice.lines.len() } else { index..index + 1 };
-                slice.end_all(order, &End::HeldBack(HeldBackReason::OutOfReach(unreachable_site)));
+        let unsent = || lines.iter().copied().filter(|index| !slice.may_have_arrived(*index));
+        let mut ends = BTreeMap::new();
+        for site in unsent().map(site_of_line).collect::<BTreeSet<_>>() {
+            let of_site = unsent().filter(|index| site_of_line(*index) == site);
+            match self.unreachable_from(site).await {
+                Ok(unreachable) => {
+                    let check = async |index: usize| {
+                        let reason = self.reason_to_hold_back(&slice.lines[index], &unreachable).await?;
+                        Some((index, End::HeldBack(reason)))
+                    };
+                    let checked: Vec<_> = iter(of_site).map(check).buffered(LOOKUPS_IN_FLIGHT).collect().await;
+                    ends.extend(checked.into_iter().flatten());
+                }
+                Err(error) => {
+                    let end = End::of(Err(error));
+                    ends.extend(of_site.map(|index| (index, end.clone())));
+                }
             }
         }
 
-        lines.retain(|index| !matches!(*slice.result(*index), End::HeldBack(HeldBackReason::OutOfReach(_))));
+        // A group is sent as a whole, or not at all.
+        if slice.is_group
+            && let Some(first) = ends.values().next().cloned()
+        {
+            ends = lines.iter().map(|index| (*index, first.clone())).collect();
+        }
+        lines.retain(|index| !ends.contains_key(index));
+
+        let finish = async |(index, end): (usize, End)| self.end_unsent(slice, index, end).await;
+        iter(ends).for_each_concurrent(LOOKUPS_IN_FLIGHT, finish).await;
         lines
     }
 
-    /// Returns the sites from which a site cannot fetch money now.
-    async fn unreachable_from(&self, site: NodeId) -> BTreeSet<NodeId> {
-        let site = serving_site(&self.client, site);
-        let settled = match self.client.settle(Some(site), self.within).await {
+    /// Gives a line that is not sent its result. A line that is held back may have been paid by an earlier run.
+    async fn end_unsent(&self, slice: &Slice, index: usize, end: End) {
+        let line = &slice.lines[index];
+        let is_held_back = matches!(end, End::HeldBack(_));
+        slice.end(index, end);
+
+        if is_held_back && let Some(paid) = self.look_up(line).await {
+            slice.end(index, self.result_of(line, &paid).await);
+        }
+    }
+
+    /// Settles at a site, and returns the sites whose logs it could not collect. Fails if the site itself is down.
+    async fn unreachable_from(&self, site: NodeId) -> Result<BTreeSet<NodeId>, ClientError> {
+        if let Some(unreachable) = self.outage_at(site) {
+            return Ok(unreachable);
+        }
+
+        let node = serving_site(&self.client, site);
+        let settled = match self.client.settle(Some(node), self.within).await {
             // A client that may not settle can still read its payers, and a fresh read settles too.
             Err(error) if error.has_code(FailureCode::BadCall) => {
-                Box::pin(self.client.collect_logs(site, self.within)).await
+                Box::pin(self.client.collect_logs(node, self.within)).await
             }
             settled => settled.map(|settled| settled.told),
         };
 
-        match settled {
+        let unreachable = match settled {
             Ok((_, unreachable)) => unreachable,
-            // Sending the line reports a site that is down, or that rejects the client.
-            Err(error) if matches!(error, ClientError::NoNode(_)) || error.has_code(FailureCode::BadCall) => {
-                BTreeSet::new()
+            Err(error @ ClientError::NoNode(_)) => return Err(error),
+            Err(error) => {
+                let status = self.client.status_of(node, self.within).await?;
+                match error.has_code(FailureCode::BadCall) {
+                    true => status.unlinked_sites(),
+                    false => self.search.sites().filter(|other| *other != node).collect(),
+                }
             }
-            Err(_) => self.search.sites().filter(|other| *other != site).collect(),
+        };
+
+        if self.flags.first_open_site(&unreachable).is_some() {
+            self.outages.0.borrow_mut().insert(site, unreachable.clone());
         }
+        Ok(unreachable)
     }
 
-    /// Returns one of the `unreachable` sites at which a payer of a line has funds.
-    async fn site_with_funds(&self, line: &TransferLine, unreachable: &BTreeSet<NodeId>) -> Option<NodeId> {
+    fn outage_at(&self, site: NodeId) -> Option<BTreeSet<NodeId>> {
+        self.outages.0.borrow().get(&site).cloned()
+    }
+
+    /// Returns why a pay-out might be incomplete. Known funds come first, because `--closed` does not help with those.
+    async fn reason_to_hold_back(&self, line: &TransferLine, unreachable: &BTreeSet<NodeId>) -> Option<HeldBackReason> {
         for payer in line.payers() {
-            let balance = self.client.balance_at_site(site_of(line), payer, ReadLevel::Local, self.within).await;
-            let mut parts = balance.into_iter().flat_map(|balance| balance.parts);
-            if let Some(part) = parts.find(|part| unreachable.contains(&part.site) && part.free() > part.owed) {
-                return Some(part.site);
+            if let Some(reason) = self.missing_funds(site_of(line), payer, unreachable).await {
+                return Some(reason);
             }
         }
-        None
+        self.flags.first_open_site(unreachable).map(HeldBackReason::Unreachable)
     }
 
-    /// Adds the payers' present balance to the receipt of each pay-out that was made before.
-    pub(super) async fn add_balances_left(&self, slice: &Slice, lines: &[usize]) {
+    /// Returns a reason if `site` cannot fetch some known funds of a payer, or of the cards that the payer has replaced.
+    async fn missing_funds(
+        &self,
+        site: NodeId,
+        payer: AccountId,
+        unreachable: &BTreeSet<NodeId>,
+    ) -> Option<HeldBackReason> {
+        let mut reason = None;
+        for settlements in 0..=FORWARDING_SETTLEMENTS_MAX {
+            let read = if settlements == 0 { ReadLevel::Local } else { ReadLevel::Fresh };
+            let Some(balance) = self.client.balance_at_site(site, payer, read, self.within).await else { break };
+
+            let has_funds = |part: &&PartBalance| part.free() > part.owed;
+            let mut funded = balance.parts.iter().chain(&balance.earlier_parts).filter(has_funds);
+            if let Some(part) = funded.find(|part| unreachable.contains(&part.site)) {
+                return Some(HeldBackReason::OutOfReach(part.site));
+            }
+
+            // A site that has just reconnected needs a few blocks to learn of a replacement, and to forward its money.
+            reason = Some(HeldBackReason::NotForwarded(balance.earlier_parts.iter().find(has_funds)?.site));
+        }
+        reason
+    }
+
+    /// Adds to the receipt of each pay-out the money that it has missed, as its balance. Also prints how to
+    /// repay the debts for which a list of payers has kept money.
+    pub(super) async fn check_pay_outs(&self, slice: &Slice, lines: &[usize]) {
         if self.flags.price() != Price::All {
             return;
         }
 
-        let add_balance = async |index: usize| {
-            let End::Decided(receipt) = slice.result(index).clone() else { return };
-            if receipt.was_paid_before() {
-                let reads = join_all(slice.lines[index].payers().map(|payer| self.available(payer))).await;
-                let balance = Some(money_left(&reads));
-                slice.end(index, End::Decided(Box::new(Receipt { balance, ..*receipt })));
+        let check = async |index: usize| {
+            let line = &slice.lines[index];
+            let End::Decided(mut receipt) = slice.result(index).clone() else { return };
+            if !receipt.is_approved() {
+                return;
             }
+
+            if self.flags.must_empty_payers() {
+                receipt.balance = self.money_missed(line, &receipt).await;
+                slice.end(index, End::Decided(receipt.clone()));
+            }
+            let payers: Vec<_> = line.payers().collect();
+            debt_advice::print_after_pay_out(&self.client, &payers, &receipt, self.within).await;
         };
-        iter(lines.iter().copied()).for_each_concurrent(LOOKUPS_IN_FLIGHT, add_balance).await;
+        iter(lines.iter().copied()).for_each_concurrent(LOOKUPS_IN_FLIGHT, check).await;
     }
 
-    async fn available(&self, payer: AccountId) -> Result<Amount, ClientError> {
-        Ok(self.client.whole_balance(payer, ReadLevel::Local, self.within).await?.told.available())
+    /// Returns the money that the pay-out of a line has missed, if it was made before or may have missed a site. The sum
+    /// is incomplete if a site that is not closed may have more.
+    async fn money_missed(&self, line: &TransferLine, receipt: &Receipt) -> Option<PayerBalance> {
+        if !receipt.was_paid_before() {
+            // A site may have gone offline between the check and the pay-out.
+            let has_missed_site = !self.flags.is_local() && self.flags.first_open_site(&receipt.not_heard).is_some();
+            return has_missed_site.then(|| PayerBalance::new(Amount::ZERO, true));
+        }
+
+        let mut reads = Vec::new();
+        let mut uncovered = Amount::ZERO;
+        for payer in line.payers() {
+            reads.push(match self.client.whole_balance(payer, ReadLevel::Local, self.within).await {
+                Ok(FromNode { told: balance, .. }) => {
+                    let all_cards = balance.clone().with_earlier_cards();
+                    uncovered = sum([uncovered, all_cards.owed.saturating_sub(all_cards.total)]);
+                    self.older_funds(line, &balance).await
+                }
+                Err(error) => Err(error),
+            });
+        }
+
+        // The money that a list keeps for its debts is not the payee's.
+        let left = money_left(&reads);
+        let is_incomplete = left.is_incomplete || self.outage_at(site_of(line)).is_some();
+        Some(PayerBalance::new(left.amount.saturating_sub(uncovered), is_incomplete))
+    }
+
+    /// Returns the free funds that a payer had before the pay-out of a line, and still has. Later debits take the oldest
+    /// money first, so these are its funds less all later credits.
+    async fn older_funds(&self, line: &TransferLine, balance: &WholeBalance) -> Result<Amount, ClientError> {
+        let payer = balance.account;
+        let earlier_funds = sum(balance.earlier_parts.iter().map(PartBalance::free));
+        let earlier_debts = sum(balance.earlier_parts.iter().map(|part| part.owed));
+        let inherited = earlier_funds.saturating_sub(earlier_debts);
+
+        // A frozen account can be paid out too, so its funds count.
+        let reserved = sum([balance.held, balance.owed, earlier_debts.saturating_sub(earlier_funds)]);
+        let funds = if balance.is_expired { Amount::ZERO } else { balance.total.saturating_sub(reserved) };
+
+        // The fast path: most payers are still empty.
+        if funds == Amount::ZERO {
+            return Ok(inherited);
+        }
+        let Some(paid) = self.look_up(line).await else { return Ok(sum([funds, inherited])) };
+        let pay_out = paid.first();
+
+        // The statement is of one chain, so a sale that is made meanwhile is in both its sum and its entries, or neither.
+        let mut statement = self.client.whole_statement(payer, pay_out.time_ms..u64::MAX, self.within).await?;
+        let mut older = statement.head.told.settled.unwrap_or_default().saturating_sub(reserved);
+        let mut is_settled = pay_out.height > Height(0);
+        while older > Amount::ZERO
+            && let Some(entry) = statement.next().await?
+        {
+            if entry.id == Some(pay_out.id) {
+                is_settled = true;
+                break;
+            }
+
+            // An advance is owed, and the money of a replaced card is as old as that card's.
+            let is_new = |details: &Details| details.debt != Some(DebtMark::Advance) && !details.replaces_payer();
+            if entry.details.as_ref().is_none_or(is_new) {
+                older = older.saturating_sub(entry.credit);
+            }
+        }
+
+        let unsettled = if is_settled { Amount::ZERO } else { paid.amount_of(payer) };
+        Ok(sum([older.saturating_sub(unsettled).min(funds), inherited]))
     }
 }
 

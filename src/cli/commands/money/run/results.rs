@@ -15,7 +15,6 @@ use super::sender::ResultSink;
 use crate::cli::moment::Zone;
 use crate::cli::{Finished, Output, Printed, Report, print, remark};
 use crate::client::{Receipt, Transfer};
-use crate::ledger::Price;
 use crate::platform::streams::PIPE_WRITE_BYTES;
 use crate::types::{Amount, Unit};
 
@@ -25,6 +24,8 @@ pub(super) const BUFFER_BYTES: usize = 1 << 16;
 /// The printer and the counters of a run.
 pub(super) struct Results {
     output: Output,
+    /// True if a line has failed when it leaves money behind.
+    pub(super) must_empty_payers: bool,
     bar: ProgressBar,
     history: Option<HistoryWriter>,
     /// The result of the last write. After a failure or a closed pipe, no further line is written.
@@ -47,6 +48,8 @@ pub(super) struct Results {
     paid_in_part: u64,
     /// Number of other lines in `not_emptied`, whose payers' balances a retry may be able to read.
     unread: u64,
+    /// True if a pay-out was held back because a site is unreachable.
+    awaits_site: bool,
     /// True if a line has no reference, so that a retry would pay it again.
     has_unreferenced: bool,
     /// The time of the last earlier payment of a row that has its reference from the name of the run.
@@ -61,6 +64,7 @@ impl Results {
         };
         Self {
             output,
+            must_empty_payers: false,
             bar,
             history,
             printed: Printed::Yes,
@@ -75,6 +79,7 @@ impl Results {
             not_emptied: 0,
             paid_in_part: 0,
             unread: 0,
+            awaits_site: false,
             has_unreferenced: false,
             named_paid_ms: None,
         }
@@ -98,6 +103,7 @@ impl Results {
         if matches!(end, End::Decided(receipt) if !receipt.out_of_reach.is_empty()) {
             self.out_of_reach += 1;
         }
+        self.awaits_site |= matches!(end, End::HeldBack(HeldBackReason::Unreachable(_)));
         self.has_unreferenced |= !line.has_reference();
     }
 
@@ -112,7 +118,8 @@ impl Results {
 
         // An earlier pay-out has no balance if the run was interrupted before it could read one.
         let is_unread = receipt.balance.map_or(receipt.was_paid_before(), |left| left.is_incomplete);
-        let has_money_left = left.is_some() || !receipt.out_of_reach.is_empty();
+        // In a retry, the funds at an unreachable site may be newer than the pay-out.
+        let has_money_left = left.is_some() || !receipt.was_paid_before() && !receipt.out_of_reach.is_empty();
         self.not_emptied += u64::from(has_money_left || is_unread);
         self.paid_in_part += u64::from(has_money_left);
         self.unread += u64::from(is_unread && !has_money_left);
@@ -141,7 +148,13 @@ impl Results {
     /// Returns advice on the next run, unless every row is paid and some of them now.
     fn advice(&self) -> Option<String> {
         if self.unread > 0 && !self.has_unreferenced {
-            return Some("The balances of some payers cannot be read now. Run the same command again.".to_owned());
+            return Some("Some payers cannot be checked at all sites now. Run the same command again.".to_owned());
+        }
+
+        if self.awaits_site {
+            let advice = "Run the same command when all sites are reachable. If a site has sold and loaded nothing since \
+                          its last contact, name it in --closed. To take only what is reachable, add --up-to.";
+            return Some(advice.to_owned());
         }
 
         let total = self.result_count();
@@ -253,7 +266,7 @@ impl ResultSink for Results {
 
         self.count(line, end);
         if let End::Decided(receipt) = end
-            && leg.is_some_and(|leg| leg.price == Price::All)
+            && self.must_empty_payers
             && receipt.is_approved()
         {
             self.note_money_left(transfer, receipt);

@@ -244,7 +244,7 @@ impl<'a> Sender<'a> {
             if self.window == 1 {
                 self.credits.record(line, slice.transfer(index).0, &end);
             }
-            if !end.is_home_down() && !matches!(*end, End::HeldBack(_)) {
+            if !end.is_home_down() && !matches!(*end, End::HeldBack(reason) if !reason.is_about_pay_out()) {
                 self.responsive_homes.insert(slice.home(index));
             }
             sink.record(slice.transfer(index), line, &end, times);

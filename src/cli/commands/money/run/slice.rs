@@ -19,6 +19,7 @@ use super::conflicts::LOOKUPS_IN_FLIGHT;
 use super::earlier::ReferenceSearch;
 use super::end::{End, HeldBackReason, Reply, has_expired, is_deferred, is_turned_away};
 use super::lines::TransferLine;
+use super::pay_outs::Outages;
 use super::stretches::site_of;
 use crate::client::{CheckedLeg, Client, Delivery, Transfer};
 use crate::input::triplets::Triplet;
@@ -54,6 +55,7 @@ pub(super) struct Homes {
     pub(super) within: Duration,
     pub(super) flags: LineFlags,
     pub(super) search: ReferenceSearch,
+    pub(super) outages: Outages,
 }
 
 impl Slice {
@@ -105,12 +107,6 @@ impl Slice {
     fn orders(&self, lines: &[usize]) -> impl Iterator<Item = Range<usize>> {
         lines.chunk_by(|_, _| self.is_group).map(|order| order[0]..order[0] + order.len())
     }
-
-    pub(super) fn end_all(&self, order: Range<usize>, end: &End) {
-        for index in order {
-            self.end(index, end.clone());
-        }
-    }
 }
 
 impl Homes {
@@ -134,7 +130,7 @@ impl Homes {
     /// Sends these lines once, and records their results. Returns the lines to send again, in order.
     async fn attempt(&self, slice: &Slice, lines: Vec<usize>, at_once: bool) -> Vec<usize> {
         let unpaid = self.skip_paid_elsewhere(slice, lines.clone()).await;
-        let sent = self.skip_out_of_reach(slice, unpaid).await;
+        let sent = self.skip_incomplete_pay_outs(slice, unpaid).await;
 
         let retries = self.send(slice, &sent, at_once).await;
         for &index in retries.delayed.iter().filter(|index| !slice.may_have_arrived(**index)) {
@@ -145,7 +141,7 @@ impl Homes {
         again.sort_unstable();
 
         self.compare_with_earlier(slice, &sent).await;
-        self.add_balances_left(slice, &lines).await;
+        self.check_pay_outs(slice, &lines).await;
         again
     }
 

@@ -3,24 +3,28 @@
 //! For example, a signup bonus of 15 is spent at its home, and also borrowed at an offline site. That account gets no
 //! more money, and the customer's other accounts do not pay its debts.
 
-use crate::ledger::Debt;
 use crate::ledger::node::home::{LocalBank, successors};
 use crate::types::{AccountId, Amount, sum};
 
-/// Returns how much of a debt its account cannot cover, or `None` if its funds, its successor or a refill will.
-pub(super) fn amount(local: &LocalBank, debt: &Debt) -> Option<Amount> {
-    let debtor = local.bank.whole_of(debt.account);
+/// Returns how much of the debt of a part its account cannot cover, or `None` if its funds, its successor or a refill will.
+pub(super) fn amount(local: &LocalBank, part: AccountId, debt: Amount) -> Option<Amount> {
+    let debtor = local.bank.whole_of(part);
     let successor = successors::receiver_for(local, debtor).filter(|new| local.state_of(*new).is_open());
     if will_be_refilled(local, successor.unwrap_or(debtor)) {
         return None;
     }
 
-    // The funds count for the account's debts in the order of its parts, so that they count only once.
-    let balance = local.whole_balance(debtor);
-    let funds = sum([balance.total, successor.map_or(Amount::ZERO, |new| local.whole_balance(new).total_less_debts())]);
-    let earlier_debts = balance.parts.iter().take_while(|part| part.account != debt.account).map(|part| part.owed);
-    let uncovered = debt.amount.saturating_sub(funds.saturating_sub(sum(earlier_debts)));
+    let successors_funds = successor.map_or(Amount::ZERO, |new| local.whole_balance(new).total_less_debts());
+    let uncovered = local.whole_balance(debtor).uncovered_debt(part, debt, successors_funds);
     (uncovered > Amount::ZERO).then_some(uncovered)
+}
+
+/// Returns the sum of the uncovered debts of an account at all sites.
+pub(in crate::ledger::node::home) fn uncovered_debts(local: &LocalBank, account: AccountId) -> Amount {
+    if !local.may_owe(account) {
+        return Amount::ZERO;
+    }
+    sum(local.usable_parts(account).filter_map(|(part, _)| amount(local, part, local.owed_by(part))))
 }
 
 /// Returns true if an account has a refill that comes before it expires, from a payer that has or gets funds.

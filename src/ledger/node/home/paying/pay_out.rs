@@ -6,10 +6,11 @@
 //!
 //! A *leg* is one payment, hold, charge, release or refund, and its *bill* lists the accounts that may pay it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use super::bill::Bill;
 use crate::ledger::node::home::LocalBank;
+use crate::ledger::node::home::advances::uncovered_debts;
 use crate::ledger::node::home::successors::CardLineage;
 use crate::ledger::{LeftBehind, Leg, Price};
 use crate::types::{AccountId, Amount, NodeId, sum};
@@ -21,7 +22,7 @@ impl Leg {
     }
 }
 
-/// Limits what a payer `has` to what its debts leave, if one of the bills empties it.
+/// Limits what a payer `has` to what its debts and those of its list leave, if one of the bills empties it.
 pub(super) fn cap_after_debts(
     local: &LocalBank,
     bills: &[Bill<'_>],
@@ -29,8 +30,42 @@ pub(super) fn cap_after_debts(
     has: Amount,
     not_heard: &BTreeSet<NodeId>,
 ) -> Amount {
-    let is_emptied = || bills.iter().flat_map(|bill| bill.leg.emptied()).any(|emptied| emptied == payer);
-    if is_emptied() { has.min(local.left_after_debts(payer, not_heard)) } else { has }
+    let mut emptying = bills.iter().filter(|bill| bill.leg.emptied().any(|emptied| emptied == payer)).peekable();
+    if emptying.peek().is_none() {
+        return has;
+    }
+
+    let lists = emptying.filter(|bill| !bill.leg.others.is_empty());
+    let kept = sum(lists.filter_map(|bill| kept_for_debts(local, bill, not_heard).remove(&payer)));
+    has.min(local.left_after_debts(payer, not_heard).saturating_sub(kept))
+}
+
+/// Returns the money that each payer of a list keeps for the uncovered debts of the others.
+///
+/// For example, Ann's bonus has borrowed 15 that it has also spent elsewhere, so her card keeps 15 of its 50. The payers
+/// after a debtor come first, because they would have paid if it had not borrowed.
+fn kept_for_debts(local: &LocalBank, bill: &Bill<'_>, not_heard: &BTreeSet<NodeId>) -> BTreeMap<AccountId, Amount> {
+    let payers: Vec<_> = bill.leg.emptied().collect();
+    let can_pay = |payer: &&AccountId| bill.parts.iter().any(|part| part.request.from == **payer);
+    let mut counted = BTreeSet::new();
+    let mut kept = BTreeMap::new();
+
+    for (position, debtor) in payers.iter().enumerate() {
+        let lineage = CardLineage::of(local, *debtor);
+        let cards = lineage.cards().map(|card| local.bank.whole_of(card)).filter(|card| counted.insert(*card));
+        let mut debt = sum(cards.map(|card| uncovered_debts(local, card)));
+
+        for payer in payers[position + 1..].iter().chain(&payers[..position]).filter(can_pay) {
+            if debt == Amount::ZERO {
+                break;
+            }
+            let by_payer: &mut Amount = kept.entry(*payer).or_default();
+            let share = debt.min(local.left_after_debts(*payer, not_heard).saturating_sub(*by_payer));
+            *by_payer = sum([*by_payer, share]);
+            debt = debt.saturating_sub(share);
+        }
+    }
+    kept
 }
 
 /// Returns the holds and the debts of the payers of a pay-out and of the cards that they have replaced, if any.
