@@ -32,6 +32,11 @@ impl Bank {
         self.namings.0.get(&(new, old)).filter(|naming| !naming.is_redated).map(|naming| naming.time_ms)
     }
 
+    /// Returns true if a block has changed the date of `new` since it was named as the successor of `old`.
+    pub(in crate::ledger) fn is_redated(&self, old: AccountId, new: AccountId) -> bool {
+        self.namings.0.get(&(new, old)).is_some_and(|naming| naming.is_redated)
+    }
+
     /// Returns the time at which `new` was first named as the successor of `old`.
     pub(in crate::ledger) fn named_ms(&self, old: AccountId, new: AccountId) -> Option<u64> {
         self.namings.0.get(&(new, old)).map(|naming| naming.time_ms)

@@ -12,12 +12,15 @@ async fn replace_at_the_shop(office: &mut Office, limits: &str) -> String {
         --access keys/access.toml --store redb:A",
         crate::common::ports::free_port()
     );
+    office.edit("\"supply\"]", "\"supply\", \"schedule\"]");
     office.run("A", &voter).await;
     office.until("paxbank members voters A").await;
     office.ok(&format!("paxbank invite keys north {limits}")).await;
     office.run("north", SHOP).await;
 
-    office.ok("paxbank members add north --deadline 50s; paxbank open card-1@A --wait settled").await;
+    let card = "paxbank members add north --deadline 50s; paxbank open rest@A --wait settled
+        paxbank expiry --for 'card-*' --rest-to rest@A --after 3y; paxbank open card-1@A --wait settled";
+    office.ok(card).await;
     office.ok("paxbank open card-2@north --wait settled").await;
     office.until("paxbank replace card-1@A card-2@north --at north --wait settled").await;
     voter
@@ -45,10 +48,14 @@ async fn t8_a_shop_stays_limited_after_a_restart_until_it_shows_an_unlimited_cer
 async fn t6_an_orderly_removal_confirms_the_replacements_of_a_shop_that_never_was_limited() {
     let mut office = Office::with_keys().await;
     replace_at_the_shop(&mut office, "--unlimited").await;
+    office.ok("paxbank expire card-2@north --on $(date -d '+10 days' +%F) --wait settled").await;
+    let date = "paxbank balance card-2@north --output json | jq -e .expires_ms";
+    let shortened = office.ok(date).await;
     office.nodes.remove("north").unwrap().terminate().await;
 
     office.until("{ paxbank members remove north --heir A 2>&1 || true; } | grep 'will be confirmed.*--stolen'").await;
     office.ok("paxbank members remove north --heir A --yes --deadline 50s").await;
     office.ok("paxbank transfer A card-1@A 500 --wait settled").await;
     office.until(&has("card-2@north", 500)).await;
+    assert_eq!(office.ok(date).await, shortened, "the confirmation has undone a later change");
 }

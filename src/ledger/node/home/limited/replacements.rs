@@ -129,6 +129,13 @@ impl LimitedSites {
         namers.is_some_and(|namers| !namers.is_empty())
     }
 
+    /// Returns true if a confirmation has yet to pass the date of `old` on to `new` (C10). A removed shop without limits
+    /// has done that itself, so its confirmation must not undo a later change.
+    pub(in crate::ledger::node::home) fn awaits_date(&self, local: &LocalBank, old: AccountId, new: AccountId) -> bool {
+        let was_limited = || local.encumbrances.successors_of(old).any(|(part, _)| self.listed.contains(&part.home()));
+        self.is_unconfirmed(local, old, new) && (was_limited() || !local.bank.is_redated(old, new))
+    }
+
     /// Returns true if a site is a member without limits. One that has left may have been limited.
     pub(in crate::ledger::node::home) fn trusts(&self, local: &LocalBank, site: NodeId) -> bool {
         local.bank.has_node(site) && !self.listed.contains(&site) && !self.certified.contains(&site)

@@ -47,7 +47,7 @@ impl InheritedDate {
                 return (differs && end.latest_ms() > local.wall_ms).then(|| Self::new(local, named, end))?;
             }
             None => named,
-            Some(_) if limited.is_unconfirmed(local, old, named) => last_successor(local, old)?,
+            Some(_) if limited.awaits_date(local, old, named) => last_successor(local, old)?,
             // The first replacement has set the date, and a repeat must not undo a later change.
             Some(_) => return None,
         };
@@ -144,7 +144,7 @@ fn latest_unconfirmed_date(
     for &Succession { old, new } in CardLineage::along(local, account, is_followed).replacements() {
         if let Some(end) = local.last_date_of(old)
             && end.latest_ms() > latest_ms
-            && limited.is_unconfirmed(local, old, new)
+            && limited.awaits_date(local, old, new)
         {
             latest_ms = end.latest_ms();
             latest = Some((Succession { old, new }, end));
