@@ -55,7 +55,7 @@ export class Scene {
     #circles = svg('g');
     #caption = svg('text', { class: 'replay', x: 4, y: 9 });
     #homes = el('div', { class: 'homes' });
-    #round = el('ol', { class: 'round' }, OUTLINE.map(([step, text]) => el('li', {}, el('strong', {}, step), el('div', {}, text))),
+    #round = el('ol', { class: 'round', tabindex: 0, 'aria-label': 'Steps of the replay' }, OUTLINE.map(([step, text]) => el('li', {}, el('strong', {}, step), el('div', {}, text))),
         el('li', { class: 'hint' }, 'The real messages of each round are replayed here.'));
     #title = el('h2', {}, 'How Paxos makes a block');
 

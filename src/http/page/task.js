@@ -7,6 +7,7 @@ import { isCardLike } from './counter/scanner.js';
 import { Failed, Question } from './failure.js';
 import { Result, showProgress, showResult } from './result.js';
 import { nameAndHome } from './rights.js';
+import { readOwnSite } from './sites.js';
 import { notice } from './warnings.js';
 
 /** @typedef {(path: string, body: Record<string, unknown>) => Promise<Outcome>} Step */
@@ -50,12 +51,19 @@ export class Changes {
         this.#ids.set(key, id);
 
         const answer = await attempt(path, { id, ...body }, this.#inDoubt.has(key));
-        if (isUnsent(answer.outcome.reason, this.#inDoubt.has(key))) return unsent(answer, path, body);
+        const site = siteOf(path, body);
+        if (isUnsent(answer.outcome.reason, this.#inDoubt.has(key))) {
+            const message = `Site ${site} is unreachable, so this change was not made. Try again when the site is back.`;
+            return reworded({ ...answer, verdict: 'not_paid' }, message);
+        }
 
         if (answer.verdict === 'not_paid' || answer.nextStep === 'new_id') this.#ids.delete(key);
         if (answer.verdict !== 'open') this.#inDoubt.delete(key);
         else if (answer.nextStep !== 'new_id') this.#inDoubt.add(key);
-        return answer;
+        if (answer.verdict !== 'open' || answer.nextStep !== 'repeat') return answer;
+
+        const isAway = await readOwnSite().then((nodes) => nodes[site]?.state === 'unreachable', () => false);
+        return isAway ? reworded(answer, `Site ${site} is unreachable.`) : answer;
     }
 
     /**
@@ -68,15 +76,16 @@ export class Changes {
 }
 
 /**
- * Returns a change that has reached no site as one that was not made, with the site that it needs.
- * @type {(answer: Counter.Attempt, path: string, body: Record<string, unknown>) => Counter.Attempt}
+ * Returns the site that decides a change.
+ * @type {(path: string, body: Record<string, unknown>) => string}
  */
-function unsent(answer, path, body) {
+function siteOf(path, body) {
     const account = body.account ?? decodeURIComponent(/^\/v1\/accounts\/([^/?]+)/.exec(path)?.[1] ?? '');
-    const site = body.at ?? nameAndHome(String(account))[1];
-    const message = `Site ${site} is unreachable, so this change was not made. Try again when the site is back.`;
-    return { ...answer, verdict: 'not_paid', outcome: { ...answer.outcome, reason: { code: 'no_node', message } } };
+    return String(body.at ?? nameAndHome(String(account))[1]);
 }
+
+/** @type {(answer: Counter.Attempt, message: string) => Counter.Attempt} */
+const reworded = (answer, message) => ({ ...answer, outcome: { ...answer.outcome, reason: { ...answer.outcome.reason, message } } });
 
 export class Task {
     #changes = new Changes();

@@ -11,7 +11,7 @@ import { el, put, released, sleep } from './dom.js';
 import { badge, downloadButton, tile } from './list.js';
 import { outstandingTile } from './outstanding.js';
 import { paymentsCsv, readPayments } from './payments.js';
-import { isCashier } from './rights.js';
+import { isCashier, nameAndHome } from './rights.js';
 import { paymentTable } from './rows.js';
 import { isSale, SalesChoice } from './sales.js';
 import { offlineWarnings, readOwnSite, sites } from './sites.js';
@@ -195,8 +195,11 @@ export function today(root, visit) {
         put(days, el('h2', {}, 'Trend'), figures.days, monthLinks());
         put(latest, figures.list);
         put(definition, sales.name && `Sales are the payments to each site’s account “${sales.name}”. `);
-        warn(warning, ...offline, ...figures.answers, ...floats.filter((answer) => typeof answer !== 'string'));
-        return warning.hidden && !warningsOf(...floats).length;
+
+        // A site that has closed with everything settled has no further advances.
+        const ofOpenSites = floats.filter((answer) => typeof answer === 'string' || !nodes[nameAndHome(answer.float)[1]]?.off?.settled);
+        warn(warning, ...offline, ...figures.answers, ...ofOpenSites.filter((answer) => typeof answer !== 'string'));
+        return warning.hidden && !warningsOf(...ofOpenSites).length;
     };
 
     let figureReads = new Retries();

@@ -51,12 +51,12 @@ export async function chain(test, floats, accounts) {
 /** The permissions that `paxbank init` gives to a manager. */
 const MANAGER = 'read = ["*@*"]\ndebit = ["sales@*"]\nfreeze = ["card-*@*"]\nschedule = ["card-*@*"]\n';
 
-/** Starts head office and two shops. Each shop has card-1001, and the south also has card-2001. */
-export async function invitedShops(test) {
+/** Starts head office and two shops. Each shop has card-1001, and the south also has card-2001. `more` has further permissions of admin. */
+export async function invitedShops(test, more = '') {
     const keys = enterDirectory(test);
     await paxbank('certs', 'new', keys, 'hq=127.0.0.1', '--client', 'admin');
     const { token, fingerprint } = JSON.parse(await paxbank('certs', 'token', '--output', 'json'));
-    appendFileSync('access.toml', `tokens = ["${fingerprint}"]\ndebit = ["*@*"]\n`);
+    appendFileSync('access.toml', `tokens = ["${fingerprint}"]\ndebit = ["*@*"]\n${more}`);
     const manager = JSON.parse(await paxbank('certs', 'token', '--output', 'json'));
     appendFileSync('access.toml', `\n[client.manager]\ntokens = ["${manager.fingerprint}"]\n${MANAGER}`);
     const door = await line(test);

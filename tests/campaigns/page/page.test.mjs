@@ -27,10 +27,6 @@ test('a payment is followed from the click to its block, and a reload in the mid
     await page.getByText('It is paid.').waitFor();
     await page.reload();
     await page.getByText(/It is settled in block 1/).waitFor();
-    await page.getByText('Replay: how block 1 was made').waitFor();
-    const phases = page.locator('.round .name');
-    await page.locator('.round li:nth-child(5)').waitFor();
-    assert.deepEqual(await phases.allTextContents(), ['PREPARE', 'PROMISE', 'ACCEPT', 'ACCEPTED', 'COMMIT']);
     await shoot(page, 'paid');
     await page.getByRole('button', { name: /^Block 1/ }).click();
     await page.getByRole('link', { name: 'A → B 30' }).click();

@@ -26,7 +26,7 @@ async function check(page, name) {
 }
 
 test('two shops', async (test) => {
-    const { hq, north, south, admin } = await invitedShops(test);
+    const { hq, north, south, admin, manager } = await invitedShops(test, 'freeze = ["*@*"]\n');
     const atNorth = await signIn(test, north);
     const atSouth = await signIn(test, south);
 
@@ -187,11 +187,25 @@ test('two shops', async (test) => {
         await visit(office, 'Today');
         await says(office.locator('.chips'), 'south closed');
         await says(tile(office, 'Outstanding'), 'as of');
+        await office.locator('.hours .chart').waitFor();
         assert.doesNotMatch(await office.locator('.overview').innerText(), /incomplete|unreachable|may be (missing|outdated)/);
         await check(office, 'closed-shop');
 
         await visit(office, 'Report');
         await office.getByText('Closed with everything settled: south').waitFor();
         assert.ok(await office.locator('main .notice').isHidden());
+    });
+
+    await test.test('a new expiry date names the card’s home, which is off', async (test) => {
+        await admin('expiry --for card-* --rest-to hq');
+        await until(async () => (await (await fetch(`${north.at}/v1/expiry`, { headers: { Authorization: `Bearer ${manager}` } })).json()).rules.length);
+        const page = await signIn(test, { at: north.at, token: manager });
+        await page.goto(`${north.at}/#/accounts/${BEN}`);
+        await chooseMore(page, 'Expiry');
+        await page.getByLabel('Valid through').fill('2099-01-01');
+        await press(page, 'Set the expiry date');
+        await press(page, 'Expire sooner');
+        await shows(page, /south is unreachable/);
+        console.log('SAID', await page.locator('.said').first().innerText());
     });
 });
