@@ -5,7 +5,7 @@ import { after, test } from 'node:test';
 
 import { close, says } from './bank.mjs';
 import { invitedShops, signIn } from './chain.mjs';
-import { audit, chooseMore, fill, look, press, rows, tile, until, visit } from './clerk.mjs';
+import { audit, chooseMore, csv, fill, look, press, rows, tile, until, visit } from './clerk.mjs';
 
 after(close);
 
@@ -27,11 +27,12 @@ async function check(page, name) {
 
 test('two shops', async (test) => {
     const { hq, north, south, admin, manager } = await invitedShops(test, 'freeze = ["*@*"]\n');
+    await admin('expiry --for card-* --rest-to hq');
     const atNorth = await signIn(test, north);
     const atSouth = await signIn(test, south);
 
     const total = async (account) => JSON.parse(await admin(`balance ${account} --read fresh --output json`)).total;
-    const totals = (...accounts) => Promise.all(accounts.map(total));
+    const totals = (...accounts) => Array.fromAsync(accounts, total);
     const settle = async () => {
         await admin('settle');
         await until(async () => {
@@ -194,11 +195,11 @@ test('two shops', async (test) => {
         await visit(office, 'Report');
         await office.getByText('Closed with everything settled: south').waitFor();
         assert.ok(await office.locator('main .notice').isHidden());
+        await csv(office);
+        assert.equal(await office.getByRole('alert').count(), 0);
     });
 
     await test.test('a new expiry date names the card’s home, which is off', async (test) => {
-        await admin('expiry --for card-* --rest-to hq');
-        await until(async () => (await (await fetch(`${north.at}/v1/expiry`, { headers: { Authorization: `Bearer ${manager}` } })).json()).rules.length);
         const page = await signIn(test, { at: north.at, token: manager });
         await page.goto(`${north.at}/#/accounts/${BEN}`);
         await chooseMore(page, 'Expiry');

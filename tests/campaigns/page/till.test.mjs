@@ -240,7 +240,7 @@ test('the console of invited shops', async (test) => {
         await office.goto(`${hq.at}/#/payments?account=sales`);
         await press(office, 'This month');
         await hasRows(office, 3);
-        assert.equal((await downloaded(office)).name, `payments-${thisMonth}.csv`);
+        assert.equal((await downloaded(office)).name, `payments-account-sales-${thisMonth}.csv`);
     });
 
     await test.test('head office has the counter, unbroken names, and no votes of shops', async () => {
