@@ -104,10 +104,7 @@ impl Service {
         for payer in leg.payers() {
             let Some((paid_by, paid_to)) = self.earlier_accounts(index, leg, payer).await? else { continue };
             let named = payer.request.from;
-            let is_old_payer = self.has_taken_place(index, paid_by, named).await?;
-            if !is_old_payer && paid_by.whole() != named.whole() {
-                continue;
-            }
+            let is_old_payer = paid_by.whole() != named.whole();
 
             for Described { request, .. } in first.parts_mut() {
                 if is_old_payer && request.from == named {
@@ -138,13 +135,15 @@ impl Service {
         payers.retain(|payer| *payer == request.from || leg.payers().all(|listed| listed.request.from != *payer));
 
         for payer in payers {
-            if let Some(found) = self.approval_of(request.id, payer).await? {
-                return Ok(Some((found.from, found.to)));
+            let mut accounts = self.approval_of(request.id, payer).await?.map(|found| (found.from, found.to));
+            if accounts.is_none() && details.reference.is_some() {
+                accounts = self.find_use(index, payer, details.clone(), false).await?.map(|used| (used.from, used.to));
             }
-            if details.reference.is_some()
-                && let Some(used) = self.find_use(index, payer, details.clone(), false).await?
+
+            // A merged card may have used the same reference, and must not hide the lost card.
+            if accounts.is_some() && (payer == request.from || self.has_taken_place(index, payer, request.from).await?)
             {
-                return Ok(Some((used.from, used.to)));
+                return Ok(accounts);
             }
         }
         Ok(None)

@@ -49,11 +49,17 @@ async fn c12_a_retry_with_a_blank_new_card_finds_what_the_old_one_has_paid_or_re
     ends(&bank, 0, &format!("transfer blank@A sales@A 1 --id {}", unnamed["id"].as_str().unwrap())).await;
     until_totals(&bank, &[("blank@A", 48)]).await;
 
+    // A card that is merged later has its own payment with the reference.
+    expect(&bank, "approved", "transfers", transfer("promo@A", "sales@C", 7, "order")).await;
+    ends(&bank, 0, "replace promo@A blank@A").await;
+    let again = expect(&bank, "paid_before", "transfers", transfer("blank@A", "sales@C", 7, "order")).await;
+    assert_eq!(again["paid_before"], sale["id"]);
+
     // Bob's card has money of its own, so he may owe the same fee.
     ends(&bank, 0, "replace blank@A bob@A").await;
     expect(&bank, "approved", "transfers", transfer("bob@A", "sales@C", 7, "order")).await;
     expect(&bank, "conflict", "transfers", transfer("A", "bob@A", 4, "bonus")).await;
-    until_totals(&bank, &[("bob@A", 91)]).await;
+    until_totals(&bank, &[("bob@A", 94)]).await;
 }
 
 #[tokio::test]
