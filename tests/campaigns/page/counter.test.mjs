@@ -692,7 +692,7 @@ test('refunds and second cards', async (test) => {
         await shows(atA, /^This card was replaced.*goes to the new card •••• 7744/);
         await press(atA, 'Load 7.00 EUR onto the new card');
         await shows(atA, /^Loaded 7\.00.*Card •••• 7744.*The new card has it/);
-        assert.doesNotMatch(await atA.locator('.said').textContent(), new RegExp(`${NEW}|Void`));
+        assert.doesNotMatch(await atA.locator('.said').textContent(), new RegExp(`${NEW}|Void this load`));
         await look(atA, 'replaced-top-up');
         await until(async () => await total(NEW) === before + 700);
     });

@@ -393,8 +393,7 @@ test('a payment is refunded in parts, once for each click, and not beyond its am
     assert.equal(await amount.inputValue(), '20');
     await amount.fill('21');
     await refund.click();
-    await press(page, 'Refund 21');
-    await page.getByText(/^Not paid\. /).waitFor();
+    await page.getByText(/^At most 20 of this order can be refunded\./).waitFor();
     await amount.fill('20');
     await refund.click();
     await press(page, 'Refund 20');
