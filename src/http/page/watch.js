@@ -86,6 +86,10 @@ export function watch(root, { rights, demo, site }) {
         await released();
         scene.show(state());
         put(others, otherSites(bank.nodes));
+
+        // Only a node that has lost its store starts again below a height that it had.
+        for (const name of bank.names) if (bank.nodes[name].state === 'baby') session.reached.delete(name);
+
         // The messages can be newer than the heights, which tell what blocks are read.
         finished.push(...bank.recording.take(performance.now()));
         const early = finished.findIndex((replay) => narrate(replay).height > bank.height);

@@ -207,6 +207,6 @@ test('two shops', async (test) => {
         await press(page, 'Set the expiry date');
         await press(page, 'Expire sooner');
         await shows(page, /south is unreachable/);
-        console.log('SAID', await page.locator('.said').first().innerText());
+        assert.doesNotMatch(await page.locator('.panel').innerText(), /may have succeeded/);
     });
 });
