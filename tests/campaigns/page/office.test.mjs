@@ -196,7 +196,7 @@ test('a clerk with a phone serves customers', async (test) => {
         await fill(page, { 'new card': 'gift-2' });
         await press(page, 'Freeze and replace');
         await says(said, /gift-2@C replaces this card, and has 25\.00\sEUR\.Print receipt$/);
-        await page.getByText('gift-1@C is frozen, so it cannot pay.').waitFor();
+        await page.getByText('gift-1@C was replaced by gift-2@C, so it cannot pay.').waitFor();
         await look(page, 'replaced');
 
         await fill(page, { 'new card': 'gift-3' });

@@ -389,8 +389,8 @@ test('the console of invited shops', async (test) => {
         await look(page, 'till-replaced');
         await visit(page, 'Counter');
         await charge('card-1001@north', '1', 'N-5');
-        await says(page.locator('.said.no'), 'This card is frozen. Ask a manager.');
-        assert.doesNotMatch(await said.textContent(), /1005|replace/);
+        await says(page.locator('.said.no'), 'This card was replaced. Ask for the new card.');
+        assert.doesNotMatch(await said.textContent(), /1005/);
     });
 });
 
