@@ -12,7 +12,7 @@ use crate::ledger::{Deadline, Described, Found, Leg, Order, Predecessor, Request
 use crate::service::reading::questions::Answerer;
 use crate::service::{Service, stopped};
 use crate::store::index::Question;
-use crate::types::{AccountId, PAYERS_MAX, TransferId};
+use crate::types::{AccountId, Amount, PAYERS_MAX, TransferId};
 use crate::wire::client::{AccountsPage, Failure, LIST_PAGE_MAX, ReplyBody};
 
 impl Service {
@@ -134,10 +134,16 @@ impl Service {
         );
         payers.retain(|payer| *payer == request.from || leg.payers().all(|listed| listed.request.from != *payer));
 
+        // A search has no amount, so it would take a charge for a release, whose reference may be only a text (K2).
+        let mut key = details.clone();
+        if key.reference_kind.is_payment() && request.amount > Amount::ZERO {
+            key.from_hold = None;
+        }
+
         for payer in payers {
             let mut accounts = self.approval_of(request.id, payer).await?.map(|found| (found.from, found.to));
             if accounts.is_none() && details.reference.is_some() {
-                accounts = self.find_use(index, payer, details.clone(), false).await?.map(|used| (used.from, used.to));
+                accounts = self.find_use(index, payer, key.clone(), false).await?.map(|used| (used.from, used.to));
             }
 
             // A merged card may have used the same reference, and must not hide the lost card.
