@@ -226,10 +226,13 @@ impl StateColumn {
     /// Returns the lines that a doubtful column may show to be dead: those with a dead value, and those with an unknown
     /// one if another row with money has a good one.
     pub(super) fn doubtful_lines(&self, has_money: impl Fn(&u64) -> bool) -> Vec<u64> {
-        let TitleKind::Doubtful { may_be_region } = self.kind else { return Vec::new() };
-        if self.is_filtered() {
-            return Vec::new();
-        }
+        let may_be_region = match self.kind {
+            _ if self.is_filtered() => return Vec::new(),
+            TitleKind::Doubtful { may_be_region } => may_be_region,
+            // The values 1 and 0 may be a yes and a no, or the numbers of regions.
+            TitleKind::StatusOrRegion if !self.has_states() => true,
+            _ => return Vec::new(),
+        };
 
         let has_regions = may_be_region && !self.has_known_word();
         let judge = |value: &str| match has_regions && value.chars().count() == 2 {

@@ -112,6 +112,7 @@ async fn a_doubtful_column_stops_the_import_until_a_flag_names_it() {
         ("WALLETSTATUS", "OK", ""),
         ("Last status", "on", "off"),
         ("wallet_state", "1", "0"),
+        ("State", "1", "0"),
         ("walletState", "OK", "locked"),
         ("Statut du client", "actif", "résilié"),
     ] {
