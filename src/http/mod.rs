@@ -3,7 +3,7 @@
 //! - [`Http::start`] serves on sockets, with the settings in a [`Front`]; [`Http::stop`] ends that
 //! - [`Application`] is the server without its sockets, which `simulated` runs in virtual time
 //! - [`Watched`] gives it the node whose status and metrics it shows
-//! - [`routes`] lists the handlers, one file for each kind of request; `page` serves the page for people
+//! - [`routes`] lists the handlers, one file for each kind of request; `console` serves the web console
 //!
 //! The server is a client of the bank, like `paxbank`. It passes each call on to the node that decides, with the token of
 //! the caller. Orders for its own node take a shortcut. It runs on a thread of its own, beside that of the node.
@@ -11,10 +11,10 @@
 mod attempts;
 mod callers;
 mod console;
+mod console_data;
 mod openapi;
 mod operating;
 mod orders;
-mod page;
 mod reading;
 mod requests;
 mod server;
@@ -36,8 +36,8 @@ use utoipa_actix_web::AppExt as _;
 
 use self::callers::clients::Clients;
 use self::callers::pool::ClientPool;
-pub(crate) use self::console::demo::DemoFront;
-use self::console::{demo, now, tour};
+pub(crate) use self::console_data::demo::DemoFront;
+use self::console_data::{demo, now, tour};
 use self::operating::{metrics, nodes, probes, watch};
 use self::orders::{batches, cancel, hold_ends, holds, payments, refunds, schedules, states};
 use self::reading::{accounts, chain, cut_off, debts, journal, lists, report, statement_csv, tables, totals, turnover};
@@ -169,7 +169,7 @@ impl Application {
             .into_utoipa_app()
             .configure(routes)
             .into_app()
-            .configure(|config| page::routes(config, site, demo.as_ref()))
+            .configure(|config| console::routes(config, site, demo.as_ref()))
             .app_data(server_state)
             .app_data(guard)
             .app_data(api)

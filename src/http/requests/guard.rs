@@ -148,7 +148,8 @@ pub(in crate::http) async fn check(
         audited = guard.access.is_some().then(|| AuditedRequest::of(&request));
         if let Err(problem) = guard.check(request.path(), request.headers().get(HOST), request.headers().get(ORIGIN)) {
             // The console's files are the same everywhere. They must load, so that the console can show the problem.
-            if !(matches!(*request.method(), Method::GET | Method::HEAD) && crate::http::page::is_file(request.path()))
+            if !(matches!(*request.method(), Method::GET | Method::HEAD)
+                && crate::http::console::is_file(request.path()))
             {
                 if let Some(audited) = &mut audited {
                     audited.status = Some(problem.status_code());
@@ -173,7 +174,7 @@ pub(in crate::http) async fn check(
     };
 
     crate::http::reading::cut_off::mark(&mut response).await;
-    crate::http::console::demo::add_clock_headers(response.headers_mut());
+    crate::http::console_data::demo::add_clock_headers(response.headers_mut());
     super::plain_text::label(&mut response);
 
     if let Some(audited) = &mut audited {

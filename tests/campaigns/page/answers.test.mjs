@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 
-import { withoutRawErrors } from '../../../src/http/page/wording.js';
+import { withoutRawErrors } from '../../../src/http/console/wording.js';
 import { close, demo, get, open, says } from './bank.mjs';
 import { fill, freeze, press, storedOrders, until } from './clerk.mjs';
 

@@ -2,7 +2,7 @@
 
 import { readdirSync, readFileSync } from 'node:fs';
 
-export const SOURCE = `${import.meta.dirname}/../../../src/http/page`;
+export const SOURCE = `${import.meta.dirname}/../../../src/http/console`;
 
 /** The files that a browser needs, by their names below `SOURCE`. */
 export const FILES = readdirSync(SOURCE, { recursive: true }).filter((name) => /\.(html|css|js)$/.test(name));

@@ -7,13 +7,13 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os';
 import { test } from 'node:test';
 
-import { receiptOf } from '../../../src/http/page/counter/receipt.js';
-import { scanIn } from '../../../src/http/page/counter/scanner.js';
-import { endOfDay, shortenings } from '../../../src/http/page/expiry.js';
+import { receiptOf } from '../../../src/http/console/counter/receipt.js';
+import { scanIn } from '../../../src/http/console/counter/scanner.js';
+import { endOfDay, shortenings } from '../../../src/http/console/expiry.js';
 import { Cashier, positionOf } from './counter/cashier.mjs';
 import { loadCore, runShift } from './counter/model.mjs';
 
-const SOURCE = `${import.meta.dirname}/../../../src/http/page`;
+const SOURCE = `${import.meta.dirname}/../../../src/http/console`;
 const GESTURES = 200;
 
 const { SEED, SEEDS = 500 } = process.env;

@@ -3,11 +3,11 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
-import { receiptOf } from '../../../src/http/page/counter/receipt.js';
-import { approvedResult } from '../../../src/http/page/counter/results.js';
-import { takingsOf } from '../../../src/http/page/counter/takings.js';
-import { businessDay, businessDayOf } from '../../../src/http/page/days.js';
-import { isAmount, smallest, ungrouped } from '../../../src/http/page/format.js';
+import { receiptOf } from '../../../src/http/console/counter/receipt.js';
+import { approvedResult } from '../../../src/http/console/counter/results.js';
+import { takingsOf } from '../../../src/http/console/counter/takings.js';
+import { businessDay, businessDayOf } from '../../../src/http/console/days.js';
+import { isAmount, smallest, ungrouped } from '../../../src/http/console/format.js';
 import { SOURCE } from './checkout.mjs';
 import { Desk, FOREIGN, loadCore } from './counter/model.mjs';
 

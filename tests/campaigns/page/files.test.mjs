@@ -6,8 +6,8 @@ import { test } from 'node:test';
 
 import { FILES, SOURCE } from './checkout.mjs';
 
-test('page.rs embeds each file of the console under its own name', () => {
-    const rows = readFileSync(`${SOURCE}.rs`, 'utf8').matchAll(/^ +\((INDEX|"[^"]+"), .*include_str!\("page\/([^"]+)"\)/gm);
+test('console.rs embeds each file of the console under its own name', () => {
+    const rows = readFileSync(`${SOURCE}.rs`, 'utf8').matchAll(/^ +\((INDEX|"[^"]+"), .*include_str!\("console\/([^"]+)"\)/gm);
     const embedded = [...rows].map(([, name, file]) => [name === 'INDEX' ? 'index.html' : JSON.parse(name), file]);
 
     assert.deepEqual(embedded.sort(), FILES.map((name) => [name, name]).sort());

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 
-import { activityOf } from '../../../src/http/page/counter/takings.js';
+import { activityOf } from '../../../src/http/console/counter/takings.js';
 import { close, directory, get, open, paxbank, post, says } from './bank.mjs';
 import { readyNode } from './chain.mjs';
 import { attention, audit, chooseMore, csv, fill, hasRows, look, PHONE, press, rows, tile, timezoneId, until, visit, WIDE } from './clerk.mjs';

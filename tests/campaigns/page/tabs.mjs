@@ -11,7 +11,7 @@ Object.assign(globalThis, {
     location: { pathname: '/' },
     fetch: (path, options) => fetch(new URL(path, at), options),
 });
-const { Bank } = await import('../../../src/http/page/bank.js');
+const { Bank } = await import('../../../src/http/console/bank.js');
 
 /** As often as the page does. */
 const LOOK_MS = 700;

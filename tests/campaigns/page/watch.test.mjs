@@ -4,8 +4,8 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 
-import { narrate } from '../../../src/http/page/narration.js';
-import { Recording } from '../../../src/http/page/rounds.js';
+import { narrate } from '../../../src/http/console/narration.js';
+import { Recording } from '../../../src/http/console/rounds.js';
 import { close, demo, get, open, post, says, shoot } from './bank.mjs';
 import { SOURCE } from './checkout.mjs';
 import { audit, fill, look, nextStep, PHONE, press, until } from './clerk.mjs';

@@ -173,5 +173,5 @@ pub fn of_console() -> BTreeSet<String> {
         let (method, _) = rest.split_once("web::")?.1.split_once('(')?;
         Some(format!("{} {path}", method.to_uppercase()))
     };
-    include_str!("../../../src/http/page.rs").split(".route(").filter_map(route).collect()
+    include_str!("../../../src/http/console.rs").split(".route(").filter_map(route).collect()
 }
