@@ -13,8 +13,8 @@ use paxos_banking::cli::shell::{self, Grammar};
 use paxos_banking::effect::Slot;
 use paxos_banking::history::{self, History};
 use paxos_banking::input::access_file;
+use paxos_banking::input::account_sheet::AccountSheet;
 use paxos_banking::input::genesis_file;
-use paxos_banking::input::genesis_table::GenesisTable;
 use paxos_banking::input::triplets::{self, Triplet};
 use paxos_banking::ledger::{Block, Genesis, Metadata};
 use paxos_banking::paxos::Message;
@@ -194,7 +194,7 @@ impl Read for ByteByByte<'_> {
 /// Reads a table of customers. An accepted table must give a valid genesis file, and the same bank if a shop exports it.
 pub fn accounts(data: &[u8]) {
     let nodes = ["A", "B", "C"].map(|name| name.parse().expect("a name")).into();
-    let table = match GenesisTable::read(data, &nodes, None) {
+    let table = match AccountSheet::read(data, &nodes, None) {
         Ok(table) => table,
         Err(error) => return assert_printable(&error.to_string()),
     };
@@ -204,7 +204,7 @@ pub fn accounts(data: &[u8]) {
     let row = |(account, amount): (&AccountId, &Amount)| format!("card;'{account};\"two\nlines\";{amount};value\n");
     let rows: String = genesis.opening().iter().map(row).collect();
     let export = format!("Name;Gift card code;Message;Balance (cents);Amount\n{rows}");
-    let read = GenesisTable::read(export.as_bytes(), &nodes, None).expect("an export");
+    let read = AccountSheet::read(export.as_bytes(), &nodes, None).expect("an export");
     assert_eq!(read.genesis(&nodes), Ok(genesis));
 }
 
@@ -225,7 +225,7 @@ pub fn workbooks(data: &[u8]) {
     };
     let nodes = ["A"].map(|name| name.parse().expect("a name")).into();
     let visible_only = data.len().is_multiple_of(2);
-    match GenesisTable::read_workbook(file, &nodes, visible_only) {
+    match AccountSheet::read_workbook(file, &nodes, visible_only) {
         Ok(table) => {
             let read_back = genesis_file::parse(Path::new("genesis.toml"), &table.toml(&nodes));
             assert_eq!(read_back, Ok(table.genesis(&nodes).expect("a bank")));

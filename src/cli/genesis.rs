@@ -10,7 +10,7 @@ use super::{CommandFailure, Finished, Report, remark};
 use crate::cli::Output;
 use crate::cli::commands::{opened, shown};
 use crate::cli::consent::Consent;
-use crate::input::genesis_table::{GenesisTable, Renamed, TableError, ignore_flag};
+use crate::input::account_sheet::{AccountSheet, Renamed, TableError, ignore_flag};
 use crate::input::table::{TableOptions, parse_only};
 use crate::output::render::set_totals;
 use crate::types::text::{brief, printable};
@@ -91,7 +91,7 @@ impl MakeGenesis {
         let options = TableOptions { drops_notes: true, only: self.only, ..self.table };
         let (input, options) = opened(&self.file, &options)?;
         let invalid = |error: TableError| CommandFailure::usage(format!("{name}, {error}"));
-        let mut table = GenesisTable::read_with_options(input, &nodes, self.home, &options).map_err(invalid)?;
+        let mut table = AccountSheet::read_with_options(input, &nodes, self.home, &options).map_err(invalid)?;
         table.withhold_inactive(system_clock_ms(), None, |_| false).map_err(invalid)?;
         let genesis = table.genesis(&nodes).map_err(|error| CommandFailure::usage(format!("--nodes: {error}")))?;
 
@@ -121,7 +121,7 @@ impl MakeGenesis {
 }
 
 /// Returns the doubts about the columns that a genesis file has no place for.
-fn doubts_of_columns(table: &GenesisTable) -> Vec<String> {
+fn doubts_of_columns(table: &AccountSheet) -> Vec<String> {
     let left_out = &table.left_out;
     let titles: BTreeSet<_> =
         left_out.expiry_titles().chain(left_out.titles_with_mixed_dates(system_clock_ms())).collect();
@@ -138,7 +138,7 @@ fn doubts_of_columns(table: &GenesisTable) -> Vec<String> {
 }
 
 /// Prints the warnings about a table and its first changed names on stderr. `hint` says where the other names are.
-pub(super) fn report_reading(table: &GenesisTable, hint: &str) {
+pub(super) fn report_reading(table: &AccountSheet, hint: &str) {
     for warning in table.warnings() {
         remark(warning);
     }
@@ -152,7 +152,7 @@ pub(super) fn report_reading(table: &GenesisTable, hint: &str) {
     }
 }
 
-pub(super) fn renamed_json(table: &GenesisTable) -> Value {
+pub(super) fn renamed_json(table: &AccountSheet) -> Value {
     let json = |Renamed { line, written, account, .. }: &Renamed| json!({ "line": line, "written": written, "account": account });
     table.renamed().into_iter().map(json).collect()
 }

@@ -5,7 +5,7 @@ use zip::{CompressionMethod, ZipWriter};
 
 use super::size::too_many_cells;
 use super::*;
-use crate::input::genesis_table::GenesisTable;
+use crate::input::account_sheet::AccountSheet;
 use crate::types::NodeId;
 
 fn zipped(parts: &[(&str, &str)]) -> Vec<u8> {
@@ -98,7 +98,7 @@ fn text(file: Vec<u8>, sheet: Option<&str>) -> Result<String, String> {
 /// Returns the accounts of a workbook, or the error.
 fn accounts(file: Vec<u8>) -> Result<String, String> {
     let home: NodeId = "A".parse().unwrap();
-    let table = GenesisTable::read_workbook(file, &[home].into(), false)?;
+    let table = AccountSheet::read_workbook(file, &[home].into(), false)?;
     Ok(table.accounts().iter().map(|(account, balance)| format!("{account}={balance} ")).collect())
 }
 

@@ -15,7 +15,7 @@ use crate::cli::commands::shared::long_reference::fit_reference;
 use crate::cli::moment::Zone;
 use crate::cli::{CommandFailure, remark};
 use crate::client::{AccountChange, ClientError, Order, ReadLevel, Receipt};
-use crate::input::genesis_table::GenesisTable;
+use crate::input::account_sheet::AccountSheet;
 use crate::ledger::{End, Refill, Wait, WholeBalance};
 use crate::output::json::{self, AccountScheduleJson, Code};
 use crate::output::render::refill_text;
@@ -23,7 +23,7 @@ use crate::types::{AccountId, Amount, sum};
 
 impl TableOpener {
     /// Returns the effects that each row would have, in their order. Sends nothing.
-    pub(super) async fn foresee(&self, table: &GenesisTable) -> Vec<RowEffects> {
+    pub(super) async fn foresee(&self, table: &AccountSheet) -> Vec<RowEffects> {
         let failure = Cell::new(None);
         let is_readable = Cell::new(true);
 

@@ -14,14 +14,14 @@ use super::plan::{Card, cards};
 use super::schedules::RowSchedule;
 use super::table::{SEARCHES_IN_FLIGHT, TableOpener};
 use crate::client::ReadLevel;
-use crate::input::genesis_table::{GenesisTable, ignore_flag};
+use crate::input::account_sheet::{AccountSheet, ignore_flag};
 use crate::types::shell::option;
 use crate::types::text::brief;
 use crate::types::{AccountId, Amount};
 
 impl TableOpener {
     /// Returns the doubts about the dates and refills in a table, each in whole sentences.
-    pub(super) async fn doubts_of_cells(&self, table: &GenesisTable, now_ms: u64) -> Vec<String> {
+    pub(super) async fn doubts_of_cells(&self, table: &AccountSheet, now_ms: u64) -> Vec<String> {
         let doubts = [
             self.uncovered_dates(table).await,
             self.withheld_balance(table).await,
@@ -34,7 +34,7 @@ impl TableOpener {
         doubts.into_iter().flatten().chain(self.unread_dates(table, now_ms).await).collect()
     }
 
-    async fn uncovered_dates(&self, table: &GenesisTable) -> Option<String> {
+    async fn uncovered_dates(&self, table: &AccountSheet) -> Option<String> {
         let mut dated = self.cards_with(table, |row| row.has_uncovered_date);
         // An update is meant to date the accounts that exist, too.
         let account = if self.updates { dated.next()?.account } else { self.first_pending(dated).await? };
@@ -46,7 +46,7 @@ impl TableOpener {
     }
 
     /// Returns a doubt if a date that may be misread takes the money of a card.
-    async fn withheld_balance(&self, table: &GenesisTable) -> Option<String> {
+    async fn withheld_balance(&self, table: &AccountSheet) -> Option<String> {
         let loses_money = async |card: &Card<'_>| {
             let has_balance = self.schedules.get(&card.account).is_some_and(|row| row.unloaded > Amount::ZERO);
             match self.present(card.account, ReadLevel::Local).await {
@@ -61,7 +61,7 @@ impl TableOpener {
         Some(format!("Accounts such as {account} would lose their balances, because {doubt}."))
     }
 
-    async fn expired_money(&self, table: &GenesisTable) -> Option<String> {
+    async fn expired_money(&self, table: &AccountSheet) -> Option<String> {
         // A date that may be misread has a doubt of its own.
         let expired = self.cards_with(table, |row| row.has_expired && row.expiry_doubt.is_none());
         let account = self.first_update(expired, |update| update.expired_money > Amount::ZERO).await?;
@@ -71,7 +71,7 @@ impl TableOpener {
         ))
     }
 
-    async fn stopped_refill(&self, table: &GenesisTable) -> Option<String> {
+    async fn stopped_refill(&self, table: &AccountSheet) -> Option<String> {
         let without_refill = self.cards_with(table, |row| row.names_refill && row.refill.is_none());
         let account = self.first_update(without_refill, |update| update.stops_refill).await?;
         Some(format!("The update would stop the refills of accounts such as {account}, because their rows have none."))
@@ -96,7 +96,7 @@ impl TableOpener {
         first_where(rows, does_harm).await
     }
 
-    async fn missing_refill_totals(&self, table: &GenesisTable) -> Option<String> {
+    async fn missing_refill_totals(&self, table: &AccountSheet) -> Option<String> {
         let account = self.first_pending(self.cards_with(table, |row| row.lacks_refill_column)).await?;
         Some(format!(
             "Accounts such as {account} get no refill: give their total in the column refill to, or leave out their \
@@ -105,7 +105,7 @@ impl TableOpener {
         ))
     }
 
-    async fn unread_dates(&self, table: &GenesisTable, now_ms: u64) -> Vec<String> {
+    async fn unread_dates(&self, table: &AccountSheet, now_ms: u64) -> Vec<String> {
         let titles: BTreeSet<_> = table.left_out.titles_with_mixed_dates(now_ms).collect();
         if titles.is_empty() || self.first_pending(cards(table)).await.is_none() {
             return Vec::new();
@@ -132,7 +132,7 @@ impl TableOpener {
     /// Returns the rows whose schedule is wanted.
     pub(super) fn cards_with<'a>(
         &'a self,
-        table: &'a GenesisTable,
+        table: &'a AccountSheet,
         is_wanted: fn(&RowSchedule) -> bool,
     ) -> impl Iterator<Item = Card<'a>> {
         cards(table).filter(move |card| self.schedules.get(&card.account).is_some_and(is_wanted))

@@ -8,13 +8,13 @@ use super::plan::{Card, cards};
 use super::table::{SEARCHES_IN_FLIGHT, TableOpener};
 use crate::cli::{CommandFailure, remark};
 use crate::client::ReadLevel;
-use crate::input::genesis_table::GenesisTable;
+use crate::input::account_sheet::AccountSheet;
 use crate::types::{Amount, Unit, sum};
 
 impl TableOpener {
     /// Prints a warning if the payer has insufficient funds, as far as the client can read them. `effects` has those of
     /// each row.
-    pub(super) async fn warn_of_funds(&self, table: &GenesisTable, effects: &[RowEffects]) {
+    pub(super) async fn warn_of_funds(&self, table: &AccountSheet, effects: &[RowEffects]) {
         let Some(from) = self.from else { return };
         let total = sum(table.accounts().iter().map(|(_, balance)| *balance));
         if total == Amount::ZERO {
@@ -45,7 +45,7 @@ impl TableOpener {
         }
     }
 
-    async fn remaining_total(&self, table: &GenesisTable, effects: &[RowEffects]) -> Result<Amount, CommandFailure> {
+    async fn remaining_total(&self, table: &AccountSheet, effects: &[RowEffects]) -> Result<Amount, CommandFailure> {
         let remaining = async |card: Card<'_>, effects: &RowEffects| {
             let is_left_out = card.balance == Amount::ZERO || effects.earlier_money == Some(EarlierMoney::NotLoaded);
             let is_done = is_left_out || self.is_loaded(&card).await?;

@@ -8,7 +8,7 @@ use super::doubts::first_where;
 use super::plan::Card;
 use super::table::TableOpener;
 use crate::client::ReadLevel;
-use crate::input::genesis_table::GenesisTable;
+use crate::input::account_sheet::AccountSheet;
 use crate::ledger::{End, ExpiryRule};
 use crate::types::AccountId;
 
@@ -18,7 +18,7 @@ pub(super) const WAYS_TO_KEEP_DATES: &str = "To keep the dates, follow the recip
 
 impl TableOpener {
     /// Returns a doubt if the table would open an ordinary account under a rule with packs.
-    pub(super) async fn missing_packs(&self, table: &GenesisTable) -> Option<String> {
+    pub(super) async fn missing_packs(&self, table: &AccountSheet) -> Option<String> {
         let dated = self.cards_with(table, |row| row.end.is_some());
         let dated = dated.filter(|card| is_under_packs(&self.rules, card.account));
         // An account that cannot be read may be new.
@@ -33,7 +33,7 @@ impl TableOpener {
     }
 
     /// Returns a doubt if a balance with a date would be loaded into a pack account, which gives it another date.
-    pub(super) async fn replaced_pack_dates(&self, table: &GenesisTable) -> Option<String> {
+    pub(super) async fn replaced_pack_dates(&self, table: &AccountSheet) -> Option<String> {
         let dated = self.cards_with(table, |row| row.pack.is_some() && row.end.and_then(End::ms).is_some());
         let gets_pack = async |card: &Card<'_>| {
             let has_packs = self.present(card.account, ReadLevel::Local).await.is_ok_and(|now| now.packs.is_some());
@@ -49,7 +49,7 @@ impl TableOpener {
 }
 
 /// Replaces the hint to read an unused column as the expiry date, if that would keep an account from getting packs.
-pub(super) fn replace_expiry_hint(table: &mut GenesisTable, rules: &[ExpiryRule]) {
+pub(super) fn replace_expiry_hint(table: &mut AccountSheet, rules: &[ExpiryRule]) {
     let first = accounts_under_packs(table, rules).next();
     if let Some(account) = first
         && let Some(hint) = &mut table.expiry_hint
@@ -61,7 +61,7 @@ pub(super) fn replace_expiry_hint(table: &mut GenesisTable, rules: &[ExpiryRule]
     }
 }
 
-pub(super) fn accounts_under_packs(table: &GenesisTable, rules: &[ExpiryRule]) -> impl Iterator<Item = AccountId> {
+pub(super) fn accounts_under_packs(table: &AccountSheet, rules: &[ExpiryRule]) -> impl Iterator<Item = AccountId> {
     table.accounts().iter().map(|(account, _)| *account).filter(move |account| is_under_packs(rules, *account))
 }
 

@@ -7,7 +7,7 @@ use super::schedules::Schedules;
 use super::spelling::Spelling;
 use crate::cli::Report;
 use crate::cli::genesis::renamed_json;
-use crate::input::genesis_table::GenesisTable;
+use crate::input::account_sheet::AccountSheet;
 use crate::ledger::Refill;
 use crate::ledger::details::NOTE_BYTES_MAX;
 use crate::output::json::{self, AccountScheduleJson};
@@ -32,7 +32,7 @@ pub(super) struct Card<'a> {
 }
 
 /// Returns the accounts of a table, in its order.
-pub(super) fn cards(table: &GenesisTable) -> impl Iterator<Item = Card<'_>> {
+pub(super) fn cards(table: &AccountSheet) -> impl Iterator<Item = Card<'_>> {
     table.accounts().iter().map(|(account, balance)| {
         let name = table.spelling(account);
         let note = table.notes.get(account);
@@ -57,7 +57,7 @@ fn fit_note(note: &str, balance: Amount) -> Result<String, &'static str> {
 }
 
 /// Returns one sentence for each way in which notes do not reach the chain as they are.
-pub(super) fn note_warnings(table: &GenesisTable) -> Vec<String> {
+pub(super) fn note_warnings(table: &AccountSheet) -> Vec<String> {
     let cut = format!("cut to {NOTE_BYTES_MAX} bytes");
     // Each kind of change, with the first account that it concerns and the number of further ones.
     let mut changes: Vec<(&str, AccountId, usize)> = Vec::new();
@@ -82,7 +82,7 @@ pub(super) fn note_warnings(table: &GenesisTable) -> Vec<String> {
 
 /// Returns the use of each column, the first rows, and the sums. `effects` has those of each row.
 pub(super) fn preview(
-    table: &GenesisTable,
+    table: &AccountSheet,
     schedules: &Schedules,
     effects: &[RowEffects],
     payer: Option<AccountId>,
@@ -140,7 +140,7 @@ pub(super) fn preview(
     Report { human: lines.join("\n"), json }
 }
 
-fn first_rows(table: &GenesisTable, schedules: &Schedules, effects: &[RowEffects]) -> Vec<String> {
+fn first_rows(table: &AccountSheet, schedules: &Schedules, effects: &[RowEffects]) -> Vec<String> {
     let cells = |(Card { account, balance, note, .. }, effects): (Card<'_>, &RowEffects)| {
         let schedule = schedules.get(&account).cloned().unwrap_or_default();
         let refill = schedule.refill.as_ref().map(|refill| format!("refilled {}", refill_text(refill)));

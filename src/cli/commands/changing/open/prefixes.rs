@@ -13,7 +13,7 @@ use super::plan::cards;
 use super::table::{ACCOUNTS_IN_FLIGHT, TableOpener};
 use crate::cli::{CommandFailure, remark};
 use crate::client::{AccountsQuery, STATUS_WITHIN};
-use crate::input::genesis_table::{BetterName, GenesisTable, is_bare_number, is_lower_case_code};
+use crate::input::account_sheet::{AccountSheet, BetterName, is_bare_number, is_lower_case_code};
 use crate::types::shell::{option, paxbank};
 use crate::types::{AccountId, AccountPattern, Unit};
 
@@ -45,7 +45,7 @@ enum Choice {
 
 impl TableOpener {
     /// Asks a node about its access file. Returns the default if the node does not report it.
-    pub(super) async fn till_access(&self, table: &GenesisTable) -> TillAccess {
+    pub(super) async fn till_access(&self, table: &AccountSheet) -> TillAccess {
         let Some(account) = self.from.or(table.accounts().first().map(|(first, _)| *first)) else {
             return TillAccess::default();
         };
@@ -64,7 +64,7 @@ impl TableOpener {
     /// Gives the cards of a table their better names. Returns those that keep their former names.
     pub(super) async fn name_cards(
         &self,
-        table: &mut GenesisTable,
+        table: &mut AccountSheet,
         access: &TillAccess,
         file: &str,
     ) -> Result<Vec<BetterName>, CommandFailure> {
@@ -113,7 +113,7 @@ impl TableOpener {
     }
 
     /// Returns a doubt if tills require a prefix that the card numbers of pending rows do not get.
-    pub(super) async fn unusable_cards(&self, table: &GenesisTable, patterns: &[AccountPattern]) -> Option<String> {
+    pub(super) async fn unusable_cards(&self, table: &AccountSheet, patterns: &[AccountPattern]) -> Option<String> {
         let is_unusable = |account: AccountId| {
             let is_number = |name: &str| is_bare_number(name) || is_lower_case_code(name);
             let is_card = !account.is_short() && account.name().strip_prefix(&table.prefix).is_some_and(is_number);
@@ -132,7 +132,7 @@ impl TableOpener {
 }
 
 /// Prints the warnings about accounts that tills or scanners may not find.
-pub(super) fn warn_of_names(table: &GenesisTable, kept: &[BetterName]) {
+pub(super) fn warn_of_names(table: &AccountSheet, kept: &[BetterName]) {
     for warning in [no_prefix_warning(table, kept), kept_names_warning(kept)].into_iter().flatten() {
         remark(warning);
     }
@@ -150,7 +150,7 @@ fn helpful_flags(account: AccountId, patterns: &[AccountPattern]) -> Option<Stri
 }
 
 /// Returns a warning if `--prefix` takes some names for no card numbers.
-fn no_prefix_warning(table: &GenesisTable, kept: &[BetterName]) -> Option<String> {
+fn no_prefix_warning(table: &AccountSheet, kept: &[BetterName]) -> Option<String> {
     let kept: BTreeSet<_> = kept.iter().map(|name| name.former).collect();
     let accounts = table.accounts().iter().map(|(account, _)| account);
     let mut others = accounts.filter(|account| !account.name().starts_with(&table.prefix) && !kept.contains(account));

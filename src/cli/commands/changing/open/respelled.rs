@@ -9,12 +9,12 @@ use super::table::{ACCOUNTS_IN_FLIGHT, TableOpener, load_reference};
 use crate::cli::CommandFailure;
 use crate::cli::commands::shared::respelling::{PaymentReading, RespelledPayment, SpellingGuard};
 use crate::client::{ClientError, ReadLevel};
-use crate::input::genesis_table::GenesisTable;
+use crate::input::account_sheet::AccountSheet;
 use crate::types::{AccountId, Amount};
 
 impl TableOpener {
     /// Fails if the ledger has the account of a row under another spelling.
-    pub(super) async fn check_respelled(&self, table: &GenesisTable, file: &str) -> Result<(), CommandFailure> {
+    pub(super) async fn check_respelled(&self, table: &AccountSheet, file: &str) -> Result<(), CommandFailure> {
         if self.are_spellings_distinct {
             return Ok(());
         }
@@ -40,7 +40,7 @@ impl TableOpener {
     }
 
     /// Fails if the table has only names such as `6.004.711`, and the ledger lacks one of them.
-    pub(super) async fn check_dotted_numbers(&self, table: &GenesisTable, file: &str) -> Result<(), CommandFailure> {
+    pub(super) async fn check_dotted_numbers(&self, table: &AccountSheet, file: &str) -> Result<(), CommandFailure> {
         if !table.has_dotted_numbers {
             return Ok(());
         }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use super::super::schedule::{other_date, rule_of};
 use crate::cli::moment::{OtherZone, Zone};
 use crate::cli::remark;
-use crate::input::genesis_table::{GenesisTable, ScheduleCells, TableError};
+use crate::input::account_sheet::{AccountSheet, ScheduleCells, TableError};
 use crate::input::table::{DateOrder, Dates, is_month};
 use crate::ledger::calendar::DAY_MS;
 use crate::ledger::{End, ExpiryRule, Period, Refill, WholeBalance, ZoneName};
@@ -125,7 +125,7 @@ pub(super) struct ScheduleReader<'a> {
 impl ScheduleReader<'_> {
     /// Reads the ends and refills of a table, and prints the warnings about them. Expired and inactive accounts
     /// lose their balances, and inactive ones their refills too.
-    pub(super) fn read(&self, table: &mut GenesisTable) -> Result<Schedules, TableError> {
+    pub(super) fn read(&self, table: &mut AccountSheet) -> Result<Schedules, TableError> {
         let rows = std::mem::take(&mut table.schedules);
         let all_dates = rows.iter().flat_map(|row| {
             let cells = [&row.expires, &row.refill_start, &row.refill_next];
@@ -158,7 +158,7 @@ impl ScheduleReader<'_> {
         Ok(schedules)
     }
 
-    fn withhold_inactive(&self, table: &mut GenesisTable, schedules: &mut Schedules) -> Result<(), TableError> {
+    fn withhold_inactive(&self, table: &mut AccountSheet, schedules: &mut Schedules) -> Result<(), TableError> {
         let has_refill = |account| schedules.get(&account).is_some_and(|row| row.refill.is_some() && !row.has_expired);
         table.withhold_inactive(self.now_ms, self.date_order, has_refill)?;
 
@@ -173,7 +173,7 @@ impl ScheduleReader<'_> {
     }
 
     /// Adds the date that each balance gets if it is loaded into a pack account now.
-    fn add_pack_ends(&self, table: &GenesisTable, schedules: &mut Schedules) {
+    fn add_pack_ends(&self, table: &AccountSheet, schedules: &mut Schedules) {
         let mut by_prefix = BTreeMap::new();
         for (account, _) in table.accounts().iter().filter(|(_, balance)| *balance > Amount::ZERO) {
             let Some(rule) = rule_of(self.rules, *account).filter(|rule| rule.packs) else { continue };
@@ -183,7 +183,7 @@ impl ScheduleReader<'_> {
         }
     }
 
-    fn add_rule_ends(&self, table: &GenesisTable, schedules: &mut Schedules) {
+    fn add_rule_ends(&self, table: &AccountSheet, schedules: &mut Schedules) {
         let mut by_prefix = BTreeMap::new();
         for (account, _) in table.accounts() {
             let Some(rule) = rule_of(self.rules, *account) else { continue };

@@ -6,7 +6,7 @@ use super::outlook::{Outlook, RowEffects};
 use super::schedules::Schedules;
 use crate::cli::genesis::renamed_json;
 use crate::cli::{CommandFailure, Finished, Report};
-use crate::input::genesis_table::GenesisTable;
+use crate::input::account_sheet::AccountSheet;
 use crate::output::json::Code;
 use crate::output::render::{set_amount, set_unit};
 use crate::types::{AccountId, Amount, Unit};
@@ -57,7 +57,7 @@ impl RowResult {
 /// or a dead card that can still pay.
 pub(super) fn summary(
     rows: &[RowResult],
-    table: &GenesisTable,
+    table: &AccountSheet,
     schedules: &Schedules,
     payer: Option<AccountId>,
 ) -> Finished {

@@ -3,12 +3,12 @@
 use super::table::{TableOpener, load_reference};
 use crate::cli::{CommandFailure, remark};
 use crate::client::ClientError;
-use crate::input::genesis_table::{GenesisTable, SuspectedSum};
+use crate::input::account_sheet::{AccountSheet, SuspectedSum};
 
 impl TableOpener {
     /// Fails if the table has such a row. A row that is already loaded moves no more money, so it only gets a warning,
     /// and the import that has loaded it can be repeated.
-    pub(super) async fn check_sums(&self, table: &GenesisTable, file: &str) -> Result<(), CommandFailure> {
+    pub(super) async fn check_sums(&self, table: &AccountSheet, file: &str) -> Result<(), CommandFailure> {
         let mut suspects = &table.suspected_sums[..];
         while let [row, rest @ ..] = suspects
             && self.was_loaded(row).await?

@@ -32,7 +32,7 @@ use crate::cli::genesis::report_reading;
 use crate::cli::moment::OtherZone;
 use crate::cli::{CommandFailure, Finished, remark};
 use crate::client::{AccountChange, Client, Details, OneLeg, Order, OrderError, Outcome, Receipt, Refusal, Sent};
-use crate::input::genesis_table::{GenesisTable, former_account};
+use crate::input::account_sheet::{AccountSheet, former_account};
 use crate::input::table::{DateOrder, TableOptions};
 use crate::ledger::{Action, ExpiryRule, Wait, WholeBalance};
 use crate::output::json::OutcomeJson;
@@ -100,7 +100,7 @@ struct RowInProgress {
 
 impl TableOpener {
     /// Opens and loads the accounts of a table.
-    pub(super) async fn run(&self, table: &GenesisTable) -> Finished {
+    pub(super) async fn run(&self, table: &AccountSheet) -> Finished {
         let bar = progress(table.accounts().len() as u64, "accounts");
         let batches = iter(cards(table)).chunks(ACCOUNTS_IN_FLIGHT / BATCHES_IN_FLIGHT);
         let batches = batches.map(|batch| self.run_batch(batch)).buffered(BATCHES_IN_FLIGHT);
@@ -133,7 +133,7 @@ impl TableOpener {
         file: &Path,
         options: &TableOptions,
         is_preview: bool,
-    ) -> Result<GenesisTable, CommandFailure> {
+    ) -> Result<AccountSheet, CommandFailure> {
         let (input, options) = opened(file, options)?;
         let shown = shown(file);
 
@@ -149,7 +149,7 @@ impl TableOpener {
             )));
         }
 
-        let table = GenesisTable::read_with_options(input, &nodes, self.home, &options);
+        let table = AccountSheet::read_with_options(input, &nodes, self.home, &options);
         let invalid = |error| CommandFailure::usage(format!("{shown}, {error}"));
         let mut table = table.map_err(invalid)?;
 
@@ -197,7 +197,7 @@ impl TableOpener {
     }
 
     /// Fails if a card was loaded whose number a spreadsheet would round to one of the table.
-    async fn check_round_numbers(&self, table: &GenesisTable, file: &str) -> Result<(), CommandFailure> {
+    async fn check_round_numbers(&self, table: &AccountSheet, file: &str) -> Result<(), CommandFailure> {
         let Some(from) = self.from else { return Ok(()) };
         for (number, card) in &table.doubtful {
             let balance = table.accounts().iter().find(|(account, _)| account == card).map(|(_, balance)| *balance);
@@ -211,7 +211,7 @@ impl TableOpener {
     }
 
     /// Checks that `--from` can pay all balances of the table.
-    fn check_payer(&self, table: &GenesisTable, file: &str) -> Result<(), CommandFailure> {
+    fn check_payer(&self, table: &AccountSheet, file: &str) -> Result<(), CommandFailure> {
         let loaded = table.accounts().iter().filter(|(_, balance)| *balance > Amount::ZERO);
         let lacks_payer = |account: &AccountId| self.from.is_none_or(|from| Unit::of(from) != Unit::of(*account));
         let Some(account) = loaded.map(|(account, _)| *account).find(lacks_payer) else { return Ok(()) };

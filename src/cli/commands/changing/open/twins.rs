@@ -29,7 +29,7 @@ use super::table::{SEARCHES_IN_FLIGHT, TableOpener};
 use crate::cli::commands::shared::respelling::SpellingGuard;
 use crate::cli::{CommandFailure, remark};
 use crate::client::{ClientError, ListedAccount, ReadLevel};
-use crate::input::genesis_table::GenesisTable;
+use crate::input::account_sheet::AccountSheet;
 use crate::types::shell::{option, paxbank};
 use crate::types::{AccountId, Amount, NodeId, Unit};
 
@@ -40,7 +40,7 @@ const ADVICE: &str = "If the cards were imported before, give them the names of 
 struct TwinSearch<'a> {
     opener: &'a TableOpener,
     guard: SpellingGuard<'a>,
-    table: &'a GenesisTable,
+    table: &'a AccountSheet,
     index: CardIndex<'a>,
     /// The names in the columns that are not read.
     other_index: CardIndex<'a>,
@@ -53,7 +53,7 @@ impl TableOpener {
     /// Fails if the table repeats an import under other names. If it only may do so, returns the doubts.
     pub(super) async fn check_twins(
         &self,
-        table: &GenesisTable,
+        table: &AccountSheet,
         access: &TillAccess,
         file: &str,
     ) -> Result<Vec<String>, CommandFailure> {

@@ -8,7 +8,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _};
 use super::{SEARCHES_IN_FLIGHT, SpellingGuard};
 use crate::cli::CommandFailure;
 use crate::client::{AccountsQuery, ClientError, ListedAccount};
-use crate::input::genesis_table::GenesisTable;
+use crate::input::account_sheet::AccountSheet;
 use crate::input::table::number_spelled_by;
 use crate::types::{AccountId, Amount, NodeId};
 use crate::wire::client::LIST_PAGE_MAX;
@@ -27,7 +27,7 @@ struct Candidates {
 
 impl SpellingGuard<'_> {
     /// Fails if a row has a twin that the table does not list as an account of its own.
-    pub(in crate::cli::commands) async fn check_accounts(&self, table: &GenesisTable) -> Result<(), CommandFailure> {
+    pub(in crate::cli::commands) async fn check_accounts(&self, table: &AccountSheet) -> Result<(), CommandFailure> {
         let lines = &table.line_by_account;
         let candidates = Candidates::of(table);
         let is_wanted = |account: AccountId| lines.contains_key(&account) || candidates.row_of(account).is_some();
@@ -73,7 +73,7 @@ impl SpellingGuard<'_> {
 }
 
 impl Candidates {
-    fn of(table: &GenesisTable) -> Self {
+    fn of(table: &AccountSheet) -> Self {
         let numbered = |account: &AccountId| Some(((number_spelled_by(account.name())?, account.home()), *account));
         Self {
             by_number: table.line_by_account.keys().filter_map(numbered).collect(),

@@ -10,7 +10,7 @@ use super::names::{NameKind, Prefixes, Twin};
 use super::verdict::{Finding, Verdict, judge_column};
 use super::{TwinSearch, cards, further_rows};
 use crate::cli::CommandFailure;
-use crate::input::genesis_table::OtherName;
+use crate::input::account_sheet::OtherName;
 use crate::types::shell::option;
 use crate::types::text::printable;
 use crate::types::{AccountId, Amount};

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 
 use jiff::civil::Date;
 
-use crate::input::genesis_table::CODE_LENGTH_MIN;
+use crate::input::account_sheet::CODE_LENGTH_MIN;
 use crate::input::table::number_spelled_by;
 
 /// The least number of digits in a card number that two systems may group in different ways.

@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::groups::{Grouping, compare_groups, digit_breaks, has_small_numbers};
-use crate::input::genesis_table::{CODE_LENGTH_MIN, GenesisTable, is_bare_number, number_after_word};
+use crate::input::account_sheet::{AccountSheet, CODE_LENGTH_MIN, is_bare_number, number_after_word};
 use crate::input::table::number_spelled_by;
 use crate::types::{AccountId, AccountPattern, Amount, NodeId, Unit};
 
@@ -112,7 +112,7 @@ type CardsByKey<'a> = BTreeMap<String, Vec<IndexedCard<'a>>>;
 
 /// The rows that have a balance, by the [`key`] of their numbers.
 pub(super) struct CardIndex<'a> {
-    table: &'a GenesisTable,
+    table: &'a AccountSheet,
     /// The known prefixes apart from the empty one, the longest first.
     prefixes: Vec<&'a str>,
     after_known_prefix: CardsByKey<'a>,
@@ -124,7 +124,7 @@ pub(super) struct CardIndex<'a> {
 impl<'a> CardIndex<'a> {
     /// Indexes the rows of a table that have an amount in `amounts`.
     pub(super) fn new(
-        table: &'a GenesisTable,
+        table: &'a AccountSheet,
         amounts: &'a [(AccountId, Amount)],
         patterns: &'a [AccountPattern],
     ) -> Self {

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::names::{NameKind, Prefixes, Twin};
-use crate::input::genesis_table::is_bare_number;
+use crate::input::account_sheet::is_bare_number;
 use crate::types::{AccountId, Amount};
 
 /// The least number of names without a digit that prove a repeat. Fewer may be the usual accounts of a site.

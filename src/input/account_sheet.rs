@@ -94,7 +94,7 @@ pub(crate) struct ScheduleCells {
 
 /// The accounts of a table.
 #[derive(Debug, Default)]
-pub struct GenesisTable {
+pub struct AccountSheet {
     /// The accounts with their balances, in the order of the table.
     accounts: Vec<(AccountId, Amount)>,
     pub(crate) line_by_account: BTreeMap<AccountId, u64>,
@@ -133,7 +133,7 @@ pub struct GenesisTable {
     pub(crate) expiry_hint: Option<String>,
 }
 
-impl GenesisTable {
+impl AccountSheet {
     /// Reads a table. Accounts are written as `alice@A`, or as `alice` with a column for the home. `home` is the home
     /// of all other accounts.
     ///

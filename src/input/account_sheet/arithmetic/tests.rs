@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::input::genesis_table::{GenesisTable, TableError};
+use crate::input::account_sheet::{AccountSheet, TableError};
 use crate::types::entropy::Entropy;
 
 const SEEDS: u64 = 100;
@@ -70,12 +70,12 @@ fn with_total(cards: &[(String, u64)], label: &str, place: TotalPlace) -> Rows {
 }
 
 /// Reads rows whose names are preceded by `mark`.
-fn read(rows: &[(String, u64)], mark: &str) -> Result<GenesisTable, TableError> {
+fn read(rows: &[(String, u64)], mark: &str) -> Result<AccountSheet, TableError> {
     let mut file = "card,balance\n".to_owned();
     for (name, amount) in rows {
         writeln!(file, "{mark}{name},{amount}").unwrap();
     }
-    GenesisTable::read(file.as_bytes(), &["A".parse().unwrap()].into(), None)
+    AccountSheet::read(file.as_bytes(), &["A".parse().unwrap()].into(), None)
 }
 
 #[test]

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::card_numbers::{CODE_LENGTH_MIN, code_length, has_lower_case_after_digit, number_after_word};
-use super::{GenesisTable, TableError};
+use super::{AccountSheet, TableError};
 use crate::types::{AccountId, Unit};
 
 /// Number of accounts that a warning lists.
@@ -22,7 +22,7 @@ pub(crate) struct BetterName {
     pub(crate) is_card: bool,
 }
 
-impl GenesisTable {
+impl AccountSheet {
     /// Returns the rows that may need another name, in the order of the table.
     pub(crate) fn better_names(&self) -> Vec<BetterName> {
         if self.prefix.is_empty() {

@@ -2,8 +2,8 @@ use std::path::Path;
 
 use super::*;
 
-fn read(table: &str) -> Result<GenesisTable, String> {
-    GenesisTable::read(table.as_bytes(), &nodes(), None).map_err(|error| error.to_string())
+fn read(table: &str) -> Result<AccountSheet, String> {
+    AccountSheet::read(table.as_bytes(), &nodes(), None).map_err(|error| error.to_string())
 }
 
 fn nodes() -> BTreeSet<NodeId> {
@@ -87,7 +87,7 @@ fn titles_and_totals_are_skipped_and_listed() {
         (",card,balance|,a-1,25|,a-2,30|合计,,55".to_owned(), 1),
     ] {
         assert_eq!(rows_at_a(&table), Ok("a-1,25|a-2,30".to_owned()), "{table}");
-        let read = GenesisTable::read(table.replace('|', "\n").as_bytes(), &nodes(), nodes().first().copied()).unwrap();
+        let read = AccountSheet::read(table.replace('|', "\n").as_bytes(), &nodes(), nodes().first().copied()).unwrap();
         assert_eq!(read.skipped.json().as_array().unwrap().len(), skipped, "{table}");
         assert!(read.warnings().next().unwrap().contains("is skipped as a t"));
     }
@@ -111,7 +111,7 @@ fn accounts_may_have_equal_balances_and_a_hash_in_their_names() {
 #[test]
 fn a_node_may_have_a_number_for_a_name() {
     let nodes = ["1", "2", "3"].map(|name| name.parse().unwrap()).into();
-    let read = |table: &str| GenesisTable::read(table.as_bytes(), &nodes, None).map(|table| table.accounts);
+    let read = |table: &str| AccountSheet::read(table.as_bytes(), &nodes, None).map(|table| table.accounts);
     for table in ["alice,1,250\nbob,2,0", "alice@1;1;250\nbob;2;0", "account,balance,home\nalice,250,1\nbob,0,2"] {
         let expected =
             [("alice@1", 250), ("bob@2", 0)].map(|(name, units)| (name.parse().unwrap(), Amount::new(units)));
@@ -124,7 +124,7 @@ fn a_node_may_have_a_number_for_a_name() {
 
 /// Reads a table whose accounts are at A, and whose lines are separated by `|`. Returns its rows in the same form.
 fn rows_at_a(table: &str) -> Result<String, String> {
-    let read = GenesisTable::read(table.replace('|', "\n").as_bytes(), &nodes(), Some("A".parse().unwrap()));
+    let read = AccountSheet::read(table.replace('|', "\n").as_bytes(), &nodes(), Some("A".parse().unwrap()));
     let accounts = read.map_err(|error| error.to_string())?.accounts;
     Ok(accounts.iter().map(|(account, amount)| format!("{},{amount}", account.name())).collect::<Vec<_>>().join("|"))
 }

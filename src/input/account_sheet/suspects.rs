@@ -1,7 +1,7 @@
 //! Words the errors and warnings about rows that may be sums.
 
 use super::arithmetic::Summands;
-use super::{GenesisTable, TableError};
+use super::{AccountSheet, TableError};
 use crate::types::text::brief;
 use crate::types::{AccountId, Amount, Unit, sum};
 
@@ -37,7 +37,7 @@ fn question(summands: Summands) -> String {
     format!("is this the sum of {}, and no account?", summands.text())
 }
 
-impl GenesisTable {
+impl AccountSheet {
     /// Returns the error that rejects the table because of these rows, if there are any.
     pub(crate) fn sums_error(&self, suspects: &[SuspectedSum]) -> Option<TableError> {
         let (first, others) = suspects.split_first()?;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use super::{GenesisTable, TableError, ignore_flag};
+use super::{AccountSheet, TableError, ignore_flag};
 use crate::input::table::DateOrder;
 use crate::output::render::{set_amount, set_unit};
 use crate::types::shell::option;
@@ -40,7 +40,7 @@ pub(crate) struct InactiveRows {
     dead: BTreeSet<AccountId>,
 }
 
-impl GenesisTable {
+impl AccountSheet {
     /// Judges the rows, and sets the balances of the inactive ones to 0. A row *has money* if it has a balance or a
     /// refill.
     ///

@@ -13,7 +13,7 @@ use super::qualifiers::DEBT_ADVICE;
 use super::rows::{AccountCells, account, row, without_apostrophe};
 use super::sums::SumRows;
 use super::suspects::sum_message;
-use super::{GenesisTable, Renamed, RespelledRow, ScheduleCells, TableError};
+use super::{AccountSheet, Renamed, RespelledRow, ScheduleCells, TableError};
 use crate::input::table::{
     Amounts, Cell, CellAmountError, CellType, DateColumns, Header, Identifiers, Layout, NULL_MARK, ProvenMark,
     RivalColumns, RowReader, RowText, SheetReader, SumLabel, TableOptions, Totals, TotalsCandidate, heading,
@@ -28,7 +28,7 @@ pub(super) struct TableReader<'a> {
     home: Option<NodeId>,
     options: &'a TableOptions,
     header: Option<Header<GenesisColumnKind>>,
-    table: GenesisTable,
+    table: AccountSheet,
     line_by_account: BTreeMap<AccountId, u64>,
     /// Notices names that a spreadsheet has changed.
     names: Identifiers,
@@ -56,7 +56,7 @@ impl<'a> TableReader<'a> {
             home,
             options,
             header: None,
-            table: GenesisTable { prefix: options.prefix.clone(), ..GenesisTable::default() },
+            table: AccountSheet { prefix: options.prefix.clone(), ..AccountSheet::default() },
             line_by_account: BTreeMap::new(),
             names,
             balances,
@@ -70,7 +70,7 @@ impl<'a> TableReader<'a> {
         }
     }
 
-    pub(super) fn read(mut self, input: impl Read) -> Result<GenesisTable, TableError> {
+    pub(super) fn read(mut self, input: impl Read) -> Result<AccountSheet, TableError> {
         self.read_rows(input)?;
         self.finish()
     }
@@ -415,7 +415,7 @@ impl<'a> TableReader<'a> {
     }
 
     /// Returns the table, unless a whole column shows a mistake.
-    fn finish(mut self) -> Result<GenesisTable, TableError> {
+    fn finish(mut self) -> Result<AccountSheet, TableError> {
         let missing_header = if self.header.is_none() { self.options.check_without_header().err() } else { None };
         let no_accounts = || (1, "the file has no accounts; write rows such as alice@A,250".to_owned());
         if let Some((line, what)) = self.rivals.doubt("balance").or(missing_header.map(|what| (1, what))) {
@@ -452,6 +452,6 @@ impl<'a> TableReader<'a> {
             self.table.doubtful.clear();
         }
         self.table.doubts.extend(self.sheet.doubt());
-        Ok(GenesisTable { suspected_sums, possible_sums, line_by_account: self.line_by_account, ..self.table })
+        Ok(AccountSheet { suspected_sums, possible_sums, line_by_account: self.line_by_account, ..self.table })
     }
 }
