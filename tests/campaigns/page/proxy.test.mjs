@@ -59,7 +59,7 @@ test('the settings of the manual serve the console with HTTPS, a public name and
     appendFileSync(`${keys}/access.toml`, `\n[client.office]\ntokens = ["${fingerprint}"]\nread = ["*@*"]\ndebit = ["*@*"]\n`);
     const { at } = await node(test, ...genesis(keys), '--identity', `${keys}/north.pem`, '--access', `${keys}/access.toml`);
 
-    const [, manual] = /```nginx\n([^`]+)```/.exec(readFileSync(`${process.env.DOCS}/reference/reports.md`, 'utf8'));
+    const [, manual] = /```nginx\n([^`]+)```/.exec(readFileSync(`${process.env.DOCS}/reference/console.md`, 'utf8'));
     const port = await nginx(test, (address) => manual
         .replace(/ {4}location [^}]+}/, (location) => location + location.replace('/north/', '/south/'))
         .replace('443', address).replaceAll('ledger.example.com', NAME).replaceAll('https://127.0.0.1:8080', at)
