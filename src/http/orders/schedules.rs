@@ -302,7 +302,11 @@ pub(in crate::http) async fn set_refill(
             let zone = zone_name(zone)?;
             let present = match (&zone, up_to) {
                 (Some(_), Some(_)) => None,
-                _ => caller.client().await?.refill_of(*account, settling.within_ms.0).await?,
+                _ => match caller.client().await?.refill_of(*account, settling.within_ms.0).await {
+                    // The site refuses the order, as it does any change of an unknown account.
+                    Err(error) if error.is_unknown_account() => None,
+                    present => present?,
+                },
             };
             refill.up_to = up_to.unwrap_or(present.as_ref().is_some_and(|present| present.up_to));
             refill.zone = zone.or(present.map(|present| present.zone)).unwrap_or_default();

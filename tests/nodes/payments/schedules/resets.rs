@@ -141,6 +141,23 @@ async fn a_changed_refill_keeps_up_to_until_that_is_ended() {
     assert_eq!(terms().await, (60, false));
 }
 
+#[cfg(feature = "http")]
+#[tokio::test]
+async fn a_refill_of_an_unknown_account_is_refused_whichever_settings_it_omits() {
+    use crate::http::requests::{Http, bank};
+
+    let bank = bank(1_000, &["A"]).await;
+    let http = Http::of(&bank, "A").await;
+    for mut refill in [json!({ "zone": "UTC" }), json!({ "zone": "UTC", "up_to": true }), json!({})] {
+        refill["total"] = 40.into();
+        refill["from"] = "A".into();
+        refill["every"] = "day".into();
+
+        let (status, answer) = http.post("/v1/accounts/nobody@A/refill", &refill).await;
+        assert!(status == 409 && answer["reason"]["code"] == "unknown_account", "{refill}: {status} {answer}");
+    }
+}
+
 #[tokio::test]
 async fn a_longer_prefix_without_a_term_stops_only_if_it_has_pack_accounts() {
     let bank = Bank::start(Stores::Redb, 1_000).await;
