@@ -61,7 +61,6 @@ impl Client {
     ) -> Result<Option<WholeBalance>, ClientError> {
         use futures_util::future::join_all;
 
-        let is_replaced = |balance: &WholeBalance| balance.replaced_by.is_some() || balance.has_hidden_successor;
         let began = Instant::now();
         let patience = READ_WITHIN.min(deadline / 4);
         // The first connection brings the names of the sites. If there is none, the last read reports why.
@@ -84,6 +83,11 @@ impl Client {
             Err(ClientError::Failed(_)) => Ok(None),
             Err(error) => Err(error),
         }
+    }
+
+    /// Returns true unless `site` reports that an account is not replaced.
+    pub(crate) async fn may_be_replaced(&self, site: NodeId, account: AccountId) -> bool {
+        self.read_once_at(site, account, ReadLevel::Local).await.as_ref().is_none_or(is_replaced)
     }
 
     /// Reads the balance of a replaced account. If the replacement is settled, first waits for the sites that respond.
@@ -110,4 +114,8 @@ impl Client {
             _ => None,
         }
     }
+}
+
+fn is_replaced(balance: &WholeBalance) -> bool {
+    balance.replaced_by.is_some() || balance.has_hidden_successor
 }

@@ -5,6 +5,7 @@
 
 mod clerk;
 mod offline;
+mod pay_outs;
 mod repeats;
 mod scene;
 

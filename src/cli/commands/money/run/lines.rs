@@ -90,6 +90,11 @@ impl TransferLine {
         self.balancing.as_ref().is_some_and(|leg| leg.price == Price::FillTo)
     }
 
+    /// Returns true if the line pays all that its payers have.
+    pub(super) fn is_pay_out(&self) -> bool {
+        self.balancing.as_ref().is_some_and(|leg| leg.price == Price::All)
+    }
+
     /// Returns true if one account pays exactly the amount of the line.
     pub(super) fn is_exact(&self) -> bool {
         self.balancing.as_ref().is_none_or(|leg| leg.is_simple() && !leg.may_pay_less())

@@ -7,14 +7,22 @@
 //! The sites therefore decide the lines of a *round* at once or not at all. A site *defers* the first line that would
 //! have to wait, and all that follow it. The first deferred line of the file is then sent alone, and may wait, because
 //! all lines before it are decided. Most stretches need one round.
+//!
+//! A pay-out always waits for a collection of all logs (L18), so each would be deferred. But the pay-outs of a stretch
+//! do not depend on each other, so those of one site are sent together, and wait for the same collection.
 
 use super::credits::UnsettledCredits;
 use super::end::{End, HeldBackReason};
 use super::slice::{Homes, Slice};
+use super::stretches::site_of;
 use super::unsent::Unsent;
 
 /// Least number of lines in a round, except for a line that is sent alone.
 const ROUND_MIN: usize = 8;
+
+/// Maximum number of pay-outs in a round. Their money may be at other sites, and must arrive within their patience even
+/// over a slow connection. A site that goes offline during a round can also leave all of them incomplete.
+const PAY_OUTS_MAX: usize = 32;
 
 pub(super) struct Rounds<'a> {
     slice: &'a Slice,
@@ -36,6 +44,26 @@ impl<'a> Rounds<'a> {
     }
 
     pub(super) async fn send_next(&mut self, homes: &Homes, credits: &UnsettledCredits) {
+        match self.take_pay_outs(credits) {
+            Some(pay_outs) => homes.decide(self.slice, pay_outs).await,
+            None => self.send_in_order(homes, credits).await,
+        }
+        self.hold_back_dependents();
+    }
+
+    /// Takes the first open line if it is a pay-out that needs no credit of an earlier line, and more such pay-outs of its
+    /// site. Other sites get their own rounds, because their collections would compete.
+    fn take_pay_outs(&mut self, credits: &UnsettledCredits) -> Option<Vec<usize>> {
+        let lines = &self.slice.lines;
+        let first = self.first_open()?;
+        let can_join = |index: usize| {
+            let line = &lines[index];
+            line.is_pay_out() && site_of(line) == site_of(&lines[first]) && !credits.may_fund(line)
+        };
+        can_join(first).then(|| self.open.extract_if(.., |index| can_join(*index)).take(PAY_OUTS_MAX).collect())
+    }
+
+    async fn send_in_order(&mut self, homes: &Homes, credits: &UnsettledCredits) {
         let count = if self.is_first_deferred { 1 } else { self.open.len().min(self.limit) };
         credits.settle_for_lists(homes, self.open[..count].iter().map(|index| &self.slice.lines[*index])).await;
         let lines: Vec<_> = self.open.drain(..count).collect();
@@ -54,8 +82,6 @@ impl<'a> Rounds<'a> {
             self.is_first_deferred = !deferred.is_empty();
             self.open.splice(..0, deferred);
         }
-
-        self.hold_back_dependents();
     }
 
     fn hold_back(&self, index: usize, reason: HeldBackReason) {

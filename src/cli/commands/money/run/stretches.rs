@@ -4,6 +4,8 @@
 //! of one for each line. A site keeps the order of its own lines, and defers a debit whose money has not arrived (see
 //! `rounds.rs`). But the sites work at the same time, so a credit can overtake an earlier debit at another site. A stretch
 //! ends before such a credit, unless the account's balance covers the debit without it.
+//!
+//! The pay-outs of a stretch may be decided in any order, so they share no account except their payees.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -50,7 +52,7 @@ impl Stretches {
             true => self.read_balances(client, &draft.to_read).await,
             false => BTreeMap::new(),
         };
-        self.last_length = draft.length_with(&balances);
+        self.last_length = draft.length_with(&balances).min(draft.length_with_payees(client).await);
         self.last_length
     }
 
@@ -79,6 +81,14 @@ struct DraftStretch {
     to_cover: Vec<(usize, Debits)>,
     to_read: BTreeSet<AccountId>,
     uses: UsesByAccount,
+    /// The first pay-out to each payee, in the order of the lines.
+    payees: Vec<FirstCredit>,
+}
+
+struct FirstCredit {
+    payee: AccountId,
+    position: usize,
+    site: NodeId,
 }
 
 #[expect(clippy::disallowed_types, reason = "looked up, and never gone through")]
@@ -131,6 +141,10 @@ impl DraftStretch {
         for Triplet { from, amount, .. } in line.triplets() {
             let part = if from.home() == site { from } else { from.whole() };
             let payer = self.uses.entry(from.whole()).or_default();
+            if line.is_pay_out() && payer.debits.is_some() {
+                return false;
+            }
+
             let earlier = payer.debits.unwrap_or(Debits { part, total: Some(Amount::ZERO) });
             // Without an earlier credit, the line could pay less.
             if earlier.part != part || payer.is_credited && !line.is_exact() {
@@ -142,8 +156,12 @@ impl DraftStretch {
         }
 
         let payee = self.uses.entry(line.triplet.to.whole()).or_default();
+        if line.is_pay_out() && !payee.is_credited {
+            self.payees.push(FirstCredit { payee: line.triplet.to.whole(), position: self.length, site });
+        }
         payee.is_credited = true;
-        let overtaken = payee.debits.filter(|debits| debits.part.home() != site);
+
+        let overtaken = payee.debits.filter(|debits| debits.part.home() != site || line.is_pay_out());
         self.to_cover.extend(overtaken.map(|debits| (self.length, debits)));
         overtaken.is_none_or(|debits| debits.total.is_some())
     }
@@ -153,6 +171,24 @@ impl DraftStretch {
         let is_covered = |Debits { part, total }: &Debits| total.is_some() && balances.get(part) >= total.as_ref();
         let first_uncovered = self.to_cover.iter().find(|(_, debits)| !is_covered(debits));
         first_uncovered.map_or(self.length, |(position, _)| *position).max(1)
+    }
+
+    /// Returns the number of lines before the first pay-out whose payee may be replaced, and at least 1. Such a line is
+    /// sent alone, because its money goes on to the successor (C2), which another line may empty.
+    async fn length_with_payees(&self, client: &Client) -> usize {
+        if self.length <= 1 {
+            return 1;
+        }
+
+        let check =
+            async |credit: &FirstCredit| (credit.position, client.may_be_replaced(credit.site, credit.payee).await);
+        let mut checks = iter(&self.payees).map(check).buffered(READS_IN_FLIGHT);
+        while let Some((position, may_be_replaced)) = checks.next().await {
+            if may_be_replaced {
+                return position.max(1);
+            }
+        }
+        self.length
     }
 }
 
