@@ -7,10 +7,12 @@
 //! - `counter`: the bank, its till and its customers.
 //! - `conditions`: the states of the site's connection.
 //! - `pipes`: client connections between sites, which share that state.
+//! - `round_trips`: the duration of the requests that wait for other sites most often.
 
 mod conditions;
 mod counter;
 mod pipes;
+mod round_trips;
 mod routes;
 
 use std::cell::Cell;
